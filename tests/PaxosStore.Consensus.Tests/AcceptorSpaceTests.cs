@@ -50,7 +50,7 @@ public class AcceptorSpaceTests
     {
         var acceptor = Started();
         var journal = new List<JournalRecord>();
-        var said = Ballot.None;
+        var acknowledged = Ballot.None;
         foreach (var message in path)
         {
             var promised = acceptor.Promised;
@@ -65,8 +65,8 @@ public class AcceptorSpaceTests
             CheckAnswer(message, promised, effects);
             foreach (var ballot in effects.AfterDurable.Select(o => BallotOf(o.Message)))
             {
-                Assert.True(ballot >= said, "took back what it said");
-                said = ballot;
+                Assert.True(ballot >= acknowledged, "the acknowledged ballot decreased");
+                acknowledged = ballot;
             }
 
             Assert.DoesNotContain(effects.Now, o => o.Message is Promise or Accepted);

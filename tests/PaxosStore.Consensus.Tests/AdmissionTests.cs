@@ -486,10 +486,10 @@ public class AdmissionTests
         for (var seed = 0; seed < 40000; seed++)
         {
             var cluster = new ChangingCluster(new Random(seed), Self, rules);
-            foreach (var told in Enumerable.Range(cluster.Joined, cluster.Chosen - cluster.Joined + 1))
+            foreach (var joinedVersion in Enumerable.Range(cluster.Joined, cluster.Chosen - cluster.Joined + 1))
             {
                 asked++;
-                if (!cluster.Admits(told))
+                if (!cluster.Admits(joinedVersion))
                 {
                     continue;
                 }
@@ -498,7 +498,7 @@ public class AdmissionTests
                 {
                     return (
                         admitted,
-                        $"seed {seed}: admitted anew, told of configuration {told} of {cluster.Chosen}",
+                        $"seed {seed}: admitted anew, told of configuration {joinedVersion} of {cluster.Chosen}",
                         asked
                     );
                 }
@@ -651,7 +651,7 @@ public class AdmissionTests
             foreach (var hello in question.Now.Where(h => (group & (1 << (int)(h.To.Value - 2))) != 0))
             {
                 var answer = new Effects();
-                var heard = new Effects();
+                var welcomeEffects = new Effects();
                 others[hello.To.Value - 2]
                     .OnHello(
                         Self,
@@ -663,10 +663,10 @@ public class AdmissionTests
                         answer
                     );
                 Assert.False(hasLostRecords && time == 0 && self.MayAdmit(governing, new Slot(chosen)));
-                self.OnWelcome(hello.To, Assert.IsType<Welcome>(Assert.Single(answer.AfterDurable).Message), heard);
-                if (heard.Stop != StopReason.None)
+                self.OnWelcome(hello.To, Assert.IsType<Welcome>(Assert.Single(answer.AfterDurable).Message), welcomeEffects);
+                if (welcomeEffects.Stop != StopReason.None)
                 {
-                    return (false, heard.Stop);
+                    return (false, welcomeEffects.Stop);
                 }
             }
 

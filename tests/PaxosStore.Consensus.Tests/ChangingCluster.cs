@@ -53,17 +53,17 @@ internal sealed class ChangingCluster
 
     /// <summary>
     /// Returns whether the members admit the node under test with a new journal, if it knows the changes up to
-    /// <paramref name="told"/> and all members answer.
+    /// <paramref name="joinedVersion"/> and all members answer.
     /// </summary>
-    public bool Admits(int told)
+    public bool Admits(int joinedVersion)
     {
         var self = new Acceptor(
             _stranger,
-            BaseAt(told),
+            BaseAt(joinedVersion),
             new PaxosOptions(),
             incarnation: 99,
             hasLostRecords: false,
-            joinedAt: told,
+            joinedAt: joinedVersion,
             nonce: 0,
             _rules
         );
@@ -79,13 +79,13 @@ internal sealed class ChangingCluster
             Outgoing[] answers = [.. _acceptors[hello.To].Step(_stranger, hello.Message, TimeSpan.Zero).AfterDurable];
             foreach (var answer in answers)
             {
-                var heard = self.Step(hello.To, answer.Message, TimeSpan.Zero);
-                if (heard.Stop != StopReason.None)
+                var welcomeEffects = self.Step(hello.To, answer.Message, TimeSpan.Zero);
+                if (welcomeEffects.Stop != StopReason.None)
                 {
                     return false;
                 }
 
-                if (heard.Records.OfType<AdmittedRecord>().Any())
+                if (welcomeEffects.Records.OfType<AdmittedRecord>().Any())
                 {
                     return true;
                 }

@@ -19,7 +19,7 @@ public class LeaderTests
         [Newcomer] = [],
     };
     private readonly List<Message> _toClients = [];
-    private readonly List<NodeId> _told = [];
+    private readonly List<NodeId> _notifiedNodes = [];
     private long _confirmed;
     private Proposer _leader = null!;
     private long _ms;
@@ -72,7 +72,7 @@ public class LeaderTests
             }
             else if (message is ChosenUpTo)
             {
-                _told.Add(to);
+                _notifiedNodes.Add(to);
             }
             else if (message is Confirm confirm)
             {
@@ -156,9 +156,9 @@ public class LeaderTests
         Step(N1, new Accepted(_leader.Ballot, new Slot(2), 1));
         Assert.Equal(new Slot(2), Read());
 
-        _told.Clear();
+        _notifiedNodes.Clear();
         Step(N2, new Accepted(_leader.Ballot, new Slot(2), 1));
-        Assert.Equal([N1, N3], _told);
+        Assert.Equal([N1, N3], _notifiedNodes);
         for (var slot = 3; slot <= 6; slot++)
         {
             Propose(1);

@@ -165,10 +165,10 @@ public class ProposerTests
     [InlineData(0, 0, 1)]
     [InlineData(7, 0, 8)]
     [InlineData(7, 9, 10)]
-    public void A_new_ballot_exceeds_all_seen_and_promised_ballots(long heard, long promised, long round)
+    public void A_new_ballot_exceeds_all_seen_and_promised_ballots(long seenRound, long promised, long round)
     {
         _proposer = Fresh(promised: promised);
-        Prepares(heard);
+        Prepares(seenRound);
         Assert.Equal(new Ballot(round, N1), _proposer.Ballot);
     }
 

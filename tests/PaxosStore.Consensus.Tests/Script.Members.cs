@@ -36,14 +36,14 @@ internal sealed partial class Script
 
     private static NodeId IdOf(string name) => new(ulong.Parse(name[1..], CultureInfo.InvariantCulture));
 
-    private void Join(string name, Node teller)
+    private void Join(string name, Node sourceNode)
     {
-        var told = new LogBase(Slot.Zero, TimeSpan.Zero, teller.Replica.Learner.ActiveConfigurations);
+        var joinBase = new LogBase(Slot.Zero, TimeSpan.Zero, sourceNode.Replica.Learner.ActiveConfigurations);
         Start(
             _nodes[IdOf(name).Value] = new Node(
                 IdOf(name),
-                told,
-                told.Configurations[^1].Configuration.Version,
+                joinBase,
+                joinBase.Configurations[^1].Configuration.Version,
                 admitted: false
             )
         );

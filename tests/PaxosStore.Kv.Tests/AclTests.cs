@@ -19,7 +19,7 @@ public class AclTests
         ExpiresUnixMs: 0
     );
     private static readonly string[] Names = ["", "a", "aa", "ab", "aba", "abb", "b", "ba", "c"];
-    private readonly Machine _machine = new();
+    private readonly StateMachineHarness _machine = new();
 
     public AclTests() =>
         Run(

@@ -9,16 +9,16 @@ public class AlarmTests
     private static readonly PutOp Put = new(Bytes.Of("k"), Bytes.Of("v"));
     private static readonly DeleteRangeOp Delete = new(KeyRange.SingleKey(Bytes.Of("a")));
 
-    private static AlarmInfo[] Run(Machine machine, bool raise, ulong member, AlarmKind kind) =>
+    private static AlarmInfo[] Run(StateMachineHarness machine, bool raise, ulong member, AlarmKind kind) =>
         [.. ((AlarmResult)machine.Run(new AlarmCommand(raise, member, kind))).Changed];
 
-    private static KvErrorCode ErrorOf(Machine machine, KvCommand command) =>
+    private static KvErrorCode ErrorOf(StateMachineHarness machine, KvCommand command) =>
         machine.Run(command) is RefusedResult refused ? refused.Code : KvErrorCode.None;
 
     [Fact]
     public void Alarms_are_raised_once_and_disarmed_by_member_or_for_all()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         Assert.Empty(machine.View.Alarms);
         Assert.Equal([new AlarmInfo(2, AlarmKind.NoSpace)], Run(machine, true, 2, AlarmKind.NoSpace));
         Assert.Equal([new AlarmInfo(2, AlarmKind.NoSpace)], Run(machine, true, 2, AlarmKind.NoSpace));
@@ -51,7 +51,7 @@ public class AlarmTests
     [Fact]
     public void The_NoSpace_alarm_rejects_only_commands_that_add_data()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Run(new LeaseGrantCommand(5, 60));
         machine.Put("a", "1");
         machine.Put("b", "1", lease: 5);
@@ -75,7 +75,7 @@ public class AlarmTests
         KvCommand[] allowed =
         [
             new WriteCommand(Delete),
-            new WriteCommand(new TxnOp([], [Delete], [new RangeOp(Bytes.Everything)])),
+            new WriteCommand(new TxnOp([], [Delete], [new RangeOp(Bytes.AllKeys)])),
             new CompactCommand(3),
             new LeaseKeepAliveCommand([5]),
             new LeaseRevokeCommand(5),
@@ -98,7 +98,7 @@ public class AlarmTests
     [Fact]
     public void The_Corrupt_alarm_rejects_writes_and_suspends_lease_expiry()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Run(new LeaseGrantCommand(5, 10));
         machine.Run(new LeaseGrantCommand(6, 10));
         machine.Put("a", "1", lease: 5);
@@ -110,7 +110,7 @@ public class AlarmTests
             new WriteCommand(Put),
             new WriteCommand(Delete),
             new WriteCommand(new TxnOp([], [], [])),
-            new WriteCommand(new RangeOp(Bytes.Everything)),
+            new WriteCommand(new RangeOp(Bytes.AllKeys)),
             new CompactCommand(2),
             new LeaseGrantCommand(7, 10),
             new LeaseRevokeCommand(5),
@@ -139,7 +139,7 @@ public class AlarmTests
     [Fact]
     public void A_member_keeps_the_first_incarnation_it_published()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         Assert.IsType<DoneResult>(machine.Run(new PublishMemberCommand(1, "old", ["u"])));
         Assert.Equal(0UL, machine.View.Members[1].Incarnation);
         machine.Run(new PublishMemberCommand(1, "n", ["u"], 7));

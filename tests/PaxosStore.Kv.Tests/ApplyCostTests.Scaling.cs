@@ -12,14 +12,14 @@ namespace PaxosStore.Kv.Tests;
 public partial class ApplyCostTests
 {
     /// <summary>Each scenario fills a store with n records and returns a command that touches them.</summary>
-    private static readonly Dictionary<string, Func<Machine, int, KvCommand>> Scenarios = new()
+    private static readonly Dictionary<string, Func<StateMachineHarness, int, KvCommand>> Scenarios = new()
     {
-        ["delete range"] = After(AddLease, new WriteCommand(new DeleteRangeOp(Bytes.Everything))),
+        ["delete range"] = After(AddLease, new WriteCommand(new DeleteRangeOp(Bytes.AllKeys))),
         ["numbered write"] = (machine, n) =>
         {
             AddLease(machine, n);
             machine.Run(new RegisterClientCommand(1));
-            return new NumberedWriteCommand(1, 1, 1, new DeleteRangeOp(Bytes.Everything) { PreviousKvs = true });
+            return new NumberedWriteCommand(1, 1, 1, new DeleteRangeOp(Bytes.AllKeys) { PreviousKvs = true });
         },
         ["revoke"] = After(AddLease, new LeaseRevokeCommand(1)),
         ["compact"] = After(AddLease, new CompactCommand(2)),
@@ -166,7 +166,7 @@ public partial class ApplyCostTests
         var commands = typeof(KvCommand)
             .Assembly.GetTypes()
             .Where(t => t.IsSubclassOf(typeof(KvCommand)) && !t.IsAbstract);
-        var measured = Scenarios.Values.Select(scenario => scenario(new Machine(), 2).GetType());
+        var measured = Scenarios.Values.Select(scenario => scenario(new StateMachineHarness(), 2).GetType());
 
         Assert.Empty(commands.Except(measured).Except(Unmeasured));
     }
@@ -178,7 +178,7 @@ public partial class ApplyCostTests
         // The first run pays for static initialization. Each ACL command reads all tokens, so their setup is slow.
         // With 100 records, the logarithm of sorting all their keys would exceed the factor by itself.
         Measure(scenario, 2);
-        var probe = Scenarios[scenario](new Machine(), 2);
+        var probe = Scenarios[scenario](new StateMachineHarness(), 2);
         var n =
             probe is AclCommand or AuthCommand
             && scenario is not ("expired tokens" or "touch tokens" or "change password")
@@ -193,7 +193,7 @@ public partial class ApplyCostTests
 
     private static (long Allocated, long Comparisons) Measure(string scenario, int n)
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         var command = Scenarios[scenario](machine, n) with { Caller = Caller.Node };
         var allocated = GC.GetAllocatedBytesForCurrentThread();
         var comparisons = ByteOrder.Comparisons;
@@ -201,17 +201,17 @@ public partial class ApplyCostTests
         return (GC.GetAllocatedBytesForCurrentThread() - allocated, ByteOrder.Comparisons - comparisons);
     }
 
-    private static Func<Machine, int, KvCommand> After(Action<Machine, int> fill, KvCommand command) =>
+    private static Func<StateMachineHarness, int, KvCommand> After(Action<StateMachineHarness, int> fill, KvCommand command) =>
         After(fill, _ => command);
 
-    private static Func<Machine, int, KvCommand> After(Action<Machine, int> fill, Func<int, KvCommand> command) =>
+    private static Func<StateMachineHarness, int, KvCommand> After(Action<StateMachineHarness, int> fill, Func<int, KvCommand> command) =>
         (machine, n) =>
         {
             fill(machine, n);
             return command(n);
         };
 
-    private static Func<Machine, int, KvCommand> Expiry(Action<Machine, int> fill) =>
+    private static Func<StateMachineHarness, int, KvCommand> Expiry(Action<StateMachineHarness, int> fill) =>
         (machine, n) =>
         {
             fill(machine, n);
@@ -237,7 +237,7 @@ public partial class ApplyCostTests
             Caller = Caller.Node,
         };
 
-    private static ZnodeWriteCommand Ephemerals(Machine machine, int n)
+    private static ZnodeWriteCommand Ephemerals(StateMachineHarness machine, int n)
     {
         var session = ((ZnodeConnectResult)machine.Run(new ZnodeConnectCommand(0, new byte[16], 5_000))).Session;
         return new(
@@ -250,13 +250,13 @@ public partial class ApplyCostTests
     private static RoleGrantCommand Grant(int i) =>
         new("r", new Permission(Access.Read, KeyRange.SingleKey(Bytes.Of($"k{i}"))));
 
-    private static AuthenticateCommand Login(Machine machine, int i) =>
+    private static AuthenticateCommand Login(StateMachineHarness machine, int i) =>
         new("u", machine.View.Auth.Revision, $"t{i}", 300) { Caller = Caller.Node };
 
-    private static void AddPermissions(Machine machine, int n) =>
+    private static void AddPermissions(StateMachineHarness machine, int n) =>
         machine.RunAll([new RoleAddCommand("r"), .. Many(n, Grant)]);
 
-    private static void AddLogins(Machine machine, int n)
+    private static void AddLogins(StateMachineHarness machine, int n)
     {
         machine.Run(new UserAddCommand("u", "hash"));
         AddTokens(machine, 0);
@@ -265,13 +265,13 @@ public partial class ApplyCostTests
         );
     }
 
-    private static void AddLease(Machine machine, int n)
+    private static void AddLease(StateMachineHarness machine, int n)
     {
         machine.Run(new LeaseGrantCommand(1, 5));
         AddKeys(machine, n, lease: 1);
     }
 
-    private static void AddTokens(Machine machine, int n)
+    private static void AddTokens(StateMachineHarness machine, int n)
     {
         machine.RunAll([
             new RoleAddCommand("r"),

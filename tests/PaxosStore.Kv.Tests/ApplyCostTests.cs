@@ -13,7 +13,7 @@ public partial class ApplyCostTests
 {
     private static readonly CatalogNode Node = new("n", "", "10.0.0.1", Texts.Empty, Texts.Empty, true);
     private static readonly CatalogDeregisterCommand Deregister = new("n", "", "");
-    private readonly Machine _machine = new();
+    private readonly StateMachineHarness _machine = new();
 
     private CatalogView Catalog => new(_machine.View);
 
@@ -33,7 +33,7 @@ public partial class ApplyCostTests
     {
         _machine.Put("a", "");
         var revision = _machine.Put("b", new string('v', 1 << 20)).Revision;
-        var first = new RangeOp(Bytes.Everything) { Limit = 1 };
+        var first = new RangeOp(Bytes.AllKeys) { Limit = 1 };
         AssertTooCostly([new DeleteRangeOp(KeyRange.SingleKey(Bytes.Of("a"))), .. Enumerable.Repeat(first, 200)]);
 
         var touch = new PutOp(Bytes.Of("b"), default) { IgnoreValue = true };
@@ -47,7 +47,7 @@ public partial class ApplyCostTests
     public void Reads_of_the_transactions_own_puts_are_charged()
     {
         var puts = Enumerable.Range(0, 2_000).Select(i => new PutOp(Bytes.Of($"k{i}"), default));
-        AssertTooCostly([.. puts, .. Enumerable.Repeat(new RangeOp(Bytes.Everything), 2_000)]);
+        AssertTooCostly([.. puts, .. Enumerable.Repeat(new RangeOp(Bytes.AllKeys), 2_000)]);
 
         var large = new PutOp(Bytes.Of("k"), new byte[1 << 20]);
         AssertTooCostly([large, .. Enumerable.Repeat(new RangeOp(KeyRange.SingleKey(large.Key)), 200)]);
@@ -59,7 +59,7 @@ public partial class ApplyCostTests
         _machine.Put("k", new string('v', 2 << 20));
         AssertTooCostly(Enumerable.Repeat(new RangeOp(KeyRange.SingleKey(Bytes.Of("k"))), 200));
         AssertTooCostly(
-            Enumerable.Repeat(new RangeOp(Bytes.Everything) { Target = SortTarget.Value, KeysOnly = true }, 200)
+            Enumerable.Repeat(new RangeOp(Bytes.AllKeys) { Target = SortTarget.Value, KeysOnly = true }, 200)
         );
 
         var trees = Enumerable.Repeat(new ConsulKvOp(ConsulVerb.GetTree, Bytes.Of("k")), 63);
@@ -76,7 +76,7 @@ public partial class ApplyCostTests
         }
 
         _machine.Delete("k");
-        AssertTooCostly(Enumerable.Repeat(new RangeOp(Bytes.Everything) { Revision = 1, CountOnly = true }, 2_000));
+        AssertTooCostly(Enumerable.Repeat(new RangeOp(Bytes.AllKeys) { Revision = 1, CountOnly = true }, 2_000));
         AssertTooCostly(Enumerable.Repeat(new RangeOp(KeyRange.SingleKey(Bytes.Of("k"))) { Revision = 1 }, 2_000));
     }
 
@@ -94,8 +94,8 @@ public partial class ApplyCostTests
         AddKeys(_machine, 30_000);
         var revision = _machine.View.Revision;
         var put = new PutOp(Bytes.Of("x"), default);
-        var comparison = new Comparison(Bytes.Everything, CompareTarget.Version, CompareResult.Equal, 1, default);
-        var ranges = new TxnOp([], [.. Enumerable.Repeat(new RangeOp(Bytes.Everything), 8)], []);
+        var comparison = new Comparison(Bytes.AllKeys, CompareTarget.Version, CompareResult.Equal, 1, default);
+        var ranges = new TxnOp([], [.. Enumerable.Repeat(new RangeOp(Bytes.AllKeys), 8)], []);
         var tree = new ConsulKvOp(ConsulVerb.GetTree, Bytes.Of("k"));
         KvCommand[] commands =
         [
@@ -235,16 +235,16 @@ public partial class ApplyCostTests
         return new(Node, true, service, [Check(name, name)], false, false);
     }
 
-    private static void AddServices(Machine machine, int count) =>
+    private static void AddServices(StateMachineHarness machine, int count) =>
         machine.RunAll([.. Enumerable.Range(0, count).Select(i => Registration($"s{i}"))]);
 
-    private static void AddKeys(Machine machine, int count, long lease = 0)
+    private static void AddKeys(StateMachineHarness machine, int count, long lease = 0)
     {
         var puts = Enumerable.Range(0, count).Select(i => new PutOp(Bytes.Of($"k{i}"), default) { Lease = lease });
         machine.Run(new WriteCommand(new TxnOp([], [.. puts], [])));
     }
 
-    private static void AddLocks(Machine machine, int count)
+    private static void AddLocks(StateMachineHarness machine, int count)
     {
         AddServices(machine, 1);
         var session = new CatalogSession(0, "", "n", TimeSpan.FromSeconds(15), false, "", TimeSpan.Zero, [], ["s0"]);

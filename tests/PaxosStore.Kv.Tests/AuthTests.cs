@@ -16,9 +16,9 @@ public class AuthTests
     private static Caller As(string user) => new(user, long.MaxValue);
 
     /// <summary>Creates a state machine with the given permissions and authentication enabled.</summary>
-    private static Machine CreateWithAuth(params (string User, Access Access, KeyRange Range)[] grants)
+    private static StateMachineHarness CreateWithAuth(params (string User, Access Access, KeyRange Range)[] grants)
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         Add(machine, "root");
         foreach (var (user, access, range) in grants)
         {
@@ -34,17 +34,17 @@ public class AuthTests
         return machine;
     }
 
-    private static void Add(Machine machine, string name)
+    private static void Add(StateMachineHarness machine, string name)
     {
         AssertSucceeds(machine, new UserAddCommand(name, "hash of " + name));
         AssertSucceeds(machine, new RoleAddCommand(name));
         AssertSucceeds(machine, new UserRoleCommand(name, name, Grant: true));
     }
 
-    private static void AssertSucceeds(Machine machine, KvCommand command) =>
+    private static void AssertSucceeds(StateMachineHarness machine, KvCommand command) =>
         Assert.IsType<DoneResult>(machine.Run(command with { Caller = command.Caller ?? Caller.Node }));
 
-    private static KvErrorCode ErrorOf(Machine machine, KvCommand command)
+    private static KvErrorCode ErrorOf(StateMachineHarness machine, KvCommand command)
     {
         var before = machine.View;
         if (machine.Run(command) is not RefusedResult refused)
@@ -62,7 +62,7 @@ public class AuthTests
     [Fact]
     public void Enabling_auth_requires_the_root_user_and_takes_effect_with_the_next_command()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         Assert.Equal(KvErrorCode.RootUserNotExist, ErrorOf(machine, new AuthSwitchCommand(true)));
         machine.Run(new UserAddCommand("root", "h"));
         Assert.Equal(KvErrorCode.RootRoleNotExist, ErrorOf(machine, new AuthSwitchCommand(true)));
@@ -364,8 +364,8 @@ public class AuthTests
             .Sample(
                 commands =>
                 {
-                    var machine = new Machine();
-                    var twin = new Machine();
+                    var machine = new StateMachineHarness();
+                    var twin = new StateMachineHarness();
                     AuthCommand[] beginning =
                     [
                         new UserAddCommand("root", "h"),

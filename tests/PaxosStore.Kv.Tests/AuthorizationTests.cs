@@ -11,7 +11,7 @@ public class AuthorizationTests
 {
     private static readonly Caller Ann = new("ann", long.MaxValue);
 
-    private readonly Machine _machine = new();
+    private readonly StateMachineHarness _machine = new();
 
     public AuthorizationTests()
     {

@@ -22,7 +22,7 @@ public class BackupTests
             .Sample(
                 (batches, queries) =>
                 {
-                    var machine = new Machine();
+                    var machine = new StateMachineHarness();
                     foreach (var (seconds, commands) in batches)
                     {
                         machine.Time += TimeSpan.FromSeconds(seconds);
@@ -83,7 +83,7 @@ public class BackupTests
     [Fact]
     public void Users_and_roles_are_restored()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Run(new UserAddCommand("root", "$2a$10$hash"));
         machine.Run(new UserAddCommand("nobody", null));
         machine.Run(new RoleAddCommand("r"));
@@ -124,7 +124,7 @@ public class BackupTests
     [Fact]
     public void Large_values_and_many_keys_span_multiple_pages()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         for (var i = 0; i < 3; i++)
         {
             machine.Put("large" + i, new string((char)('a' + i), 5_000 * i));
@@ -144,7 +144,7 @@ public class BackupTests
         Assert.Equal(backup.Length, bytes.Length);
         var view = Read(bytes).View;
         Assert.Equal(machine.View.HashKv(0).HashRevision, view.Revision);
-        Assert.Equal(20_003, view.Range(new RangeOp(Bytes.Everything) { CountOnly = true }).Count);
+        Assert.Equal(20_003, view.Range(new RangeOp(Bytes.AllKeys) { CountOnly = true }).Count);
         for (var i = 0; i < 3; i++)
         {
             Assert.Equal(
@@ -157,7 +157,7 @@ public class BackupTests
     [Fact]
     public void A_revision_bump_advances_the_revision_and_compacts_the_history()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Put("a", "1");
         machine.Put("a", "2");
         var view = Read(Write(machine.State), new RestoreOptions(100, Slot: 7)).View;
@@ -169,7 +169,7 @@ public class BackupTests
     [Fact]
     public void A_backup_excludes_alarms()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Run(new AlarmCommand(true, 1, AlarmKind.NoSpace));
         Assert.NotEmpty(machine.View.Alarms);
         var bytes = Write(machine.State);
@@ -208,7 +208,7 @@ public class BackupTests
 
         var view = Read(bytes.ToArray()).View;
         Assert.Equal((1002L, 1002L), (view.Revision, view.CompactRevision));
-        Assert.Equal(1, view.Range(new RangeOp(Bytes.Everything)).Count);
+        Assert.Equal(1, view.Range(new RangeOp(Bytes.AllKeys)).Count);
     }
 
     /// <summary>
@@ -218,7 +218,7 @@ public class BackupTests
     [Fact]
     public void Corrupt_truncated_and_random_files_are_rejected()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Run(new LeaseGrantCommand(5, 60));
         for (var i = 0; i < 30; i++)
         {

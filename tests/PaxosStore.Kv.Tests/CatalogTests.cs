@@ -12,7 +12,7 @@ namespace PaxosStore.Kv.Tests;
 /// <summary>Tests Consul nodes, services, checks, sessions and locks.</summary>
 public class CatalogTests
 {
-    private readonly Machine _machine = new();
+    private readonly StateMachineHarness _machine = new();
 
     private CatalogView Catalog => new(_machine.View);
 

@@ -17,7 +17,7 @@ public class ChecksumTests
             .Sample(
                 batches =>
                 {
-                    var machine = new Machine();
+                    var machine = new StateMachineHarness();
                     foreach (var (seconds, commands) in batches)
                     {
                         machine.Time += TimeSpan.FromSeconds(seconds);
@@ -45,7 +45,7 @@ public class ChecksumTests
     public void Any_change_to_a_live_key_or_lease_changes_the_checksum()
     {
         var seen = new HashSet<UInt128>();
-        Action<Machine>[] changes =
+        Action<StateMachineHarness>[] changes =
         [
             _ => { },
             m => m.Put("k", "v"),
@@ -67,7 +67,7 @@ public class ChecksumTests
         ];
         foreach (var change in changes)
         {
-            var machine = new Machine();
+            var machine = new StateMachineHarness();
             machine.Run(new LeaseGrantCommand(1, 10));
             machine.Put("old", "v");
             machine.Tick(1);
@@ -102,7 +102,7 @@ public class ChecksumTests
     [Fact]
     public void HistoryBytes_counts_the_retained_versions()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         Assert.Equal(0, machine.View.HistoryBytes);
         for (var i = 0; i < 2_000; i++)
         {
@@ -129,8 +129,8 @@ public class ChecksumTests
     [Fact]
     public void The_history_hash_covers_all_readable_versions_and_ignores_trimming()
     {
-        var one = new Machine();
-        var other = new Machine();
+        var one = new StateMachineHarness();
+        var other = new StateMachineHarness();
         using var pin = other.State.PinView();
         foreach (var machine in new[] { one, other })
         {
@@ -168,7 +168,7 @@ public class ChecksumTests
         one.Run(new CompactCommand(11));
         Assert.NotEqual(before.Hash, one.View.HashKv(32).Hash);
 
-        var changed = new Machine();
+        var changed = new StateMachineHarness();
         for (var i = 0; i < 30; i++)
         {
             changed.Put("k" + (i % 4), i == 12 ? "x12" : "v" + i);
@@ -188,7 +188,7 @@ public class ChecksumTests
     [Fact]
     public void Checksums_and_hashes_match_their_golden_values()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Run(new LeaseGrantCommand(1, 10));
         for (var i = 0; i < 2_000; i++)
         {
@@ -244,7 +244,7 @@ public class ChecksumTests
         }
     }
 
-    private static (KvErrorCode, long) ErrorOf(Machine machine, long revision)
+    private static (KvErrorCode, long) ErrorOf(StateMachineHarness machine, long revision)
     {
         var error = Assert.Throws<KvException>(() => machine.View.HashKv(revision));
         return (error.Code, error.CompactRevision);

@@ -27,7 +27,7 @@ public class ClientSessionTests
     [Fact]
     public void A_command_without_a_session_changes_nothing()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         var applied = machine.Apply(Put(99, 1, 0));
         Assert.True(applied[0] is { Repeat: false, Result: RefusedResult { Code: KvErrorCode.ClientSessionExpired } });
         Assert.Equal(1, machine.View.Revision);
@@ -38,7 +38,7 @@ public class ClientSessionTests
     [Fact]
     public void Reopening_a_session_keeps_its_cached_results()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Apply(OpenSession(99), Put(99, 1, 0), OpenSession(99));
         Assert.True(machine.Apply(Put(99, 1, 0))[0].Repeat);
         Assert.Equal(2, machine.View.Revision);
@@ -47,7 +47,7 @@ public class ClientSessionTests
     [Fact]
     public void An_acknowledged_request_is_not_reapplied_after_its_result_is_discarded()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Apply(OpenSession(99), Put(99, 1, 0), Put(99, 2, 2));
         var late = machine.Apply(Put(99, 1, 0))[0];
         Assert.True(late is { Repeat: true, Result: RefusedResult });
@@ -58,7 +58,7 @@ public class ClientSessionTests
     [Fact]
     public void A_rejection_is_cached_like_any_other_result()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Apply(OpenSession(99));
         var revoke = CommandCodec.Encode(99, 1, 0, new LeaseRevokeCommand(5));
         machine.Apply(revoke);
@@ -80,7 +80,7 @@ public class ClientSessionTests
             .Sample(
                 deliveries =>
                 {
-                    var machine = new Machine();
+                    var machine = new StateMachineHarness();
                     machine.Apply(OpenSession(99));
                     var results = new Dictionary<long, string>();
                     var acknowledged = 0L;
@@ -117,7 +117,7 @@ public class ClientSessionTests
     [Fact]
     public void A_session_expires_after_one_idle_hour_of_log_time()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Apply(OpenSession(99));
         for (var i = 1; i <= 3; i++)
         {
@@ -134,7 +134,7 @@ public class ClientSessionTests
     [Fact]
     public void Only_idle_sessions_expire()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Apply(OpenSession(98), OpenSession(99));
         machine.Tick(1800);
         machine.Apply(Put(98, 1, 0));
@@ -148,7 +148,7 @@ public class ClientSessionTests
     [Fact]
     public void A_batch_expires_a_limited_number_of_sessions()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Apply([
             .. Enumerable.Range(0, ClientSessions.MaxExpiriesPerBatch + 5).Select(i => OpenSession(100 + (ulong)i)),
         ]);
@@ -162,7 +162,7 @@ public class ClientSessionTests
     [Fact]
     public void The_memory_of_one_session_is_bounded()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Apply(OpenSession(99));
         machine.Apply(Put(99, 1, 0));
         for (var number = 2; number <= ClientSession.MaxResults + 100; number += 100)
@@ -189,7 +189,7 @@ public class ClientSessionTests
     [Fact]
     public void The_oldest_session_is_evicted_at_the_limit()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         for (var client = 100UL; client < 100 + ClientSessions.MaxSessions; client += 1000)
         {
             var commands = new ReadOnlyMemory<byte>[1000];
@@ -203,7 +203,7 @@ public class ClientSessionTests
         }
 
         Assert.Equal(ClientSessions.MaxSessions, machine.View.Sessions.Count);
-        Assert.False(machine.View.Sessions.ContainsKey(Machine.Client));
+        Assert.False(machine.View.Sessions.ContainsKey(StateMachineHarness.Client));
         Assert.True(machine.View.Sessions.ContainsKey(100));
     }
 
@@ -213,7 +213,7 @@ public class ClientSessionTests
     [Fact]
     public void A_view_keeps_its_sessions()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Apply(OpenSession(99), Put(99, 1, 0));
         var view = machine.View;
         var digest = view.ComputeDigest();

@@ -115,8 +115,8 @@ public class CodecTests
     [Fact]
     public void Results_and_events_survive_the_round_trip()
     {
-        var machine = new Machine();
-        using var watcher = machine.State.Watches.Open(new WatchSpec(Bytes.Everything, 1));
+        var machine = new StateMachineHarness();
+        using var watcher = machine.State.Watches.Open(new WatchSpec(Bytes.AllKeys, 1));
         Gens.AnyCommand.Sample(
             command =>
             {
@@ -127,7 +127,7 @@ public class CodecTests
             threads: 1
         );
         using var fresh = machine.State.Watches.Open(
-            new WatchSpec(Bytes.Everything, Math.Max(1, machine.View.CompactRevision))
+            new WatchSpec(Bytes.AllKeys, Math.Max(1, machine.View.CompactRevision))
         );
         var events = fresh.TryRead(int.MaxValue).Events;
         Assert.NotEmpty(events);
@@ -310,8 +310,8 @@ public class CodecTests
     [Fact]
     public void A_malformed_command_fails_the_whole_batch()
     {
-        var machine = new Machine();
-        var good = CommandCodec.Encode(Machine.Client, 1, 0, new WriteCommand(new PutOp(Bytes.Of("k"), default)));
+        var machine = new StateMachineHarness();
+        var good = CommandCodec.Encode(StateMachineHarness.Client, 1, 0, new WriteCommand(new PutOp(Bytes.Of("k"), default)));
         var batch = new LogBatch(2, 1, TimeSpan.Zero, 0, [good, new byte[] { 9 }]);
         Assert.Throws<FormatException>(() => machine.State.Apply(batch));
         Assert.Equal((1L, 1L), (machine.View.Revision, machine.View.AppliedSlot));

@@ -11,7 +11,7 @@ public class CompactionTests
     [Fact]
     public void A_new_store_compacts_once_at_zero_and_rejects_future_revisions()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         Assert.Equal((1L, -1L), (machine.View.Revision, machine.View.CompactRevision));
         Assert.IsType<DoneResult>(machine.Run(new CompactCommand(0)));
         Assert.Equal(KvErrorCode.Compacted, ((RefusedResult)machine.Run(new CompactCommand(0))).Code);
@@ -22,7 +22,7 @@ public class CompactionTests
     [Fact]
     public void Reads_succeed_at_the_compact_revision_and_fail_below_it()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         for (var i = 0; i < 5; i++)
         {
             machine.Put("k", $"v{i}");
@@ -48,7 +48,7 @@ public class CompactionTests
     [InlineData(1)]
     public void Compacting_at_a_delete_preserves_the_revision_and_the_event(int offset)
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Put("k", "v");
         var deleted = machine.Delete("k").Revision;
         machine.Put("other", "v");
@@ -60,7 +60,7 @@ public class CompactionTests
 
         Assert.Equal(4, machine.View.Revision);
 
-        using var watcher = machine.State.Watches.Open(new WatchSpec(Bytes.Everything, deleted + offset));
+        using var watcher = machine.State.Watches.Open(new WatchSpec(Bytes.AllKeys, deleted + offset));
         if (offset < 0)
         {
             Assert.Equal(deleted, Assert.Throws<KvException>(() => watcher.TryRead(1000)).CompactRevision);
@@ -74,25 +74,25 @@ public class CompactionTests
             Assert.True(events[0] is { IsDelete: true, Previous: null });
         }
 
-        Assert.Null(KeyTree.Find(machine.View.Root, Bytes.Inner("k")));
+        Assert.Null(KeyTree.Find(machine.View.Root, Bytes.InternalKey("k")));
     }
 
     [Fact]
     public void Trimming_incrementally_frees_versions_tombstones_and_events()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         var gone = new List<WeakReference>();
         Fill(machine, gone);
         var before = machine.View.ComputeDigest();
         machine.Run(new CompactCommand(machine.View.Revision));
-        Assert.NotNull(KeyTree.Find(machine.View.Root, Bytes.Inner("dead4999")));
+        Assert.NotNull(KeyTree.Find(machine.View.Root, Bytes.InternalKey("dead4999")));
         for (var i = 0; i < 40; i++)
         {
             machine.Tick(0);
         }
 
         Assert.NotEqual(before, machine.View.ComputeDigest());
-        Assert.Null(KeyTree.Find(machine.View.Root, Bytes.Inner("dead4999")));
+        Assert.Null(KeyTree.Find(machine.View.Root, Bytes.InternalKey("dead4999")));
         Assert.Equal(1, machine.All().Count);
         TreeChecks.AssertValid(machine.View.Root);
         GC.Collect();
@@ -100,12 +100,12 @@ public class CompactionTests
     }
 
     /// <summary>A separate method, so that no local variable keeps the versions alive.</summary>
-    private static void Fill(Machine machine, List<WeakReference> gone)
+    private static void Fill(StateMachineHarness machine, List<WeakReference> gone)
     {
         for (var i = 0; i < 5000; i++)
         {
             machine.Put("hot", "v" + i);
-            gone.Add(new WeakReference(KeyTree.Find(machine.View.Root, Bytes.Inner("hot"))));
+            gone.Add(new WeakReference(KeyTree.Find(machine.View.Root, Bytes.InternalKey("hot"))));
             machine.Put("dead" + i, "");
             machine.Delete("dead" + i);
         }
@@ -117,7 +117,7 @@ public class CompactionTests
     public void The_digest_does_not_depend_on_trimming_progress()
     {
         // Compare the state right after the compaction with the state after trimming has finished.
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         for (var i = 0; i < 3000; i++)
         {
             machine.Put("k" + (i % 10), "v" + i);
@@ -154,7 +154,7 @@ public class CompactionTests
     [Fact]
     public async Task Old_views_never_return_wrong_results_during_trimming()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         const int Keys = 20;
         for (var i = 0; i < Keys; i++)
         {
@@ -179,7 +179,7 @@ public class CompactionTests
                             var revision = Math.Max(view.Revision - back, 1 + Keys);
                             try
                             {
-                                var result = view.Range(new RangeOp(Bytes.Everything) { Revision = revision });
+                                var result = view.Range(new RangeOp(Bytes.AllKeys) { Revision = revision });
 
                                 // After the first revisions, each revision overwrites one key in turn, so the sum of
                                 // the mod revisions is known.
@@ -226,7 +226,7 @@ public class CompactionTests
     [Fact]
     public async Task Watchers_get_every_event_or_Compacted_during_trimming()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         for (var i = 0; i < 2_000; i++)
         {
             machine.Put("k", "v");
@@ -241,7 +241,7 @@ public class CompactionTests
                 while (!stop.IsCancellationRequested)
                 {
                     var start = Math.Max(2, machine.State.View.CompactRevision);
-                    using var watcher = machine.State.Watches.Open(new WatchSpec(Bytes.Everything, start));
+                    using var watcher = machine.State.Watches.Open(new WatchSpec(Bytes.AllKeys, start));
                     try
                     {
                         var batch = watcher.TryRead(int.MaxValue);

@@ -82,7 +82,7 @@ public class DeterminismTests
         var digests = new HashSet<string>();
         foreach (var command in commands)
         {
-            var machine = new Machine();
+            var machine = new StateMachineHarness();
             machine.Run(new LeaseGrantCommand(1, 50));
             machine.Put("k", "v");
             machine.Tick(1);

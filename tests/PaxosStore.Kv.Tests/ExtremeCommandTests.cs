@@ -18,7 +18,7 @@ public class ExtremeCommandTests
         string
     >(StringComparer.Ordinal);
 
-    private readonly Machine _machine = new() { Time = TimeSpan.FromSeconds(1) };
+    private readonly StateMachineHarness _machine = new() { Time = TimeSpan.FromSeconds(1) };
 
     internal static CatalogRegisterCommand RegisterNode { get; } =
         new(new CatalogNode("a", "", "", NoTexts, NoTexts, false), false, null, [], false, false);

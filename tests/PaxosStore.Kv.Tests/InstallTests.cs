@@ -70,9 +70,9 @@ public class InstallTests
             .Sample(
                 (before, missed, after, readModes, readImmediately) =>
                 {
-                    var behind = new Machine();
-                    var ahead = new Machine();
-                    using var everything = ahead.State.Watches.Open(new WatchSpec(Bytes.Everything, 1));
+                    var behind = new StateMachineHarness();
+                    var ahead = new StateMachineHarness();
+                    using var everything = ahead.State.Watches.Open(new WatchSpec(Bytes.AllKeys, 1));
                     var allEvents = new List<KvEvent>();
                     ApplyBatches(before, [behind, ahead], everything, allEvents);
                     var readers = Enumerable.Range(0, 20).Select(i => Open(behind, i)).ToList();
@@ -122,11 +122,11 @@ public class InstallTests
                 threads: 2
             );
 
-    private static Reader Open(Machine machine, int index)
+    private static Reader Open(StateMachineHarness machine, int index)
     {
         // Mix single-key and full-range watchers, with past and future start revisions.
         var start = index * 2L;
-        var range = index % 3 == 0 ? KeyRange.SingleKey(Bytes.Of("a")) : Bytes.Everything;
+        var range = index % 3 == 0 ? KeyRange.SingleKey(Bytes.Of("a")) : Bytes.AllKeys;
         var watcher = machine.State.Watches.Open(new WatchSpec(range, start));
         var reader = new Reader(watcher, start == 0 ? watcher.CreatedRevision + 1 : start);
         watcher.OnReady(() => reader.Woken++);
@@ -135,7 +135,7 @@ public class InstallTests
 
     private static void ApplyBatches(
         (int Seconds, KvCommand[] Commands)[] batches,
-        Machine[] machines,
+        StateMachineHarness[] machines,
         IKvWatcher everything,
         List<KvEvent> allEvents
     )
@@ -208,8 +208,8 @@ public class InstallTests
     [Fact]
     public void An_idle_watcher_survives_compaction_of_revisions_before_the_install()
     {
-        var behind = new Machine();
-        var ahead = new Machine();
+        var behind = new StateMachineHarness();
+        var ahead = new StateMachineHarness();
         using var idle = behind.State.Watches.Open(new WatchSpec(KeyRange.SingleKey(Bytes.Of("quiet")), 1));
         Assert.Empty(idle.TryRead(100).Events);
         foreach (var machine in new[] { behind, ahead })
@@ -233,10 +233,10 @@ public class InstallTests
     [Fact]
     public void A_watcher_with_a_future_start_revision_gets_no_earlier_events()
     {
-        var behind = new Machine();
-        var ahead = new Machine();
-        using var far = behind.State.Watches.Open(new WatchSpec(Bytes.Everything, 12));
-        using var near = behind.State.Watches.Open(new WatchSpec(Bytes.Everything, 5));
+        var behind = new StateMachineHarness();
+        var ahead = new StateMachineHarness();
+        using var far = behind.State.Watches.Open(new WatchSpec(Bytes.AllKeys, 12));
+        using var near = behind.State.Watches.Open(new WatchSpec(Bytes.AllKeys, 5));
         for (var i = 0; i < 8; i++)
         {
             ahead.Put("k", "v");
@@ -258,8 +258,8 @@ public class InstallTests
     [Fact]
     public void Install_rejects_an_older_or_already_installed_state()
     {
-        var behind = new Machine();
-        var ahead = new Machine();
+        var behind = new StateMachineHarness();
+        var ahead = new StateMachineHarness();
         behind.Put("k", "v");
         Assert.Throws<InvalidOperationException>(() => behind.State.Install(ahead.State));
         Assert.Throws<InvalidOperationException>(() => behind.State.Install(behind.State));
@@ -267,12 +267,12 @@ public class InstallTests
         behind.State.Install(ahead.State);
         behind = ahead.On(behind.State);
         Assert.Throws<InvalidOperationException>(() => ahead.Put("k", "w"));
-        Assert.Throws<InvalidOperationException>(() => new Machine().State.Install(ahead.State));
+        Assert.Throws<InvalidOperationException>(() => new StateMachineHarness().State.Install(ahead.State));
         Assert.Equal(3, behind.Put("k", "w").Revision);
 
         // At equal revisions the higher slot wins.
-        var idle = new Machine();
-        var fresh = new Machine();
+        var idle = new StateMachineHarness();
+        var fresh = new StateMachineHarness();
         idle.Tick(0);
         Assert.Throws<InvalidOperationException>(() => idle.State.Install(fresh.State));
         fresh.Tick(0);
@@ -285,8 +285,8 @@ public class InstallTests
     [Fact]
     public void A_pinned_view_stays_valid_after_an_install()
     {
-        var behind = new Machine();
-        var ahead = new Machine();
+        var behind = new StateMachineHarness();
+        var ahead = new StateMachineHarness();
         for (var i = 0; i < 20; i++)
         {
             behind.Put("k" + (i % 3), "v" + i);
@@ -320,8 +320,8 @@ public class InstallTests
     [Fact]
     public async Task Watchers_miss_nothing_while_states_are_installed()
     {
-        var behind = new Machine();
-        var ahead = new Machine();
+        var behind = new StateMachineHarness();
+        var ahead = new StateMachineHarness();
         const int Rounds = 400;
         using var stop = new CancellationTokenSource();
         var completed = 0L;
@@ -337,7 +337,7 @@ public class InstallTests
                         {
                             // From revision 2 on, every revision has one event.
                             var start = round % 2 == 0 ? 0 : Math.Max(2, state.View.Revision + (round % 9) - 3);
-                            using var watcher = state.Watches.Open(new WatchSpec(Bytes.Everything, start));
+                            using var watcher = state.Watches.Open(new WatchSpec(Bytes.AllKeys, start));
                             var next = watcher.DeliveredThrough + 1;
                             try
                             {

@@ -14,17 +14,17 @@ public class KeySpaceTests
 {
     private static readonly PutOp User = new(Bytes.Of("k"), Bytes.Of("user"));
     private static readonly PutOp Znode = new(Bytes.Of("k"), Bytes.Of("znode")) { Space = KeySpace.Znodes };
-    private static readonly KeyRange Znodes = Bytes.Everything with { Space = KeySpace.Znodes };
+    private static readonly KeyRange Znodes = Bytes.AllKeys with { Space = KeySpace.Znodes };
 
     [Fact]
     public void Key_spaces_have_separate_keys_but_share_revisions()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Run(new WriteCommand(User));
         machine.Run(new WriteCommand(Znode));
         Assert.Equal(["user"], machine.All().Kvs.Select(kv => Bytes.Text(kv.Value)));
         Assert.Equal(["znode"], machine.View.Range(new RangeOp(Znodes)).Kvs.Select(kv => Bytes.Text(kv.Value)));
-        machine.Run(new WriteCommand(new DeleteRangeOp(Bytes.Everything)));
+        machine.Run(new WriteCommand(new DeleteRangeOp(Bytes.AllKeys)));
         Assert.Equal(
             (4L, 0L, 1L),
             (machine.View.Revision, machine.All().Count, machine.View.Range(new RangeOp(Znodes)).Count)
@@ -36,7 +36,7 @@ public class KeySpaceTests
     [Fact]
     public void Revoking_a_lease_deletes_its_keys_in_all_spaces_in_one_revision()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Run(new LeaseGrantCommand(5, 10));
         machine.Run(new WriteCommand(new TxnOp([], [User with { Lease = 5 }, Znode with { Lease = 5 }], [])));
         Assert.Equal(["k"], machine.View.Lease(5)!.Keys.Select(Bytes.Text));
@@ -47,14 +47,14 @@ public class KeySpaceTests
     [Fact]
     public void A_permission_applies_to_only_one_key_space()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         KvCommand[] setup =
         [
             new UserAddCommand("root", null),
             new UserRoleCommand("root", "root", true),
             new UserAddCommand("ann", null),
             new RoleAddCommand("r"),
-            new RoleGrantCommand("r", new Permission(Access.ReadWrite, Bytes.Everything)),
+            new RoleGrantCommand("r", new Permission(Access.ReadWrite, Bytes.AllKeys)),
             new UserRoleCommand("ann", "r", true),
             new AuthSwitchCommand(true),
         ];

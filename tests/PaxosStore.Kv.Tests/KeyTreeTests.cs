@@ -81,10 +81,10 @@ public class KeyTreeTests
                     foreach (var (old, keys) in published)
                     {
                         TreeChecks.AssertValid(old);
-                        Assert.Equal(keys, Walk(old, Bytes.Everything with { Start = default }, long.MaxValue));
+                        Assert.Equal(keys, Walk(old, Bytes.AllKeys with { Start = default }, long.MaxValue));
                         Assert.Equal(
                             keys.Length,
-                            KeyTree.Count(old, Bytes.Everything with { Start = default }, long.MaxValue)
+                            KeyTree.Count(old, Bytes.AllKeys with { Start = default }, long.MaxValue)
                         );
                     }
 

@@ -10,11 +10,11 @@ public class LeaseTests
     [Fact]
     public void A_lease_expires_at_its_deadline_and_deletes_its_keys_in_one_revision()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Run(new LeaseGrantCommand(5, 10));
         machine.Put("b", "v", 5);
         machine.Put("a", "v", 5);
-        using var watcher = machine.State.Watches.Open(new WatchSpec(Bytes.Everything, 0));
+        using var watcher = machine.State.Watches.Open(new WatchSpec(Bytes.AllKeys, 0));
         Assert.Equal(TimeSpan.FromSeconds(10), machine.View.NextLeaseDeadline);
         machine.Tick(9.999);
         Assert.Equal(0, machine.View.Lease(5)!.RemainingSeconds);
@@ -32,7 +32,7 @@ public class LeaseTests
     [Fact]
     public void Log_time_never_moves_backward()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Tick(100);
         machine.Run(new LeaseGrantCommand(5, 10));
         machine.Time = TimeSpan.FromSeconds(3);
@@ -43,7 +43,7 @@ public class LeaseTests
     [Fact]
     public void Keep_alive_resets_the_ttl_and_returns_zero_for_unknown_leases()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Run(new LeaseGrantCommand(5, 10));
         for (var i = 0; i < 5; i++)
         {
@@ -62,7 +62,7 @@ public class LeaseTests
     [Fact]
     public void Leases_expire_in_deadline_then_id_order_with_one_revision_each()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         foreach (var (id, ttl) in new[] { (3L, 5L), (2L, 4L), (1L, 5L), (4L, 5L) })
         {
             machine.Run(new LeaseGrantCommand(id, ttl));
@@ -72,7 +72,7 @@ public class LeaseTests
             }
         }
 
-        using var watcher = machine.State.Watches.Open(new WatchSpec(Bytes.Everything, 0));
+        using var watcher = machine.State.Watches.Open(new WatchSpec(Bytes.AllKeys, 0));
         machine.Tick(60);
         Assert.Equal(
             [("k2", 5L), ("k1", 6L), ("k3", 7L)],
@@ -84,7 +84,7 @@ public class LeaseTests
     [Fact]
     public void A_batch_expires_a_limited_number_of_leases()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.RunAll([.. Enumerable.Range(1, 2500).Select(i => (KvCommand)new LeaseGrantCommand(i, 1))]);
         machine.Tick(1);
         Assert.Equal(1500, machine.View.LeaseIds().Count);
@@ -96,7 +96,7 @@ public class LeaseTests
     [Fact]
     public void A_key_belongs_to_the_lease_of_its_last_put()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Run(new LeaseGrantCommand(1, 10));
         machine.Run(new LeaseGrantCommand(2, 10));
         machine.Put("a", "v", 1);
@@ -118,7 +118,7 @@ public class LeaseTests
     [Fact]
     public void An_unknown_lease_fails_the_whole_transaction()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         KvOp[] ops = [new PutOp(Bytes.Of("a"), default), new PutOp(Bytes.Of("b"), default) { Lease = 9 }];
         Assert.Equal(
             KvErrorCode.LeaseNotFound,
@@ -130,8 +130,8 @@ public class LeaseTests
     [Fact]
     public void Generated_ids_are_positive_unique_and_deterministic()
     {
-        var one = new Machine();
-        var other = new Machine();
+        var one = new StateMachineHarness();
+        var other = new StateMachineHarness();
         var ids = new HashSet<long>();
         for (var i = 0; i < 300; i++)
         {
@@ -148,7 +148,7 @@ public class LeaseTests
     [Fact]
     public void A_huge_time_to_live_does_not_overflow()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Tick(1000);
         machine.Run(new LeaseGrantCommand(1, long.MaxValue));
         machine.Run(new LeaseGrantCommand(2, long.MinValue));

@@ -19,7 +19,7 @@ public class ModelTests
             .Sample(
                 (batches, queries) =>
                 {
-                    var machine = new Machine();
+                    var machine = new StateMachineHarness();
                     var model = new NaiveModel();
                     var oldViews = new List<(KvView View, string[] Answers)>();
                     foreach (var (seconds, commands) in batches)
@@ -93,12 +93,12 @@ public class ModelTests
         }
     }
 
-    private static void CompareWatchers(Machine machine, NaiveModel model)
+    private static void CompareWatchers(StateMachineHarness machine, NaiveModel model)
     {
         for (var start = 1; start <= model.Revision; start++)
         {
             var spec = new WatchSpec(
-                (start % 2 == 0 ? Bytes.Everything : Bytes.Range("a", "b")) with
+                (start % 2 == 0 ? Bytes.AllKeys : Bytes.Range("a", "b")) with
                 {
                     Space = (KeySpace)(start % 3 / 2),
                 },
@@ -197,7 +197,7 @@ public class ModelTests
             .Sample(
                 (batches, compare, success, failure) =>
                 {
-                    var machine = new Machine();
+                    var machine = new StateMachineHarness();
                     foreach (var (_, commands) in batches)
                     {
                         machine.RunAll(commands);
@@ -231,7 +231,7 @@ public class ModelTests
     {
         var put = new PutOp(Bytes.Of("a"), Bytes.Of("v"));
         var nested = new TxnOp([], [], ImmutableArray.Create<KvOp>(put));
-        var view = new Machine().View;
+        var view = new StateMachineHarness().View;
         Assert.Throws<InvalidOperationException>(() =>
             view.Evaluate(new TxnOp([], [], ImmutableArray.Create<KvOp>(nested)))
         );

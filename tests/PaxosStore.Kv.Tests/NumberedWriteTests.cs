@@ -8,7 +8,7 @@ namespace PaxosStore.Kv.Tests;
 
 public class NumberedWriteTests
 {
-    private Machine _machine = new();
+    private StateMachineHarness _machine = new();
 
     public NumberedWriteTests() => _machine.Run(new RegisterClientCommand(1));
 

@@ -12,8 +12,8 @@ public class PinTests
     [Fact]
     public async Task A_snapshot_of_a_pinned_view_is_complete_despite_concurrent_compactions()
     {
-        var busy = new Machine();
-        var idle = new Machine();
+        var busy = new StateMachineHarness();
+        var idle = new StateMachineHarness();
         for (var i = 0; i < 3_000; i++)
         {
             foreach (var machine in new[] { busy, idle })
@@ -89,7 +89,7 @@ public class PinTests
     [Fact]
     public void Compacted_history_is_freed_between_batches()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         for (var i = 0; i < 3_000; i++)
         {
             machine.Put("k" + (i % 50), "v" + i);
@@ -117,7 +117,7 @@ public class PinTests
     [Fact]
     public void A_view_reports_whether_it_retains_compacted_history()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         for (var i = 0; i < 100; i++)
         {
             machine.Put("k", "v" + i);
@@ -144,7 +144,7 @@ public class PinTests
     [Fact]
     public void A_snapshot_of_an_unpinned_view_fails_if_its_history_is_trimmed()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         for (var i = 0; i < 2_000; i++)
         {
             machine.Put("k" + (i % 50), "v" + i);
@@ -174,8 +174,8 @@ public class PinTests
             .Sample(
                 (batches, pinActions) =>
                 {
-                    var pinned = new Machine();
-                    var unpinned = new Machine();
+                    var pinned = new StateMachineHarness();
+                    var unpinned = new StateMachineHarness();
                     var pins = new Queue<KvPin>();
                     for (var i = 0; i < batches.Length; i++)
                     {
@@ -216,7 +216,7 @@ public class PinTests
     [Fact]
     public async Task Pins_taken_during_compaction_stay_valid()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         for (var i = 0; i < 200; i++)
         {
             machine.Put("k" + (i % 20), "v");

@@ -14,7 +14,7 @@ public sealed class QuotaTests
     private static readonly Retention Automatic = new(TimeSpan.FromMinutes(5));
     private static readonly string Large = new('v', 50_000);
 
-    private readonly Machine _machine = new();
+    private readonly StateMachineHarness _machine = new();
 
     [Fact]
     public void History_never_fills_a_store_that_compacts_automatically()

@@ -36,7 +36,7 @@ public class ReadBackPropertyTests
     [InlineData(typeof(ZnodeOp))]
     public void Every_command_and_operation_has_a_generator(Type baseType)
     {
-        var generator = new CommandGenerator(new Random(1), new Machine());
+        var generator = new CommandGenerator(new Random(1), new StateMachineHarness());
 
         Assert.All(CommandGenerator.Subtypes(baseType), type => Assert.IsType(type, generator.Next(type)));
     }
@@ -54,7 +54,7 @@ public class ReadBackPropertyTests
         Assert.True(accepted.Count > states, $"Only {accepted.Count} commands were accepted.");
     }
 
-    internal static KvView AssertReadsBack(Machine machine)
+    internal static KvView AssertReadsBack(StateMachineHarness machine)
     {
         AssertSnapshotReadsBack(machine.View);
         var restored = BackupTests.Read(BackupTests.Write(machine.State)).View;
@@ -64,7 +64,7 @@ public class ReadBackPropertyTests
 
     private static void RunHistory(int seed, List<Type> accepted)
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         var generator = new CommandGenerator(new Random(seed), machine);
         if (!generator.OneIn(5))
         {
@@ -91,7 +91,7 @@ public class ReadBackPropertyTests
         }
     }
 
-    private static void Populate(Machine machine) =>
+    private static void Populate(StateMachineHarness machine) =>
         machine.RunAll([
             new ZnodeConnectCommand(0, Bytes.Of("a"), 90_000),
             ExtremeCommandTests.RegisterNode,

@@ -12,7 +12,7 @@ public class ReadBackTests
     [Fact]
     public void A_lease_with_the_smallest_id_round_trips()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Run(new LeaseGrantCommand(long.MinValue, 86_400));
         machine.Put("key", "value", long.MinValue);
 

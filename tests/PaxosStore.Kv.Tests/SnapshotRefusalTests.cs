@@ -21,7 +21,7 @@ public class SnapshotRefusalTests
     // The state has a client session with results, users, roles and a token, among other things.
     private static SnapshotDraft Draft()
     {
-        var machine = new Machine { Time = TimeSpan.FromSeconds(10) };
+        var machine = new StateMachineHarness { Time = TimeSpan.FromSeconds(10) };
         machine.Run(new LeaseGrantCommand(6, 60));
         SnapshotTests.Fill(machine);
         machine.Run(new RoleAddCommand("root"));
@@ -129,7 +129,7 @@ public class SnapshotRefusalTests
             d =>
                 d.Records.Insert(
                     d.Find(SnapshotTag.Member),
-                    Record(SnapshotTag.Session, w => Session(w, 0, 0, Machine.Client - 1))
+                    Record(SnapshotTag.Session, w => Session(w, 0, 0, StateMachineHarness.Client - 1))
                 ),
             "client sessions are not in order"
         ),
@@ -255,7 +255,7 @@ public class SnapshotRefusalTests
         var draft = Draft();
         draft.Replace(SnapshotTag.Session, w => Session(w, 0, TimeSpan.FromSeconds(10).Ticks));
         draft.Records.Insert(draft.Find(SnapshotTag.Member), Result(ClientSession.MaxResults - 1));
-        var session = Bytes.Restore(draft.ToBytes()).View.Sessions[Machine.Client];
+        var session = Bytes.Restore(draft.ToBytes()).View.Sessions[StateMachineHarness.Client];
         Assert.Equal(
             (TimeSpan.FromSeconds(10), Refusal),
             (session.LastUsed, session.Find(ClientSession.MaxResults - 1))
@@ -369,7 +369,7 @@ public class SnapshotRefusalTests
         long lease = 0
     )
     {
-        var made = new KeyVersion(Bytes.Inner(key), Bytes.Of(value), revision, isTombstone: false)
+        var made = new KeyVersion(Bytes.InternalKey(key), Bytes.Of(value), revision, isTombstone: false)
         {
             CreateRevision = created,
             Version = version,
@@ -390,7 +390,7 @@ public class SnapshotRefusalTests
         ByteWriter writer,
         long acknowledgedBelow,
         long lastUsedTicks,
-        ulong id = Machine.Client
+        ulong id = StateMachineHarness.Client
     )
     {
         writer.Fixed64(id);

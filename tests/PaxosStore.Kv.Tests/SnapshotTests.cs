@@ -20,7 +20,7 @@ public class SnapshotTests
             .Sample(
                 (before, after, chunkBytes, pieces) =>
                 {
-                    var machine = new Machine();
+                    var machine = new StateMachineHarness();
                     foreach (var batch in before)
                     {
                         Run(machine, batch);
@@ -46,14 +46,14 @@ public class SnapshotTests
                 threads: 2
             );
 
-    private static List<string> Run(Machine machine, (int Seconds, KvCommand[] Commands) batch, bool repeat = false)
+    private static List<string> Run(StateMachineHarness machine, (int Seconds, KvCommand[] Commands) batch, bool repeat = false)
     {
         machine.Time += TimeSpan.FromSeconds(batch.Seconds);
         var applied = repeat ? machine.Repeat(15) : machine.RunAll(batch.Commands);
         return [.. applied.Select(a => $"{a.ClientId} {a.RequestNumber} {a.Repeat} {Bytes.Hex(a.Result)}")];
     }
 
-    private static void CompareStates(Machine one, Machine other)
+    private static void CompareStates(StateMachineHarness one, StateMachineHarness other)
     {
         var view = one.View;
         var copy = other.View;
@@ -123,7 +123,7 @@ public class SnapshotTests
     [Fact]
     public void Chunks_have_the_requested_size_and_large_values_span_several_chunks()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         var value = new byte[100_000];
         for (var i = 0; i < value.Length; i++)
         {
@@ -143,7 +143,7 @@ public class SnapshotTests
     [Fact]
     public void The_hash_covers_every_byte_at_any_chunk_size()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         for (var i = 0; i < 20; i++)
         {
             machine.Put("k" + i, "value " + i);
@@ -162,7 +162,7 @@ public class SnapshotTests
     [Fact]
     public void The_header_identifies_the_state()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         for (var i = 0; i < 5; i++)
         {
             machine.Put("k" + (i % 2), "v");
@@ -209,7 +209,7 @@ public class SnapshotTests
     [Fact]
     public void A_snapshot_matches_its_golden_bytes()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         Fill(machine);
         var bytes = Bytes.Snapshot(machine.View);
         Assert.Equal(Golden, Convert.ToHexString(bytes));
@@ -219,7 +219,7 @@ public class SnapshotTests
     /// <summary>
     /// Fills a machine with a small sample: revisions 2 to 5, compacted at 4, with a lease, a member and an alarm.
     /// </summary>
-    internal static void Fill(Machine machine)
+    internal static void Fill(StateMachineHarness machine)
     {
         machine.Run(new LeaseGrantCommand(5, 60));
         machine.Put("a", "1", lease: 5);
@@ -242,7 +242,7 @@ public class SnapshotTests
 
     private static byte[] Sample()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Run(new LeaseGrantCommand(5, 60));
         for (var i = 0; i < 20; i++)
         {
@@ -316,7 +316,7 @@ public class SnapshotTests
     [Fact]
     public void A_restore_bumps_the_revision_and_drops_members_alarms_and_client_sessions()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Run(new LeaseGrantCommand(5, 60));
         machine.Put("a", "1", lease: 5);
         machine.Put("b", "1");
@@ -342,7 +342,7 @@ public class SnapshotTests
         Assert.Equal(gone, Watch(one, compacted - 1));
         foreach (var client in new[] { one, other })
         {
-            var read = client.View.Range(new RangeOp(Bytes.Everything) { Revision = compacted });
+            var read = client.View.Range(new RangeOp(Bytes.AllKeys) { Revision = compacted });
             Assert.Equal(["a", "b"], read.Kvs.Select(kv => Bytes.Text(kv.Key)));
             Assert.Equal((3L, 4L, 2L), (read.Kvs[1].CreateRevision, read.Kvs[1].ModRevision, read.Kvs[1].Version));
         }
@@ -351,14 +351,14 @@ public class SnapshotTests
         var slot = one.View.AppliedSlot;
         ReadOnlyMemory<byte>[] commands =
         [
-            CommandCodec.Encode(Machine.Client, 900, 0, new WriteCommand(new PutOp(Bytes.Of("x"), default))),
+            CommandCodec.Encode(StateMachineHarness.Client, 900, 0, new WriteCommand(new PutOp(Bytes.Of("x"), default))),
             CommandCodec.Encode(8, 0, 0, new OpenClientSessionCommand()),
             CommandCodec.Encode(8, 1, 0, new WriteCommand(new PutOp(Bytes.Of("b"), Bytes.Of("3")))),
         ];
         var applied = one.Apply(new LogBatch(slot + 1, 1, TimeSpan.Zero, 0, commands));
         Assert.Equal(KvErrorCode.ClientSessionExpired, ((RefusedResult)applied[0].Result).Code);
         Assert.Equal(compacted + 1, applied[2].Result.Revision);
-        using var watcher = one.Watches.Open(new WatchSpec(Bytes.Everything, compacted));
+        using var watcher = one.Watches.Open(new WatchSpec(Bytes.AllKeys, compacted));
         var change = Assert.Single(watcher.TryRead(1000).Events);
         Assert.Equal(("3", "2"), (Bytes.Text(change.Kv.Value), Bytes.Text(change.Previous!.Value)));
         Assert.Equal(3, change.Kv.Version);
@@ -366,7 +366,7 @@ public class SnapshotTests
         // The second restored node reaches the same state.
         other.Apply(new LogBatch(slot + 1, 1, TimeSpan.Zero, 0, commands));
         Assert.Equal(Bytes.Digest(one.View), Bytes.Digest(other.View));
-        Assert.Equal(3, one.View.Range(new RangeOp(Bytes.Everything) { CountOnly = true }).Count + 1);
+        Assert.Equal(3, one.View.Range(new RangeOp(Bytes.AllKeys) { CountOnly = true }).Count + 1);
         Assert.Equal(Bytes.Digest(one.View), Bytes.Digest(Bytes.Restore(Bytes.Snapshot(one.View)).View));
     }
 

@@ -7,7 +7,7 @@ namespace PaxosStore.Kv.Tests;
 /// <summary>Callers can wait for events and for a revision.</summary>
 public class WaitingTests
 {
-    private readonly Machine _machine = new();
+    private readonly StateMachineHarness _machine = new();
 
     private static CancellationToken TimeoutToken => new CancellationTokenSource(TimeSpan.FromSeconds(30)).Token;
 

@@ -10,7 +10,7 @@ namespace PaxosStore.Kv.Tests;
 /// </summary>
 public sealed class WatchProgressTests
 {
-    private readonly Machine _machine = new();
+    private readonly StateMachineHarness _machine = new();
 
     /// <summary>
     /// Every five minutes, Kubernetes compacts to the revision of five minutes ago. Periodic auto-compaction does the

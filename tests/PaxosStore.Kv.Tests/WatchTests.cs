@@ -9,7 +9,7 @@ namespace PaxosStore.Kv.Tests;
 public class WatchTests
 {
     private static IKvWatcher Open(
-        Machine machine,
+        StateMachineHarness machine,
         KeyRange range,
         long start = 0,
         bool puts = true,
@@ -19,7 +19,7 @@ public class WatchTests
     [Fact]
     public void A_watcher_without_a_start_revision_gets_new_events_and_one_signal_per_read()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         machine.Put("a", "1");
         using var watcher = Open(machine, KeyRange.SingleKey(Bytes.Of("a")));
         var woken = 0;
@@ -44,8 +44,8 @@ public class WatchTests
     [Fact]
     public void A_watcher_with_a_future_start_revision_waits_for_that_revision()
     {
-        var machine = new Machine();
-        using var watcher = Open(machine, Bytes.Everything, 6);
+        var machine = new StateMachineHarness();
+        using var watcher = Open(machine, Bytes.AllKeys, 6);
         var woken = 0;
         watcher.OnReady(() => woken++);
         for (var revision = 2; revision <= 5; revision++)
@@ -67,8 +67,8 @@ public class WatchTests
     [Fact]
     public void The_events_of_a_transaction_are_delivered_together_and_in_order()
     {
-        var machine = new Machine();
-        using var watcher = Open(machine, Bytes.Everything);
+        var machine = new StateMachineHarness();
+        using var watcher = Open(machine, Bytes.AllKeys);
         KvOp[] ops =
         [
             new PutOp(Bytes.Of("b"), new byte[500]),
@@ -88,9 +88,9 @@ public class WatchTests
     }
 
     [Fact]
-    public void An_idle_watcher_survives_compaction_and_a_slow_watcher_gets_Compacted()
+    public void An_idle_watcher_survives_compaction_and_a_slow_watcher_fails_with_a_Compacted_error()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         using var idle = Open(machine, KeyRange.SingleKey(Bytes.Of("quiet")));
         using var slow = Open(machine, KeyRange.SingleKey(Bytes.Of("busy")));
         for (var i = 0; i < 10; i++)
@@ -109,9 +109,9 @@ public class WatchTests
     [Fact]
     public void Filters_drop_events_without_holding_back_the_cursor()
     {
-        var machine = new Machine();
-        using var deletes = Open(machine, Bytes.Everything, puts: false);
-        using var puts = Open(machine, Bytes.Everything, deletes: false);
+        var machine = new StateMachineHarness();
+        using var deletes = Open(machine, Bytes.AllKeys, puts: false);
+        using var puts = Open(machine, Bytes.AllKeys, deletes: false);
         var woken = 0;
         deletes.OnReady(() => woken++);
         machine.Put("a", "v");
@@ -129,11 +129,11 @@ public class WatchTests
     [Fact]
     public void A_late_signal_does_not_skip_later_events()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         using var watcher = (KvWatcher)Open(machine, KeyRange.SingleKey(Bytes.Of("a")), 1);
         machine.Put("a", "1");
         Assert.Single(watcher.TryRead(100).Events);
-        Assert.True(watcher.Wake(KeyTree.Find(machine.View.Root, Bytes.Inner("a"))!));
+        Assert.True(watcher.Wake(KeyTree.Find(machine.View.Root, Bytes.InternalKey("a"))!));
         machine.Put("a", "2");
         Assert.True(watcher.TryRead(100) is { CaughtUp: true, Events.Count: 1, Revision: 3 });
         Assert.Empty(watcher.TryRead(100).Events);
@@ -142,7 +142,7 @@ public class WatchTests
     [Fact]
     public void A_disposed_watcher_is_unregistered_and_not_signaled()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         var calls = 0;
         var watchers = new List<IKvWatcher>();
         for (var i = 0; i < 100; i++)
@@ -178,9 +178,9 @@ public class WatchTests
     public void A_write_signals_exactly_the_watchers_of_its_key() =>
         Gen.Select(Gens.Range.Array[0, 30], Gens.Key.Array[1, 5], Gen.Int[1, 4])
             .Sample(
-                (ranges, keys, every) =>
+                (ranges, keys, disposeEveryNth) =>
                 {
-                    var machine = new Machine();
+                    var machine = new StateMachineHarness();
                     var woken = new int[ranges.Length];
                     var watchers = new IKvWatcher[ranges.Length];
                     for (var i = 0; i < ranges.Length; i++)
@@ -190,7 +190,7 @@ public class WatchTests
                         watchers[i].OnReady(() => woken[me]++);
                     }
 
-                    for (var i = 0; i < ranges.Length; i += every)
+                    for (var i = 0; i < ranges.Length; i += disposeEveryNth)
                     {
                         watchers[i].Dispose();
                     }
@@ -203,7 +203,7 @@ public class WatchTests
                     for (var i = 0; i < ranges.Length; i++)
                     {
                         var expected =
-                            i % every != 0
+                            i % disposeEveryNth != 0
                             && ranges[i].Space == KeySpace.User
                             && keys.Any(key => ranges[i].Contains(key.Span))
                                 ? 1
@@ -216,14 +216,14 @@ public class WatchTests
             );
 
     /// <summary>
-    /// Watchers open, read with small buffers, idle and close while the state machine applies batches. Each gets
-    /// exactly the events of its keys from its start on, in order, and no revision is split. No progress notification
-    /// is ahead of its events.
+    /// While batches are applied, the test opens watchers, reads from them with small buffers, leaves them idle and
+    /// closes them. Each watcher must receive exactly its keys' events, in order, beginning at its start revision. No
+    /// revision may span two reads. A watcher never reports a revision before it has delivered that revision's events.
     /// </summary>
     [Fact]
     public async Task Watchers_miss_no_events_during_concurrent_writes()
     {
-        var machine = new Machine();
+        var machine = new StateMachineHarness();
         const int Puts = 20_000;
         const int Keys = 7;
         var readers = Enumerable

@@ -22,7 +22,7 @@ public class ZnodeTests
     ];
 
     private readonly ZnodeSession _session;
-    private Machine _machine = new();
+    private StateMachineHarness _machine = new();
 
     public ZnodeTests() =>
         _session = ((ZnodeConnectResult)_machine.Run(new ZnodeConnectCommand(0, Bytes.Of("secret"), 9_500))).Session;
@@ -80,7 +80,7 @@ public class ZnodeTests
     public void Stored_records_match_their_golden_bytes()
     {
         AssertWrite(Create("/a", "v", CreateMode.Ttl) with { TtlMs = 300 });
-        var stored = _machine.View.Range(new RangeOp(Bytes.Everything with { Space = KeySpace.Znodes })).Kvs;
+        var stored = _machine.View.Range(new RangeOp(Bytes.AllKeys with { Space = KeySpace.Znodes })).Kvs;
         Assert.Equal(
             ["632F=0204", "6E0061=01010176010606D60FD60F000000D80400", $"73{_session.Id:X16}=736563726574", "742F61="],
             stored.Select(kv => $"{Convert.ToHexString(kv.Key.Span)}={Convert.ToHexString(kv.Value.Span)}")
@@ -113,7 +113,7 @@ public class ZnodeTests
             );
         }
 
-        _machine.Run(new WriteCommand(new DeleteRangeOp(Bytes.Everything)));
+        _machine.Run(new WriteCommand(new DeleteRangeOp(Bytes.AllKeys)));
         Assert.Equal(before.Checksum, _machine.View.Checksum);
     }
 

@@ -10,7 +10,7 @@ public sealed class AddressTests
     [Fact]
     public void The_peer_address_is_taken_from_the_nodes_entry_in_the_cluster()
     {
-        var node = Load.From("--name=n2", "--initial-cluster", Three).Node;
+        var node = TestOptions.From("--name=n2", "--initial-cluster", Three).Node;
 
         Assert.Equal(22380, node.AdvertisePeerUrl.Port);
         Assert.Equal(22380, node.ListenPeerUrl.Port);
@@ -19,7 +19,7 @@ public sealed class AddressTests
     [Fact]
     public void The_peer_listen_address_matches_the_advertised_address()
     {
-        var node = Load.From("--listen-peer-urls", "http://127.0.0.1:12380").Node;
+        var node = TestOptions.From("--listen-peer-urls", "http://127.0.0.1:12380").Node;
 
         Assert.Equal(12380, node.AdvertisePeerUrl.Port);
     }
@@ -31,17 +31,17 @@ public sealed class AddressTests
 
         Assert.Contains(
             "--listen-peer-urls http://0.0.0.0:2380",
-            Load.ErrorOf("--initial-advertise-peer-urls", peer),
+            TestOptions.GetError("--initial-advertise-peer-urls", peer),
             StringComparison.Ordinal
         );
-        var node = Load.From("--initial-advertise-peer-urls", peer, "--listen-peer-urls=http://0.0.0.0:2380").Node;
+        var node = TestOptions.From("--initial-advertise-peer-urls", peer, "--listen-peer-urls=http://0.0.0.0:2380").Node;
         Assert.Equal("db1.example", node.AdvertisePeerUrl.Host);
     }
 
     [Fact]
     public void The_client_listen_address_is_advertised()
     {
-        var node = Load.From("--listen-client-urls=http://127.0.0.1:12379").Node;
+        var node = TestOptions.From("--listen-client-urls=http://127.0.0.1:12379").Node;
 
         Assert.Equal(["http://127.0.0.1:12379/"], node.AdvertiseClientUrls.Select(url => url.ToString()));
     }
@@ -49,7 +49,7 @@ public sealed class AddressTests
     [Fact]
     public void A_wildcard_client_address_is_advertised_with_the_peer_host()
     {
-        var options = Load.From(
+        var options = TestOptions.From(
             "--listen-client-urls=http://0.0.0.0:2379",
             "--initial-advertise-peer-urls=http://10.1.2.3:2380"
         );
@@ -63,7 +63,7 @@ public sealed class AddressTests
     [InlineData("[::]")]
     public void A_wildcard_is_advertised_as_a_reachable_address_with_one_warning(string every)
     {
-        var options = Load.From(
+        var options = TestOptions.From(
             $"--listen-client-urls=http://{every}:2379",
             $"--advertise-client-urls=http://{every}:2379/",
             $"--listen-peer-urls=http://{every}:2380",
@@ -94,7 +94,7 @@ public sealed class AddressTests
     [Fact]
     public void The_address_in_the_initial_cluster_is_advertised_to_members_and_clients()
     {
-        var options = Load.From(
+        var options = TestOptions.From(
             "--name=n1",
             "--initial-cluster=n1=http://db1:2380,n2=http://db2:2380",
             "--listen-peer-urls=http://0.0.0.0:2380",
@@ -115,7 +115,7 @@ public sealed class AddressTests
     [Fact]
     public void The_advertised_address_replaces_this_nodes_wildcard_in_the_initial_cluster()
     {
-        var node = Load.From(
+        var node = TestOptions.From(
             "--name=n1",
             "--initial-cluster=n1=http://0.0.0.0:2380,n2=http://10.0.0.2:2380",
             "--initial-advertise-peer-urls=http://10.0.0.1:2380"
@@ -129,13 +129,13 @@ public sealed class AddressTests
     public void A_wildcard_for_another_member_is_rejected() =>
         Assert.Equal(
             "--initial-cluster: 'n2=http://0.0.0.0:2380' is a wildcard address; specify a reachable address for n2",
-            Load.ErrorOf("--name=n1", "--initial-cluster=n1=http://10.0.0.1:2380,n2=http://0.0.0.0:2380")
+            TestOptions.GetError("--name=n1", "--initial-cluster=n1=http://10.0.0.1:2380,n2=http://0.0.0.0:2380")
         );
 
     [Fact]
     public void A_wildcard_prefers_the_listen_address_to_a_detected_address()
     {
-        var options = Load.From(
+        var options = TestOptions.From(
             "--listen-client-urls=http://127.0.0.1:2379,http://10.0.0.1:2379",
             "--advertise-client-urls=http://0.0.0.0:2379",
             "--listen-peer-urls=http://127.0.0.1:2380",
@@ -144,7 +144,7 @@ public sealed class AddressTests
 
         Assert.Equal("10.0.0.1", Assert.Single(options.Node.AdvertiseClientUrls).Host);
         Assert.Equal("127.0.0.1", options.Node.AdvertisePeerUrl.Host);
-        var local = Load.From(
+        var local = TestOptions.From(
             "--initial-advertise-peer-urls=http://10.0.0.1:2380",
             "--advertise-client-urls=http://0.0.0.0:2379"
         ).Node;
@@ -154,7 +154,7 @@ public sealed class AddressTests
     [Fact]
     public void One_of_several_peer_addresses_is_used_and_the_others_are_reported()
     {
-        var options = Load.From(
+        var options = TestOptions.From(
             "--name=n1",
             "--listen-peer-urls=http://127.0.0.1:2380,http://10.0.0.1:2380,http://10.0.0.1:7001",
             "--initial-advertise-peer-urls=http://10.0.0.1:7001,http://10.0.0.1:2380",
@@ -169,7 +169,7 @@ public sealed class AddressTests
         Assert.Equal(2, options.Node.InitialCluster.Count);
         Assert.Equal(2, options.Notices.Count);
         Assert.Empty(
-            Load.From(
+            TestOptions.From(
                 "--listen-peer-urls=http://127.0.0.1:2380,http://0.0.0.0:2380",
                 "--initial-advertise-peer-urls=http://127.0.0.1:2380"
             ).Notices
@@ -184,14 +184,14 @@ public sealed class AddressTests
     public void An_address_that_another_one_covers_is_not_listened_on_twice(string flag, params string[] listened) =>
         Assert.Equal(
             listened,
-            Load.From("--listen-client-urls", flag, "--advertise-client-urls=http://10.0.0.1:2379")
+            TestOptions.From("--listen-client-urls", flag, "--advertise-client-urls=http://10.0.0.1:2379")
                 .Node.ListenClientUrls.Select(url => url.ToString())
         );
 
     [Fact]
     public void Two_names_for_one_address_do_not_conflict()
     {
-        var node = Load.From(
+        var node = TestOptions.From(
             "--initial-advertise-peer-urls=http://127.0.0.1:2380",
             "--initial-cluster=default=http://localhost:2380"
         ).Node;
@@ -207,7 +207,7 @@ public sealed class AddressTests
     [InlineData("--advertise-client-urls=http://10.0.0.1:2379", null)]
     public void A_loopback_client_address_in_a_multi_machine_cluster_causes_a_warning(string flag, string? warning)
     {
-        var notices = Load.From(
+        var notices = TestOptions.From(
             flag,
             "--name=n1",
             "--initial-cluster=n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380"
@@ -227,7 +227,7 @@ public sealed class AddressTests
     public void A_loopback_peer_address_in_a_multi_machine_cluster_causes_a_warning() =>
         Assert.Contains(
             "members on other machines can't reach n2 at http://localhost:2380",
-            Load.From(
+            TestOptions.From(
                     "--name=n1",
                     "--initial-cluster=n1=http://10.0.0.1:2380,n2=http://localhost:2380",
                     "--advertise-client-urls=http://10.0.0.1:2379"
@@ -243,6 +243,6 @@ public sealed class AddressTests
     public void Only_the_client_ports_serve_http_unless_others_are_given(params string[] flagAndAddresses) =>
         Assert.Equal(
             flagAndAddresses.Skip(1),
-            Load.From([.. flagAndAddresses.Take(1)]).Get(OptionTable.ListenHttpUrls).Select(url => url.Authority)
+            TestOptions.From([.. flagAndAddresses.Take(1)]).Get(OptionTable.ListenHttpUrls).Select(url => url.Authority)
         );
 }

@@ -4,7 +4,7 @@ namespace PaxosStore.Server.Tests;
 
 public sealed class BadInputTests
 {
-    private const string Three = "n1=http://127.0.0.1:2380,n2=http://127.0.0.1:22380,n3=http://127.0.0.1:32380";
+    private const string ThreeMemberCluster = "n1=http://127.0.0.1:2380,n2=http://127.0.0.1:22380,n3=http://127.0.0.1:32380";
 
     [Theory]
     [InlineData("--nmae", "unknown flag --nmae; did you mean --name?")]
@@ -17,7 +17,7 @@ public sealed class BadInputTests
     [InlineData("start", "'start' is not a flag; options are written --flag value or --flag=value")]
     [InlineData("--", "'--' is not a flag; options are written --flag value or --flag=value")]
     public void An_unknown_argument_gets_a_suggestion(string argument, string message) =>
-        Assert.Equal(message, Load.ErrorOf(argument));
+        Assert.Equal(message, TestOptions.GetError(argument));
 
     [Theory]
     [InlineData("--name", "", "--name: '' is invalid; expected a name")]
@@ -84,13 +84,13 @@ public sealed class BadInputTests
     )]
     [InlineData("--listen-client-urls", "http://127.0.0.1:2379/v3", "is invalid")]
     [InlineData("--initial-cluster", "http://127.0.0.1:2380", "expected members as name=url")]
-    public void An_invalid_value_error_names_the_flag_the_value_and_the_expected_format(
+    public void The_error_for_an_invalid_value_includes_flag_and_value_and_expected_format(
         string flag,
         string value,
         string message
     )
     {
-        var error = Load.ErrorOf(flag, value);
+        var error = TestOptions.GetError(flag, value);
 
         Assert.StartsWith(flag + ":", error, StringComparison.Ordinal);
         Assert.Contains(message, error, StringComparison.Ordinal);
@@ -100,14 +100,14 @@ public sealed class BadInputTests
     [InlineData("--name")]
     [InlineData("--name", "--log-level=info")]
     public void A_flag_without_its_value_says_what_is_missing(params string[] arguments) =>
-        Assert.StartsWith("--name needs a value: a name", Load.ErrorOf(arguments), StringComparison.Ordinal);
+        Assert.StartsWith("--name needs a value: a name", TestOptions.GetError(arguments), StringComparison.Ordinal);
 
     [Fact]
     public void A_bad_value_in_the_environment_names_the_variable()
     {
         var environment = new Dictionary<string, string> { ["ETCD_HEARTBEAT_INTERVAL"] = "often" };
 
-        var error = Assert.Throws<NodeStartupException>(() => Load.With(environment)).Message;
+        var error = Assert.Throws<NodeStartupException>(() => TestOptions.With(environment)).Message;
 
         Assert.StartsWith("environment variable ETCD_HEARTBEAT_INTERVAL: 'often'", error, StringComparison.Ordinal);
     }
@@ -135,7 +135,7 @@ public sealed class BadInputTests
     {
         using var file = new TemporaryFile(text);
 
-        var error = Load.ErrorOf("--config-file", file.Path);
+        var error = TestOptions.GetError("--config-file", file.Path);
 
         Assert.StartsWith(file.Path, error, StringComparison.Ordinal);
         Assert.Contains(message, error, StringComparison.Ordinal);
@@ -145,7 +145,7 @@ public sealed class BadInputTests
     [Fact]
     public void A_missing_file_is_named_in_the_error()
     {
-        var error = Load.ErrorOf("--config-file", "/no/such/file.conf");
+        var error = TestOptions.GetError("--config-file", "/no/such/file.conf");
 
         Assert.StartsWith("--config-file: can't read /no/such/file.conf:", error, StringComparison.Ordinal);
     }
@@ -157,21 +157,21 @@ public sealed class BadInputTests
             "# { \" http://x ${HOME}\npaxosstore { // }\n  initial-cluster-token = \"a{b#c//d\" # \"\n}\n"
         );
 
-        Assert.Equal("a{b#c//d", Load.From("--config-file", file.Path).Node.ClusterToken);
+        Assert.Equal("a{b#c//d", TestOptions.From("--config-file", file.Path).Node.ClusterToken);
     }
 
     [Fact]
     public void A_retention_must_fit_its_mode() =>
         Assert.Equal(
             "--auto-compaction-retention: '30m' is invalid; expected a number of revisions such as 1000",
-            Load.ErrorOf("--auto-compaction-mode=revision", "--auto-compaction-retention=30m")
+            TestOptions.GetError("--auto-compaction-mode=revision", "--auto-compaction-retention=30m")
         );
 
     [Fact]
     public void A_switch_is_true_or_false() =>
         Assert.Equal(
             "--strict-reconfig-check: 'maybe' is invalid; expected true or false",
-            Load.ErrorOf("--strict-reconfig-check=maybe")
+            TestOptions.GetError("--strict-reconfig-check=maybe")
         );
 
     [Theory]
@@ -179,13 +179,13 @@ public sealed class BadInputTests
     [InlineData("n1", "http://127.0.0.1:9999", "http://127.0.0.1:9999")]
     public void A_node_must_be_in_the_cluster_under_its_own_peer_url(string name, string? advertised, string mentioned)
     {
-        string[] flags = ["--name", name, "--initial-cluster", Three];
+        string[] flags = ["--name", name, "--initial-cluster", ThreeMemberCluster];
         if (advertised is not null)
         {
             flags = [.. flags, "--initial-advertise-peer-urls", advertised];
         }
 
-        var error = Load.ErrorOf(flags);
+        var error = TestOptions.GetError(flags);
 
         Assert.Contains("initial-cluster", error, StringComparison.Ordinal);
         Assert.Contains(mentioned, error, StringComparison.Ordinal);
@@ -200,13 +200,13 @@ public sealed class BadInputTests
 
         if (fine)
         {
-            Load.From(flags);
+            TestOptions.From(flags);
         }
         else
         {
             Assert.Contains(
                 "must be at least 5 times heartbeat-interval",
-                Load.ErrorOf(flags),
+                TestOptions.GetError(flags),
                 StringComparison.Ordinal
             );
         }
@@ -234,7 +234,7 @@ public sealed class BadInputTests
         "--listen-http-urls and --listen-peer-urls both use port 2380"
     )]
     public void Two_listeners_may_not_share_a_port(string flag, string url, string message) =>
-        Assert.Contains(message, Load.ErrorOf(flag, url), StringComparison.Ordinal);
+        Assert.Contains(message, TestOptions.GetError(flag, url), StringComparison.Ordinal);
 
     [Fact]
     public async Task Invalid_options_exit_with_code_2_and_point_to_the_help()

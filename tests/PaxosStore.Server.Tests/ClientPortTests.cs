@@ -247,7 +247,7 @@ public sealed class ClientPortTests : IDisposable
             scheme == "https" && !flags.Contains("--auto-tls")
                 ? [$"--cert-file={At("server.crt")}", $"--key-file={At("server.key")}"]
                 : [];
-        var options = Load.From([$"--listen-client-urls={url}", .. files, .. flags]);
+        var options = TestOptions.From([$"--listen-client-urls={url}", .. files, .. flags]);
         var tls = new ClientCertificates(options, _log, TimeProvider.System);
         tls.Open();
         var ownProtocolPort = FreePorts.One();
@@ -292,11 +292,11 @@ public sealed class ClientPortTests : IDisposable
     /// </summary>
     private static async Task EchoAsync(ConnectionContext connection)
     {
-        var heard = await connection.Transport.Input.ReadAsync();
+        var received = await connection.Transport.Input.ReadAsync();
         var answer =
-            $"{Encoding.ASCII.GetString(heard.Buffer)} "
+            $"{Encoding.ASCII.GetString(received.Buffer)} "
             + $"{connection.Features.Get<ITlsConnectionFeature>()?.ClientCertificate?.Subject}";
-        connection.Transport.Input.AdvanceTo(heard.Buffer.End);
+        connection.Transport.Input.AdvanceTo(received.Buffer.End);
         await connection.Transport.Output.WriteAsync(Encoding.ASCII.GetBytes(answer));
     }
 

@@ -141,7 +141,7 @@ public sealed class DeploymentTests
             .Select(word => word.Split('=', 2))
             .ToDictionary(parts => parts[0], parts => parts[1]);
 
-        var options = Load.With(environment, words[environment.Count..]);
+        var options = TestOptions.With(environment, words[environment.Count..]);
 
         Assert.True(warnings == options.Notices.Count, $"{where}:\n{string.Join('\n', options.Notices)}");
         Assert.Equal(members, options.Node.InitialCluster.Count);

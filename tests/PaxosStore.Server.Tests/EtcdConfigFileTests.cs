@@ -42,7 +42,7 @@ public sealed class EtcdConfigFileTests
     {
         using var file = new TemporaryFile(Sample, extension);
 
-        var options = Load.From("--config-file", file.Path);
+        var options = TestOptions.From("--config-file", file.Path);
 
         Assert.Equal(
             ("n1", "/tmp/paxosstore-n1", 5000),
@@ -84,7 +84,7 @@ public sealed class EtcdConfigFileTests
             ["ETCD_SNAPSHOT_COUNT"] = "7",
         };
 
-        var options = Load.With(environment, "--name", "flag", "--enable-v2");
+        var options = TestOptions.With(environment, "--name", "flag", "--enable-v2");
 
         Assert.Equal("file", options.Node.Name);
         Assert.Equal(NodeDefaults.Reference.GetInt("paxosstore.snapshot-count"), options.Node.SnapshotCount);
@@ -113,7 +113,7 @@ public sealed class EtcdConfigFileTests
     {
         using var file = new TemporaryFile(text, ".yml");
 
-        var error = Load.ErrorOf("--config-file", file.Path);
+        var error = TestOptions.GetError("--config-file", file.Path);
 
         Assert.StartsWith(file.Path, error, StringComparison.Ordinal);
         Assert.Contains(message, error, StringComparison.Ordinal);

@@ -30,15 +30,15 @@ public sealed class EtcdFlagTests
     [InlineData(4, 80)]
     [InlineData(5, 100)]
     [InlineData(6, 120)]
-    public void Every_etcd_flag_is_silently_accepted_with_its_default_value(int minor, int least)
+    public void Every_etcd_flag_is_silently_accepted_with_its_default_value(int minor, int minFlagCount)
     {
         var flags = EtcdFlagList.Of(minor);
-        Assert.True(flags.Length >= least, $"the list has only {flags.Length} flags");
+        Assert.True(flags.Length >= minFlagCount, $"the list has only {flags.Length} flags");
 
-        Assert.All(flags, flag => Assert.Empty(Load.From($"--{flag.Name}={flag.Default}").Notices));
-        Assert.Empty(Load.From([.. flags.Select(flag => $"--{flag.Name}={flag.Default}")]).Notices);
+        Assert.All(flags, flag => Assert.Empty(TestOptions.From($"--{flag.Name}={flag.Default}").Notices));
+        Assert.Empty(TestOptions.From([.. flags.Select(flag => $"--{flag.Name}={flag.Default}")]).Notices);
         Assert.Empty(
-            Load.With(
+            TestOptions.With(
                 flags.ToDictionary(
                     flag => "ETCD_" + flag.Name.Replace('-', '_').ToUpperInvariant(),
                     flag => flag.Default
@@ -50,7 +50,7 @@ public sealed class EtcdFlagTests
     [Fact]
     public void An_ignored_flag_with_a_non_default_value_logs_one_line()
     {
-        var options = Load.From(
+        var options = TestOptions.From(
             "--enable-v2",
             "--max-wals",
             "3",
@@ -76,11 +76,11 @@ public sealed class EtcdFlagTests
     {
         Assert.Contains(
             "list the members with --initial-cluster",
-            Load.ErrorOf("--discovery-srv=example.org"),
+            TestOptions.GetError("--discovery-srv=example.org"),
             StringComparison.Ordinal
         );
 
-        var options = Load.From("--discovery-srv=example.org", "--initial-cluster=default=http://127.0.0.1:2380");
+        var options = TestOptions.From("--discovery-srv=example.org", "--initial-cluster=default=http://127.0.0.1:2380");
 
         Assert.Equal(["--discovery-srv has no effect: there is no discovery service"], options.Notices);
     }
@@ -88,7 +88,7 @@ public sealed class EtcdFlagTests
     [Fact]
     public void An_excessive_request_size_limit_is_capped_and_reported()
     {
-        var options = Load.From("--max-request-bytes=33554432");
+        var options = TestOptions.From("--max-request-bytes=33554432");
 
         Assert.Equal(4 << 20, options.Get(OptionTable.MaxRequestBytes));
         Assert.Contains(
@@ -101,7 +101,7 @@ public sealed class EtcdFlagTests
     [Fact]
     public void The_error_names_the_command_that_recovers_from_a_lost_majority()
     {
-        var error = Load.ErrorOf("--force-new-cluster", "--data-dir", "/var/lib/n1");
+        var error = TestOptions.GetError("--force-new-cluster", "--data-dir", "/var/lib/n1");
 
         Assert.Contains("paxosctl recover --data-dir /var/lib/n1;", error, StringComparison.Ordinal);
     }
@@ -110,25 +110,25 @@ public sealed class EtcdFlagTests
     [InlineData("--experimental-watch-progress-notify-interval=5s")]
     [InlineData("--watch-progress-notify-interval=5s")]
     public void An_experimental_flag_maps_to_its_stable_flag(string flag) =>
-        Assert.Equal(TimeSpan.FromSeconds(5), Load.From(flag).Get(OptionTable.WatchProgressInterval));
+        Assert.Equal(TimeSpan.FromSeconds(5), TestOptions.From(flag).Get(OptionTable.WatchProgressInterval));
 
     [Fact]
     public void An_option_is_also_accepted_under_its_etcd_name()
     {
         var environment = new Dictionary<string, string> { ["ETCD_LISTEN_CLIENT_HTTP_URLS"] = "http://127.0.0.1:7777" };
 
-        Assert.Equal(7777, Assert.Single(Load.With(environment).Get(OptionTable.ListenHttpUrls)).Port);
+        Assert.Equal(7777, Assert.Single(TestOptions.With(environment).Get(OptionTable.ListenHttpUrls)).Port);
         Assert.Equal(
             7777,
             Assert
-                .Single(Load.From("--listen-client-http-urls=http://127.0.0.1:7777").Get(OptionTable.ListenHttpUrls))
+                .Single(TestOptions.From("--listen-client-http-urls=http://127.0.0.1:7777").Get(OptionTable.ListenHttpUrls))
                 .Port
         );
         Assert.Equal(
             7778,
             Assert
                 .Single(
-                    Load.With(environment, "--listen-http-urls=http://127.0.0.1:7778").Get(OptionTable.ListenHttpUrls)
+                    TestOptions.With(environment, "--listen-http-urls=http://127.0.0.1:7778").Get(OptionTable.ListenHttpUrls)
                 )
                 .Port
         );
@@ -137,7 +137,7 @@ public sealed class EtcdFlagTests
     [Fact]
     public void Limits_and_access_are_read()
     {
-        var options = Load.From(
+        var options = TestOptions.From(
             "--max-txn-ops=7",
             "--max-request-bytes=1000",
             "--max-concurrent-streams=4294967295",
@@ -177,7 +177,7 @@ public sealed class EtcdFlagTests
 
         static (string, int, int) Read(params string[] flags)
         {
-            var options = Load.From(flags);
+            var options = TestOptions.From(flags);
             return (
                 options.Get(OptionTable.AuthToken),
                 options.Get(OptionTable.AuthTokenTtl),
@@ -197,7 +197,7 @@ public sealed class EtcdFlagTests
             ["PAXOSSTORE_SNAPSHOT_COUNT"] = "7",
         };
 
-        var options = Load.With(environment, "--name=x", "--data-dir=/x", "--enable-v2=false", "--snapshot-count=8");
+        var options = TestOptions.With(environment, "--name=x", "--data-dir=/x", "--enable-v2=false", "--snapshot-count=8");
 
         Assert.Equal(("x", "/x", 8), (options.Node.Name, options.Node.DataDirectory, options.Node.SnapshotCount));
         Assert.Equal(
@@ -217,7 +217,7 @@ public sealed class EtcdFlagTests
     [InlineData("ETCD_STRICT_RECONFIG_CHECK", "True", "--strict-reconfig-check")]
     [InlineData("ETCD_ENABLE_V2", "f", "--enable-v2=false")]
     public void A_variable_and_a_flag_with_the_same_value_do_not_conflict(string variable, string text, string flag) =>
-        Assert.Empty(Load.With(new() { [variable] = text }, flag).Notices);
+        Assert.Empty(TestOptions.With(new() { [variable] = text }, flag).Notices);
 
     [Fact]
     public void Empty_variables_and_variables_of_other_etcd_tools_are_ignored()
@@ -233,11 +233,11 @@ public sealed class EtcdFlagTests
 
         Assert.Equal(
             ["environment variables ETCD_ROOT, ETCD_VERSION have no effect: PaxosStore has no such option"],
-            Load.With(environment).Notices
+            TestOptions.With(environment).Notices
         );
         Assert.Contains(
             "etcdctl auth enable",
-            Assert.Single(Load.With(new() { ["ETCD_ROOT_PASSWORD"] = "x" }).Notices),
+            Assert.Single(TestOptions.With(new() { ["ETCD_ROOT_PASSWORD"] = "x" }).Notices),
             StringComparison.Ordinal
         );
     }
@@ -251,7 +251,7 @@ public sealed class EtcdFlagTests
             ["ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL"] = "7s",
         };
 
-        var options = Load.With(environment);
+        var options = TestOptions.With(environment);
 
         Assert.Equal(["environment variable ETCD_ENABLE_V2 has no effect: the v2 API is not served"], options.Notices);
         Assert.Equal(TimeSpan.FromSeconds(7), options.Get(OptionTable.WatchProgressInterval));
@@ -262,13 +262,13 @@ public sealed class EtcdFlagTests
     {
         var environment = new Dictionary<string, string> { ["PAXOSSTORE_LAUNCHED_AS"] = "etcd" };
 
-        var node = Load.With(environment, "--name", "n1").Node;
+        var node = TestOptions.With(environment, "--name", "n1").Node;
 
         Assert.Equal(
             ("n1.etcd", "etcd-cluster", TimeSpan.FromSeconds(1)),
             (Path.GetFileName(node.DataDirectory), node.ClusterToken, node.ElectionTimeout)
         );
-        Assert.Equal("/x", Load.With(environment, "--data-dir", "/x").Node.DataDirectory);
+        Assert.Equal("/x", TestOptions.With(environment, "--data-dir", "/x").Node.DataDirectory);
         Assert.StartsWith("etcd Version: ", Lifecycle.GetVersionText(asEtcd: true), StringComparison.Ordinal);
     }
 }

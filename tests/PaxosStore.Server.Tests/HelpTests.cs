@@ -107,18 +107,18 @@ public sealed class HelpTests
     public void The_sample_files_are_usable(string path, int members) =>
         Assert.Equal(
             members,
-            Load.From("--config-file", Path.Combine(Repository.Root, path)).Node.InitialCluster.Count
+            TestOptions.From("--config-file", Path.Combine(Repository.Root, path)).Node.InitialCluster.Count
         );
 
     [Fact]
     public void The_sample_for_a_database_is_usable_with_its_connection()
     {
         var path = Path.Combine(Repository.Root, "config/postgresql.conf");
-        var node = Load.From("--config-file", path, "--storage-connection", "Host=db;Password='a\"b\\;c'").Node;
+        var node = TestOptions.From("--config-file", path, "--storage-connection", "Host=db;Password='a\"b\\;c'").Node;
         Assert.Equal(new SqlStorage("PostgreSQL.15", "Host=db;Password='a\"b\\;c'"), node.Sql);
         Assert.Contains(
             "storage-connection",
-            Assert.Throws<NodeStartupException>(() => Load.From("--config-file", path)).Message,
+            Assert.Throws<NodeStartupException>(() => TestOptions.From("--config-file", path)).Message,
             StringComparison.Ordinal
         );
     }
@@ -131,6 +131,6 @@ public sealed class HelpTests
             Regex.Replace(sample, @"^  #(?=[a-z-]+ = (?!""""))", "  ", RegexOptions.Multiline)
         );
 
-        Assert.Equal(Load.From().Node.ElectionTimeout, Load.From("--config-file", file.Path).Node.ElectionTimeout);
+        Assert.Equal(TestOptions.From().Node.ElectionTimeout, TestOptions.From("--config-file", file.Path).Node.ElectionTimeout);
     }
 }

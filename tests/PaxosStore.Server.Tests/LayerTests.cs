@@ -12,7 +12,7 @@ public sealed class LayerTests
     [Fact]
     public void Without_any_option_one_node_runs_on_the_loopback_interface()
     {
-        var options = Load.From();
+        var options = TestOptions.From();
 
         Assert.Equal("default", options.Node.Name);
         Assert.Equal(["http://127.0.0.1:2379/"], options.Node.ListenClientUrls.Select(url => url.ToString()));
@@ -31,10 +31,10 @@ public sealed class LayerTests
         var etcd = new Dictionary<string, string> { ["ETCD_NAME"] = "etcd" };
         var both = new Dictionary<string, string>(etcd) { ["PAXOSSTORE_NAME"] = "own" };
 
-        Assert.Equal("file", Load.From(fileFlag).Node.Name);
-        Assert.Equal("etcd", Load.With(etcd, fileFlag).Node.Name);
-        Assert.Equal("own", Load.With(both, fileFlag).Node.Name);
-        var all = Load.With(
+        Assert.Equal("file", TestOptions.From(fileFlag).Node.Name);
+        Assert.Equal("etcd", TestOptions.With(etcd, fileFlag).Node.Name);
+        Assert.Equal("own", TestOptions.With(both, fileFlag).Node.Name);
+        var all = TestOptions.With(
             new Dictionary<string, string> { ["PAXOSSTORE_NAME"] = "own" },
             fileFlag,
             "--name",
@@ -52,8 +52,8 @@ public sealed class LayerTests
         using var second = new TemporaryFile("paxosstore.name = second");
         var environment = new Dictionary<string, string> { ["PAXOSSTORE_CONFIG_FILE"] = first.Path };
 
-        Assert.Equal("first", Load.With(environment).Node.Name);
-        Assert.Equal("second", Load.With(environment, "--config-file", second.Path).Node.Name);
+        Assert.Equal("first", TestOptions.With(environment).Node.Name);
+        Assert.Equal("second", TestOptions.With(environment, "--config-file", second.Path).Node.Name);
     }
 
     [Theory]
@@ -63,7 +63,7 @@ public sealed class LayerTests
     [InlineData("-name=x")]
     [InlineData("--name=y", "--name=x")]
     public void All_etcd_flag_syntaxes_are_accepted(params string[] arguments) =>
-        Assert.Equal("x", Load.From(arguments).Node.Name);
+        Assert.Equal("x", TestOptions.From(arguments).Node.Name);
 
     [Theory]
     [InlineData("250", 250)]
@@ -74,7 +74,7 @@ public sealed class LayerTests
     [InlineData("1m1.5s", 61_500)]
     [InlineData("1500000us", 1_500)]
     public void A_duration_without_a_unit_counts_milliseconds(string text, int milliseconds) =>
-        Assert.Equal(TimeSpan.FromMilliseconds(milliseconds), Load.From("--request-timeout", text).Node.RequestTimeout);
+        Assert.Equal(TimeSpan.FromMilliseconds(milliseconds), TestOptions.From("--request-timeout", text).Node.RequestTimeout);
 
     [Theory]
     [InlineData(2L << 30)]
@@ -82,7 +82,7 @@ public sealed class LayerTests
     [InlineData(0, "--quota-backend-bytes", "-1")]
     [InlineData(1000, "--quota-backend-bytes", "1000")]
     public void The_quota_option_behaves_as_in_etcd(long bytes, params string[] flags) =>
-        Assert.Equal(bytes, Load.From(flags).Node.QuotaBytes);
+        Assert.Equal(bytes, TestOptions.From(flags).Node.QuotaBytes);
 
     [Theory]
     [InlineData(false)]
@@ -95,12 +95,12 @@ public sealed class LayerTests
     [InlineData(false, "--auto-tls", "false")]
     [InlineData(true, "--auto-tls", "--name", "n")]
     public void A_switch_needs_no_value(bool on, params string[] flags) =>
-        Assert.Equal(on, Load.From(flags).ClientTls.Settings.Auto);
+        Assert.Equal(on, TestOptions.From(flags).ClientTls.Settings.Auto);
 
     [Fact]
     public void The_etcd_storage_and_membership_options_are_read()
     {
-        var node = Load.From(
+        var node = TestOptions.From(
             "--max-learners=3",
             "--snapshot-count=5",
             "--initial-cluster-state=existing",
@@ -108,7 +108,7 @@ public sealed class LayerTests
         ).Node;
 
         Assert.Equal((3, 5, ClusterState.Existing), (node.MaxNonVoting, node.SnapshotCount, node.ClusterState));
-        Assert.Equal(ClusterState.New, Load.From().Node.ClusterState);
+        Assert.Equal(ClusterState.New, TestOptions.From().Node.ClusterState);
     }
 
     [Fact]
@@ -116,12 +116,12 @@ public sealed class LayerTests
     {
         const string retention = "--auto-compaction-retention";
 
-        Assert.Equal(default, Load.From().Node.Retention);
-        Assert.Equal(new Retention(TimeSpan.FromHours(8)), Load.From(retention, "8").Node.Retention);
-        Assert.Equal(new Retention(TimeSpan.FromMinutes(90)), Load.From(retention, "1h30m").Node.Retention);
+        Assert.Equal(default, TestOptions.From().Node.Retention);
+        Assert.Equal(new Retention(TimeSpan.FromHours(8)), TestOptions.From(retention, "8").Node.Retention);
+        Assert.Equal(new Retention(TimeSpan.FromMinutes(90)), TestOptions.From(retention, "1h30m").Node.Retention);
         Assert.Equal(
             new Retention(Revisions: 8),
-            Load.From(retention, "8", "--auto-compaction-mode", "revision").Node.Retention
+            TestOptions.From(retention, "8", "--auto-compaction-mode", "revision").Node.Retention
         );
     }
 
@@ -130,8 +130,8 @@ public sealed class LayerTests
     [InlineData("--zookeeper")]
     public void An_API_whose_clients_never_compact_enables_auto_compaction_by_default(string api)
     {
-        Assert.Equal(new Retention(TimeSpan.FromMinutes(5)), Load.From(api).Node.Retention);
-        Assert.Equal(default, Load.From(api, "--auto-compaction-retention", "0").Node.Retention);
+        Assert.Equal(new Retention(TimeSpan.FromMinutes(5)), TestOptions.From(api).Node.Retention);
+        Assert.Equal(default, TestOptions.From(api, "--auto-compaction-retention", "0").Node.Retention);
     }
 
     [Fact]
@@ -139,21 +139,21 @@ public sealed class LayerTests
     {
         const string urls = "--zookeeper-listen-urls";
 
-        Assert.Empty(Load.From().ZooKeeperUrls);
-        Assert.Equal(2181, Assert.Single(Load.From("--zookeeper").ZooKeeperUrls).Port);
+        Assert.Empty(TestOptions.From().ZooKeeperUrls);
+        Assert.Equal(2181, Assert.Single(TestOptions.From("--zookeeper").ZooKeeperUrls).Port);
         Assert.Equal(
             [false, false, true],
-            Load.From(urls, "0.0.0.0:1,tcp://[::1]:2,tls://localhost:3", "--auto-tls")
+            TestOptions.From(urls, "0.0.0.0:1,tcp://[::1]:2,tls://localhost:3", "--auto-tls")
                 .ZooKeeperUrls.Select(NodeSettings.IsTls)
         );
         Assert.Contains(
             "tcp://127.0.0.1:2181",
-            Assert.Throws<NodeStartupException>(() => Load.From(urls, "zk1:2181")).Message,
+            Assert.Throws<NodeStartupException>(() => TestOptions.From(urls, "zk1:2181")).Message,
             StringComparison.Ordinal
         );
         Assert.Contains(
             "both use port",
-            Assert.Throws<NodeStartupException>(() => Load.From(urls, "127.0.0.1:2379")).Message,
+            Assert.Throws<NodeStartupException>(() => TestOptions.From(urls, "127.0.0.1:2379")).Message,
             StringComparison.Ordinal
         );
     }
@@ -166,7 +166,7 @@ public sealed class LayerTests
     public void A_retention_is_parsed_as_a_Go_duration(string text, int minutes) =>
         Assert.Equal(
             new Retention(TimeSpan.FromMinutes(minutes)),
-            Load.From("--auto-compaction-retention", text).Node.Retention
+            TestOptions.From("--auto-compaction-retention", text).Node.Retention
         );
 
     [Theory]
@@ -174,7 +174,7 @@ public sealed class LayerTests
     [InlineData(1000, "--heartbeat-interval=200")]
     [InlineData(1000, "--heartbeat-interval=100", "--election-timeout=1000")]
     public void A_longer_heartbeat_alone_is_fine_as_with_etcd(int election, params string[] flags) =>
-        Assert.Equal(TimeSpan.FromMilliseconds(election), Load.From(flags).Node.ElectionTimeout);
+        Assert.Equal(TimeSpan.FromMilliseconds(election), TestOptions.From(flags).Node.ElectionTimeout);
 
     [Fact]
     public void A_file_may_give_several_addresses_as_a_list()
@@ -183,7 +183,7 @@ public sealed class LayerTests
             "paxosstore { listen-client-urls = [\"http://127.0.0.1:1001\", \"http://127.0.0.2:1002\"] }"
         );
 
-        Assert.Equal([1001, 1002], Load.From("--config-file", file.Path).Node.ListenClientUrls.Select(url => url.Port));
+        Assert.Equal([1001, 1002], TestOptions.From("--config-file", file.Path).Node.ListenClientUrls.Select(url => url.Port));
     }
 
     [Fact]
@@ -191,7 +191,7 @@ public sealed class LayerTests
     {
         using var file = new TemporaryFile("akka.remote.retry-gate-closed-for = 123ms");
 
-        var akka = Load.From("--config-file", file.Path).Node.AkkaOverrides;
+        var akka = TestOptions.From("--config-file", file.Path).Node.AkkaOverrides;
 
         Assert.Equal(TimeSpan.FromMilliseconds(123), akka.GetTimeSpan("akka.remote.retry-gate-closed-for"));
     }
@@ -201,7 +201,7 @@ public sealed class LayerTests
     {
         var path = Path.Combine(Path.GetTempPath(), "a \\ \"b\"");
 
-        Assert.Equal(path, Load.From("--data-dir", path).Node.DataDirectory);
+        Assert.Equal(path, TestOptions.From("--data-dir", path).Node.DataDirectory);
     }
 
     [Fact]
@@ -215,7 +215,7 @@ public sealed class LayerTests
             ["ETCDCTL_API"] = "3",
         };
 
-        var notices = Load.With(environment).Notices;
+        var notices = TestOptions.With(environment).Notices;
 
         Assert.Equal(2, notices.Count);
         Assert.Contains("ETCD_CERTFILE has no effect", notices[0], StringComparison.Ordinal);

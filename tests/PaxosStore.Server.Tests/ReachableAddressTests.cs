@@ -36,11 +36,11 @@ public sealed class ReachableAddressTests : IDisposable
         {
             await server.ReadyAsync();
             var members = await Needs.RunAsync("etcdctl", $"--endpoints=127.0.0.1:{ports[0]}", "member", "list");
-            var told = new Uri(members.Output.Split(", ")[4]);
+            var advertisedUrl = new Uri(members.Output.Split(", ")[4]);
             Assert.DoesNotContain("0.0.0.0", members.Output, StringComparison.Ordinal);
             Assert.Equal(
                 (0, "OK\n"),
-                await Needs.RunAsync("etcdctl", $"--endpoints={told.Authority}", "put", "k", "v")
+                await Needs.RunAsync("etcdctl", $"--endpoints={advertisedUrl.Authority}", "put", "k", "v")
             );
             Assert.Single(server.Log.Split('\n'), line => line.Contains("WRN", StringComparison.Ordinal));
             Assert.Equal(0, await server.StopAsync());

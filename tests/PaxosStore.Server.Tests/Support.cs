@@ -4,14 +4,14 @@ using PaxosStore.Testing;
 namespace PaxosStore.Server.Tests;
 
 /// <summary>Loads options as the server does.</summary>
-internal static class Load
+internal static class TestOptions
 {
     internal static ServerOptions From(params string[] arguments) => With([], arguments);
 
     internal static ServerOptions With(Dictionary<string, string> environment, params string[] arguments) =>
         ServerOptions.Load(CommandLine.Parse(arguments), environment);
 
-    internal static string ErrorOf(params string[] arguments) =>
+    internal static string GetError(params string[] arguments) =>
         Assert.Throws<NodeStartupException>(() => From(arguments)).Message;
 }
 

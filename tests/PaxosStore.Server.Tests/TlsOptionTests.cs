@@ -69,12 +69,12 @@ public sealed class TlsOptionTests
         "--auto-tls"
     )]
     public void Missing_or_conflicting_options_are_reported_with_their_flags(string message, params string[] flags) =>
-        Assert.Contains(message, Load.ErrorOf(flags), StringComparison.Ordinal);
+        Assert.Contains(message, TestOptions.GetError(flags), StringComparison.Ordinal);
 
     [Fact]
     public void Http_and_https_may_be_served_side_by_side()
     {
-        var options = Load.From(
+        var options = TestOptions.From(
             "--listen-client-urls=https://127.0.0.1:1001,http://127.0.0.1:1002",
             "--auto-tls",
             Peers,
@@ -90,7 +90,7 @@ public sealed class TlsOptionTests
     [Fact]
     public void Certificates_without_an_https_address_are_reported_as_unused()
     {
-        var options = Load.From("--cert-file=c", "--key-file=k", "--peer-cert-file=c", "--peer-key-file=k");
+        var options = TestOptions.From("--cert-file=c", "--key-file=k", "--peer-cert-file=c", "--peer-key-file=k");
 
         Assert.Equal(2, options.Notices.Count);
         Assert.All(options.Notices, notice => Assert.Contains("have no effect", notice, StringComparison.Ordinal));
@@ -99,7 +99,7 @@ public sealed class TlsOptionTests
     [Fact]
     public void A_configured_certificate_is_preferred_to_a_generated_one()
     {
-        var options = Load.From(
+        var options = TestOptions.From(
             Clients,
             "--auto-tls",
             "--cert-file=c",
@@ -127,18 +127,18 @@ public sealed class TlsOptionTests
     {
         Assert.Contains(
             "apply to clients only",
-            Assert.Single(Load.From(Peers, "--peer-auto-tls", flag).Notices),
+            Assert.Single(TestOptions.From(Peers, "--peer-auto-tls", flag).Notices),
             StringComparison.Ordinal
         );
-        Assert.Empty(Load.From(flag).Notices);
+        Assert.Empty(TestOptions.From(flag).Notices);
     }
 
     [Fact]
     public void Versions_and_cipher_suites_use_the_Go_names()
     {
-        Assert.Equal(SslProtocols.Tls12 | SslProtocols.Tls13, Load.From().ClientTls.Protocols);
-        Assert.Equal(SslProtocols.Tls13, Load.From("--tls-min-version=TLS1.3").ClientTls.Protocols);
-        var tls = Load.From(
+        Assert.Equal(SslProtocols.Tls12 | SslProtocols.Tls13, TestOptions.From().ClientTls.Protocols);
+        Assert.Equal(SslProtocols.Tls13, TestOptions.From("--tls-min-version=TLS1.3").ClientTls.Protocols);
+        var tls = TestOptions.From(
             "--tls-max-version=TLS1.2",
             "--cipher-suites=TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305,TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"
         ).ClientTls;

@@ -4,11 +4,11 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Simulator.Whole;
+using PaxosStore.Simulator.FullSystem;
 
 namespace PaxosStore.Simulator.Tests;
 
-/// <summary>Applies the same log to a judge and a real store. Tests can make the store deviate.</summary>
+/// <summary>Applies the same log to a checker and a real store. Tests can make the store deviate.</summary>
 internal sealed class ModelBench
 {
     private const ulong Client = 7;
@@ -19,12 +19,12 @@ internal sealed class ModelBench
 
     public ModelBench() => Apply(new OpenClientSessionCommand());
 
-    public HistoryJudge Judge { get; } = new();
+    public HistoryChecker Checker { get; } = new();
 
     public KvView View => _machine.View;
 
-    public static KeyRange Prefix(string letter) =>
-        new(ReplyText.Bytes(letter), ReplyText.Bytes(((char)(letter[0] + 1)).ToString()));
+    public static KeyRange Prefix(string packet) =>
+        new(ReplyText.Bytes(packet), ReplyText.Bytes(((char)(packet[0] + 1)).ToString()));
 
     public static PutOp PutOp(string key, string value) => new(ReplyText.Bytes(key), ReplyText.Bytes(value));
 
@@ -56,7 +56,7 @@ internal sealed class ModelBench
     public KvResult Apply(Call call, Func<AppliedCommand, AppliedCommand>? change = null)
     {
         var bytes = CommandCodec.Encode(Client, ++_number, _number, call.Command!);
-        Judge.Ask(bytes, new Asked(Client, _number, _number, call.Command!, call));
+        Checker.Ask(bytes, new Asked(Client, _number, _number, call.Command!, call));
         return Again(bytes, bytes, change);
     }
 
@@ -70,7 +70,7 @@ internal sealed class ModelBench
         var slot = _machine.View.AppliedSlot + 1;
         var value = new Value(1, _time, 0, [logged]);
         var results = _machine.Apply(new LogBatch(slot, 1, _time, 0, [applied]));
-        Judge.Applied(
+        Checker.OnApplied(
             0,
             new ChosenValue(new Slot(slot), value, null),
             _machine.View,
@@ -85,7 +85,7 @@ internal sealed class ModelBench
         ReadOnlyMemory<byte>[] commands = [.. calls.Select(c => (ReadOnlyMemory<byte>)Encode(c.Command!, c))];
         var slot = _machine.View.AppliedSlot + 1;
         var results = _machine.Apply(new LogBatch(slot, 1, _time, 0, commands));
-        Judge.Applied(
+        Checker.OnApplied(
             0,
             new ChosenValue(new Slot(slot), new Value(1, _time, 0, [.. commands]), null),
             _machine.View,
@@ -99,13 +99,13 @@ internal sealed class ModelBench
     {
         var slot = _machine.View.AppliedSlot + 1;
         var results = _machine.Apply(new LogBatch(slot, 1, storesTime, 0, []));
-        Judge.Applied(0, new ChosenValue(new Slot(slot), new Value(1, _time, 0, []), null), _machine.View, results);
+        Checker.OnApplied(0, new ChosenValue(new Slot(slot), new Value(1, _time, 0, []), null), _machine.View, results);
     }
 
     public byte[] Encode(KvCommand command, Call call)
     {
         var bytes = CommandCodec.Encode(Client, ++_number, _number, command);
-        Judge.Ask(bytes, new Asked(Client, _number, _number, call.Command!, call));
+        Checker.Ask(bytes, new Asked(Client, _number, _number, call.Command!, call));
         return bytes;
     }
 }

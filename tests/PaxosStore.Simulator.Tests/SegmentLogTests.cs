@@ -16,7 +16,7 @@ public class SegmentLogTests
             var random = new SplitMix(seed);
             var disk = new SimulatedDisk();
             var run = new Run(disk);
-            for (var life = 0; life < 6; life++)
+            for (var restart = 0; restart < 6; restart++)
             {
                 for (var steps = random.Below(40); steps > 0; steps--)
                 {

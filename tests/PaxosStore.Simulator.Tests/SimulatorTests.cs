@@ -42,7 +42,7 @@ public class SimulatorTests
     {
         var mutant = Mutant.All.Single(m => m.Name == name);
 
-        var caught = Runner.FirstFailure(mutant.Defects, from, 200, mutant.IsWhole);
+        var caught = Runner.FirstFailure(mutant.Defects, from, 200, mutant.IsFullSystem);
 
         Assert.True(
             caught is not null,

@@ -36,7 +36,7 @@ public class WholeStoreTests
         var path = Path.GetTempFileName();
         try
         {
-            new PlanFile(Plan.WholeFromSeed(7), null, null).Write(path);
+            new PlanFile(Plan.FullSystemFromSeed(7), null, null).Write(path);
 
             Assert.Equal(Runner.Run(7, whole: true).Hash, Runner.Run(PlanFile.Read(path).Plan).Hash);
 
@@ -76,7 +76,7 @@ public class WholeStoreTests
     [Fact]
     public void Shrinking_keeps_the_steps_that_cause_the_failure()
     {
-        var plan = Plan.WholeFromSeed(3);
+        var plan = Plan.FullSystemFromSeed(3);
         var first = plan.Steps![17];
         var second = plan.Steps[60];
 
@@ -94,7 +94,7 @@ public class WholeStoreTests
     [Fact]
     public void Shrinking_preserves_the_original_failure()
     {
-        var plan = Plan.WholeFromSeed(3);
+        var plan = Plan.FullSystemFromSeed(3);
 
         // A different invariant fails once fewer than 20 steps remain.
         string? Fails(Plan p) => p.Steps!.Count < 20 ? "another" : "the first";
@@ -116,7 +116,7 @@ public class WholeStoreTests
             200,
             whole: true
         );
-        var plan = Plan.WholeFromSeed(caught!.Seed);
+        var plan = Plan.FullSystemFromSeed(caught!.Seed);
         var shortest = new Shrinker(plan, p => Runner.Run(p, mutant.Defects).Invariant, maxRuns: 150).Shrink();
         var path = Path.GetTempFileName();
         try

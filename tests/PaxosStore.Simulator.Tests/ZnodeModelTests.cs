@@ -1,6 +1,6 @@
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Znodes;
-using PaxosStore.Simulator.Whole;
+using PaxosStore.Simulator.FullSystem;
 
 namespace PaxosStore.Simulator.Tests;
 
@@ -31,7 +31,7 @@ public class ZnodeModelTests
                     bench.View
                 )!;
                 var leaving = bench
-                    .Judge.Model.Znodes.Nodes.Values.Where(n => n is { IsContainer: true, Stat.NumChildren: 0 })
+                    .Checker.Model.Znodes.Nodes.Values.Where(n => n is { IsContainer: true, Stat.NumChildren: 0 })
                     .ToList();
                 bench.Pass(TimeSpan.FromMilliseconds(r.Below(20) == 0 ? 30_000 : 100 * (r.Below(3) / 2)));
                 if (bench.Apply(command) is ZnodeWriteResult result)

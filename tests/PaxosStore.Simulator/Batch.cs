@@ -26,7 +26,7 @@ internal sealed class Batch(ulong from, ulong count, int jobs, bool survey = fal
 
     public void Run()
     {
-        var threads = Enumerable.Range(0, jobs).Select(i => new Thread(() => Work(i))).ToArray();
+        var threads = Enumerable.Range(0, jobs).Select(i => new Thread(() => RunWorker(i))).ToArray();
         foreach (var thread in threads)
         {
             thread.Start();
@@ -49,7 +49,7 @@ internal sealed class Batch(ulong from, ulong count, int jobs, bool survey = fal
         return total;
     }
 
-    private void Work(int job)
+    private void RunWorker(int job)
     {
         while (!_stop)
         {
@@ -64,12 +64,12 @@ internal sealed class Batch(ulong from, ulong count, int jobs, bool survey = fal
             Interlocked.Increment(ref _done);
             if (outcome.Failed || index % 100 == 0)
             {
-                Keep(outcome);
+                RecordOutcome(outcome);
             }
         }
     }
 
-    private void Keep(Outcome outcome)
+    private void RecordOutcome(Outcome outcome)
     {
         lock (_lock)
         {

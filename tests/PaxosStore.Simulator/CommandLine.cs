@@ -55,23 +55,23 @@ internal static class CommandLine
             }
             else if (options.Hashes is { } seeds)
             {
-                PrintHashes(seeds, options.Whole);
+                PrintHashes(seeds, options.UsesFullSystem);
             }
             else if (options.Plan is { } file)
             {
-                return One(PlanFile.Read(file), options);
+                return RunOne(PlanFile.Read(file), options);
             }
             else if (options.Mutants)
             {
-                return Mutants(options);
+                return RunMutants(options);
             }
             else if (options.Seed is { } seed)
             {
-                return One(seed, options);
+                return RunOne(seed, options);
             }
             else
             {
-                return Many(options);
+                return RunBatch(options);
             }
 
             return 0;
@@ -92,16 +92,16 @@ internal static class CommandLine
         }
     }
 
-    private static int One(ulong seed, Options options)
+    private static int RunOne(ulong seed, Options options)
     {
-        var whole = options.Whole || (options.Name is { } named && Find(named).IsWhole);
-        var plan = whole ? Plan.WholeFromSeed(seed) : Plan.FromSeed(seed);
+        var whole = options.UsesFullSystem || (options.Name is { } named && Find(named).IsFullSystem);
+        var plan = whole ? Plan.FullSystemFromSeed(seed) : Plan.FromSeed(seed);
         return options.Shrink is { } file
             ? Shrink(plan, file, options.Name)
-            : One(new PlanFile(plan, options.Name, null), options);
+            : RunOne(new PlanFile(plan, options.Name, null), options);
     }
 
-    private static int One(PlanFile file, Options options)
+    private static int RunOne(PlanFile file, Options options)
     {
         Console.WriteLine(file.Plan);
         var outcome = Runner.Run(file.Plan, DefectsOf(file.Mutant), options.Trace ? Console.WriteLine : null);
@@ -139,23 +139,23 @@ internal static class CommandLine
             $"no mutant '{name}'; there are: {string.Join(", ", Mutant.All.Select(m => m.Name))}"
         );
 
-    private static int Mutants(Options options)
+    private static int RunMutants(Options options)
     {
         var survivors = 0;
         var seeds = new List<string>();
         Console.WriteLine("| mutant | row, seen in | mistake | caught by | seed |");
         Console.WriteLine("|---|---|---|---|---|");
         foreach (
-            var mutant in options.Name is { } name ? [Find(name)] : Mutant.All.Where(m => m.IsWhole || !options.Whole)
+            var mutant in options.Name is { } name ? [Find(name)] : Mutant.All.Where(m => m.IsFullSystem || !options.UsesFullSystem)
         )
         {
             var caught = options.Search
-                ? Runner.FirstFailure(mutant.Defects, options.From, options.Budget, mutant.IsWhole)
+                ? Runner.FirstFailure(mutant.Defects, options.From, options.Budget, mutant.IsFullSystem)
                 : Runner.FirstFailure(
                     mutant.Defects,
                     Mutant.KnownSeeds.GetValueOrDefault(mutant.Name),
                     200,
-                    mutant.IsWhole
+                    mutant.IsFullSystem
                 );
             if (caught is null)
             {
@@ -180,17 +180,17 @@ internal static class CommandLine
         return survivors == 0 ? 0 : 1;
     }
 
-    private static int Many(Options options)
+    private static int RunBatch(Options options)
     {
         var clock = Stopwatch.StartNew();
-        var batch = new Batch(options.From, options.Seeds, options.Jobs, options.Survey, options.Whole);
-        using (new Timer(_ => Console.WriteLine(Progress(batch, clock)), null, 10_000, 10_000))
+        var batch = new Batch(options.From, options.Seeds, options.Jobs, options.Survey, options.UsesFullSystem);
+        using (new Timer(_ => Console.WriteLine(FormatProgress(batch, clock)), null, 10_000, 10_000))
         {
             batch.Run();
         }
 
         Console.WriteLine(batch.Totals());
-        Console.WriteLine(Progress(batch, clock));
+        Console.WriteLine(FormatProgress(batch, clock));
         if (options.Survey)
         {
             List(batch.Failures);
@@ -199,7 +199,7 @@ internal static class CommandLine
         {
             foreach (var failure in batch.Failures)
             {
-                Console.WriteLine(Runner.Report(failure, options.Whole));
+                Console.WriteLine(Runner.Report(failure, options.UsesFullSystem));
             }
         }
 
@@ -208,7 +208,7 @@ internal static class CommandLine
             return 1;
         }
 
-        if (options.Verify && !Verification.Check(batch.Hashes, options.Whole))
+        if (options.Verify && !Verification.Check(batch.Hashes, options.UsesFullSystem))
         {
             return 1;
         }
@@ -229,7 +229,7 @@ internal static class CommandLine
         }
     }
 
-    private static string Progress(Batch batch, Stopwatch clock)
+    private static string FormatProgress(Batch batch, Stopwatch clock)
     {
         var done = batch.Done;
         var seconds = clock.Elapsed.TotalSeconds;
@@ -245,7 +245,7 @@ internal static class CommandLine
         public bool Survey { get; private set; }
         public bool Mutants { get; private set; }
         public bool Search { get; private set; }
-        public bool Whole { get; private set; }
+        public bool UsesFullSystem { get; private set; }
         public string? Shrink { get; private set; }
         public string? Plan { get; private set; }
         public string? Record { get; private set; }
@@ -284,40 +284,40 @@ internal static class CommandLine
                         o.Search = true;
                         break;
                     case "--whole":
-                        o.Whole = true;
+                        o.UsesFullSystem = true;
                         break;
                     case "--record":
-                        o.Record = Text(arg, rest, "a file");
+                        o.Record = ReadText(arg, rest, "a file");
                         break;
                     case "--shrink":
-                        o.Shrink = Text(arg, rest, "a file");
+                        o.Shrink = ReadText(arg, rest, "a file");
                         break;
                     case "--plan":
-                        o.Plan = Text(arg, rest, "a file");
+                        o.Plan = ReadText(arg, rest, "a file");
                         break;
                     case "--mutant":
-                        o.Name = Text(arg, rest, "a name");
+                        o.Name = ReadText(arg, rest, "a name");
                         break;
                     case "--seed":
-                        o.Seed = Number(arg, rest);
+                        o.Seed = ReadNumber(arg, rest);
                         break;
                     case "--seeds":
-                        o.Seeds = Number(arg, rest);
+                        o.Seeds = ReadNumber(arg, rest);
                         break;
                     case "--from":
-                        o.From = Number(arg, rest);
+                        o.From = ReadNumber(arg, rest);
                         break;
                     case "--budget":
-                        o.Budget = Number(arg, rest);
+                        o.Budget = ReadNumber(arg, rest);
                         break;
                     case "--jobs":
-                        o.Jobs = (int)Math.Clamp(Number(arg, rest), 1, 256);
+                        o.Jobs = (int)Math.Clamp(ReadNumber(arg, rest), 1, 256);
                         break;
                     case "--hash":
                         o.Hashes = [];
                         break;
                     default:
-                        o.Other(arg);
+                        o.ParseOtherOption(arg);
                         break;
                 }
             }
@@ -329,7 +329,7 @@ internal static class CommandLine
                 : throw new FormatException("nothing to do: give --seeds, --seed, --plan or --mutants");
         }
 
-        private void Other(string arg)
+        private void ParseOtherOption(string arg)
         {
             if (Hashes is not null && ulong.TryParse(arg, CultureInfo.InvariantCulture, out var seed))
             {
@@ -345,10 +345,10 @@ internal static class CommandLine
             }
         }
 
-        private static string Text(string option, Queue<string> rest, string what) =>
+        private static string ReadText(string option, Queue<string> rest, string what) =>
             rest.TryDequeue(out var text) ? text : throw new FormatException($"{option} needs {what}");
 
-        private static ulong Number(string option, Queue<string> rest) =>
+        private static ulong ReadNumber(string option, Queue<string> rest) =>
             rest.TryDequeue(out var text)
             && ulong.TryParse(
                 text.Replace("_", "", StringComparison.Ordinal),

@@ -7,7 +7,7 @@ namespace PaxosStore.Testing;
 /// <summary>Provides helpers that build etcd requests and assert errors.</summary>
 internal static class Expect
 {
-    internal static async Task ErrorAsync(StatusCode code, string text, Func<Task> call)
+    internal static async Task AssertRpcErrorAsync(StatusCode code, string text, Func<Task> call)
     {
         var error = await Assert.ThrowsAsync<RpcException>(call);
         Assert.True(
@@ -16,8 +16,8 @@ internal static class Expect
         );
     }
 
-    internal static async Task ErrorAsync<T>(StatusCode code, string text, AsyncUnaryCall<T> call) =>
-        await ErrorAsync(code, text, () => call.ResponseAsync);
+    internal static async Task AssertRpcErrorAsync<T>(StatusCode code, string text, AsyncUnaryCall<T> call) =>
+        await AssertRpcErrorAsync(code, text, () => call.ResponseAsync);
 
     internal static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 

@@ -43,7 +43,7 @@ public sealed partial class InMemoryKvStore
         CancellationToken cancellationToken
     )
     {
-        await GateAsync(cancellationToken);
+        await PassGateAsync(cancellationToken);
         lock (_gate)
         {
             RequireFree(peerUrl);
@@ -61,7 +61,7 @@ public sealed partial class InMemoryKvStore
     /// <inheritdoc/>
     public async ValueTask RemoveMemberAsync(ulong id, CancellationToken cancellationToken)
     {
-        await GateAsync(cancellationToken);
+        await PassGateAsync(cancellationToken);
         lock (_gate)
         {
             if (!Find(id).IsNonVoting && Members.Count(m => !m.IsNonVoting && m.Name.Length > 0) < 2)
@@ -76,7 +76,7 @@ public sealed partial class InMemoryKvStore
     /// <inheritdoc/>
     public async ValueTask UpdateMemberAsync(ulong id, string peerUrl, CancellationToken cancellationToken)
     {
-        await GateAsync(cancellationToken);
+        await PassGateAsync(cancellationToken);
         lock (_gate)
         {
             var member = Find(id);
@@ -92,7 +92,7 @@ public sealed partial class InMemoryKvStore
     /// <inheritdoc/>
     public async ValueTask PromoteMemberAsync(ulong id, CancellationToken cancellationToken)
     {
-        await GateAsync(cancellationToken);
+        await PassGateAsync(cancellationToken);
         lock (_gate)
         {
             var member = Find(id);
@@ -113,7 +113,7 @@ public sealed partial class InMemoryKvStore
     /// <inheritdoc/>
     public async ValueTask MoveLeaderAsync(ulong target, CancellationToken cancellationToken)
     {
-        await GateAsync(cancellationToken);
+        await PassGateAsync(cancellationToken);
         if (LeaderId != Self)
         {
             throw new KvException(KvErrorCode.NotLeader);
@@ -130,7 +130,7 @@ public sealed partial class InMemoryKvStore
     /// <inheritdoc/>
     public async ValueTask DefragmentAsync(CancellationToken cancellationToken)
     {
-        await GateAsync(cancellationToken);
+        await PassGateAsync(cancellationToken);
         Defragmentations++;
     }
 

@@ -96,7 +96,7 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     /// <inheritdoc/>
     public async ValueTask<KvResult> ExecuteAsync(KvCommand command, CancellationToken cancellationToken)
     {
-        await GateAsync(cancellationToken);
+        await PassGateAsync(cancellationToken);
         BeforeCommand?.Invoke(command);
         return Apply(command).OrThrow(View);
     }
@@ -106,7 +106,7 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     {
         if (consistency == ReadConsistency.Linearizable)
         {
-            await GateAsync(cancellationToken);
+            await PassGateAsync(cancellationToken);
         }
 
         return _machine.View;
@@ -122,7 +122,7 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     /// <inheritdoc/>
     public void Dispose() => _ticks.Dispose();
 
-    private async ValueTask GateAsync(CancellationToken cancellation)
+    private async ValueTask PassGateAsync(CancellationToken cancellation)
     {
         if (Stall is { } stall)
         {

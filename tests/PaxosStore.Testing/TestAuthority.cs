@@ -35,7 +35,7 @@ public sealed class TestAuthority : IDisposable
             return;
         }
 
-        using var signed = request.Create(issuer.Certificate, Now.AddDays(-20), Now.AddYears(5), Serial());
+        using var signed = request.Create(issuer.Certificate, Now.AddDays(-20), Now.AddYears(5), CreateSerialNumber());
         Certificate = signed.CopyWithPrivateKey(key);
     }
 
@@ -85,7 +85,7 @@ public sealed class TestAuthority : IDisposable
         }
 
         request.CertificateExtensions.Add(names.Build());
-        using var certificate = request.Create(Certificate, Now.AddDays(fromDay), Now.AddDays(untilDay), Serial());
+        using var certificate = request.Create(Certificate, Now.AddDays(fromDay), Now.AddDays(untilDay), CreateSerialNumber());
         var chain = _issuer is null ? "" : Pem;
         return new TestIdentity(
             certificate.ExportCertificatePem() + "\n" + chain,
@@ -113,7 +113,7 @@ public sealed class TestAuthority : IDisposable
     public void Dispose() => Certificate.Dispose();
 
     // Positive, because some readers treat the first bit as a sign.
-    private static byte[] Serial() => [0x40, .. RandomNumberGenerator.GetBytes(15)];
+    private static byte[] CreateSerialNumber() => [0x40, .. RandomNumberGenerator.GetBytes(15)];
 }
 
 /// <summary>A certificate with its intermediates, and its key, both in PEM form.</summary>

@@ -83,8 +83,8 @@ public sealed class ClusterContractTests : IAsyncLifetime
         update.PeerURLs.AddRange(urls);
         var add = new MemberAddRequest();
         add.PeerURLs.AddRange(urls);
-        await ErrorAsync(StatusCode.InvalidArgument, text, Members.MemberAddAsync(add));
-        await ErrorAsync(StatusCode.InvalidArgument, text, Members.MemberUpdateAsync(update));
+        await AssertRpcErrorAsync(StatusCode.InvalidArgument, text, Members.MemberAddAsync(add));
+        await AssertRpcErrorAsync(StatusCode.InvalidArgument, text, Members.MemberUpdateAsync(update));
         Assert.Single(_api.Store.Members);
     }
 
@@ -93,7 +93,7 @@ public sealed class ClusterContractTests : IAsyncLifetime
     {
         const string exists = "etcdserver: Peer URLs already exists";
         const string unknown = "etcdserver: member not found";
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.FailedPrecondition,
             exists,
             Members.MemberAddAsync(new MemberAddRequest { PeerURLs = { "http://127.0.0.1:2380" } })
@@ -101,40 +101,40 @@ public sealed class ClusterContractTests : IAsyncLifetime
         var id = (await Members.MemberAddAsync(new MemberAddRequest { PeerURLs = { Peer }, IsLearner = true }))
             .Member
             .ID;
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.FailedPrecondition,
             "etcdserver: too many learner members in cluster",
             Members.MemberAddAsync(new MemberAddRequest { PeerURLs = { "http://127.0.0.1:2391" }, IsLearner = true })
         );
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.FailedPrecondition,
             exists,
             Members.MemberUpdateAsync(new MemberUpdateRequest { ID = id, PeerURLs = { "http://127.0.0.1:2380" } })
         );
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.FailedPrecondition,
             "etcdserver: can only promote a learner member which is in sync with leader",
             Members.MemberPromoteAsync(new MemberPromoteRequest { ID = id })
         );
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.FailedPrecondition,
             "etcdserver: can only promote a learner member",
             Members.MemberPromoteAsync(new MemberPromoteRequest { ID = InMemoryKvStore.Self })
         );
-        await ErrorAsync(StatusCode.NotFound, unknown, Members.MemberPromoteAsync(new MemberPromoteRequest { ID = 5 }));
-        await ErrorAsync(StatusCode.NotFound, unknown, Members.MemberRemoveAsync(new MemberRemoveRequest { ID = 5 }));
-        await ErrorAsync(
+        await AssertRpcErrorAsync(StatusCode.NotFound, unknown, Members.MemberPromoteAsync(new MemberPromoteRequest { ID = 5 }));
+        await AssertRpcErrorAsync(StatusCode.NotFound, unknown, Members.MemberRemoveAsync(new MemberRemoveRequest { ID = 5 }));
+        await AssertRpcErrorAsync(
             StatusCode.NotFound,
             unknown,
             Members.MemberUpdateAsync(new MemberUpdateRequest { ID = 5, PeerURLs = { Peer } })
         );
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.Unknown,
             "etcdserver: re-configuration failed due to not enough started members",
             Members.MemberRemoveAsync(new MemberRemoveRequest { ID = InMemoryKvStore.Self })
         );
         _api.Store.Fault = new KvException(KvErrorCode.ReconfigurationInProgress);
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.Unavailable,
             "etcdserver: another membership change is in progress, try again shortly",
             Members.MemberRemoveAsync(new MemberRemoveRequest { ID = id })

@@ -34,12 +34,12 @@ public sealed class FailureContractTests : IAsyncLifetime
     public async Task Store_failures_map_to_etcd_errors(KvErrorCode failure, StatusCode code, string text)
     {
         _api.Store.Fault = new KvException(failure);
-        await ErrorAsync(code, text, _api.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k") }));
-        await ErrorAsync(code, text, _api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k") }));
-        await ErrorAsync(code, text, _api.Client.Lease.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = 1 }));
+        await AssertRpcErrorAsync(code, text, _api.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k") }));
+        await AssertRpcErrorAsync(code, text, _api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k") }));
+        await AssertRpcErrorAsync(code, text, _api.Client.Lease.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = 1 }));
         using var keepAlive = _api.Client.Lease.LeaseKeepAlive();
         await keepAlive.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = 1 });
-        await ErrorAsync(code, text, () => keepAlive.ResponseStream.MoveNext(default));
+        await AssertRpcErrorAsync(code, text, () => keepAlive.ResponseStream.MoveNext(default));
 
         // A serializable read needs no other member.
         await _api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k"), Serializable = true });
@@ -83,13 +83,13 @@ public sealed class FailureContractTests : IAsyncLifetime
     {
         _api.Store.LeaderId = 0;
         const string text = "etcdserver: no leader";
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.Unavailable,
             text,
             _api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k"), Serializable = true }, RequireLeader)
         );
         using var watch = _api.Client.Watch.Watch(RequireLeader);
-        await ErrorAsync(StatusCode.Unavailable, text, () => watch.ResponseStream.MoveNext(default));
+        await AssertRpcErrorAsync(StatusCode.Unavailable, text, () => watch.ResponseStream.MoveNext(default));
         var status = await _api.Client.Maintenance.StatusAsync(new StatusRequest());
         Assert.Equal([text], status.Errors);
     }
@@ -108,7 +108,7 @@ public sealed class FailureContractTests : IAsyncLifetime
         }
 
         _api.Store.LeaderId = 0;
-        await ErrorAsync(StatusCode.Unavailable, "etcdserver: no leader", () =>
+        await AssertRpcErrorAsync(StatusCode.Unavailable, "etcdserver: no leader", () =>
             strict.ResponseStream.MoveNext(default)
         );
         _api.Store.LeaderId = 1;
@@ -135,9 +135,9 @@ public sealed class FailureContractTests : IAsyncLifetime
 
         _api.Store.LeaderId = 0;
         const string text = "etcdserver: no leader";
-        await ErrorAsync(StatusCode.Unavailable, text, waiting);
-        await ErrorAsync(StatusCode.Unavailable, text, () => observer.ResponseStream.MoveNext(default));
-        await ErrorAsync(StatusCode.Unavailable, text, () => keepAlive.ResponseStream.MoveNext(default));
+        await AssertRpcErrorAsync(StatusCode.Unavailable, text, waiting);
+        await AssertRpcErrorAsync(StatusCode.Unavailable, text, () => observer.ResponseStream.MoveNext(default));
+        await AssertRpcErrorAsync(StatusCode.Unavailable, text, () => keepAlive.ResponseStream.MoveNext(default));
     }
 
     [Fact]

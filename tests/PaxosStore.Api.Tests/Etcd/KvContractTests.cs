@@ -32,12 +32,12 @@ public sealed class KvContractTests : IAsyncLifetime
     [Fact]
     public async Task An_empty_key_is_rejected_everywhere()
     {
-        await ErrorAsync(StatusCode.InvalidArgument, EmptyKey, Kv.RangeAsync(new RangeRequest()));
-        await ErrorAsync(StatusCode.InvalidArgument, EmptyKey, Kv.PutAsync(new PutRequest()));
-        await ErrorAsync(StatusCode.InvalidArgument, EmptyKey, Kv.DeleteRangeAsync(new DeleteRangeRequest()));
-        await ErrorAsync(StatusCode.InvalidArgument, EmptyKey, Kv.TxnAsync(Txn([Put("")])));
-        await ErrorAsync(StatusCode.InvalidArgument, EmptyKey, Kv.TxnAsync(Txn([], [Nested([Range("")])])));
-        await ErrorAsync(
+        await AssertRpcErrorAsync(StatusCode.InvalidArgument, EmptyKey, Kv.RangeAsync(new RangeRequest()));
+        await AssertRpcErrorAsync(StatusCode.InvalidArgument, EmptyKey, Kv.PutAsync(new PutRequest()));
+        await AssertRpcErrorAsync(StatusCode.InvalidArgument, EmptyKey, Kv.DeleteRangeAsync(new DeleteRangeRequest()));
+        await AssertRpcErrorAsync(StatusCode.InvalidArgument, EmptyKey, Kv.TxnAsync(Txn([Put("")])));
+        await AssertRpcErrorAsync(StatusCode.InvalidArgument, EmptyKey, Kv.TxnAsync(Txn([], [Nested([Range("")])])));
+        await AssertRpcErrorAsync(
             StatusCode.InvalidArgument,
             EmptyKey,
             Kv.TxnAsync(new TxnRequest { Compare = { new Compare() } })
@@ -56,7 +56,7 @@ public sealed class KvContractTests : IAsyncLifetime
             SortOrder = (RangeRequest.Types.SortOrder)order,
             SortTarget = (RangeRequest.Types.SortTarget)target,
         };
-        await ErrorAsync(StatusCode.InvalidArgument, "etcdserver: invalid sort option", Kv.RangeAsync(request));
+        await AssertRpcErrorAsync(StatusCode.InvalidArgument, "etcdserver: invalid sort option", Kv.RangeAsync(request));
     }
 
     [Fact]
@@ -68,23 +68,23 @@ public sealed class KvContractTests : IAsyncLifetime
             Value = Bytes("v"),
             IgnoreValue = true,
         };
-        await ErrorAsync(StatusCode.InvalidArgument, "etcdserver: value is provided", Kv.PutAsync(put));
+        await AssertRpcErrorAsync(StatusCode.InvalidArgument, "etcdserver: value is provided", Kv.PutAsync(put));
         put = new PutRequest
         {
             Key = Bytes("k"),
             Lease = 1,
             IgnoreLease = true,
         };
-        await ErrorAsync(StatusCode.InvalidArgument, "etcdserver: lease is provided", Kv.PutAsync(put));
+        await AssertRpcErrorAsync(StatusCode.InvalidArgument, "etcdserver: lease is provided", Kv.PutAsync(put));
         put = new PutRequest { Key = Bytes("k"), IgnoreValue = true };
-        await ErrorAsync(StatusCode.InvalidArgument, "etcdserver: key not found", Kv.PutAsync(put));
+        await AssertRpcErrorAsync(StatusCode.InvalidArgument, "etcdserver: key not found", Kv.PutAsync(put));
     }
 
     [Fact]
     public async Task Unknown_leases_and_unavailable_revisions_return_etcd_errors()
     {
         var put = new PutRequest { Key = Bytes("k"), Lease = 5 };
-        await ErrorAsync(StatusCode.NotFound, "etcdserver: requested lease not found", Kv.PutAsync(put));
+        await AssertRpcErrorAsync(StatusCode.NotFound, "etcdserver: requested lease not found", Kv.PutAsync(put));
         for (var i = 0; i < 4; i++)
         {
             await _api.Client.PutAsync("k");
@@ -94,18 +94,18 @@ public sealed class KvContractTests : IAsyncLifetime
 
         const string compacted = "etcdserver: mvcc: required revision has been compacted";
         const string future = "etcdserver: mvcc: required revision is a future revision";
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.OutOfRange,
             compacted,
             Kv.RangeAsync(new RangeRequest { Key = Bytes("k"), Revision = 3 })
         );
-        await ErrorAsync(StatusCode.OutOfRange, compacted, Kv.CompactAsync(new CompactionRequest { Revision = 4 }));
-        await ErrorAsync(
+        await AssertRpcErrorAsync(StatusCode.OutOfRange, compacted, Kv.CompactAsync(new CompactionRequest { Revision = 4 }));
+        await AssertRpcErrorAsync(
             StatusCode.OutOfRange,
             future,
             Kv.RangeAsync(new RangeRequest { Key = Bytes("k"), Revision = 9 })
         );
-        await ErrorAsync(StatusCode.OutOfRange, future, Kv.CompactAsync(new CompactionRequest { Revision = 9 }));
+        await AssertRpcErrorAsync(StatusCode.OutOfRange, future, Kv.CompactAsync(new CompactionRequest { Revision = 9 }));
         Assert.Single((await Kv.RangeAsync(new RangeRequest { Key = Bytes("k"), Revision = 4 })).Kvs);
     }
 
@@ -115,13 +115,13 @@ public sealed class KvContractTests : IAsyncLifetime
         const string text = "etcdserver: too many operations in txn request";
         RequestOp[] ops = [.. Enumerable.Range(0, 128).Select(i => Put("k" + i))];
         Assert.True((await Kv.TxnAsync(Txn(ops))).Succeeded);
-        await ErrorAsync(StatusCode.InvalidArgument, text, Kv.TxnAsync(Txn([.. ops, Put("x")])));
-        await ErrorAsync(
+        await AssertRpcErrorAsync(StatusCode.InvalidArgument, text, Kv.TxnAsync(Txn([.. ops, Put("x")])));
+        await AssertRpcErrorAsync(
             StatusCode.InvalidArgument,
             text,
             Kv.TxnAsync(Txn([.. ops.Take(100), Nested(ops.Skip(100).Append(Range("x")))]))
         );
-        await ErrorAsync(StatusCode.InvalidArgument, "etcdserver: key not found", Kv.TxnAsync(Txn([new RequestOp()])));
+        await AssertRpcErrorAsync(StatusCode.InvalidArgument, "etcdserver: key not found", Kv.TxnAsync(Txn([new RequestOp()])));
     }
 
     [Fact]
@@ -139,7 +139,7 @@ public sealed class KvContractTests : IAsyncLifetime
         ];
         foreach (var txn in refused)
         {
-            await ErrorAsync(StatusCode.InvalidArgument, Duplicate, Kv.TxnAsync(txn));
+            await AssertRpcErrorAsync(StatusCode.InvalidArgument, Duplicate, Kv.TxnAsync(txn));
         }
 
         TxnRequest[] accepted =
@@ -173,7 +173,7 @@ public sealed class KvContractTests : IAsyncLifetime
     public async Task Oversized_writes_and_oversized_grpc_messages_are_rejected()
     {
         var put = new PutRequest { Key = Bytes("k"), Value = ByteString.CopyFrom(new byte[1_572_864]) };
-        await ErrorAsync(StatusCode.InvalidArgument, "etcdserver: request is too large", Kv.PutAsync(put));
+        await AssertRpcErrorAsync(StatusCode.InvalidArgument, "etcdserver: request is too large", Kv.PutAsync(put));
         put.Value = ByteString.CopyFrom(new byte[3_000_000]);
         var error = await Assert.ThrowsAsync<RpcException>(() => Kv.PutAsync(put).ResponseAsync);
         Assert.Equal(StatusCode.ResourceExhausted, error.StatusCode);

@@ -25,17 +25,17 @@ public sealed class LeaseContractTests : IAsyncLifetime
             (await Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 2, TTL = 9_000_000_000 })).TTL
         );
         Assert.True((await Leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 60 })).ID > 0);
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.OutOfRange,
             "etcdserver: too large lease TTL",
             Leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 9_000_000_001 })
         );
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.FailedPrecondition,
             "etcdserver: lease already exists",
             Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 9 })
         );
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.NotFound,
             "etcdserver: requested lease not found",
             Leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 77 })
@@ -103,7 +103,7 @@ public sealed class LeaseContractTests : IAsyncLifetime
     {
         var reply = await _api.Client.Health.CheckAsync(new HealthCheckRequest());
         Assert.Equal(HealthCheckResponse.Types.ServingStatus.Serving, reply.Status);
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.NotFound,
             "unknown service",
             _api.Client.Health.CheckAsync(new HealthCheckRequest { Service = "x" })

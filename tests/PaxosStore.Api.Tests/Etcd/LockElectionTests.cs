@@ -102,7 +102,7 @@ public sealed class LockElectionTests : IAsyncLifetime
         await WaitForKeysAsync(client, "lock/", 2);
         await client.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 2 });
         await client.Lock.UnlockAsync(new UnlockRequest { Key = held.Key });
-        await ErrorAsync(StatusCode.Unknown, "mutex: session is expired", () => waiting.WaitAsync(MaxWait));
+        await AssertRpcErrorAsync(StatusCode.Unknown, "mutex: session is expired", () => waiting.WaitAsync(MaxWait));
     }
 
     [SkippableTheory, InlineData(false), InlineData(true)]
@@ -110,7 +110,7 @@ public sealed class LockElectionTests : IAsyncLifetime
         {
             await GrantAsync(client, 1, 2);
             var name = new LeaderRequest { Name = Bytes("vote") };
-            await ErrorAsync(StatusCode.Unknown, "election: no leader", client.Election.LeaderAsync(name));
+            await AssertRpcErrorAsync(StatusCode.Unknown, "election: no leader", client.Election.LeaderAsync(name));
             using var observer = client.Election.Observe(name);
             var won = await CampaignAsync(client, 1, "one");
             var next = CampaignAsync(client, 2, "two");
@@ -124,12 +124,12 @@ public sealed class LockElectionTests : IAsyncLifetime
             var leader = (await next.WaitAsync(MaxWait)).Leader;
             Assert.Equal(("vote/2", 2L), (leader.Key.ToStringUtf8(), leader.Lease));
             Assert.Equal("two", await ObservedAsync(observer));
-            await ErrorAsync(
+            await AssertRpcErrorAsync(
                 StatusCode.Unknown,
                 "election: not leader",
                 client.Election.ProclaimAsync(new ProclaimRequest { Leader = won.Leader, Value = Bytes("late") })
             );
-            await ErrorAsync(
+            await AssertRpcErrorAsync(
                 StatusCode.Unknown,
                 "\"leader\" field must be provided",
                 client.Election.ResignAsync(new ResignRequest())
@@ -145,7 +145,7 @@ public sealed class LockElectionTests : IAsyncLifetime
         var waiting = CampaignAsync(client, 2, "two");
         await WaitForKeysAsync(client, "vote/", 2);
         await client.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 2 });
-        await ErrorAsync(StatusCode.Unknown, "election: session is expired", () => waiting.WaitAsync(MaxWait));
+        await AssertRpcErrorAsync(StatusCode.Unknown, "election: session is expired", () => waiting.WaitAsync(MaxWait));
     }
 
     /// <summary>
@@ -162,10 +162,10 @@ public sealed class LockElectionTests : IAsyncLifetime
                 throw new KvException(KvErrorCode.NoSpace);
             }
         };
-        await ErrorAsync(StatusCode.Unknown, "etcdserver: mvcc: database space exceeded", () =>
+        await AssertRpcErrorAsync(StatusCode.Unknown, "etcdserver: mvcc: database space exceeded", () =>
             LockAsync(_api.Client, 0)
         );
-        await ErrorAsync(StatusCode.Unknown, "etcdserver: mvcc: database space exceeded", () =>
+        await AssertRpcErrorAsync(StatusCode.Unknown, "etcdserver: mvcc: database space exceeded", () =>
             CampaignAsync(_api.Client, 0, "one")
         );
         Assert.Empty((await _api.Client.Lease.LeaseLeasesAsync(new LeaseLeasesRequest())).Leases);

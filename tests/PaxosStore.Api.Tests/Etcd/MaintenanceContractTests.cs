@@ -74,7 +74,7 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
     [InlineData(AlarmAction.Deactivate, (AlarmType)5)]
     [InlineData((AlarmAction)3, AlarmType.Nospace)]
     public async Task An_unknown_alarm_type_or_action_is_rejected(AlarmAction action, AlarmType alarm) =>
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.InvalidArgument,
             "etcdserver: unknown alarm",
             Maintenance.AlarmAsync(new AlarmRequest { Action = action, Alarm = alarm })
@@ -86,9 +86,9 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
         await _api.Client.PutAsync("a");
         await AlarmAsync(AlarmAction.Activate, AlarmType.Nospace, 77);
         var kv = _api.Client.Kv;
-        await ErrorAsync(StatusCode.ResourceExhausted, NoSpace, kv.PutAsync(new PutRequest { Key = Bytes("a") }));
-        await ErrorAsync(StatusCode.ResourceExhausted, NoSpace, kv.TxnAsync(Txn([Range("a")], [Put("a")])));
-        await ErrorAsync(
+        await AssertRpcErrorAsync(StatusCode.ResourceExhausted, NoSpace, kv.PutAsync(new PutRequest { Key = Bytes("a") }));
+        await AssertRpcErrorAsync(StatusCode.ResourceExhausted, NoSpace, kv.TxnAsync(Txn([Range("a")], [Put("a")])));
+        await AssertRpcErrorAsync(
             StatusCode.ResourceExhausted,
             NoSpace,
             _api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 9 })
@@ -107,16 +107,16 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
         await _api.Client.PutAsync("a");
         await AlarmAsync(AlarmAction.Activate, AlarmType.Corrupt, 77);
         var kv = _api.Client.Kv;
-        await ErrorAsync(StatusCode.DataLoss, Corrupt, kv.PutAsync(new PutRequest { Key = Bytes("a") }));
-        await ErrorAsync(
+        await AssertRpcErrorAsync(StatusCode.DataLoss, Corrupt, kv.PutAsync(new PutRequest { Key = Bytes("a") }));
+        await AssertRpcErrorAsync(
             StatusCode.DataLoss,
             Corrupt,
             kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("a") })
         );
-        await ErrorAsync(StatusCode.DataLoss, Corrupt, kv.CompactAsync(new CompactionRequest { Revision = 2 }));
-        await ErrorAsync(StatusCode.DataLoss, Corrupt, kv.RangeAsync(new RangeRequest { Key = Bytes("a") }));
-        await ErrorAsync(StatusCode.DataLoss, Corrupt, kv.TxnAsync(Txn([Range("a")])));
-        await ErrorAsync(
+        await AssertRpcErrorAsync(StatusCode.DataLoss, Corrupt, kv.CompactAsync(new CompactionRequest { Revision = 2 }));
+        await AssertRpcErrorAsync(StatusCode.DataLoss, Corrupt, kv.RangeAsync(new RangeRequest { Key = Bytes("a") }));
+        await AssertRpcErrorAsync(StatusCode.DataLoss, Corrupt, kv.TxnAsync(Txn([Range("a")])));
+        await AssertRpcErrorAsync(
             StatusCode.DataLoss,
             Corrupt,
             _api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 9 })
@@ -150,13 +150,13 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
         Assert.NotEqual(first.Hash, second.Hash);
         Assert.NotEqual(whole.Hash, (await Maintenance.HashAsync(new HashRequest())).Hash);
         Assert.Equal(first.Hash, (await Maintenance.HashKVAsync(new HashKVRequest { Revision = 2 })).Hash);
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.OutOfRange,
             "etcdserver: mvcc: required revision is a future revision",
             Maintenance.HashKVAsync(new HashKVRequest { Revision = 4 })
         );
         await _api.Client.Kv.CompactAsync(new CompactionRequest { Revision = 3 });
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.OutOfRange,
             "etcdserver: mvcc: required revision has been compacted",
             Maintenance.HashKVAsync(new HashKVRequest { Revision = 2 })
@@ -166,7 +166,7 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
     [Fact]
     public async Task MoveLeader_must_run_on_the_leader_and_target_a_voter()
     {
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.FailedPrecondition,
             "etcdserver: bad leader transferee",
             Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = 5 })
@@ -174,7 +174,7 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
         _api.Store.Members = [.. _api.Store.Members, new MemberInfo(5, "five", ["http://127.0.0.1:1"], [], false)];
         Assert.Null((await Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = 5 })).Header);
         Assert.Equal(5ul, _api.Store.LeaderId);
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.FailedPrecondition,
             "etcdserver: not leader",
             Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = InMemoryKvStore.Self })
@@ -219,7 +219,7 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
         StatusCode code,
         string text
     ) =>
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             code,
             "etcdserver: " + text,
             Maintenance.DowngradeAsync(new DowngradeRequest { Action = action, Version = version })

@@ -19,7 +19,7 @@ public sealed class QuotaAndLearnerTests
         await using var api = await ApiHost.StartAsync();
         api.Store.QuotaBytes = 10_000;
         await api.Client.PutAsync("k", new string('v', 9_700));
-        await ErrorAsync(StatusCode.ResourceExhausted, NoSpace, () => api.Client.PutAsync("k"));
+        await AssertRpcErrorAsync(StatusCode.ResourceExhausted, NoSpace, () => api.Client.PutAsync("k"));
         Assert.Equal([new AlarmInfo(InMemoryKvStore.Self, AlarmKind.NoSpace)], api.Store.View.Alarms);
 
         // Disarming the alarm and deleting the key free no space, because the history still holds the value.
@@ -28,7 +28,7 @@ public sealed class QuotaAndLearnerTests
         );
         Assert.Empty(api.Store.View.Alarms);
         var deleted = await api.Client.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("k") });
-        await ErrorAsync(StatusCode.ResourceExhausted, NoSpace, () => api.Client.PutAsync("k"));
+        await AssertRpcErrorAsync(StatusCode.ResourceExhausted, NoSpace, () => api.Client.PutAsync("k"));
 
         await api.Client.Kv.CompactAsync(new CompactionRequest { Revision = deleted.Header.Revision });
         Assert.Empty(api.Store.View.Alarms);
@@ -42,13 +42,13 @@ public sealed class QuotaAndLearnerTests
         await using var api = await ApiHost.StartAsync();
         await api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 600 });
         api.Store.QuotaBytes = 1;
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.Unknown,
             NoSpace,
             api.Client.Lock.LockAsync(new V3Lockpb.LockRequest { Name = Bytes("l"), Lease = 7 })
         );
         Assert.Equal([new AlarmInfo(InMemoryKvStore.Self, AlarmKind.NoSpace)], api.Store.View.Alarms);
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.Unknown,
             NoSpace,
             api.Client.Election.CampaignAsync(new V3Electionpb.CampaignRequest { Name = Bytes("e") })
@@ -69,7 +69,7 @@ public sealed class QuotaAndLearnerTests
         await kv.TxnAsync(Txn([Range("k"), Delete("x")]));
         await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("x") });
         Assert.Empty(api.Store.View.Alarms);
-        await ErrorAsync(StatusCode.ResourceExhausted, NoSpace, kv.TxnAsync(Txn([Range("k")], [Nested([Put("k")])])));
+        await AssertRpcErrorAsync(StatusCode.ResourceExhausted, NoSpace, kv.TxnAsync(Txn([Range("k")], [Nested([Put("k")])])));
         Assert.Single(api.Store.View.Alarms);
     }
 
@@ -88,7 +88,7 @@ public sealed class QuotaAndLearnerTests
         await using var api = await ApiHost.StartAsync();
         api.Store.QuotaBytes = 64;
         await api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 });
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.ResourceExhausted,
             NoSpace,
             api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 9 })
@@ -109,15 +109,15 @@ public sealed class QuotaAndLearnerTests
         using var snapshot = client.Maintenance.Snapshot(new SnapshotRequest());
         Assert.True(await snapshot.ResponseStream.MoveNext(default));
 
-        await ErrorAsync(code, NotForLearner, client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k") }));
-        await ErrorAsync(code, NotForLearner, client.Kv.PutAsync(new PutRequest { Key = Bytes("k") }));
-        await ErrorAsync(code, NotForLearner, client.Kv.TxnAsync(Txn([Range("k", serializable: true)])));
-        await ErrorAsync(code, NotForLearner, client.Cluster.MemberListAsync(new MemberListRequest()));
-        await ErrorAsync(code, NotForLearner, client.Maintenance.HashKVAsync(new HashKVRequest()));
-        await ErrorAsync(code, NotForLearner, client.Health.CheckAsync(new HealthCheckRequest()));
+        await AssertRpcErrorAsync(code, NotForLearner, client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k") }));
+        await AssertRpcErrorAsync(code, NotForLearner, client.Kv.PutAsync(new PutRequest { Key = Bytes("k") }));
+        await AssertRpcErrorAsync(code, NotForLearner, client.Kv.TxnAsync(Txn([Range("k", serializable: true)])));
+        await AssertRpcErrorAsync(code, NotForLearner, client.Cluster.MemberListAsync(new MemberListRequest()));
+        await AssertRpcErrorAsync(code, NotForLearner, client.Maintenance.HashKVAsync(new HashKVRequest()));
+        await AssertRpcErrorAsync(code, NotForLearner, client.Health.CheckAsync(new HealthCheckRequest()));
         using var watch = client.Watch.Watch();
-        await ErrorAsync(code, NotForLearner, () => watch.ResponseStream.MoveNext(default));
+        await AssertRpcErrorAsync(code, NotForLearner, () => watch.ResponseStream.MoveNext(default));
         using var keepAlive = client.Lease.LeaseKeepAlive();
-        await ErrorAsync(code, NotForLearner, () => keepAlive.ResponseStream.MoveNext(default));
+        await AssertRpcErrorAsync(code, NotForLearner, () => keepAlive.ResponseStream.MoveNext(default));
     }
 }

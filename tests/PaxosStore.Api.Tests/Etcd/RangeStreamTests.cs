@@ -68,7 +68,7 @@ public sealed class RangeStreamTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Single_key_count_only_and_empty_results_use_one_chunk()
+    public async Task One_chunk_is_sent_for_a_single_key_or_a_count_or_an_empty_result()
     {
         Assert.Single(Assert.Single(await StreamAsync(new RangeRequest { Key = Bytes("k001") })).Kvs);
         Assert.Equal(
@@ -111,7 +111,7 @@ public sealed class RangeStreamTests : IAsyncLifetime
     }
 
     private Task AssertRejectedAsync(StatusCode code, string text, RangeRequest request) =>
-        ErrorAsync(code, text, () => StreamAsync(request));
+        AssertRpcErrorAsync(code, text, () => StreamAsync(request));
 
     private async Task<List<RangeResponse>> StreamAsync(RangeRequest request)
     {

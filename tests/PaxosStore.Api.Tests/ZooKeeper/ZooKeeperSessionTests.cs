@@ -153,12 +153,12 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
             -1,
             (await etcd.Lease.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = id, Keys = true })).TTL
         );
-        await Expect.ErrorAsync(
+        await Expect.AssertRpcErrorAsync(
             StatusCode.NotFound,
             unknown,
             etcd.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = id })
         );
-        await Expect.ErrorAsync(StatusCode.NotFound, unknown, () => etcd.PutAsync("k", lease: id));
+        await Expect.AssertRpcErrorAsync(StatusCode.NotFound, unknown, () => etcd.PutAsync("k", lease: id));
         await Assert.ThrowsAsync<RpcException>(() =>
             etcd.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = id, TTL = 2 }).ResponseAsync
         );

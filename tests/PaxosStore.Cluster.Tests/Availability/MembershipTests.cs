@@ -26,13 +26,13 @@ public class MembershipTests(ITestOutputHelper output)
         await cluster.RunAsync(async () =>
         {
             await using var watches = new WatchRecorders(cluster);
-            await UnderLoadAsync(cluster, recorder, seed: 11, async (membership, step) =>
+            await RunUnderLoadAsync(cluster, recorder, seed: 11, async (membership, step) =>
             {
                 await GrowAsync(cluster, membership, step, size: 3);
                 await ReplaceEachAsync(cluster, membership, step);
                 await GrowAsync(cluster, membership, step, size: 5);
             });
-            await UnderLoadAsync(cluster, recorder, seed: 12, (membership, step) =>
+            await RunUnderLoadAsync(cluster, recorder, seed: 12, (membership, step) =>
                 ShrinkAsync(cluster, membership, step)
             );
             await watches.AssertCompleteAsync(await cluster.DumpAsync(), Timeout);
@@ -49,7 +49,7 @@ public class MembershipTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>Replaces every member, including the leader, with a new one with an empty directory.</summary>
+    /// <summary>Replaces every member, including the leader, with a new member whose data directory is empty.</summary>
     private static async Task ReplaceEachAsync(TestCluster cluster, Membership membership, Func<Task> step)
     {
         foreach (var old in cluster.Nodes)
@@ -80,7 +80,7 @@ public class MembershipTests(ITestOutputHelper output)
         }
     }
 
-    private async Task UnderLoadAsync(
+    private async Task RunUnderLoadAsync(
         TestCluster cluster,
         HistoryRecorder recorder,
         int seed,

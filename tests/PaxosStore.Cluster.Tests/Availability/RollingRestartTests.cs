@@ -87,15 +87,15 @@ public class RollingRestartTests(ITestOutputHelper output)
     private static async Task AssertOldVersionRefusesAsync(NodeProcess node)
     {
         await node.StopAsync(Timeout);
-        var before = Hashes(node.DataDirectory);
+        var before = GetHashes(node.DataDirectory);
         node.Wrapper = OldVersion;
         node.Start();
         Assert.Equal(1, await node.WaitExitAsync(Timeout));
         Assert.Contains("feature level 3", node.LogSinceStart, StringComparison.Ordinal);
-        Assert.Equal(before, Hashes(node.DataDirectory));
+        Assert.Equal(before, GetHashes(node.DataDirectory));
     }
 
-    private static Dictionary<string, string> Hashes(string directory) =>
+    private static Dictionary<string, string> GetHashes(string directory) =>
         Directory
             .GetFiles(directory, "*", SearchOption.AllDirectories)
             .ToDictionary(file => file, file => Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file))));

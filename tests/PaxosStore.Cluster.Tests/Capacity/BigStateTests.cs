@@ -70,7 +70,7 @@ public class BigStateTests(ITestOutputHelper output)
         var writing = load.PutAsync(long.MaxValue, Clients, stop.Token);
         while (
             !stop.IsCancellationRequested
-            && (stopwatch.Elapsed < time || !(cluster.Target.IsEtcd || cluster.Nodes.All(n => SnapshotsOf(n) >= 2)))
+            && (stopwatch.Elapsed < time || !(cluster.Target.IsEtcd || cluster.Nodes.All(n => CountSnapshots(n) >= 2)))
         )
         {
             await Task.Delay(100);
@@ -91,15 +91,17 @@ public class BigStateTests(ITestOutputHelper output)
                 + $"puts), {without:F1} ms otherwise; ratio {with / without:F2}"
         );
         Assert.True(
-            cluster.Target.IsEtcd || (during.Length > 0 && cluster.Nodes.All(n => SnapshotsOf(n) >= 2)),
+            cluster.Target.IsEtcd || (during.Length > 0 && cluster.Nodes.All(n => CountSnapshots(n) >= 2)),
             "too few snapshots were taken while writes were timed: the scenario tested nothing"
         );
         Assert.Equal(0, load.Errors);
     }
 
-    private static int SnapshotsOf(NodeProcess node) => node.LogSinceStart.Split("snapshot written").Length - 1;
+    private static int CountSnapshots(NodeProcess node) => node.LogSinceStart.Split("snapshot written").Length - 1;
 
-    /// <summary>Replaces a member with one with an empty directory, which must receive all data under load.</summary>
+    /// <summary>
+    /// Replaces a member. The new member starts with an empty directory and must receive all data under load.
+    /// </summary>
     private async Task ReplaceAsync(TestCluster cluster, BulkLoad load)
     {
         var membership = new Membership(cluster);

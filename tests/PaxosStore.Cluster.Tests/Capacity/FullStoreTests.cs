@@ -21,7 +21,7 @@ public sealed class FullStoreTests
 
     [Fact]
     public Task A_large_znode_is_rewritten_2000_times_under_a_small_quota_while_a_check_stays_passing() =>
-        AllApisNode.RunAsync(1, ["--quota-backend-bytes=32000000"], async node =>
+        AllApisCluster.RunAsync(1, ["--quota-backend-bytes=32000000"], async node =>
         {
             await node.PutAsync("agent/service/register", Service);
             var session = await CreateSessionAsync(node);
@@ -43,7 +43,7 @@ public sealed class FullStoreTests
 
     [Fact]
     public Task A_full_store_accepts_check_results_and_sessions_reports_its_state_and_recovers() =>
-        AllApisNode.RunAsync(1, ["--quota-backend-bytes=2000000"], async node =>
+        AllApisCluster.RunAsync(1, ["--quota-backend-bytes=2000000"], async node =>
         {
             await node.PutAsync("agent/service/register", Service);
             using var client = await ZkClient.ConnectAsync(node.ZooKeeperPort);
@@ -67,10 +67,10 @@ public sealed class FullStoreTests
 
     [Fact]
     public Task Retention_and_quota_hold_under_a_leader_that_has_neither_option() =>
-        AllApisNode.RunAsync(3, ["--quota-backend-bytes=400000", "--auto-compaction-retention=1s"], async node =>
+        AllApisCluster.RunAsync(3, ["--quota-backend-bytes=400000", "--auto-compaction-retention=1s"], async node =>
         {
-            await node.Process.StopAsync(AllApisNode.Timeout);
-            var leader = node.Cluster.Clients[await node.Cluster.LeaderAsync(AllApisNode.Timeout, except: 0)];
+            await node.Process.StopAsync(AllApisCluster.Timeout);
+            var leader = node.Cluster.Clients[await node.Cluster.LeaderAsync(AllApisCluster.Timeout, except: 0)];
             var put = new PutRequest { Key = ByteString.CopyFromUtf8("key") };
             var revision = (await leader.Kv.PutAsync(put)).Header.Revision;
             await Poll.UntilAsync("the leader compacts", async () =>
@@ -82,13 +82,13 @@ public sealed class FullStoreTests
             Assert.Equal(StatusCode.ResourceExhausted, error.StatusCode);
         });
 
-    private static async Task<string?> CreateSessionAsync(AllApisNode node)
+    private static async Task<string?> CreateSessionAsync(AllApisCluster node)
     {
         var reply = await node.PutAsync("session/create", """{"Checks":["ttl"],"TTL":"1h"}""");
         return JsonElement.Parse(reply).GetProperty("ID").GetString();
     }
 
-    private static async Task<(string, HttpStatusCode, HttpStatusCode)> ProbeAsync(AllApisNode node)
+    private static async Task<(string, HttpStatusCode, HttpStatusCode)> ProbeAsync(AllApisCluster node)
     {
         using var consul = await node.Consul.GetAsync("operator/autopilot/health");
         using var etcd = await node.Etcd.GetAsync("/health");

@@ -113,10 +113,10 @@ public class ScaleTests(ITestOutputHelper output)
             try
             {
                 var clock = Stopwatch.StartNew();
-                await EachAsync(clients, c => c.ReadRevisionAsync(Timeout));
+                await ForEachAsync(clients, c => c.ReadRevisionAsync(Timeout));
                 var opened = clock.Elapsed;
                 clock.Restart();
-                await EachAsync(clients, c => PutAsync(c, Key(0), []));
+                await ForEachAsync(clients, c => PutAsync(c, Key(0), []));
                 Report(
                     $"{count} connections",
                     $"opened in {opened.TotalSeconds:F1} s; then a write on each in {clock.Elapsed.TotalSeconds:F1} s",
@@ -208,7 +208,7 @@ public class ScaleTests(ITestOutputHelper output)
         return (await client.Kv.PutAsync(request, deadline: NodeClient.Within(Timeout))).Header.Revision;
     }
 
-    private static Task EachAsync(NodeClient[] clients, Func<NodeClient, Task> act) =>
+    private static Task ForEachAsync(NodeClient[] clients, Func<NodeClient, Task> act) =>
         Parallel.ForEachAsync(clients, new ParallelOptions { MaxDegreeOfParallelism = 50 }, async (client, _) =>
             await act(client)
         );

@@ -3,7 +3,7 @@ using PaxosStore.Testing.History;
 
 namespace PaxosStore.Cluster.Tests.Checkers;
 
-/// <summary>Verifies that the watch checker accepts correct replies and rejects each kind of wrong one.</summary>
+/// <summary>Verifies that the watch checker accepts correct replies and rejects each kind of incorrect reply.</summary>
 public class WatchCheckerTests
 {
     private static readonly LogDump Log = Histories.Log("2 a v1", "3 a v2", "4 a", "4 b v3", "5 b v4");

@@ -82,21 +82,21 @@ internal static class EtcdctlCommands
     {
         EtcdctlStep[] all =
         [
-            .. KeyValues(),
-            .. Transactions(),
-            .. Watches(),
-            .. Leases(),
-            .. Maintenance(),
-            .. Backups(),
-            .. Endpoints(),
-            .. Members(),
-            .. Formats(),
-            .. Users(),
+            .. GetKeyValueSteps(),
+            .. GetTransactionSteps(),
+            .. GetWatchSteps(),
+            .. GetLeaseSteps(),
+            .. GetMaintenanceSteps(),
+            .. GetBackupSteps(),
+            .. GetEndpointSteps(),
+            .. GetMemberSteps(),
+            .. GetFormatSteps(),
+            .. GetUserSteps(),
         ];
         return all.Where(s => !s.Since35 || etcd == Target.Etcd35);
     }
 
-    private static EtcdctlStep[] KeyValues() =>
+    private static EtcdctlStep[] GetKeyValueSteps() =>
         [
             new(["put", "k/a", "1"]),
             new(["put", "k/b", "2"]),
@@ -142,7 +142,7 @@ internal static class EtcdctlCommands
             new(["del", "zz/", "--from-key", "--prev-kv"]),
         ];
 
-    private static EtcdctlStep[] Transactions() =>
+    private static EtcdctlStep[] GetTransactionSteps() =>
         [
             new(
                 ["txn", "--interactive"],
@@ -157,7 +157,7 @@ internal static class EtcdctlCommands
             new(["txn"], Input: "\nget k/ --prefix --limit 2\nput k/t x --prev-kv\ndel k/z --prev-kv\n\n\n"),
         ];
 
-    private static EtcdctlStep[] Watches() =>
+    private static EtcdctlStep[] GetWatchSteps() =>
         [
             new(["watch", "k/", "--prefix", "--rev", "2", "--prev-kv"], IsWatch: true),
             new(["watch", "k/a", "k/c", "--rev", "2", "--hex"], IsWatch: true),
@@ -172,7 +172,7 @@ internal static class EtcdctlCommands
             new(["watch", "-i"], Input: "watch k/b --rev 2 -- echo event\n", IsWatch: true),
         ];
 
-    private static EtcdctlStep[] Leases() =>
+    private static EtcdctlStep[] GetLeaseSteps() =>
         [
             new(["lease", "grant", "300"]),
             new(["put", "k/leased", "1", "--lease=$LEASE"]),
@@ -184,7 +184,7 @@ internal static class EtcdctlCommands
             new(["get", "k/leased"]),
         ];
 
-    private static EtcdctlStep[] Maintenance() =>
+    private static EtcdctlStep[] GetMaintenanceSteps() =>
         [
             new(["alarm", "list"]),
             new(["alarm", "disarm"]),
@@ -200,17 +200,17 @@ internal static class EtcdctlCommands
         ];
 
     /// <summary>Returns the commands for backups. In 3.5 both etcdctl and etcdutl check and restore them.</summary>
-    private static EtcdctlStep[] Backups() =>
+    private static EtcdctlStep[] GetBackupSteps() =>
         [
             new(["put", "k/last", "1"]),
             new(["snapshot", "save", "$DIRECTORY/backup"]),
             .. ((string[])["etcdctl", "etcdutl"]).SelectMany(tool =>
-                Restores(tool).Select(s => s with { Tool = tool, Since35 = s.Since35 || tool == "etcdutl" })
+                GetRestoreSteps(tool).Select(s => s with { Tool = tool, Since35 = s.Since35 || tool == "etcdutl" })
             ),
             new(["defrag", "--data-dir", "$DIRECTORY/etcdctl-plain"]),
         ];
 
-    private static EtcdctlStep[] Restores(string tool)
+    private static EtcdctlStep[] GetRestoreSteps(string tool)
     {
         string[] plain = ["snapshot", "restore", "$DIRECTORY/backup", "--data-dir", $"$DIRECTORY/{tool}-plain"];
         string[] member =
@@ -262,7 +262,7 @@ internal static class EtcdctlCommands
         ];
     }
 
-    private static EtcdctlStep[] Endpoints() =>
+    private static EtcdctlStep[] GetEndpointSteps() =>
         [
             new(["endpoint", "health"]),
             new(["endpoint", "health", "--cluster"]),
@@ -282,7 +282,7 @@ internal static class EtcdctlCommands
     /// Returns the commands for members. Each uses a new address: etcd derives a member's ID from the address and the
     /// time in seconds, and a removed ID never returns.
     /// </summary>
-    private static EtcdctlStep[] Members() =>
+    private static EtcdctlStep[] GetMemberSteps() =>
         [
             new(["member", "list", "--hex"]),
             new(["member", "add", "voter", "--peer-urls", "http://127.0.0.1:7"]),
@@ -304,7 +304,7 @@ internal static class EtcdctlCommands
         ];
 
     /// <summary>Returns the commands in the output formats other than simple, which the other steps use.</summary>
-    private static IEnumerable<EtcdctlStep> Formats() =>
+    private static IEnumerable<EtcdctlStep> GetFormatSteps() =>
         OutputFormats
             .Skip(1)
             .SelectMany(
@@ -362,7 +362,7 @@ internal static class EtcdctlCommands
                         ]
             );
 
-    private static EtcdctlStep[] Users()
+    private static EtcdctlStep[] GetUserSteps()
     {
         string[] root = ["--user", "root:secret"];
         string[] ann = ["--user", "ann", "--password", "pw"];

@@ -7,16 +7,16 @@ internal static class EtcdctlScript
 {
     public static IEnumerable<EtcdctlStep> Steps(string prefix) =>
         [
-            .. KeyValues(prefix),
-            .. Transactions(prefix),
-            .. Leases(prefix),
-            .. Watches(prefix),
-            .. History(prefix),
-            .. Cluster(),
-            .. Recipes(),
+            .. GetKeyValueSteps(prefix),
+            .. GetTransactionSteps(prefix),
+            .. GetLeaseSteps(prefix),
+            .. GetWatchSteps(prefix),
+            .. GetHistorySteps(prefix),
+            .. GetClusterSteps(),
+            .. GetRecipeSteps(),
         ];
 
-    private static EtcdctlStep[] KeyValues(string p) =>
+    private static EtcdctlStep[] GetKeyValueSteps(string p) =>
         [
             new(["put", p + "a", "1"]),
             new(["put", p + "a", "2", "--prev-kv"]),
@@ -50,7 +50,7 @@ internal static class EtcdctlScript
             new(["get", p, "--prefix", "-w", "json"]),
         ];
 
-    private static EtcdctlStep[] Transactions(string p) =>
+    private static EtcdctlStep[] GetTransactionSteps(string p) =>
         [
             new(["txn"], Input: $"version(\"{p}t\") = \"0\"\n\nput {p}t first\nget {p}t\n\nget {p}t\n\n"),
             new(["txn"], Input: $"version(\"{p}t\") = \"0\"\n\nput {p}t again\n\nget {p}t\ndel {p}t\n\n"),
@@ -64,7 +64,7 @@ internal static class EtcdctlScript
             new(["get", p, "--prefix", "-w", "json"]),
         ];
 
-    private static EtcdctlStep[] Leases(string p) =>
+    private static EtcdctlStep[] GetLeaseSteps(string p) =>
         [
             new(["lease", "grant", "300"]),
             new(["put", p + "leased/1", "x", "--lease", "$LEASE"]),
@@ -86,14 +86,14 @@ internal static class EtcdctlScript
             new(["lease", "grant", "99999999999"]),
         ];
 
-    private static EtcdctlStep[] Watches(string p) =>
+    private static EtcdctlStep[] GetWatchSteps(string p) =>
         [
             new(["watch", p, "--prefix", "--rev", "$EARLIER"], IsWatch: true),
             new(["watch", p, "--prefix", "--rev", "$EARLIER", "--prev-kv", "-w", "json"], IsWatch: true),
             new(["watch", p + "a", "--rev", "1"], IsWatch: true),
         ];
 
-    private static EtcdctlStep[] History(string p) =>
+    private static EtcdctlStep[] GetHistorySteps(string p) =>
         [
             new(["put", p + "h", "1"]),
             new(["compaction", "$REVISION"]),
@@ -104,7 +104,7 @@ internal static class EtcdctlScript
             new(["get", p, "--prefix"]),
         ];
 
-    private static EtcdctlStep[] Cluster() =>
+    private static EtcdctlStep[] GetClusterSteps() =>
         [
             new(["endpoint", "health"], AllEndpoints: true),
             new(["endpoint", "status", "-w", "table"], AllEndpoints: true),
@@ -116,7 +116,7 @@ internal static class EtcdctlScript
     /// Returns the lock and election commands. They run last, because an election leaves a lease that expires about a
     /// minute later.
     /// </summary>
-    private static EtcdctlStep[] Recipes() =>
+    private static EtcdctlStep[] GetRecipeSteps() =>
         [
             new(["lock", "l"], IsWatch: true),
             new(["lock", "--ttl", "5", "l", "--", "sh", "-c", "env | grep -c ^ETCD_LOCK_; exit 3"]),

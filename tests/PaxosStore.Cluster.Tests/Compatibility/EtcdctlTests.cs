@@ -35,7 +35,7 @@ public partial class EtcdctlTests(ITestOutputHelper output)
             {
                 var ours = new EtcdctlSession(subject, endpoint, etcd);
                 var theirs = new EtcdctlSession(reference, endpoint, etcd);
-                foreach (var batch in Batches(steps))
+                foreach (var batch in SplitIntoBatches(steps))
                 {
                     var results = await Task.WhenAll(
                         batch.Select(async s =>
@@ -75,7 +75,7 @@ public partial class EtcdctlTests(ITestOutputHelper output)
     }
 
     /// <summary>Groups consecutive steps that only watch; all other steps run alone.</summary>
-    private static IEnumerable<List<EtcdctlStep>> Batches(IEnumerable<EtcdctlStep> steps)
+    private static IEnumerable<List<EtcdctlStep>> SplitIntoBatches(IEnumerable<EtcdctlStep> steps)
     {
         var batch = new List<EtcdctlStep>();
         foreach (var step in steps)
@@ -171,7 +171,7 @@ public partial class EtcdctlTests(ITestOutputHelper output)
     {
         var etcd = EtcdctlCommands.Versions[version];
         Programs.Require(etcd.Tool("etcdctl"));
-        var help = await HelpAsync(etcd, "");
+        var help = await ReadHelpAsync(etcd, "");
         var commands = help.Split('\n')
             .SkipWhile(l => l != "COMMANDS:")
             .Skip(1)
@@ -189,16 +189,16 @@ public partial class EtcdctlTests(ITestOutputHelper output)
             .ToLookup(step =>
                 commands.Where(c => $" {step} ".Contains($" {c} ", StringComparison.Ordinal)).MaxBy(c => c.Length)
             );
-        var missing = Flags(help).Except(steps.SelectMany(its => its).SelectMany(Used)).ToList();
+        var missing = ParseFlags(help).Except(steps.SelectMany(its => its).SelectMany(GetUsedFlags)).ToList();
         foreach (var command in commands.Except(skipped))
         {
-            var used = steps[command].SelectMany(Used).ToHashSet();
+            var used = steps[command].SelectMany(GetUsedFlags).ToHashSet();
             if (used.Count == 0)
             {
                 missing.Add(command);
             }
 
-            missing.AddRange(Flags(await HelpAsync(etcd, command)).Except(used).Select(flag => $"{command} {flag}"));
+            missing.AddRange(ParseFlags(await ReadHelpAsync(etcd, command)).Except(used).Select(flag => $"{command} {flag}"));
             if (!EtcdctlCommands.OutputFormats.All(used.Contains))
             {
                 missing.Add($"{command} -w");
@@ -209,16 +209,16 @@ public partial class EtcdctlTests(ITestOutputHelper output)
     }
 
     /// <summary>Returns the long flags in a help text.</summary>
-    private static IEnumerable<string> Flags(string help) =>
+    private static IEnumerable<string> ParseFlags(string help) =>
         help.Split('\n')
             .SkipWhile(l => l != "OPTIONS:")
             .Skip(1)
             .TakeWhile(l => l != "GLOBAL OPTIONS:")
-            .Select(l => FlagName().Match(l).Value)
+            .Select(l => FlagNameRegex().Match(l).Value)
             .Where(flag => flag.Length > 0 && flag != "--help");
 
     /// <summary>Returns the flags of a step, and its output format.</summary>
-    private static IEnumerable<string> Used(EtcdctlStep step)
+    private static IEnumerable<string> GetUsedFlags(EtcdctlStep step)
     {
         var written = step.Arguments.Select(a =>
             a switch
@@ -231,7 +231,7 @@ public partial class EtcdctlTests(ITestOutputHelper output)
         return step.Arguments.Contains("-w") ? written : written.Append("simple");
     }
 
-    private static async Task<string> HelpAsync(Target etcd, string command) =>
+    private static async Task<string> ReadHelpAsync(Target etcd, string command) =>
         (
             await Programs.RunAsync(
                 etcd.Tool("etcdctl"),
@@ -241,5 +241,5 @@ public partial class EtcdctlTests(ITestOutputHelper output)
         ).Output;
 
     [GeneratedRegex(@"(?<=^  .{4})--[\w-]+")]
-    private static partial Regex FlagName();
+    private static partial Regex FlagNameRegex();
 }

@@ -37,7 +37,7 @@ public sealed class KubernetesTests(ITestOutputHelper output)
             var events = new ConcurrentQueue<KubeEvent>();
             var watching = WatchAsync(server, start, events, end.Token);
 
-            var created = await EachAsync("created", cluster, kill: true, name =>
+            var created = await ForEachObjectAsync("created", cluster, kill: true, name =>
                 SendAsync(
                     server,
                     HttpMethod.Post,
@@ -47,11 +47,11 @@ public sealed class KubernetesTests(ITestOutputHelper output)
                 )
             );
             await ListAsync(server, "1");
-            var patched = await EachAsync("patched", cluster, kill: true, name =>
+            var patched = await ForEachObjectAsync("patched", cluster, kill: true, name =>
                 SendAsync(server, HttpMethod.Patch, $"{Path}/{name}", name, """{"data":{"v":"2"}}""")
             );
             await ListAsync(server, "2");
-            await EachAsync("deleted", cluster, kill: false, name =>
+            await ForEachObjectAsync("deleted", cluster, kill: false, name =>
                 SendAsync(server, HttpMethod.Delete, $"{Path}/{name}", name, null)
             );
 
@@ -78,7 +78,7 @@ public sealed class KubernetesTests(ITestOutputHelper output)
     /// Changes every object, and kills the leader in the middle if asked. Returns the acknowledged version of each
     /// object.
     /// </summary>
-    private async Task<IReadOnlyDictionary<string, long>> EachAsync(
+    private async Task<IReadOnlyDictionary<string, long>> ForEachObjectAsync(
         string done,
         TestCluster cluster,
         bool kill,

@@ -21,24 +21,24 @@ public class OnePortTests
                 var url = cluster.Nodes[i].ClientUrl;
                 var key = $"k{i}";
                 var encoded = Convert.ToBase64String([(byte)'k', (byte)('0' + i)]);
-                Assert.Equal("OK\n", (await EtcdctlAsync(url, "put", key, "from etcdctl")).Output);
+                Assert.Equal("OK\n", (await RunEtcdctlAsync(url, "put", key, "from etcdctl")).Output);
                 Assert.Contains(
                     "\"value\":\"ZnJvbSBldGNkY3Rs\"",
-                    await CurlAsync("-d", $$"""{"key":"{{encoded}}"}""", url + "/v3/kv/range"),
+                    await RunCurlAsync("-d", $$"""{"key":"{{encoded}}"}""", url + "/v3/kv/range"),
                     StringComparison.Ordinal
                 );
                 Assert.StartsWith(
                     "{\"header\":",
-                    await CurlAsync("-d", $$"""{"key":"{{encoded}}","value":"ZnJvbSBjdXJs"}""", url + "/v3/kv/put"),
+                    await RunCurlAsync("-d", $$"""{"key":"{{encoded}}","value":"ZnJvbSBjdXJs"}""", url + "/v3/kv/put"),
                     StringComparison.Ordinal
                 );
-                Assert.Equal("from curl\n", (await EtcdctlAsync(url, "get", "--print-value-only", key)).Output);
+                Assert.Equal("from curl\n", (await RunEtcdctlAsync(url, "get", "--print-value-only", key)).Output);
 
-                Assert.Equal("""{"health":"true","reason":""}""", await CurlAsync(url + "/health"));
-                Assert.Equal("ok\n", await CurlAsync(url + "/readyz"));
+                Assert.Equal("""{"health":"true","reason":""}""", await RunCurlAsync(url + "/health"));
+                Assert.Equal("ok\n", await RunCurlAsync(url + "/readyz"));
                 Assert.StartsWith(
                     "{\"etcdserver\":",
-                    await CurlAsync("--http2", url + "/version"),
+                    await RunCurlAsync("--http2", url + "/version"),
                     StringComparison.Ordinal
                 );
             }
@@ -53,7 +53,7 @@ public class OnePortTests
         await using var cluster = await TestCluster.StartAsync("one-port-watch");
         await cluster.RunAsync(async () =>
         {
-            var watching = CurlAsync(
+            var watching = RunCurlAsync(
                 "--max-time",
                 "3",
                 "-d",
@@ -62,7 +62,7 @@ public class OnePortTests
             );
             while (!watching.IsCompleted)
             {
-                await EtcdctlAsync(cluster.Nodes[1].ClientUrl, "put", "k", "v");
+                await RunEtcdctlAsync(cluster.Nodes[1].ClientUrl, "put", "k", "v");
             }
 
             var lines = (await watching).Split('\n', StringSplitOptions.RemoveEmptyEntries);
@@ -81,11 +81,11 @@ public class OnePortTests
         {
             for (var i = 0; i < 10; i++)
             {
-                await EtcdctlAsync(cluster.Nodes[0].ClientUrl, "put", $"k{i}", "v");
+                await RunEtcdctlAsync(cluster.Nodes[0].ClientUrl, "put", $"k{i}", "v");
             }
 
             var pages = await Task.WhenAll(
-                cluster.Nodes.Select(async node => Samples(await CurlAsync(node.ClientUrl + "/metrics")))
+                cluster.Nodes.Select(async node => ParseSamples(await RunCurlAsync(node.ClientUrl + "/metrics")))
             );
 
             Assert.Equal(1, pages.Sum(page => page["etcd_server_is_leader"]));
@@ -123,7 +123,7 @@ public class OnePortTests
         });
     }
 
-    private static Dictionary<string, double> Samples(string page) =>
+    private static Dictionary<string, double> ParseSamples(string page) =>
         page.Split('\n', StringSplitOptions.RemoveEmptyEntries)
             .Where(line => line[0] != '#')
             .Select(line => (Line: line, Blank: line.LastIndexOf(' ')))
@@ -132,10 +132,10 @@ public class OnePortTests
                 at => double.Parse(at.Line[(at.Blank + 1)..], CultureInfo.InvariantCulture)
             );
 
-    private static async Task<string> CurlAsync(params string[] arguments) =>
+    private static async Task<string> RunCurlAsync(params string[] arguments) =>
         (await Programs.RunAsync("curl", ["-s", .. arguments])).Output;
 
-    private static Task<ProgramResult> EtcdctlAsync(string url, params string[] arguments) =>
+    private static Task<ProgramResult> RunEtcdctlAsync(string url, params string[] arguments) =>
         Programs.RunAsync(
             "etcdctl",
             ["--endpoints", url, .. arguments],

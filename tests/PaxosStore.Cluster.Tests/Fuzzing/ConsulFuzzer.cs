@@ -70,7 +70,7 @@ internal sealed partial class ConsulFuzzer(FuzzTarget fuzzTarget) : Fuzzer
     private readonly HttpClient _http = fuzzTarget.ConnectToConsul();
     private readonly ConcurrentDictionary<string, string> _ids = new();
 
-    public override bool CountsGrants => true;
+    public override bool CountsPrivilegedSuccesses => true;
 
     public override void Dispose()
     {
@@ -142,7 +142,7 @@ internal sealed partial class ConsulFuzzer(FuzzTarget fuzzTarget) : Fuzzer
     {
         if (request.Method == "PUT" && GuardedPath().IsMatch(request.Target))
         {
-            CountGrant();
+            CountPrivilegedSuccess();
         }
 
         if (request.Keeps is { } name && IdInReply().Match(reply) is { Success: true } id)

@@ -41,7 +41,7 @@ internal sealed class DnsFuzzer(FuzzTarget fuzzTarget) : Fuzzer
 
     private readonly HttpClient _http = fuzzTarget.ConnectToConsul();
 
-    public override bool CountsGrants => true;
+    public override bool CountsPrivilegedSuccesses => true;
 
     public override void Dispose()
     {
@@ -80,17 +80,17 @@ internal sealed class DnsFuzzer(FuzzTarget fuzzTarget) : Fuzzer
 
         var labels = random.Pick(Names).Split('.').Select(l => random.Next(8) == 0 ? random.Pick(Extremes.Texts) : l);
         int? payloadSize = random.Next(2) == 0 ? random.Pick(0, 1, 512, 4096, 65535) : null;
-        var query = Mutator.Mutate(Query(labels, random.Pick(Types), payloadSize), random, maxMutations: 2, Tokens);
+        var query = Mutator.Mutate(BuildQuery(labels, random.Pick(Types), payloadSize), random, maxMutations: 2, Tokens);
         if (random.Next(4) == 0)
         {
-            byte[] bytes = [.. Short(query.Length), .. query, .. Short(query.Length), .. query];
+            byte[] bytes = [.. EncodeUInt16(query.Length), .. query, .. EncodeUInt16(query.Length), .. query];
             bytes = Mutator.Mutate(bytes, random, maxMutations: 1, Tokens);
             await RawExchange.RunAsync(fuzzTarget.DnsPort, bytes, abort: random.Next(8) == 0);
             return "a query over TCP";
         }
 
         // The server may ignore a damaged datagram, but must answer the valid one that follows.
-        var valid = Query(["known", "node", "consul"], type: 1, payloadSize: null);
+        var valid = BuildQuery(["known", "node", "consul"], type: 1, payloadSize: null);
         using var limit = new CancellationTokenSource(MaxWait);
         using var udp = new UdpClient(new IPEndPoint(IPAddress.Loopback, 0));
         udp.Connect(IPAddress.Loopback, fuzzTarget.DnsPort);
@@ -105,7 +105,7 @@ internal sealed class DnsFuzzer(FuzzTarget fuzzTarget) : Fuzzer
         var answers = BinaryPrimitives.ReadUInt16BigEndian(reply.AsSpan(6));
         if (answers > 0)
         {
-            CountGrant();
+            CountPrivilegedSuccess();
         }
 
         return "a query over UDP";
@@ -140,13 +140,13 @@ internal sealed class DnsFuzzer(FuzzTarget fuzzTarget) : Fuzzer
         using var reply = await _http.PutAsJsonAsync("/v1/catalog/register", registration);
     }
 
-    private static byte[] Query(IEnumerable<string> labels, int type, int? payloadSize)
+    private static byte[] BuildQuery(IEnumerable<string> labels, int type, int? payloadSize)
     {
-        byte[] header = [0, 1, 1, 0, 0, 1, 0, 0, 0, 0, .. Short(payloadSize is null ? 0 : 1)];
+        byte[] header = [0, 1, 1, 0, 0, 1, 0, 0, 0, 0, .. EncodeUInt16(payloadSize is null ? 0 : 1)];
         var name = labels.Select(Encoding.UTF8.GetBytes).SelectMany(label => label.Prepend((byte)label.Length));
-        byte[] edns = payloadSize is { } size ? [0, 0, 41, .. Short(size), 0, 0, 0, 0, 0, 0] : [];
-        return [.. header, .. name, 0, .. Short(type), 0, 1, .. edns];
+        byte[] edns = payloadSize is { } size ? [0, 0, 41, .. EncodeUInt16(size), 0, 0, 0, 0, 0, 0] : [];
+        return [.. header, .. name, 0, .. EncodeUInt16(type), 0, 1, .. edns];
     }
 
-    private static byte[] Short(int value) => [(byte)(value >> 8), (byte)value];
+    private static byte[] EncodeUInt16(int value) => [(byte)(value >> 8), (byte)value];
 }

@@ -69,7 +69,7 @@ internal sealed class FuzzRun(FuzzTarget fuzzTarget, SslClientAuthenticationOpti
     private async Task AttackAsync(Random random, TimeSpan duration)
     {
         // The test expects some authorized requests to succeed, even on a slow machine.
-        var minRequests = fuzzer.CountsGrants ? MinRequests : 1;
+        var minRequests = fuzzer.CountsPrivilegedSuccesses ? MinRequests : 1;
         var stopwatch = Stopwatch.StartNew();
         for (var sent = 0; sent < minRequests || stopwatch.Elapsed < duration; sent++)
         {
@@ -108,11 +108,11 @@ internal sealed class FuzzRun(FuzzTarget fuzzTarget, SslClientAuthenticationOpti
                     () => fuzzTarget.RootToken,
                     Timeout
                 );
-                await UseAsync(secure, "over a new connection with TLS");
+                await RunNormalClientAsync(secure, "over a new connection with TLS");
             }
             else
             {
-                await UseAsync(client, "without TLS");
+                await RunNormalClientAsync(client, "without TLS");
             }
 
             calls++;
@@ -122,7 +122,7 @@ internal sealed class FuzzRun(FuzzTarget fuzzTarget, SslClientAuthenticationOpti
         return calls;
     }
 
-    private async Task UseAsync(NodeClient client, string transport)
+    private async Task RunNormalClientAsync(NodeClient client, string transport)
     {
         var key = ByteString.CopyFromUtf8("honest");
         try

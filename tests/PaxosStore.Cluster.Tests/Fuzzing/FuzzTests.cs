@@ -60,12 +60,12 @@ public class FuzzTests(ITestOutputHelper output)
             var fuzzTarget = new FuzzTarget(node, secure, consul, dns, zooKeeper);
             using var attack = await Fuzzer.CreateFuzzerAsync(api, fuzzTarget);
 
-            // The first run loads and compiles code, so it does not count.
+            // The first run is a warm-up that loads and compiles code, so it is not measured.
             await new FuzzRun(fuzzTarget, certificates.Client, attack, seed - 1).RunAsync(TimeSpan.FromSeconds(1));
             var before = node.ResidentMegabytes;
             var phases = Enum.GetValues<Access>();
             var title = $"fuzz {api}: seed {seed}, {seconds} s";
-            attack.TakeGrants();
+            attack.TakePrivilegedSuccesses();
             foreach (var access in phases)
             {
                 await fuzzTarget.EnterAsync(access);
@@ -78,11 +78,11 @@ public class FuzzTests(ITestOutputHelper output)
                 }
 
                 var after = await SettleAsync(node, before + KeptMegabytes);
-                var grants = attack.TakeGrants();
+                var privilegedSuccesses = attack.TakePrivilegedSuccesses();
                 Measurements.Report(
                     output,
                     $"{title}, {access}: {result.Requests} "
-                        + $"requests{(attack.CountsGrants ? $", {grants} grants" : "")}, slowest answer "
+                        + $"requests{(attack.CountsPrivilegedSuccesses ? $", {privilegedSuccesses} privileged successes" : "")}, slowest answer "
                         + $"{result.SlowestFuzzedCall}; honest client: {result.ValidCalls} calls, slowest "
                         + $"{result.SlowestValidCall}; resident {before:F0} MB before, {result.PeakMegabytes:F0} MB at "
                         + $"most, {after:F0} MB after"
@@ -100,14 +100,14 @@ public class FuzzTests(ITestOutputHelper output)
                     after < before + KeptMegabytes,
                     $"the node had {before:F0} MB before and keeps {after:F0} MB"
                 );
-                var expectsGrants = attack.CountsGrants && access != Access.Anonymous;
-                Assert.True(expectsGrants ? grants > 0 : grants == 0, $"{grants} grants in the phase {access}");
+                var expectsSuccesses = attack.CountsPrivilegedSuccesses && access != Access.Anonymous;
+                Assert.True(expectsSuccesses ? privilegedSuccesses > 0 : privilegedSuccesses == 0, $"{privilegedSuccesses} privileged successes in the phase {access}");
             }
 
             var slot = await fuzzTarget.SnapshotAsync();
-            Assert.Empty(Faults(node.LogSinceStart));
+            Assert.Empty(FindFaults(node.LogSinceStart));
             var hash = await fuzzTarget.RestartAndCompareAsync(slot);
-            Assert.Empty(Faults(node.LogSinceStart));
+            Assert.Empty(FindFaults(node.LogSinceStart));
             Measurements.Report(output, $"{title}, restart from a snapshot: same hash at revision {hash.HashRevision}");
         });
     }
@@ -134,7 +134,7 @@ public class FuzzTests(ITestOutputHelper output)
         return node.ResidentMegabytes;
     }
 
-    private static IEnumerable<string> Faults(string log) =>
+    private static IEnumerable<string> FindFaults(string log) =>
         log.Split('\n')
             .Where(line =>
                 line.Contains(" ERR ", StringComparison.Ordinal)

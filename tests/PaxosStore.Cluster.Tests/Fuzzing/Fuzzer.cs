@@ -5,12 +5,12 @@ namespace PaxosStore.Cluster.Tests.Fuzzing;
 /// </summary>
 internal abstract class Fuzzer : IDisposable
 {
-    private int _grants;
+    private int _privilegedSuccesses;
 
     /// <summary>
     /// Gets a value indicating whether the fuzzer counts successful requests that require a permission.
     /// </summary>
-    public virtual bool CountsGrants => false;
+    public virtual bool CountsPrivilegedSuccesses => false;
 
     /// <summary>Creates the fuzzer with the specified name.</summary>
     public static async Task<Fuzzer> CreateFuzzerAsync(string name, FuzzTarget fuzzTarget) =>
@@ -24,13 +24,14 @@ internal abstract class Fuzzer : IDisposable
             "consul" => new ConsulFuzzer(fuzzTarget),
             "zookeeper" => new ZooKeeperFuzzer(fuzzTarget),
             "dns" => new DnsFuzzer(fuzzTarget),
-            _ => throw new ArgumentException($"there is no API {name}"),
+            _ => throw new ArgumentException($"unknown fuzzer '{name}'"),
         };
 
     public virtual void Dispose() { }
 
     /// <summary>
-    /// Sends one request and waits for it to complete. Returns the request's name, or null if the request may block.
+    /// Sends one request and waits for it to complete. Returns a name for reporting slow requests, or null if this
+    /// request is allowed to block.
     /// </summary>
     public abstract Task<string?> AttackAsync(Random random);
 
@@ -38,7 +39,7 @@ internal abstract class Fuzzer : IDisposable
     public virtual Task PrepareAsync() => Task.CompletedTask;
 
     /// <summary>Returns and resets the number of successful requests that required a permission.</summary>
-    public int TakeGrants() => Interlocked.Exchange(ref _grants, 0);
+    public int TakePrivilegedSuccesses() => Interlocked.Exchange(ref _privilegedSuccesses, 0);
 
-    protected void CountGrant() => Interlocked.Increment(ref _grants);
+    protected void CountPrivilegedSuccess() => Interlocked.Increment(ref _privilegedSuccesses);
 }

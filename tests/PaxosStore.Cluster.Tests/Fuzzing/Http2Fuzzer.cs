@@ -49,8 +49,8 @@ internal sealed class Http2Fuzzer(FuzzTarget fuzzTarget) : Fuzzer
 
     private List<byte[]> ValidFrames(Random random)
     {
-        byte[] credentials = fuzzTarget.AttackerToken() is { } token ? [0x00, .. Text("token"), .. Text(token)] : [];
-        List<byte[]> frames = [Frame(Settings, 0, 0, [])];
+        byte[] credentials = fuzzTarget.AttackerToken() is { } token ? [0x00, .. EncodeString("token"), .. EncodeString(token)] : [];
+        List<byte[]> frames = [BuildFrame(Settings, 0, 0, [])];
         for (var stream = 1; stream < 2 + (2 * random.Next(5)); stream += 2)
         {
             var body = new PutRequest
@@ -58,8 +58,8 @@ internal sealed class Http2Fuzzer(FuzzTarget fuzzTarget) : Fuzzer
                 Key = ByteString.CopyFromUtf8("f"),
                 Value = ByteString.CopyFrom(Mutator.RandomBytes(random, random.Next(50))),
             }.ToByteArray();
-            frames.Add(Frame(Headers, EndHeaders, stream, [.. Fields(random.Pick(Paths)), .. credentials]));
-            frames.Add(Frame(Data, (byte)random.Next(2), stream, Message(body)));
+            frames.Add(BuildFrame(Headers, EndHeaders, stream, [.. EncodeHeaders(random.Pick(Paths)), .. credentials]));
+            frames.Add(BuildFrame(Data, (byte)random.Next(2), stream, BuildMessage(body)));
         }
 
         return frames;
@@ -73,7 +73,7 @@ internal sealed class Http2Fuzzer(FuzzTarget fuzzTarget) : Fuzzer
         {
             case 0:
                 frames.RemoveAt(at);
-                frames.Add(Frame(Ping, 0, 0, new byte[8]));
+                frames.Add(BuildFrame(Ping, 0, 0, new byte[8]));
                 break;
             case 1:
                 frames.Insert(at, frames[random.Next(frames.Count)]);
@@ -84,7 +84,7 @@ internal sealed class Http2Fuzzer(FuzzTarget fuzzTarget) : Fuzzer
             case 3:
                 frames.Insert(
                     at,
-                    Frame(
+                    BuildFrame(
                         (byte)random.Next(12),
                         (byte)random.Next(256),
                         stream,
@@ -96,7 +96,7 @@ internal sealed class Http2Fuzzer(FuzzTarget fuzzTarget) : Fuzzer
                 frames[at] = Mutator.Mutate(frames[at], random, maxMutations: 2, tokens: []);
                 break;
             case 5:
-                frames.Insert(at, Any(random, stream));
+                frames.Insert(at, BuildRandomFrame(random, stream));
                 break;
             default:
                 frames.InsertRange(at, Flood(random));
@@ -105,7 +105,7 @@ internal sealed class Http2Fuzzer(FuzzTarget fuzzTarget) : Fuzzer
     }
 
     // Well-formed frames in the wrong place.
-    private static byte[] Any(Random random, int stream)
+    private static byte[] BuildRandomFrame(Random random, int stream)
     {
         var number = new byte[4];
         BinaryPrimitives.WriteInt32BigEndian(
@@ -119,13 +119,13 @@ internal sealed class Http2Fuzzer(FuzzTarget fuzzTarget) : Fuzzer
         );
         return random.Next(7) switch
         {
-            0 => Frame(Reset, 0, stream, number),
-            1 => Frame(WindowUpdate, 0, random.Next(2) * stream, number),
-            2 => Frame(Priority, 0, stream, [.. number, 1]),
-            3 => Frame(GoAway, 0, 0, [.. number, .. number]),
-            4 => Frame(Settings, (byte)random.Next(2), 0, [0, (byte)random.Next(8), .. number]),
-            5 => Frame(Push, EndHeaders, stream, [.. number, .. Fields("/")]),
-            _ => Frame(Data, 8, stream, [.. Mutator.RandomBytes(random, random.Next(1, 300))]),
+            0 => BuildFrame(Reset, 0, stream, number),
+            1 => BuildFrame(WindowUpdate, 0, random.Next(2) * stream, number),
+            2 => BuildFrame(Priority, 0, stream, [.. number, 1]),
+            3 => BuildFrame(GoAway, 0, 0, [.. number, .. number]),
+            4 => BuildFrame(Settings, (byte)random.Next(2), 0, [0, (byte)random.Next(8), .. number]),
+            5 => BuildFrame(Push, EndHeaders, stream, [.. number, .. EncodeHeaders("/")]),
+            _ => BuildFrame(Data, 8, stream, [.. Mutator.RandomBytes(random, random.Next(1, 300))]),
         };
     }
 
@@ -137,44 +137,44 @@ internal sealed class Http2Fuzzer(FuzzTarget fuzzTarget) : Fuzzer
         IEnumerable<byte[]> Once(int i) =>
             kind switch
             {
-                0 => [Frame(Ping, 0, 0, new byte[8])],
-                1 => [Frame(Settings, 0, 0, [0, 4, 0, 0, 0, (byte)i])],
+                0 => [BuildFrame(Ping, 0, 0, new byte[8])],
+                1 => [BuildFrame(Settings, 0, 0, [0, 4, 0, 0, 0, (byte)i])],
                 2 =>
                 [
-                    Frame(Headers, EndHeaders, first + (2 * i), Fields(Paths[i % Paths.Length])),
-                    Frame(Reset, 0, first + (2 * i), new byte[4]),
+                    BuildFrame(Headers, EndHeaders, first + (2 * i), EncodeHeaders(Paths[i % Paths.Length])),
+                    BuildFrame(Reset, 0, first + (2 * i), new byte[4]),
                 ],
-                3 => [Frame(i == 0 ? Headers : Continuation, 0, first, Fields("/" + new string('a', 200)))],
-                _ => [Frame(Data, 0, first, [])],
+                3 => [BuildFrame(i == 0 ? Headers : Continuation, 0, first, EncodeHeaders("/" + new string('a', 200)))],
+                _ => [BuildFrame(Data, 0, first, [])],
             };
         return Enumerable.Range(0, count).SelectMany(Once);
     }
 
     // Request headers in HPACK: POST and http from the static table, the rest literal.
-    private static byte[] Fields(string path) =>
+    private static byte[] EncodeHeaders(string path) =>
         [
             0x83,
             0x86,
             0x04,
-            .. Text(path),
+            .. EncodeString(path),
             0x01,
-            .. Text("127.0.0.1"),
+            .. EncodeString("127.0.0.1"),
             0x00,
-            .. Text("content-type"),
-            .. Text("application/grpc"),
+            .. EncodeString("content-type"),
+            .. EncodeString("application/grpc"),
             0x00,
-            .. Text("te"),
-            .. Text("trailers"),
+            .. EncodeString("te"),
+            .. EncodeString("trailers"),
         ];
 
-    private static byte[] Text(string text) =>
+    private static byte[] EncodeString(string text) =>
         text.Length < 127
             ? [(byte)text.Length, .. Encoding.ASCII.GetBytes(text)]
-            : [0x7F, .. VarInt(text.Length - 127), .. Encoding.ASCII.GetBytes(text)];
+            : [0x7F, .. EncodeVarInt(text.Length - 127), .. Encoding.ASCII.GetBytes(text)];
 
-    private static byte[] VarInt(int value) => value < 128 ? [(byte)value] : [(byte)(value | 0x80), (byte)(value >> 7)];
+    private static byte[] EncodeVarInt(int value) => value < 128 ? [(byte)value] : [(byte)(value | 0x80), (byte)(value >> 7)];
 
-    private static byte[] Message(byte[] payload)
+    private static byte[] BuildMessage(byte[] payload)
     {
         var message = new byte[5 + payload.Length];
         BinaryPrimitives.WriteInt32BigEndian(message.AsSpan(1), payload.Length);
@@ -182,7 +182,7 @@ internal sealed class Http2Fuzzer(FuzzTarget fuzzTarget) : Fuzzer
         return message;
     }
 
-    private static byte[] Frame(byte type, byte flags, int stream, byte[] payload)
+    private static byte[] BuildFrame(byte type, byte flags, int stream, byte[] payload)
     {
         var frame = new byte[9 + payload.Length];
         frame[0] = (byte)(payload.Length >> 16);

@@ -70,19 +70,19 @@ internal static class RandomMessages
                 var list = (System.Collections.IList)field.Accessor.GetValue(message);
                 for (var n = random.Next(4); n > 0; n--)
                 {
-                    list.Add(Value(field, random, depth));
+                    list.Add(GenerateValue(field, random, depth));
                 }
             }
             else
             {
-                field.Accessor.SetValue(message, Value(field, random, depth));
+                field.Accessor.SetValue(message, GenerateValue(field, random, depth));
             }
         }
 
         return message;
     }
 
-    private static object Value(FieldDescriptor field, Random random, int depth)
+    private static object GenerateValue(FieldDescriptor field, Random random, int depth)
     {
         var number = random.Next(3) == 0 ? random.NextInt64() : Numbers[random.Next(Numbers.Length)];
         return field.FieldType switch
@@ -95,8 +95,8 @@ internal static class RandomMessages
             FieldType.Bool => random.Next(2) == 0,
             FieldType.Bytes => random.Next(4) == 0
                 ? ByteString.CopyFrom(Mutator.RandomBytes(random, random.Next(200)))
-                : ByteString.CopyFromUtf8(Text(random)),
-            FieldType.String => Text(random),
+                : ByteString.CopyFromUtf8(GenerateText(random)),
+            FieldType.String => GenerateText(random),
             FieldType.Int64 => number,
             FieldType.UInt64 => (ulong)number,
             FieldType.Int32 => (int)number,
@@ -107,5 +107,5 @@ internal static class RandomMessages
         };
     }
 
-    private static string Text(Random random) => Texts[random.Next(Texts.Length)];
+    private static string GenerateText(Random random) => Texts[random.Next(Texts.Length)];
 }

@@ -12,7 +12,7 @@ internal sealed class ZooKeeperFuzzer(FuzzTarget fuzzTarget) : Fuzzer
     private static readonly byte[][] Tokens = [.. Extremes.Numbers.Select(number => ZkWire.Encode((int)number))];
     private static readonly string[] Words = ["ruok", "stat", "mntr", "cons", "conf", "dump", "wchc", "wchp", "crst"];
 
-    public override bool CountsGrants => true;
+    public override bool CountsPrivilegedSuccesses => true;
 
     public override async Task<string?> AttackAsync(Random random)
     {
@@ -52,7 +52,7 @@ internal sealed class ZooKeeperFuzzer(FuzzTarget fuzzTarget) : Fuzzer
             generator.Learn(reply);
             if (reply is { Error: ZkError.Ok, Op: ZkOp.Create or ZkOp.SetData or ZkOp.Delete or ZkOp.GetData })
             {
-                CountGrant();
+                CountPrivilegedSuccess();
             }
         }
 
@@ -63,7 +63,7 @@ internal sealed class ZooKeeperFuzzer(FuzzTarget fuzzTarget) : Fuzzer
             .. ZkWire.Frame(LastXid, last.Op, last),
         ]);
 
-        // Every frame has its true length, so the server must answer the last one or close the connection.
+        // Every length prefix is correct, so the server must answer the last frame or close the connection.
         while (await client.ReceiveFrameAsync() is { } frame && BinaryPrimitives.ReadInt32BigEndian(frame) != LastXid)
         { }
     }

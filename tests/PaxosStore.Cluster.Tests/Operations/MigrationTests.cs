@@ -30,7 +30,7 @@ public sealed class MigrationTests
         {
             var compacted = await FillAsync(first.Clients[0]);
             token = await SignInAsync(first.Clients[0], "root", "secret");
-            var expected = await AnswersAsync(first.Clients[0], compacted);
+            var expected = await CollectResponsesAsync(first.Clients[0], compacted);
             Assert.StartsWith(
                 $"{Keys - 350} keys",
                 expected[$"all at {expected["revision"]}"],
@@ -57,7 +57,7 @@ public sealed class MigrationTests
                 await StartAsync(paxos);
                 foreach (var client in paxos.Clients)
                 {
-                    Compare(expected, await AnswersAsync(client, compacted));
+                    Compare(expected, await CollectResponsesAsync(client, compacted));
                 }
 
                 var toEtcd = await SaveAsync(paxos);
@@ -82,7 +82,7 @@ public sealed class MigrationTests
                         "second"
                     );
                     await StartAsync(second);
-                    Compare(expected, await AnswersAsync(second.Clients[0], compacted));
+                    Compare(expected, await CollectResponsesAsync(second.Clients[0], compacted));
                 });
             });
         });
@@ -228,7 +228,7 @@ public sealed class MigrationTests
     }
 
     /// <summary>Runs a fixed set of queries and returns the results by query name. Long results are hashed.</summary>
-    private static async Task<Dictionary<string, string>> AnswersAsync(NodeClient client, long compacted)
+    private static async Task<Dictionary<string, string>> CollectResponsesAsync(NodeClient client, long compacted)
     {
         var newest = (
             await client.Kv.RangeAsync(new RangeRequest { Key = Key(0) }, deadline: NodeClient.Within(Timeout))
@@ -241,7 +241,7 @@ public sealed class MigrationTests
                 [compacted - 1, compacted, compacted + 1, compacted + 100, newest - 1, newest, newest + 1]
         )
         {
-            answers[$"all at {revision}"] = await AskAsync(async () =>
+            answers[$"all at {revision}"] = await QueryAsync(async () =>
             {
                 var reply = await client.Kv.RangeAsync(
                     new RangeRequest
@@ -257,7 +257,7 @@ public sealed class MigrationTests
             });
         }
 
-        answers["changes"] = await ChangesAsync(client, compacted, newest);
+        answers["changes"] = await ReadChangesAsync(client, compacted, newest);
         for (var lease = 1; lease <= Leases + 1; lease++)
         {
             var reply = await client.Lease.LeaseTimeToLiveAsync(
@@ -269,20 +269,20 @@ public sealed class MigrationTests
                 + $"{string.Join(',', reply.Keys.Select(k => k.ToStringUtf8()).Order(StringComparer.Ordinal))}";
         }
 
-        answers["role"] = await AskAsync(async () =>
+        answers["role"] = await QueryAsync(async () =>
             $"{(await client.Auth.RoleGetAsync(new AuthRoleGetRequest { Role = "r" })).Perm}"
         );
-        answers["user"] = await AskAsync(async () =>
+        answers["user"] = await QueryAsync(async () =>
             $"{(await client.Auth.UserGetAsync(new AuthUserGetRequest { Name = "reader" })).Roles}"
         );
-        answers["sign in"] = await AskAsync(async () =>
+        answers["sign in"] = await QueryAsync(async () =>
             $"{(await SignInAsync(client, "reader", "reader")).Length > 0}"
         );
-        answers["sign in wrongly"] = await AskAsync(() => SignInAsync(client, "reader", "secret"));
+        answers["sign in wrongly"] = await QueryAsync(() => SignInAsync(client, "reader", "secret"));
         return answers;
     }
 
-    private static async Task<string> ChangesAsync(NodeClient client, long from, long to)
+    private static async Task<string> ReadChangesAsync(NodeClient client, long from, long to)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         using var call = client.Watch.Watch(deadline: NodeClient.Within(Timeout));
@@ -314,7 +314,7 @@ public sealed class MigrationTests
         return $"{events} changes, {Convert.ToHexString(hash.GetHashAndReset())}";
     }
 
-    private static async Task<string> AskAsync(Func<Task<string>> ask)
+    private static async Task<string> QueryAsync(Func<Task<string>> ask)
     {
         try
         {

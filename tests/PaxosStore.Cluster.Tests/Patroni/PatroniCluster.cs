@@ -11,12 +11,12 @@ internal sealed class PatroniCluster : IAsyncDisposable
     public static readonly TimeSpan Ttl = TimeSpan.FromSeconds(20);
 
     private const int Size = 3;
-    private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
 
-    // A short path, because it holds PostgreSQL's sockets.
+    // Keep the path short: PostgreSQL creates Unix sockets here, and their path length is limited.
     private readonly string _folder = Directory.CreateTempSubdirectory("pxpat-").FullName;
     private readonly PatroniMember[] _members;
-    private bool _keep;
+    private bool _keepFiles;
 
     /// <param name="section">
     /// The name of Patroni's section for the store: <c>etcd3</c>, <c>consul</c> or <c>zookeeper</c>.
@@ -58,7 +58,7 @@ internal sealed class PatroniCluster : IAsyncDisposable
         await WaitHealthyAsync(TimeSpan.FromSeconds(120));
     }
 
-    /// <summary>Waits until one member leads, all others follow, and all agree on it.</summary>
+    /// <summary>Waits until one member leads, all others follow, and all report the same leader.</summary>
     /// <returns>The leader.</returns>
     public async Task<PatroniMember> WaitHealthyAsync(TimeSpan limit, string? except = null)
     {
@@ -116,7 +116,7 @@ internal sealed class PatroniCluster : IAsyncDisposable
     /// </summary>
     public static async Task StaysLeaderAsync(PatroniMember leader, TimeSpan time)
     {
-        for (var stopwatch = Stopwatch.StartNew(); stopwatch.Elapsed < time; await Task.Delay(Poll))
+        for (var stopwatch = Stopwatch.StartNew(); stopwatch.Elapsed < time; await Task.Delay(PollInterval))
         {
             var result = await leader.SqlAsync("INSERT INTO t DEFAULT VALUES");
             Assert.True(
@@ -135,7 +135,7 @@ internal sealed class PatroniCluster : IAsyncDisposable
 
     public static async Task UntilAsync(string what, TimeSpan limit, Func<Task<bool>> holds)
     {
-        for (var stopwatch = Stopwatch.StartNew(); !await holds(); await Task.Delay(Poll))
+        for (var stopwatch = Stopwatch.StartNew(); !await holds(); await Task.Delay(PollInterval))
         {
             if (stopwatch.Elapsed > limit)
             {
@@ -153,7 +153,7 @@ internal sealed class PatroniCluster : IAsyncDisposable
         }
         catch (Exception e) when (e is not SkipException)
         {
-            _keep = true;
+            _keepFiles = true;
             throw new ScenarioFailedException($"{e.Message}\n{string.Join('\n', _members.Select(m => m.LogTail))}", e);
         }
     }
@@ -165,7 +165,7 @@ internal sealed class PatroniCluster : IAsyncDisposable
             member.Dispose();
         }
 
-        if (!_keep)
+        if (!_keepFiles)
         {
             Directory.Delete(_folder, recursive: true);
         }

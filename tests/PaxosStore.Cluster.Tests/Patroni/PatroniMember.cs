@@ -67,7 +67,7 @@ internal sealed class PatroniMember(string name, string folder, string configura
         }
 
         _process?.WaitForExit();
-        if (Postmaster() is { } postmaster && Directory.Exists($"/proc/{postmaster}"))
+        if (FindPostmasterPid() is { } postmaster && Directory.Exists($"/proc/{postmaster}"))
         {
             Signals.Send(postmaster, Signals.Kill);
         }
@@ -128,7 +128,7 @@ internal sealed class PatroniMember(string name, string folder, string configura
         _rest.Dispose();
     }
 
-    private int? Postmaster()
+    private int? FindPostmasterPid()
     {
         var file = Path.Combine(folder, name, "postmaster.pid");
         return File.Exists(file) && int.TryParse(File.ReadLines(file).FirstOrDefault(), out var pid) ? pid : null;

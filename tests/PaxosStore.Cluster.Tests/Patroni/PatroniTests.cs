@@ -14,7 +14,7 @@ namespace PaxosStore.Cluster.Tests.Patroni;
 [Trait("Suite", "Long")]
 public sealed class PatroniTests(ITestOutputHelper output)
 {
-    private static readonly TimeSpan Recovery = PatroniCluster.Ttl + TimeSpan.FromSeconds(40);
+    private static readonly TimeSpan RecoveryTimeout = PatroniCluster.Ttl + TimeSpan.FromSeconds(40);
 
     [SkippableFact]
     public async Task PostgreSQL_fails_over_through_the_etcd_API_only_when_necessary()
@@ -35,12 +35,12 @@ public sealed class PatroniTests(ITestOutputHelper output)
             await patroni.RunAsync(async () =>
             {
                 await patroni.StartAsync();
-                await ReplicatesAsync(patroni);
-                await SwitchesOverAsync(patroni);
-                await SurvivesTheLossOfTheLeaderAsync(patroni);
-                await KeepsItsRoleWhileTheStoreChangesLeadersAsync(store, patroni);
-                await DemotesWithoutTheStoreAsync(store, patroni);
-                await StaysPrimaryInFailsafeModeAsync(store, patroni);
+                await AssertReplicatesAsync(patroni);
+                await AssertSwitchesOverAsync(patroni);
+                await AssertFailoverAsync(patroni);
+                await AssertRoleSurvivesStoreLeaderChangesAsync(store, patroni);
+                await AssertDemotesWithoutTheStoreAsync(store, patroni);
+                await AssertStaysPrimaryInFailsafeModeAsync(store, patroni);
             });
         });
     }
@@ -66,12 +66,12 @@ public sealed class PatroniTests(ITestOutputHelper output)
             await patroni.RunAsync(async () =>
             {
                 await patroni.StartAsync();
-                await ReplicatesAsync(patroni);
-                await SwitchesOverAsync(patroni);
-                await SurvivesTheLossOfTheLeaderAsync(patroni);
-                var leader = await patroni.WaitHealthyAsync(Recovery);
+                await AssertReplicatesAsync(patroni);
+                await AssertSwitchesOverAsync(patroni);
+                await AssertFailoverAsync(patroni);
+                var leader = await patroni.WaitHealthyAsync(RecoveryTimeout);
                 await MoveLeaderAwayAsync(store, patroni.Members.ToList().IndexOf(leader));
-                await KeepsItsRoleWithoutTheStoresLeaderAsync(store, leader);
+                await AssertRoleSurvivesStoreLeaderLossAsync(store, leader);
             });
         });
     }
@@ -107,10 +107,10 @@ public sealed class PatroniTests(ITestOutputHelper output)
             await patroni.RunAsync(async () =>
             {
                 await patroni.StartAsync();
-                await ReplicatesAsync(patroni);
-                await SwitchesOverAsync(patroni);
-                await SurvivesTheLossOfTheLeaderAsync(patroni);
-                await KeepsItsRoleWithoutTheStoresLeaderAsync(store, await patroni.WaitHealthyAsync(Recovery));
+                await AssertReplicatesAsync(patroni);
+                await AssertSwitchesOverAsync(patroni);
+                await AssertFailoverAsync(patroni);
+                await AssertRoleSurvivesStoreLeaderLossAsync(store, await patroni.WaitHealthyAsync(RecoveryTimeout));
             });
         });
     }
@@ -159,9 +159,9 @@ public sealed class PatroniTests(ITestOutputHelper output)
         await auth.AuthEnableAsync(new AuthEnableRequest());
     }
 
-    private static async Task ReplicatesAsync(PatroniCluster patroni)
+    private static async Task AssertReplicatesAsync(PatroniCluster patroni)
     {
-        var leader = await patroni.WaitHealthyAsync(Recovery);
+        var leader = await patroni.WaitHealthyAsync(RecoveryTimeout);
         Assert.Equal(
             0,
             (await leader.SqlAsync("CREATE TABLE t (id bigserial, at timestamptz DEFAULT now())")).ExitCode
@@ -169,15 +169,15 @@ public sealed class PatroniTests(ITestOutputHelper output)
         Assert.Equal(0, (await leader.SqlAsync("INSERT INTO t SELECT FROM generate_series(1, 100)")).ExitCode);
         foreach (var replica in patroni.Members.Where(m => m != leader))
         {
-            await PatroniCluster.UntilAsync($"{replica.Name} has the rows", Recovery, async () =>
+            await PatroniCluster.UntilAsync($"{replica.Name} has the rows", RecoveryTimeout, async () =>
                 (await replica.SqlAsync("SELECT count(*) FROM t")).Output.Trim() == "100"
             );
         }
     }
 
-    private async Task SwitchesOverAsync(PatroniCluster patroni)
+    private async Task AssertSwitchesOverAsync(PatroniCluster patroni)
     {
-        var leader = await patroni.WaitHealthyAsync(Recovery);
+        var leader = await patroni.WaitHealthyAsync(RecoveryTimeout);
         var candidate = patroni.Members.First(m => m != leader);
         var stopwatch = Stopwatch.StartNew();
         var result = await patroni.ControlAsync(
@@ -191,17 +191,17 @@ public sealed class PatroniTests(ITestOutputHelper output)
             result.ExitCode == 0 && result.Output.Contains("Successfully switched over", StringComparison.Ordinal),
             result.ToString()
         );
-        Assert.Equal(candidate, await patroni.WaitHealthyAsync(Recovery));
+        Assert.Equal(candidate, await patroni.WaitHealthyAsync(RecoveryTimeout));
         Measurements.Report(output, $"patroni: switched over after {stopwatch.Elapsed.TotalSeconds:F1} s");
     }
 
-    private async Task SurvivesTheLossOfTheLeaderAsync(PatroniCluster patroni)
+    private async Task AssertFailoverAsync(PatroniCluster patroni)
     {
-        var leader = await patroni.WaitHealthyAsync(Recovery);
+        var leader = await patroni.WaitHealthyAsync(RecoveryTimeout);
         var rows = (await leader.SqlAsync("SELECT count(*) FROM t")).Output;
         var stopwatch = Stopwatch.StartNew();
         leader.Kill();
-        var successor = await patroni.WaitFailoverAsync(leader, Recovery);
+        var successor = await patroni.WaitFailoverAsync(leader, RecoveryTimeout);
         Measurements.Report(
             output,
             $"patroni: failed over {stopwatch.Elapsed.TotalSeconds:F1} s after kill -9 of the leader (TTL "
@@ -209,13 +209,13 @@ public sealed class PatroniTests(ITestOutputHelper output)
         );
         Assert.Equal(rows, (await successor.SqlAsync("SELECT count(*) FROM t")).Output);
         leader.Start();
-        await patroni.WaitHealthyAsync(Recovery, except: leader.Name);
+        await patroni.WaitHealthyAsync(RecoveryTimeout, except: leader.Name);
     }
 
-    private static async Task KeepsItsRoleWhileTheStoreChangesLeadersAsync(TestCluster store, PatroniCluster patroni)
+    private static async Task AssertRoleSurvivesStoreLeaderChangesAsync(TestCluster store, PatroniCluster patroni)
     {
-        var leader = await patroni.WaitHealthyAsync(Recovery);
-        await KeepsItsRoleWithoutTheStoresLeaderAsync(store, leader);
+        var leader = await patroni.WaitHealthyAsync(RecoveryTimeout);
+        await AssertRoleSurvivesStoreLeaderLossAsync(store, leader);
         var paused = store.Nodes[await store.LeaderAsync(TimeSpan.FromSeconds(20))];
         paused.Pause();
         await PatroniCluster.StaysLeaderAsync(leader, PatroniCluster.Ttl + TimeSpan.FromSeconds(5));
@@ -223,7 +223,7 @@ public sealed class PatroniTests(ITestOutputHelper output)
         await PatroniCluster.StaysLeaderAsync(leader, TimeSpan.FromSeconds(5));
     }
 
-    private static async Task KeepsItsRoleWithoutTheStoresLeaderAsync(TestCluster store, PatroniMember leader)
+    private static async Task AssertRoleSurvivesStoreLeaderLossAsync(TestCluster store, PatroniMember leader)
     {
         store.Nodes[await store.LeaderAsync(TimeSpan.FromSeconds(20))].Kill();
         await PatroniCluster.StaysLeaderAsync(leader, TimeSpan.FromSeconds(12));
@@ -244,16 +244,16 @@ public sealed class PatroniTests(ITestOutputHelper output)
             .Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = next.Header.MemberId });
     }
 
-    private async Task DemotesWithoutTheStoreAsync(TestCluster store, PatroniCluster patroni)
+    private async Task AssertDemotesWithoutTheStoreAsync(TestCluster store, PatroniCluster patroni)
     {
-        var leader = await patroni.WaitHealthyAsync(Recovery);
+        var leader = await patroni.WaitHealthyAsync(RecoveryTimeout);
         foreach (var node in store.Nodes.Take(2))
         {
             node.Kill();
         }
 
         var stopwatch = Stopwatch.StartNew();
-        await PatroniCluster.UntilAsync("the leader demotes itself", Recovery, async () =>
+        await PatroniCluster.UntilAsync("the leader demotes itself", RecoveryTimeout, async () =>
             await leader.IsPrimaryAsync() == false
         );
         Measurements.Report(
@@ -263,21 +263,21 @@ public sealed class PatroniTests(ITestOutputHelper output)
         Assert.Null(await patroni.LeaderAsync());
         stopwatch.Restart();
         await store.StartAllAsync();
-        await patroni.WaitHealthyAsync(Recovery);
+        await patroni.WaitHealthyAsync(RecoveryTimeout);
         Measurements.Report(
             output,
             $"patroni: healthy again {stopwatch.Elapsed.TotalSeconds:F1} s after the store's nodes were started"
         );
     }
 
-    private static async Task StaysPrimaryInFailsafeModeAsync(TestCluster store, PatroniCluster patroni)
+    private static async Task AssertStaysPrimaryInFailsafeModeAsync(TestCluster store, PatroniCluster patroni)
     {
-        var leader = await patroni.WaitHealthyAsync(Recovery);
+        var leader = await patroni.WaitHealthyAsync(RecoveryTimeout);
         await leader.ConfigureAsync("""{ "failsafe_mode": true }""");
 
-        // The leader writes this key, with the list of members, once it uses the mode.
+        // The leader writes this key, with the list of members, once failsafe mode is active.
         var key = ByteString.CopyFromUtf8($"/service/{PatroniMember.Scope}/failsafe");
-        await PatroniCluster.UntilAsync("the leader has enabled failsafe mode", Recovery, async () =>
+        await PatroniCluster.UntilAsync("the leader has enabled failsafe mode", RecoveryTimeout, async () =>
             (await store.Clients[0].Kv.RangeAsync(new RangeRequest { Key = key })).Count == 1
         );
         foreach (var node in store.Nodes.Take(2))
@@ -287,6 +287,6 @@ public sealed class PatroniTests(ITestOutputHelper output)
 
         await PatroniCluster.StaysLeaderAsync(leader, PatroniCluster.Ttl + TimeSpan.FromSeconds(10));
         await store.StartAllAsync();
-        Assert.Equal(leader, await patroni.WaitHealthyAsync(Recovery));
+        Assert.Equal(leader, await patroni.WaitHealthyAsync(RecoveryTimeout));
     }
 }

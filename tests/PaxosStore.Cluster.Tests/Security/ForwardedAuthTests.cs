@@ -16,7 +16,7 @@ public class ForwardedAuthTests
 {
     // Index of the credential that needs a change of users before every command; this test skips it.
     private const int ChangingUsers = 2;
-    private static readonly ByteString Everything = ByteString.CopyFrom(0);
+    private static readonly ByteString AllKeys = ByteString.CopyFrom(0);
 
     [SkippableFact]
     public async Task A_follower_authorizes_requests_like_the_leader()
@@ -56,7 +56,7 @@ public class ForwardedAuthTests
         var root = await SignInAsync(other, AuthTestUsers.Root);
 
         // Let the follower catch up, so that serializable reads see the new users.
-        await asked.Kv.RangeAsync(new RangeRequest { Key = Everything }, root);
+        await asked.Kv.RangeAsync(new RangeRequest { Key = AllKeys }, root);
         foreach (
             var credential in (Metadata[])
                 [
@@ -142,7 +142,7 @@ public class ForwardedAuthTests
             );
         }
 
-        await client.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Everything, RangeEnd = Everything });
+        await client.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = AllKeys, RangeEnd = AllKeys });
     }
 
     private static async Task<Metadata> SignInAsync(EtcdClient client, string user) =>

@@ -21,16 +21,16 @@ public class RobustnessTests
         await cluster.RunAsync(async () =>
         {
             var node = cluster.Nodes[await cluster.LeaderAsync(TimeSpan.FromSeconds(5))];
-            await ServesAsync(cluster);
+            await AssertServingAsync(cluster);
             await AttackPortsAsync(node, seed: 0);
-            await ServesAsync(cluster);
+            await AssertServingAsync(cluster);
             var before = node.ResidentMegabytes;
             for (var round = 1; round <= Rounds; round++)
             {
                 await AttackPortsAsync(node, round);
             }
 
-            await ServesAsync(cluster);
+            await AssertServingAsync(cluster);
             await AssertFlatAsync(node, before);
         });
     }
@@ -89,11 +89,11 @@ public class RobustnessTests
             Assert.True(node.IsRunning, $"port {port}: the node died");
         }
 
-        await HugeMessageAsync(node);
+        await SendHugeMessageAsync(node);
     }
 
     /// <summary>Sends a well-formed request of 100 MB.</summary>
-    private static async Task HugeMessageAsync(NodeProcess node)
+    private static async Task SendHugeMessageAsync(NodeProcess node)
     {
         using var client = new NodeClient(node.Name, node.ClientUrl);
         var huge = new PutRequest
@@ -117,7 +117,7 @@ public class RobustnessTests
         );
     }
 
-    private static async Task ServesAsync(TestCluster cluster)
+    private static async Task AssertServingAsync(TestCluster cluster)
     {
         foreach (var client in cluster.Clients)
         {

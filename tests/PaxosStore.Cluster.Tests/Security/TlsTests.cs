@@ -22,18 +22,18 @@ public class TlsTests
         Programs.Require("etcdctl");
         Programs.Require("curl");
         using var certificates = new TestCertificates();
-        await using var cluster = await TestCluster.StartAsync(Plan(certificates, "tls", 3, peers: true));
+        await using var cluster = await TestCluster.StartAsync(CreatePlan(certificates, "tls", 3, peers: true));
         await cluster.RunAsync(async () =>
         {
             foreach (var node in cluster.Nodes)
             {
                 Assert.Equal(
                     "OK\n",
-                    (await EtcdctlAsync(node, certificates.ClientArguments, "put", "k", node.Name)).Output
+                    (await RunEtcdctlAsync(node, certificates.ClientArguments, "put", "k", node.Name)).Output
                 );
                 Assert.Equal(
                     $"k\n{node.Name}\n",
-                    (await EtcdctlAsync(node, certificates.ClientArguments, "get", "k")).Output
+                    (await RunEtcdctlAsync(node, certificates.ClientArguments, "get", "k")).Output
                 );
                 await AssertCurlAsync(certificates, node, "--http1.1", "1.1");
                 await AssertCurlAsync(certificates, node, "--http2", "2");
@@ -74,7 +74,7 @@ public class TlsTests
     {
         Skip.If(Target.UnderTest.IsEtcd, "the test checks PaxosStore's log messages");
         using var certificates = new TestCertificates();
-        await using var cluster = await TestCluster.StartAsync(Plan(certificates, "rotation", 1, peers: false));
+        await using var cluster = await TestCluster.StartAsync(CreatePlan(certificates, "rotation", 1, peers: false));
         await cluster.RunAsync(async () =>
         {
             var node = cluster.Nodes[0];
@@ -120,7 +120,7 @@ public class TlsTests
             Assert.Equal(
                 "OK\n",
                 (
-                    await EtcdctlAsync(
+                    await RunEtcdctlAsync(
                         node,
                         ["--insecure-skip-tls-verify", "--insecure-transport=false"],
                         "put",
@@ -132,12 +132,12 @@ public class TlsTests
             if (!Target.UnderTest.IsEtcd)
             {
                 var made = Path.Combine(node.DataDirectory, "fixtures", "client", "cert.pem");
-                Assert.Equal("k\nv\n", (await EtcdctlAsync(node, ["--cacert", made], "get", "k")).Output);
+                Assert.Equal("k\nv\n", (await RunEtcdctlAsync(node, ["--cacert", made], "get", "k")).Output);
             }
         });
     }
 
-    private static ClusterPlan Plan(TestCertificates certificates, string purpose, int size, bool peers) =>
+    private static ClusterPlan CreatePlan(TestCertificates certificates, string purpose, int size, bool peers) =>
         new(purpose, size, peers ? [.. certificates.ClientFlags, .. certificates.PeerFlags] : certificates.ClientFlags)
         {
             ClientScheme = "https",
@@ -145,7 +145,7 @@ public class TlsTests
             Tls = certificates.Client,
         };
 
-    private static Task<ProgramResult> EtcdctlAsync(NodeProcess node, string[] tls, params string[] arguments) =>
+    private static Task<ProgramResult> RunEtcdctlAsync(NodeProcess node, string[] tls, params string[] arguments) =>
         Programs.RunAsync(
             "etcdctl",
             ["--endpoints", node.ClientUrl, "--dial-timeout", "3s", "--command-timeout", "3s", .. tls, .. arguments],
@@ -170,11 +170,11 @@ public class TlsTests
     private static async Task AssertClientsAreRefusedAsync(TestCertificates certificates, NodeProcess node)
     {
         string[] trusting = ["--cacert", certificates.At("ca.crt")];
-        Assert.NotEqual(0, (await EtcdctlAsync(node, trusting, "get", "k")).ExitCode);
+        Assert.NotEqual(0, (await RunEtcdctlAsync(node, trusting, "get", "k")).ExitCode);
         Assert.NotEqual(
             0,
             (
-                await EtcdctlAsync(
+                await RunEtcdctlAsync(
                     node,
                     [.. trusting, "--cert", certificates.At("stranger.crt"), "--key", certificates.At("stranger.key")],
                     "get",

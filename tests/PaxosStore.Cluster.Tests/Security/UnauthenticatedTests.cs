@@ -18,7 +18,7 @@ public sealed class UnauthenticatedTests
     /// <summary>The member restarts without its peers, which prolongs the normally short startup phase.</summary>
     [Fact]
     public Task A_restarted_member_answers_nothing_before_it_has_its_state() =>
-        AllApisNode.RunAsync(3, ["--request-timeout=3s"], async node =>
+        AllApisCluster.RunAsync(3, ["--request-timeout=3s"], async node =>
         {
             await node.PutAsync("agent/service/register", """{"Name":"web"}""");
             await node.PutAsync("kv/secret", "value");
@@ -40,7 +40,7 @@ public sealed class UnauthenticatedTests
                 node.Etcd.GetAsync("/readyz")
             );
             Assert.All(replies, reply => Assert.InRange((int)reply.StatusCode, 500, 503));
-            Assert.Equal(DnsServerFailure, await DnsCodeAsync(node.DnsPort));
+            Assert.Equal(DnsServerFailure, await GetDnsCodeAsync(node.DnsPort));
             Assert.Contains(
                 "not currently serving",
                 await ZkClient.WordAsync(node.ZooKeeperPort, "dump"),
@@ -50,7 +50,7 @@ public sealed class UnauthenticatedTests
             Assert.Equal(HttpStatusCode.OK, (await node.Etcd.GetAsync("/metrics")).StatusCode);
 
             node.Cluster.Nodes[1].Start();
-            await node.Process.WaitReadyAsync(AllApisNode.Timeout);
+            await node.Process.WaitReadyAsync(AllApisCluster.Timeout);
             Assert.Equal(HttpStatusCode.Forbidden, (await node.Consul.GetAsync("kv/secret?stale")).StatusCode);
         });
 
@@ -77,7 +77,7 @@ public sealed class UnauthenticatedTests
 
     [Fact]
     public Task Unfinished_requests_on_all_ports_share_a_budget_that_exempts_authenticated_clients() =>
-        AllApisNode.RunAsync(1, [], async node =>
+        AllApisCluster.RunAsync(1, [], async node =>
         {
             await node.EnableAuthAsync();
             using var user = await SignInAsync(node);
@@ -89,12 +89,12 @@ public sealed class UnauthenticatedTests
             await FloodAsync(() => ZkClient.ConnectAsync(node.ZooKeeperPort), watches, connections: 50);
             await FloodAsync(
                 () => ZkClient.DialAsync(node.Process.Ports.Client),
-                Http("POST /v3/kv/put"),
+                BuildHttpRequest("POST /v3/kv/put"),
                 connections: 200
             );
             await FloodAsync(
                 () => ZkClient.DialAsync(node.Consul.BaseAddress!.Port),
-                Http("PUT /v1/kv/a"),
+                BuildHttpRequest("PUT /v1/kv/a"),
                 connections: 200
             );
 
@@ -103,12 +103,12 @@ public sealed class UnauthenticatedTests
             using var late = await SignInAsync(node);
         });
 
-    private static byte[] Http(string request) =>
+    private static byte[] BuildHttpRequest(string request) =>
         Encoding.ASCII.GetBytes(
             $"{request} HTTP/1.1\r\nHost: a\r\nContent-Length: 510000\r\n\r\n{{\"key\":\"{new string('A', 500_000)}"
         );
 
-    private static async Task<ZkClient> SignInAsync(AllApisNode node)
+    private static async Task<ZkClient> SignInAsync(AllApisCluster node)
     {
         var client = await ZkClient.ConnectAsync(node.ZooKeeperPort);
         await client.DoAsync(ZkRequest.Auth("root:secret"), ZkRequest.Exists("/"));
@@ -141,13 +141,13 @@ public sealed class UnauthenticatedTests
         Array.ForEach(clients, client => client.Dispose());
     }
 
-    private static async Task<int> DnsCodeAsync(int port)
+    private static async Task<int> GetDnsCodeAsync(int port)
     {
         using var udp = new UdpClient("127.0.0.1", port);
         byte[] header = [0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0];
         byte[] query = [.. header, 3, .. "web"u8, 7, .. "service"u8, 6, .. "consul"u8, 0, 0, 1, 0, 1];
         await udp.SendAsync(query);
-        var reply = await udp.ReceiveAsync().WaitAsync(AllApisNode.Timeout);
+        var reply = await udp.ReceiveAsync().WaitAsync(AllApisCluster.Timeout);
         return reply.Buffer[3] & 0xF;
     }
 }

@@ -25,7 +25,7 @@ public class UserTests
             await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" });
             await auth.AuthEnableAsync(new AuthEnableRequest());
 
-            // The test uses each new token at another member immediately. A member that lags behind must not refuse it.
+            // The test uses each new token at another member immediately. Even a lagging member must accept the token.
             var root = new Metadata();
             for (var round = 0; round < 10; round++)
             {

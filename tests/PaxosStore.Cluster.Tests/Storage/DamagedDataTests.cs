@@ -67,7 +67,7 @@ public class DamagedDataTests(ITestOutputHelper output)
             other.Start();
             absent.Start();
             await ReadFromSurvivorsAsync(cluster, recorder, leader);
-            var outcome = other.IsRunning ? "stays up" : "ended: " + LastError(other);
+            var outcome = other.IsRunning ? "stays up" : "ended: " + GetLastError(other);
             Measurements.Report(output, $"damaged journal where only the dead leader has the rest: {outcome}");
             cluster.Nodes[leader].Start();
             await cluster.WaitServingAsync(leader, Timeout);
@@ -117,13 +117,13 @@ public class DamagedDataTests(ITestOutputHelper output)
         DataFiles.FlipBits(DataFiles.Newest(victim.DataDirectory, file), count: 8);
         await load.WaitAcknowledgedAsync(100, Timeout);
         victim.Start();
-        if (await ComesUpAsync(cluster, victim))
+        if (await BecomesReadyAsync(cluster, victim))
         {
             Measurements.Report(output, $"8 flipped bits in {file}: repaired");
         }
         else
         {
-            Measurements.Report(output, $"8 flipped bits in {file}: refused: {LastError(victim)}");
+            Measurements.Report(output, $"8 flipped bits in {file}: refused: {GetLastError(victim)}");
             await ReplaceAsync(membership, victim);
         }
 
@@ -136,13 +136,13 @@ public class DamagedDataTests(ITestOutputHelper output)
         await victim.StopAsync(Timeout);
         Directory.Delete(victim.DataDirectory, recursive: true);
         victim.Start();
-        Assert.False(await ComesUpAsync(cluster, victim), $"a node rejoined without its data\n{victim.LogTail}");
-        Measurements.Report(output, $"deleted data directory: refused: {LastError(victim)}");
+        Assert.False(await BecomesReadyAsync(cluster, victim), $"a node rejoined without its data\n{victim.LogTail}");
+        Measurements.Report(output, $"deleted data directory: refused: {GetLastError(victim)}");
         await ReplaceAsync(membership, victim);
         await load.WaitAcknowledgedAsync(100, Timeout);
     }
 
-    private static async Task<bool> ComesUpAsync(TestCluster cluster, NodeProcess node)
+    private static async Task<bool> BecomesReadyAsync(TestCluster cluster, NodeProcess node)
     {
         try
         {
@@ -170,7 +170,7 @@ public class DamagedDataTests(ITestOutputHelper output)
         await membership.AddAsync();
     }
 
-    private static string LastError(NodeProcess node) =>
+    private static string GetLastError(NodeProcess node) =>
         node.LogSinceStart.Split('\n')
             .LastOrDefault(l =>
                 l.Contains(" CRT ", StringComparison.Ordinal) || l.Contains(" ERR ", StringComparison.Ordinal)

@@ -22,7 +22,7 @@ public class DataDirectoryTests
                 new ClusterPlan("intruder", 1) { Target = cluster.Target },
                 "n1",
                 directory,
-                NodePorts.Free(),
+                NodePorts.Allocate(),
                 []
             );
             var log = owner.LogSinceStart.Length;
@@ -58,13 +58,13 @@ public class DataDirectoryTests
 
             var lease = await client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 });
             await client.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("leased"), Lease = lease.ID });
-            var before = await AllAsync(client);
+            var before = await ReadAllKeysAsync(client);
 
             var code = await cluster.Nodes[0].StopAsync(TimeSpan.FromSeconds(5));
             Assert.Equal(cluster.Target.IsEtcd ? 128 + Signals.Terminate : 0, code);
             await cluster.StartAllAsync();
 
-            var after = await AllAsync(client);
+            var after = await ReadAllKeysAsync(client);
             Assert.Equal(before.Kvs, after.Kvs);
             Assert.Equal(before.Header.Revision, after.Header.Revision);
             Assert.Equal(before.Header.MemberId, after.Header.MemberId);
@@ -93,7 +93,7 @@ public class DataDirectoryTests
         });
     }
 
-    private static async Task<RangeResponse> AllAsync(NodeClient client) =>
+    private static async Task<RangeResponse> ReadAllKeysAsync(NodeClient client) =>
         await client.Kv.RangeAsync(
             new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) }
         );

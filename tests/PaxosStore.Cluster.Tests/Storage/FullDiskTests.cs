@@ -51,8 +51,8 @@ public class FullDiskTests(ITestOutputHelper output)
             await using (var load = new LoadGenerator(cluster, recorder, seed: 31))
             {
                 await load.WaitAcknowledgedAsync(200, Timeout);
-                await OneFullAsync(cluster, load);
-                await AllFullAsync(cluster, recorder, load);
+                await TestOneFullDiskAsync(cluster, load);
+                await TestAllDisksFullAsync(cluster, recorder, load);
             }
 
             HistoryAssert.IsConsistent(recorder, await cluster.DumpAsync(), minAcknowledged: 600);
@@ -60,7 +60,7 @@ public class FullDiskTests(ITestOutputHelper output)
     }
 
     /// <summary>Fills the leader's disk. The others continue, and the old leader catches up later.</summary>
-    private async Task OneFullAsync(TestCluster cluster, LoadGenerator load)
+    private async Task TestOneFullDiskAsync(TestCluster cluster, LoadGenerator load)
     {
         var leader = await cluster.LeaderAsync(Timeout);
         await SmallDisk.FillAsync(cluster.Nodes[leader]);
@@ -69,7 +69,7 @@ public class FullDiskTests(ITestOutputHelper output)
         await AssertProbesAsync(cluster, leader);
         SmallDisk.Free(cluster.Nodes[leader]);
         var stopwatch = Stopwatch.StartNew();
-        await CaughtUpAsync(cluster, leader);
+        await WaitUntilCaughtUpAsync(cluster, leader);
         Measurements.Report(
             output,
             $"disk of the leader full, then freed: it has caught up after {stopwatch.Elapsed.TotalSeconds:F1} s"
@@ -103,7 +103,7 @@ public class FullDiskTests(ITestOutputHelper output)
         });
     }
 
-    private async Task AllFullAsync(TestCluster cluster, HistoryRecorder recorder, LoadGenerator load)
+    private async Task TestAllDisksFullAsync(TestCluster cluster, HistoryRecorder recorder, LoadGenerator load)
     {
         await Task.WhenAll(cluster.Nodes.Select(SmallDisk.FillAsync));
         var refusal = await WriteUntilRefusedAsync(cluster, recorder);
@@ -159,7 +159,7 @@ public class FullDiskTests(ITestOutputHelper output)
         Assert.Equal(10, reply.Kvs.Count);
     }
 
-    private static async Task CaughtUpAsync(TestCluster cluster, int index)
+    private static async Task WaitUntilCaughtUpAsync(TestCluster cluster, int index)
     {
         var goal = await cluster.Clients[(index + 1) % 3].ReadRevisionAsync(WriteTimeout);
         var stopwatch = Stopwatch.StartNew();

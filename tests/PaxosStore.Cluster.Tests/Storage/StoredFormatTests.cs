@@ -5,8 +5,8 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Storage;
 
 /// <summary>
-/// Every version reads the data directories and backups in <c>Fixtures/</c>. Never replace one. For a new format, run
-/// these tests with <c>PAXOSSTORE_NEW_FIXTURE=name</c> and commit the new archive.
+/// Every version reads the data directories and backups in <c>Fixtures/</c>. Never replace a fixture. For a new format,
+/// run these tests with <c>PAXOSSTORE_NEW_FIXTURE=name</c> and commit the new archive.
 /// </summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
@@ -25,14 +25,14 @@ public sealed class StoredFormatTests
     {
         if (Environment.GetEnvironmentVariable("PAXOSSTORE_NEW_FIXTURE") is { } name)
         {
-            await AllApisNode.RunAsync(1, ["--snapshot-count=100"], node => CreateAsync(node, name));
+            await AllApisCluster.RunAsync(1, ["--snapshot-count=100"], node => CreateAsync(node, name));
         }
 
         var archives = Directory.GetFiles(Folder, "*.zip");
         Assert.NotEmpty(archives);
         foreach (var archive in archives)
         {
-            await AllApisNode.RunAsync(1, [], async node =>
+            await AllApisCluster.RunAsync(1, [], async node =>
             {
                 var fixture = Path.Combine(node.Cluster.Directory, "fixture");
                 await ZipFile.ExtractToDirectoryAsync(archive, fixture);
@@ -54,13 +54,13 @@ public sealed class StoredFormatTests
         }
     }
 
-    private static void Wipe(AllApisNode node)
+    private static void Wipe(AllApisCluster node)
     {
         node.Process.Kill();
         Directory.Delete(node.Process.DataDirectory, recursive: true);
     }
 
-    private static async Task AssertDataAsync(AllApisNode node)
+    private static async Task AssertDataAsync(AllApisCluster node)
     {
         await node.Cluster.StartAllAsync();
         using var zooKeeper = await ZkClient.ConnectAsync(node.ZooKeeperPort);
@@ -80,7 +80,7 @@ public sealed class StoredFormatTests
         }
     }
 
-    private static async Task CreateAsync(AllApisNode node, string name)
+    private static async Task CreateAsync(AllApisCluster node, string name)
     {
         using var zooKeeper = await ZkClient.ConnectAsync(node.ZooKeeperPort);
         foreach (var place in Places)
@@ -112,7 +112,7 @@ public sealed class StoredFormatTests
             "save",
             Path.Combine(fixture, "backup.db")
         );
-        await node.Process.StopAsync(AllApisNode.Timeout);
+        await node.Process.StopAsync(AllApisCluster.Timeout);
         Directory.Move(node.Process.DataDirectory, Path.Combine(fixture, "data"));
         await ZipFile.CreateFromDirectoryAsync(fixture, Path.Combine(Folder, name + ".zip"));
     }

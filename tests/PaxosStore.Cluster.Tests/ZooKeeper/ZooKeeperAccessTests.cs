@@ -13,8 +13,8 @@ namespace PaxosStore.Cluster.Tests.ZooKeeper;
 public sealed class ZooKeeperAccessTests : IDisposable
 {
     private readonly TestCertificates _certificates = new();
-    private readonly int _clear = FreePorts.One();
-    private readonly int _secure = FreePorts.One();
+    private readonly int _plaintextPort = FreePorts.One();
+    private readonly int _tlsPort = FreePorts.One();
 
     [SkippableFact]
     public async Task TLS_certificates_and_users_control_access_to_znodes()
@@ -23,7 +23,7 @@ public sealed class ZooKeeperAccessTests : IDisposable
         [
             .. _certificates.ClientFlags,
             "--zookeeper-listen-urls",
-            $"tcp://127.0.0.1:{_clear},tls://127.0.0.1:{_secure}",
+            $"tcp://127.0.0.1:{_plaintextPort},tls://127.0.0.1:{_tlsPort}",
         ];
         var plan = new ClusterPlan("zookeeper-access", 1, flags)
         {
@@ -34,15 +34,15 @@ public sealed class ZooKeeperAccessTests : IDisposable
         await using var cluster = await TestCluster.StartAsync(plan);
         await cluster.RunAsync(async () =>
         {
-            await AclsNameASubjectAsJavaPrintsItAsync();
-            await Kazoo.RunAsync("kazoo-api.py", $"127.0.0.1:{_secure}", _certificates.Directory);
-            await OnlyUsersAreAdmittedAsync(cluster);
+            await AssertAclsUseJavaSubjectFormatAsync();
+            await Kazoo.RunAsync("kazoo-api.py", $"127.0.0.1:{_tlsPort}", _certificates.Directory);
+            await AssertOnlyUsersAreAdmittedAsync(cluster);
         });
     }
 
     public void Dispose() => _certificates.Dispose();
 
-    private async Task AclsNameASubjectAsJavaPrintsItAsync()
+    private async Task AssertAclsUseJavaSubjectFormatAsync()
     {
         const string subject = @"CN=ann,1.2.840.113549.1.9.1=#1603614062,OU=Ops,O=Acme\, Inc.,ST=Bern,C=CH";
         using var ann = await ConnectAsync("ann, E=a@b, OU=Ops, O=\"Acme, Inc.\", S=Bern, C=CH");
@@ -62,7 +62,7 @@ public sealed class ZooKeeperAccessTests : IDisposable
         Assert.Equal("2", (await ann.DoAsync(GetData("/ann"))).Data);
     }
 
-    private async Task OnlyUsersAreAdmittedAsync(TestCluster cluster)
+    private async Task AssertOnlyUsersAreAdmittedAsync(TestCluster cluster)
     {
         var auth = cluster.Clients[0].Auth;
         foreach (var user in (string[])["root", "ann"])
@@ -75,7 +75,7 @@ public sealed class ZooKeeperAccessTests : IDisposable
 
         using var certified = await ConnectAsync("ann, O=Acme");
         using var stranger = await ConnectAsync("bob");
-        using var clear = await ZkClient.ConnectAsync(_clear);
+        using var clear = await ZkClient.ConnectAsync(_plaintextPort);
         await certified.DoAsync(Create("/open"), Create("/app", acl: [ZkAcl.Digest("app:own")]));
         foreach (var client in (ZkClient[])[clear, stranger])
         {
@@ -108,7 +108,7 @@ public sealed class ZooKeeperAccessTests : IDisposable
         options.TargetHost = "localhost";
         options.ClientCertificates = [certificate];
         options.AllowTlsResume = false;
-        var stream = new SslStream(new TcpClient("127.0.0.1", _secure).GetStream());
+        var stream = new SslStream(new TcpClient("127.0.0.1", _tlsPort).GetStream());
         await stream.AuthenticateAsClientAsync(options);
         var client = new ZkClient(stream);
         await client.HandshakeAsync();

@@ -20,8 +20,8 @@ public sealed partial class ZooKeeperTests(Ensemble ensemble, ITestOutputHelper 
                 Path.Combine(AppContext.BaseDirectory, "ZooKeeper", "zkcli-commands.txt")
             );
             var texts = await Task.WhenAll(
-                ZkCliAsync(commands, real.Port, real.Port),
-                ZkCliAsync(commands, ensemble.Port(leader + 1), ensemble.Port(leader))
+                RunZkCliAsync(commands, real.Port, real.Port),
+                RunZkCliAsync(commands, ensemble.Port(leader + 1), ensemble.Port(leader))
             );
             output.WriteLine(texts[1]);
 
@@ -59,7 +59,7 @@ public sealed partial class ZooKeeperTests(Ensemble ensemble, ITestOutputHelper 
     /// <summary>
     /// Runs zkCli and returns its output. Watch events are moved to the end, because zkCli prints them asynchronously.
     /// </summary>
-    private static async Task<string> ZkCliAsync(string[] commands, int port, int otherPort)
+    private static async Task<string> RunZkCliAsync(string[] commands, int port, int otherPort)
     {
         var input =
             string.Join('\n', commands).Replace("OTHER", $"127.0.0.1:{otherPort}", StringComparison.Ordinal) + "\n";
@@ -69,18 +69,18 @@ public sealed partial class ZooKeeperTests(Ensemble ensemble, ITestOutputHelper 
             input,
             timeout: Ensemble.MaxWait
         );
-        var events = Asynchronous()
+        var events = AsynchronousOutputRegex()
             .Matches(result.Output)
             .Select(line => line.Value)
             .Where(line => line.Contains("path:/", StringComparison.Ordinal));
-        return $"{Varying().Replace(Asynchronous().Replace(result.Output, ""), "…")}exit "
+        return $"{VaryingOutputRegex().Replace(AsynchronousOutputRegex().Replace(result.Output, ""), "…")}exit "
             + $"{result.ExitCode}{string.Concat(events)}";
     }
 
     [GeneratedRegex(@"(\nWATCHER::|\nWatchedEvent .*|SLF4J: .*)\n")]
-    private static partial Regex Asynchronous();
+    private static partial Regex AsynchronousOutputRegex();
 
     /// <summary>Matches ports, timestamps, and nonzero zxids and session IDs.</summary>
     [GeneratedRegex(@"(?<=127\.0\.0\.1:)\d+|(?<=time = ).*|0x[1-9a-f][0-9a-f]*")]
-    private static partial Regex Varying();
+    private static partial Regex VaryingOutputRegex();
 }

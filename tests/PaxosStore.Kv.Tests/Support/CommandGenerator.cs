@@ -70,11 +70,11 @@ internal sealed class CommandGenerator
     )!;
 
     private readonly Random _random;
-    private readonly Machine _machine;
+    private readonly StateMachineHarness _machine;
     private readonly int _extremeOdds;
     private int _depth;
 
-    public CommandGenerator(Random random, Machine machine)
+    public CommandGenerator(Random random, StateMachineHarness machine)
     {
         _random = random;
         _machine = machine;

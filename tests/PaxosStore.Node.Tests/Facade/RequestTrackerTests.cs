@@ -53,7 +53,7 @@ public sealed class RequestTrackerTests
         _harness.OpenSession();
         var write = _harness.Write("key");
         var toOld = _harness.ExpectProposal();
-        _harness.Tracker.OnLeaderChanged(TrackerHarness.Other, _harness.Now);
+        _harness.Tracker.OnLeaderChanged(TrackerHarness.OtherLeader, _harness.Now);
         var toNew = _harness.ExpectProposal();
         Assert.True(toOld.Commands[0].Span.SequenceEqual(toNew.Commands[0].Span));
         _harness.Choose(toOld);
@@ -100,16 +100,16 @@ public sealed class RequestTrackerTests
         _harness.OpenSession();
         _harness.Write("key");
         _harness.ExpectProposal();
-        AssertResent(after: 1);
-        AssertResent(after: 2);
-        AssertResent(after: 4);
-        _harness.Tracker.OnLeaderChanged(TrackerHarness.Other, _harness.Now);
+        AssertResent(afterElectionTimeouts: 1);
+        AssertResent(afterElectionTimeouts: 2);
+        AssertResent(afterElectionTimeouts: 4);
+        _harness.Tracker.OnLeaderChanged(TrackerHarness.OtherLeader, _harness.Now);
         _harness.ExpectProposal();
-        AssertResent(after: 1);
+        AssertResent(afterElectionTimeouts: 1);
 
-        void AssertResent(int after)
+        void AssertResent(int afterElectionTimeouts)
         {
-            _harness.Tick((TrackerHarness.ElectionTimeout * after) - OneMillisecond);
+            _harness.Tick((TrackerHarness.ElectionTimeout * afterElectionTimeouts) - OneMillisecond);
             Assert.Empty(_harness.TakeSent());
             _harness.Tick(OneMillisecond);
             _harness.ExpectProposal();
@@ -139,7 +139,7 @@ public sealed class RequestTrackerTests
         _harness.Tracker.OnLeaderChanged(TrackerHarness.Leader, _harness.Now);
         var twice = _harness.Write("twice");
         _harness.ExpectProposal();
-        _harness.Tracker.OnLeaderChanged(TrackerHarness.Other, _harness.Now);
+        _harness.Tracker.OnLeaderChanged(TrackerHarness.OtherLeader, _harness.Now);
         _harness.Tracker.Step(new ProposeRejected(_harness.ExpectProposal().Batch, Rejection.Overloaded), _harness.Now);
         AssertFailed(twice.Completion.Task, KvErrorCode.Overloaded, KvOutcome.Unknown);
         Assert.Equal(0, _harness.Tracker.PendingWrites);
@@ -175,13 +175,13 @@ public sealed class RequestTrackerTests
     }
 
     [Fact]
-    public void A_canceled_write_is_acknowledged_and_not_resent()
+    public void A_canceled_write_is_not_resent_and_AcknowledgedBelow_moves_past_it()
     {
         _harness.OpenSession();
         var cancelled = _harness.Write("cancelled");
         _harness.ExpectProposal();
         cancelled.Completion.TrySetCanceled();
-        _harness.Tracker.OnLeaderChanged(TrackerHarness.Other, _harness.Now);
+        _harness.Tracker.OnLeaderChanged(TrackerHarness.OtherLeader, _harness.Now);
         Assert.Empty(_harness.TakeSent());
         _harness.Tick(TrackerHarness.RequestTimeout);
         Assert.Equal(0, _harness.Tracker.PendingWrites);
@@ -255,7 +255,7 @@ public sealed class RequestTrackerTests
         _harness.OpenSession();
         _harness.Write("key");
         _harness.Tracker.Step(new ProposeRejected(_harness.ExpectProposal().Batch, Rejection.NotLeader), _harness.Now);
-        _harness.Tracker.OnLeaderChanged(TrackerHarness.Other, _harness.Now);
+        _harness.Tracker.OnLeaderChanged(TrackerHarness.OtherLeader, _harness.Now);
         Assert.Single(_harness.TakeSent());
     }
 
@@ -307,7 +307,7 @@ public sealed class RequestTrackerTests
         _harness.OpenSession();
         var read = _harness.Read();
         var request = Assert.IsType<ReadBarrierRequest>(Assert.Single(_harness.TakeSent()));
-        _harness.Tracker.OnLeaderChanged(TrackerHarness.Other, _harness.Now);
+        _harness.Tracker.OnLeaderChanged(TrackerHarness.OtherLeader, _harness.Now);
         _harness.Tracker.Step(new ReadBarrier(request.Number, new Slot(1)), _harness.Now);
         Assert.False(read.Completion.Task.IsCompleted);
     }

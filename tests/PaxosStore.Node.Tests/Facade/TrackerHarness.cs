@@ -10,7 +10,7 @@ namespace PaxosStore.Node.Tests.Facade;
 internal sealed class TrackerHarness
 {
     public static readonly NodeId Leader = new(1);
-    public static readonly NodeId Other = new(2);
+    public static readonly NodeId OtherLeader = new(2);
     public static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(7);
     public static readonly TimeSpan ElectionTimeout = TimeSpan.FromMilliseconds(600);
 

@@ -176,7 +176,7 @@ public sealed class PostgresServer : IAsyncLifetime
         await process.WaitForExitAsync();
         if (process.ExitCode != 0)
         {
-            throw new InvalidOperationException($"{string.Join(' ', command)} ended with {process.ExitCode}");
+            throw new InvalidOperationException($"{string.Join(' ', command)} exited with code {process.ExitCode}");
         }
     }
 

@@ -24,7 +24,7 @@ internal sealed class Proposal(Ballot ballot, Value value, long proposedAt)
     public ulong Lost { get; set; }
 }
 
-/// <summary>The judge's record of one slot.</summary>
+/// <summary>The checker's record of one slot.</summary>
 internal sealed class SlotFacts
 {
     private readonly List<Proposal> _proposals = new(2);
@@ -75,7 +75,7 @@ internal sealed class SlotFacts
 }
 
 /// <summary>
-/// The judge's record of one node: its disk, and the highest ballots that it has promised or accepted in messages.
+/// The checker's record of one node: its disk, and the highest ballots that it has promised or accepted in messages.
 /// </summary>
 internal sealed class NodeFacts
 {
@@ -121,8 +121,8 @@ internal sealed class NodeFacts
     public bool HasLostRecords { get; set; }
 
     /// <summary>
-    /// For each other node, the highest slot in which both had voted when this node lost its journal. It must have
-    /// learned that slot before it votes again.
+    /// For each other node, the highest slot in which both had voted when this node lost its journal. This node must
+    /// learn that slot before voting again.
     /// </summary>
     public Dictionary<NodeId, Slot> Shared { get; } = [];
 

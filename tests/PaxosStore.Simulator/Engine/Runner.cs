@@ -10,7 +10,7 @@ internal sealed record Outcome(ulong Seed, ulong Hash, Counters Counters, string
 internal static class Runner
 {
     public static Outcome Run(ulong seed, Defects? defects = null, Action<string>? line = null, bool whole = false) =>
-        Run(whole ? Plan.WholeFromSeed(seed) : Plan.FromSeed(seed), defects, line);
+        Run(whole ? Plan.FullSystemFromSeed(seed) : Plan.FromSeed(seed), defects, line);
 
     public static Outcome Run(Plan plan, Defects? defects = null, Action<string>? line = null)
     {
@@ -37,7 +37,7 @@ internal static class Runner
                         or Kv.Primitives.KvException
             )
         {
-            // A node may not throw any of these: outside the simulator it would end the process.
+            // A node must not throw these exceptions: in production they would terminate the process.
             line?.Invoke($"{simulation.Now, 9} EXCEPTION {x}");
             return new Outcome(
                 seed,
@@ -71,7 +71,7 @@ internal static class Runner
     public static string Report(Outcome outcome, bool whole = false, int lines = 60)
     {
         var last = new Queue<string>();
-        var plan = whole ? Plan.WholeFromSeed(outcome.Seed) : Plan.FromSeed(outcome.Seed);
+        var plan = whole ? Plan.FullSystemFromSeed(outcome.Seed) : Plan.FromSeed(outcome.Seed);
         Run(plan, null, text =>
         {
             if (last.Count == lines)

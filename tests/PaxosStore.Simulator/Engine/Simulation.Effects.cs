@@ -12,13 +12,13 @@ internal sealed partial class Simulation
     {
         if (role == Role.Proposer)
         {
-            NoteLeadership(node);
+            RecordLeadership(node);
             _workload.OnProposer(node);
         }
 
         if (!node.AdmissionNoted && node.Acceptor.IsAdmissionRecorded)
         {
-            NoteAdmission(node);
+            RecordAdmission(node);
         }
 
         if (!ready.RecordsToWrite.IsEmpty)
@@ -26,7 +26,7 @@ internal sealed partial class Simulation
             BeginWrite(node, ready.RecordsToWrite);
         }
 
-        if (DiesHere(node))
+        if (CrashIfScheduled(node))
         {
             return;
         }
@@ -35,11 +35,11 @@ internal sealed partial class Simulation
         {
             if (node.DiesAfterChange >= 0 && message.Message is Accept { Values: [{ Next: not null }, ..] })
             {
-                DieSoon(node);
+                ScheduleCrash(node);
             }
 
             Send(node, role, message);
-            if (DiesHere(node))
+            if (CrashIfScheduled(node))
             {
                 return;
             }
@@ -48,7 +48,7 @@ internal sealed partial class Simulation
         foreach (var chosen in ready.ValuesToApply)
         {
             Apply(node, chosen);
-            if (DiesHere(node))
+            if (CrashIfScheduled(node))
             {
                 return;
             }
@@ -62,13 +62,13 @@ internal sealed partial class Simulation
         if (ready.PieceToServe is var (to, request))
         {
             node.State.Serving(request);
-            Send(node, Role.Learner, new Outgoing(to, Role.Learner, Piece(node, request)));
+            Send(node, Role.Learner, new Outgoing(to, Role.Learner, ReadSnapshotChunk(node, request)));
         }
 
         if (ready.PieceToStore is { } piece)
         {
             After(
-                Storing(node, 1),
+                DrawStorageDelay(node, 1),
                 new Event(EventKind.PieceStored, Node: node.Index, Incarnation: node.Incarnation, Message: piece)
             );
         }
@@ -83,7 +83,7 @@ internal sealed partial class Simulation
         }
     }
 
-    private void NoteLeadership(SimNode node)
+    private void RecordLeadership(SimNode node)
     {
         var leading = node.Proposer.Phase == ProposerPhase.Leading;
         if (leading && !node.WasLeading)
@@ -98,10 +98,10 @@ internal sealed partial class Simulation
 
     private void Apply(SimNode node, ChosenValue chosen)
     {
-        node.State.Apply(chosen, _judge);
+        node.State.Apply(chosen, _checker);
         node.SinceSnapshot++;
-        _judge.Applied(node.Index, chosen, node.State, node.ExternalConfigurationVersion, _now);
-        _trace.Applied(_now, node.Index, chosen, node.State.Chain);
+        _checker.OnApplied(node.Index, chosen, node.State, node.ExternalConfigurationVersion, _now);
+        _trace.RecordApplied(_now, node.Index, chosen, node.State.Chain);
         _workload.OnApplied(node, chosen);
         if (chosen.Next is { } next)
         {
@@ -115,13 +115,13 @@ internal sealed partial class Simulation
     {
         foreach (var record in records)
         {
-            _judge.CheckSubmittedRecord(node.Index, record);
+            _checker.CheckSubmittedRecord(node.Index, record);
         }
 
         node.WriteInProgress = _defects.BaseWithoutPromise
             ? [.. records.Select(r => r is BaseRecord b ? b with { Promised = Ballot.None } : r)]
             : records;
-        var latency = 20 + (long)(-Math.Log(1 - _disk.NextUnit()) * _plan.DiskMean);
+        var latency = 20 + (long)(-Math.Log(1 - _diskRandom.NextUnit()) * _plan.DiskMean);
         latency = (long)(latency * _plan.Extras.DiskFactors[node.Index]);
         if (_now < node.DiskSlowUntil && !_healed)
         {
@@ -141,7 +141,7 @@ internal sealed partial class Simulation
             return;
         }
 
-        // The disk completes a write even while the process is paused. The process learns of it later.
+        // The disk completes a write even while the process is paused. The process sees the completion after resuming.
         if (node.Paused)
         {
             node.Held.Enqueue(e);
@@ -152,7 +152,7 @@ internal sealed partial class Simulation
         }
     }
 
-    /// <summary>Completes the write; false when it failed and the node stopped.</summary>
+    /// <summary>Completes the write. Returns false if the write failed and the node stopped.</summary>
     private bool TryPersist(SimNode node)
     {
         try
@@ -171,17 +171,17 @@ internal sealed partial class Simulation
             return _defects.WriteErrorIgnored;
         }
 
-        MadeDurable(node, node.WriteInProgress);
+        OnDurable(node, node.WriteInProgress);
         node.WriteInProgress = [];
         return true;
     }
 
-    private void MadeDurable(SimNode node, ImmutableArray<JournalRecord> records)
+    private void OnDurable(SimNode node, ImmutableArray<JournalRecord> records)
     {
         foreach (var record in records)
         {
-            _judge.Durable(node.Index, record, _now);
-            _trace.Durable(_now, node.Index, record);
+            _checker.OnDurable(node.Index, record, _now);
+            _trace.RecordDurable(_now, node.Index, record);
         }
     }
 
@@ -190,7 +190,7 @@ internal sealed partial class Simulation
     private void Send(SimNode node, Role from, Outgoing outgoing)
     {
         var to = (int)outgoing.To.Value - 1;
-        _judge.Sent(node.Index, node.Incarnation, node.Tenure, to != node.Index, outgoing.Message, _now);
+        _checker.OnSent(node.Index, node.Incarnation, node.Tenure, to != node.Index, outgoing.Message, _now);
         if (to == node.Index)
         {
             SendLocally(node, from, outgoing.Role, outgoing.Message);
@@ -205,7 +205,7 @@ internal sealed partial class Simulation
     public void SendLocally(SimNode node, Role from, Role to, Message message)
     {
         ref var last = ref node.LocalArrival[((int)from * 4) + (int)to];
-        last = Math.Max(last, _now + _local.Below(60));
+        last = Math.Max(last, _now + _localRandom.Below(60));
         At(
             last,
             new Event(
@@ -256,14 +256,14 @@ internal sealed partial class Simulation
 
     // Crashes.
 
-    private static void DieSoon(SimNode node)
+    private static void ScheduleCrash(SimNode node)
     {
         node.DiesAfter = node.DiesAfterChange;
         node.DownFor = Plan.ElectionTimeout;
         node.DiesAfterChange = -1;
     }
 
-    private bool DiesHere(SimNode node)
+    private bool CrashIfScheduled(SimNode node)
     {
         if (node.DiesAfter < 0)
         {
@@ -289,7 +289,7 @@ internal sealed partial class Simulation
     private void Die(SimNode node)
     {
         var inProgress = node.WriteInProgress;
-        var kept = node.Journal.Die(node.WriteInProgress, _faults);
+        var kept = node.Journal.Die(node.WriteInProgress, _faultRandom);
         Counters.RecordsLost += inProgress.Length - kept.Length;
         _trace.Note(
             _now,
@@ -298,14 +298,14 @@ internal sealed partial class Simulation
         );
         node.Stop();
         _workload.OnStopped(node);
-        MadeDurable(node, kept);
+        OnDurable(node, kept);
         if (_defects.JournalLostAtRestart)
         {
-            _judge.Lost(node.Index, wiped: false);
+            _checker.OnRecordsLost(node.Index, wiped: false);
             node.Journal.Replace([new AdmittedRecord()]);
-            _judge.Durable(node.Index, new AdmittedRecord(), _now);
+            _checker.OnDurable(node.Index, new AdmittedRecord(), _now);
         }
 
-        _judge.CheckDisks();
+        _checker.CheckDisks();
     }
 }

@@ -5,7 +5,7 @@ namespace PaxosStore.Simulator;
 
 /// <summary>
 /// The liveness phase of a run. Faults stop and a subset of the nodes, the core, is healed; the other nodes stay
-/// faulty. The core contains a quorum of every configuration that may take effect, so it must make progress.
+/// faulty. The core contains a quorum of every configuration that may take effect, so the cluster must make progress.
 /// </summary>
 internal sealed partial class Simulation
 {
@@ -21,8 +21,8 @@ internal sealed partial class Simulation
     /// <summary>Returns the core member that receives the final write and read.</summary>
     public int ProbeHome()
     {
-        var homes = _nodes.Where(n => InCore(n.Index) && n.Up && _judge.Newest.Find(n.Id) is not null).ToArray();
-        return homes.FirstOrDefault(n => _judge.Newest.IsVoter(n.Id))?.Index
+        var homes = _nodes.Where(n => InCore(n.Index) && n.Up && _checker.Newest.Find(n.Id) is not null).ToArray();
+        return homes.FirstOrDefault(n => _checker.Newest.IsVoter(n.Id))?.Index
             ?? homes.FirstOrDefault()?.Index
             ?? BitOperations.TrailingZeroCount(_core);
     }
@@ -64,13 +64,13 @@ internal sealed partial class Simulation
     {
         var r = new SplitMix(Plan.Mix(_plan.Seed, 9));
         var usable = Mask(n =>
-            n.Identity is not null && n.Gone == StopReason.None && (!n.Wiped || _judge[n.Index].Admitted)
+            n.Identity is not null && n.Gone == StopReason.None && (!n.Wiped || _checker[n.Index].Admitted)
         );
-        var sound = usable & Mask(n => _judge[n.Index] is { Admitted: true, HasLogGap: false });
+        var sound = usable & Mask(n => _checker[n.Index] is { Admitted: true, HasLogGap: false });
         for (var attempt = 0; attempt < 30; attempt++)
         {
             var core = DrawCore(r, sound, usable);
-            if (core != 0 && _judge.HoldAll(core) && CanLead(core) && KnowOneAnother(core))
+            if (core != 0 && _checker.HoldAll(core) && CanLead(core) && KnowOneAnother(core))
             {
                 return core;
             }
@@ -84,15 +84,15 @@ internal sealed partial class Simulation
         ulong core = 0;
         var everybody = r.Below(3) == 0;
         var held = _nodes
-            .Where(n => (sound & Bit(n.Id)) != 0 && _judge.Newest.IsVoter(n.Id))
+            .Where(n => (sound & Bit(n.Id)) != 0 && _checker.Newest.IsVoter(n.Id))
             .Select(KnownOn)
             .DefaultIfEmpty(Slot.Zero)
             .Max();
         foreach (
-            var configuration in _judge
+            var configuration in _checker
                 .From(held.Next)
                 .Select(g => g.Configuration)
-                .Concat(_judge.Pending)
+                .Concat(_checker.Pending)
                 .SelectMany(c => WithPromotions(c, sound))
         )
         {
@@ -142,19 +142,19 @@ internal sealed partial class Simulation
     private bool CanLead(ulong core) =>
         _nodes.Any(n =>
             (core & Bit(n.Id)) != 0
-            && _judge.Newest.IsVoter(n.Id)
+            && _checker.Newest.IsVoter(n.Id)
             && n.Identity is not null
             && IsVoterInAll(n)
-            && _judge
+            && _checker
                 .From(KnownOn(n).Next)
-                .All(g => BitOperations.PopCount(core & Judge.Mask(g.Configuration)) >= g.Configuration.QuorumSize)
+                .All(g => BitOperations.PopCount(core & ProtocolChecker.GetVoterMask(g.Configuration)) >= g.Configuration.QuorumSize)
         );
 
     private bool IsVoterInAll(SimNode node) =>
-        _judge.From(KnownOn(node).Next).All(g => g.Configuration.IsVoter(node.Id));
+        _checker.From(KnownOn(node).Next).All(g => g.Configuration.IsVoter(node.Id));
 
     private Slot KnownOn(SimNode node) =>
-        Slot.Max(_judge[node.Index].DurableChosen, node.Up ? node.Acceptor.Chosen : Slot.Zero);
+        Slot.Max(_checker[node.Index].DurableChosen, node.Up ? node.Acceptor.Chosen : Slot.Zero);
 
     private bool KnowOneAnother(ulong core) =>
         BitOperations.PopCount(core) == 1
@@ -162,7 +162,7 @@ internal sealed partial class Simulation
             (core & Bit(n.Id)) == 0
             || n.Identity is null
             || n.Learner.ActiveConfigurations.Nodes()
-                .Any(other => other != n.Id && (core & Bit(other)) != 0 && _judge.Newest.Find(other) is not null)
+                .Any(other => other != n.Id && (core & Bit(other)) != 0 && _checker.Newest.Find(other) is not null)
         );
 
     private ulong Mask(Func<SimNode, bool> condition) =>
@@ -245,7 +245,7 @@ internal sealed partial class Simulation
             CheckMembership();
         }
 
-        var goal = _judge.AppliedAnywhere;
+        var goal = _checker.AppliedAnywhere;
         RunWhileCatchingUp(40 * Plan.ElectionTimeout, goal);
         if (!CoreApplied(goal))
         {
@@ -263,9 +263,9 @@ internal sealed partial class Simulation
     {
         for (var i = 0; i < 5; i++)
         {
-            var before = Applied();
+            var before = SumAppliedSlots();
             RunUntil(_now + interval, isDone);
-            if (isDone() || Applied() == before)
+            if (isDone() || SumAppliedSlots() == before)
             {
                 return;
             }
@@ -275,19 +275,19 @@ internal sealed partial class Simulation
     /// <summary>Runs as long as the core's lag shrinks in each interval (in microseconds).</summary>
     private void RunWhileCatchingUp(long interval, long goal)
     {
-        for (var before = long.MaxValue; !CoreApplied(goal) && Missing(goal) < before; )
+        for (var before = long.MaxValue; !CoreApplied(goal) && CountMissingSlots(goal) < before; )
         {
-            before = Missing(goal);
+            before = CountMissingSlots(goal);
             RunUntil(_now + interval, () => CoreApplied(goal));
         }
     }
 
-    private long Missing(long goal) =>
+    private long CountMissingSlots(long goal) =>
         _nodes
-            .Where(n => InCore(n.Index) && _judge.Newest.Find(n.Id) is not null)
+            .Where(n => InCore(n.Index) && _checker.Newest.Find(n.Id) is not null)
             .Sum(n => Math.Max(0, goal - (n.Up ? n.State.Applied : 0)));
 
-    private long Applied() => _nodes.Where(n => n.Up).Sum(n => n.State.Applied);
+    private long SumAppliedSlots() => _nodes.Where(n => n.Up).Sum(n => n.State.Applied);
 
     /// <summary>
     /// Returns whether the faults exceeded what a cluster can tolerate. Planned faults preserve a quorum, with two
@@ -305,17 +305,17 @@ internal sealed partial class Simulation
                 && IsVoterInAll(n)
             )
             .ToArray();
-        if (leaders.Length == 0 || _judge.UndecidedAmong(_core).Any(change => !leaders.Any(n => change.IsVoter(n.Id))))
+        if (leaders.Length == 0 || _checker.UndecidedAmong(_core).Any(change => !leaders.Any(n => change.IsVoter(n.Id))))
         {
             return true;
         }
 
         var held = _nodes
-            .Where(n => InCore(n.Index) && _judge.Newest.IsVoter(n.Id))
+            .Where(n => InCore(n.Index) && _checker.Newest.IsVoter(n.Id))
             .Select(KnownOn)
             .DefaultIfEmpty(Slot.Zero)
             .Max();
-        return _judge
+        return _checker
             .From(held.Next)
             .Any(g =>
                 g.Configuration.Voters.Count(v => !HasLostItsJournal(Node(v)) && !HasForgotten(Node(v)))
@@ -328,10 +328,10 @@ internal sealed partial class Simulation
     /// find out.
     /// </summary>
     private bool HasLostItsJournal(SimNode node) =>
-        node.Gone == StopReason.JournalLost || (node.Wiped && !InCore(node.Index) && !_judge[node.Index].Admitted);
+        node.Gone == StopReason.JournalLost || (node.Wiped && !InCore(node.Index) && !_checker[node.Index].Admitted);
 
     private bool HasForgotten(SimNode node) =>
-        (node.Identity is { HasLostRecords: true } && _judge[node.Index] is not { Admitted: true, HasLogGap: false })
+        (node.Identity is { HasLostRecords: true } && _checker[node.Index] is not { Admitted: true, HasLogGap: false })
         || HasLostTruncatedSlots(node);
 
     /// <summary>
@@ -339,8 +339,8 @@ internal sealed partial class Simulation
     /// other node knows that all the truncated slots are chosen.
     /// </summary>
     private bool HasLostTruncatedSlots(SimNode node) =>
-        _judge[node.Index].HasLogGap
-        && _nodes.All(other => other == node || other.Identity is null || KnownOn(other) < _judge[node.Index].Base);
+        _checker[node.Index].HasLogGap
+        && _nodes.All(other => other == node || other.Identity is null || KnownOn(other) < _checker[node.Index].Base);
 
     private bool NoteQuorumLost()
     {
@@ -353,22 +353,22 @@ internal sealed partial class Simulation
         return true;
     }
 
-    private bool MembersAreSettled() => _judge.NewestFrom <= _judge.Watermark.Next && NoCandidates();
+    private bool MembersAreSettled() => _checker.NewestFrom <= _checker.Watermark.Next && HasNoCandidates();
 
     private void CheckMembership()
     {
-        if (_judge.NewestFrom > _judge.Watermark.Next)
+        if (_checker.NewestFrom > _checker.Watermark.Next)
         {
-            throw new ViolationException("change never governs", $"{_judge.Newest} governs from {_judge.NewestFrom}");
+            throw new ViolationException("change never governs", $"{_checker.Newest} governs from {_checker.NewestFrom}");
         }
 
-        if (!NoCandidates())
+        if (!HasNoCandidates())
         {
-            throw new ViolationException("candidate not promoted", $"{_judge.Newest}");
+            throw new ViolationException("candidate not promoted", $"{_checker.Newest}");
         }
 
-        RunWhileApplying(60 * Plan.ElectionTimeout, () => StrayNode() is null);
-        if (StrayNode() is { } stray)
+        RunWhileApplying(60 * Plan.ElectionTimeout, () => FindStrayNode() is null);
+        if (FindStrayNode() is { } stray)
         {
             throw new ViolationException(
                 "removed node goes on",
@@ -381,8 +381,8 @@ internal sealed partial class Simulation
     /// Returns whether all candidates are promoted. Ignores candidates that lost journal records: they need
     /// confirmation from all other members, some of which may be gone.
     /// </summary>
-    private bool NoCandidates() =>
-        _judge.Newest.Members.All(m =>
+    private bool HasNoCandidates() =>
+        _checker.Newest.Members.All(m =>
             m.Kind != MemberKind.Candidate
             || !InCore(Node(m.Id).Index)
             || Node(m.Id).Identity is { HasLostRecords: true }
@@ -391,19 +391,19 @@ internal sealed partial class Simulation
     /// <summary>
     /// Returns a connected node that is still running although it could have learned of its removal, or null.
     /// </summary>
-    private SimNode? StrayNode() =>
+    private SimNode? FindStrayNode() =>
         _nodes.FirstOrDefault(n => n.Up && (InCore(n.Index) || _plan.Rest == Frozen.Slow) && IsStray(n));
 
     private bool IsStray(SimNode node)
     {
         var governing = node.Learner.ActiveConfigurations;
-        return _judge.Newest.Find(node.Id) is null
-            && _judge.Newest.Version >= (node.Identity!.JoinedAt ?? 0)
+        return _checker.Newest.Find(node.Id) is null
+            && _checker.Newest.Version >= (node.Identity!.JoinedAt ?? 0)
             && (
-                governing[^1].Configuration.Equals(_judge.Newest)
+                governing[^1].Configuration.Equals(_checker.Newest)
                 || (
                     governing.IsVoter(node.Id)
-                    && governing.Voters().Any(v => InCore(Node(v).Index) && _judge.Newest.Find(v) is not null)
+                    && governing.Voters().Any(v => InCore(Node(v).Index) && _checker.Newest.Find(v) is not null)
                 )
             );
     }
@@ -414,7 +414,7 @@ internal sealed partial class Simulation
         {
             if (
                 InCore(node.Index)
-                && _judge.Newest.Find(node.Id) is not null
+                && _checker.Newest.Find(node.Id) is not null
                 && (!node.Up || node.State.Applied < goal)
             )
             {

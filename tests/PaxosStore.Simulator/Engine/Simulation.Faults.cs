@@ -36,7 +36,7 @@ internal sealed partial class Simulation
             case FaultKind.PowerLoss:
                 foreach (var n in _nodes.Where(n => n.Up))
                 {
-                    Crash(n, 1 + (fault.For / 2) + _faults.Below(1 + (int)fault.For));
+                    Crash(n, 1 + (fault.For / 2) + _faultRandom.Below(1 + (int)fault.For));
                 }
 
                 break;
@@ -129,7 +129,7 @@ internal sealed partial class Simulation
             }
             else
             {
-                HandleOn(node, e);
+                HandleOnNode(node, e);
             }
         }
 

@@ -10,14 +10,14 @@ internal sealed partial class Simulation
     private ulong _incarnations;
 
     /// <summary>Starts a founding member, with an empty journal or as if it had been admitted long ago.</summary>
-    private void Found(SimNode node)
+    private void StartFoundingMember(SimNode node)
     {
-        node.Identity = new Identity(++_incarnations, false, LogBase.Initial(_first), null);
+        node.Identity = new Identity(++_incarnations, false, LogBase.Initial(_initialConfiguration), null);
         if (!_plan.Extras.Fresh)
         {
             ImmutableArray<JournalRecord> journal = [.. KnownPeerRecords(node), new AdmittedRecord()];
             node.Journal.Replace(journal);
-            MadeDurable(node, journal);
+            OnDurable(node, journal);
         }
 
         Start(node);
@@ -31,7 +31,7 @@ internal sealed partial class Simulation
     {
         for (var i = 0; i < _plan.FirstNodes; i++)
         {
-            var others = _first.Voters.Where(v => (int)v.Value != i + 1).ToArray();
+            var others = _initialConfiguration.Voters.Where(v => (int)v.Value != i + 1).ToArray();
             var vouch = Enumerable
                 .Range(i, (others.Length / 2) + 1)
                 .Select(k => others.Length == 0 ? default : others[k % others.Length]);
@@ -42,7 +42,7 @@ internal sealed partial class Simulation
         }
     }
 
-    private void NoteAdmission(SimNode node)
+    private void RecordAdmission(SimNode node)
     {
         node.AdmissionNoted = true;
         if (node.Identity!.HasLostRecords)
@@ -51,7 +51,7 @@ internal sealed partial class Simulation
         }
 
         _trace.Note(_now, node.Index, $"is admitted as {node.Identity.Incarnation}");
-        _judge.Admitted(
+        _checker.OnAdmitted(
             node.Index,
             node.Identity.Incarnation,
             node.Identity.HasLostRecords,
@@ -79,23 +79,23 @@ internal sealed partial class Simulation
                 + $"{node.Acceptor.Base}, applied #{node.State.Applied}"
         );
         _workload.OnStarted(node);
-        var life = node.Incarnation;
+        var startedIncarnation = node.Incarnation;
         Perform(node, Role.Acceptor, node.Replica.Begin());
         foreach (var ready in node.Replica.BeginLearner(node.Instant(_now)))
         {
-            if (node.Up && node.Incarnation == life)
+            if (node.Up && node.Incarnation == startedIncarnation)
             {
                 Perform(node, Role.Learner, ready);
             }
         }
 
-        if (!node.Up || node.Incarnation != life)
+        if (!node.Up || node.Incarnation != startedIncarnation)
         {
             return;
         }
 
         After(
-            _local.Below((int)TickInterval),
+            _localRandom.Below((int)TickInterval),
             new Event(EventKind.Tick, Node: node.Index, Role: Role.Proposer, Incarnation: node.Incarnation)
         );
     }
@@ -112,15 +112,15 @@ internal sealed partial class Simulation
             Counters.JournalsLost++;
         }
 
-        _judge.Stopped(node.Index, reason, node.Identity!.JoinedAt ?? 0, node.Wiped);
+        _checker.OnStopped(node.Index, reason, node.Identity!.JoinedAt ?? 0, node.Wiped);
         Die(node);
         node.Gone = reason;
 
-        // A service manager may start the node again: then it must stop again.
-        if (!_healed && _storage.Below(3) == 0)
+        // A service manager may restart the node. The node must then stop again.
+        if (!_healed && _storageRandom.Below(3) == 0)
         {
             After(
-                _storage.Below(2 * (int)Plan.ElectionTimeout),
+                _storageRandom.Below(2 * (int)Plan.ElectionTimeout),
                 new Event(EventKind.Restart, Node: node.Index, Incarnation: node.Incarnation)
             );
         }
@@ -135,7 +135,7 @@ internal sealed partial class Simulation
         {
             if (Node(id).Identity is null && _expected.Add(Node(id).Index))
             {
-                After(_storage.Below((int)Plan.ElectionTimeout), new Event(EventKind.Join, Node: Node(id).Index));
+                After(_storageRandom.Below((int)Plan.ElectionTimeout), new Event(EventKind.Join, Node: Node(id).Index));
             }
         }
     }
@@ -145,15 +145,15 @@ internal sealed partial class Simulation
     /// </summary>
     private void Join(SimNode node)
     {
-        if (node.Identity is not null || _judge.Pending.Append(_judge.Newest).All(c => c.Find(node.Id) is null))
+        if (node.Identity is not null || _checker.Pending.Append(_checker.Newest).All(c => c.Find(node.Id) is null))
         {
             return;
         }
 
-        if (AskToJoin(node) is { } told)
+        if (AskToJoin(node) is { } joinBase)
         {
             Counters.Joined++;
-            node.Identity = new Identity(++_incarnations, false, told, told.Configurations[^1].Configuration.Version);
+            node.Identity = new Identity(++_incarnations, false, joinBase, joinBase.Configurations[^1].Configuration.Version);
             Start(node);
         }
         else
@@ -174,6 +174,6 @@ internal sealed partial class Simulation
             .ToArray();
         return peers.Length == 0
             ? null
-            : new LogBase(Slot.Zero, TimeSpan.Zero, peers[_storage.Below(peers.Length)].Learner.ActiveConfigurations);
+            : new LogBase(Slot.Zero, TimeSpan.Zero, peers[_storageRandom.Below(peers.Length)].Learner.ActiveConfigurations);
     }
 }

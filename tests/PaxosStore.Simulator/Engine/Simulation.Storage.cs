@@ -27,24 +27,24 @@ internal sealed partial class Simulation
 
         node.Writing = (covers, node.State.Save());
         node.SinceSnapshot = 0;
-        After(Storing(node, 4), new Event(EventKind.SnapshotDone, Node: node.Index, Incarnation: node.Incarnation));
+        After(DrawStorageDelay(node, 4), new Event(EventKind.SnapshotDone, Node: node.Index, Incarnation: node.Incarnation));
         if (_defects.CutBeforeDurable)
         {
             SendLocally(node, Role.Learner, Role.Acceptor, new Truncate(covers));
         }
     }
 
-    private long Storing(SimNode node, int times) =>
-        20 + (long)(-Math.Log(1 - _storage.NextUnit()) * _plan.DiskMean * times * _plan.Extras.DiskFactors[node.Index]);
+    private long DrawStorageDelay(SimNode node, int times) =>
+        20 + (long)(-Math.Log(1 - _storageRandom.NextUnit()) * _plan.DiskMean * times * _plan.Extras.DiskFactors[node.Index]);
 
-    private void SnapshotDone(SimNode node)
+    private void OnSnapshotDone(SimNode node)
     {
         var (covers, data) = node.Writing!.Value;
         node.Writing = null;
         var snapshot = Simulator.Snapshot.Make(covers, data());
         Counters.Snapshots++;
-        Keep(node, snapshot);
-        if (DiesHere(node))
+        StoreSnapshot(node, snapshot);
+        if (CrashIfScheduled(node))
         {
             return;
         }
@@ -56,7 +56,7 @@ internal sealed partial class Simulation
 
         // The acceptor must refuse to truncate slots that are not chosen.
         var acceptor = node.Acceptor;
-        if (acceptor.Last <= acceptor.Chosen || _storage.Below(4) > 0)
+        if (acceptor.Last <= acceptor.Chosen || _storageRandom.Below(4) > 0)
         {
             return;
         }
@@ -66,17 +66,17 @@ internal sealed partial class Simulation
     }
 
     /// <summary>Stores a durable snapshot and checks it.</summary>
-    private void Keep(SimNode node, Snapshot snapshot)
+    private void StoreSnapshot(SimNode node, Snapshot snapshot)
     {
         node.Snapshots.Add(snapshot);
-        NoteSnapshots(node);
+        RecordSnapshots(node);
         _trace.Note(_now, node.Index, $"has a snapshot of {snapshot.Slot} on disk");
-        _judge.Snapshot(node.Index, snapshot, node.State.Read(snapshot.Data));
+        _checker.CheckSnapshot(node.Index, snapshot, node.State.Read(snapshot.Data));
     }
 
-    private void NoteSnapshots(SimNode node)
+    private void RecordSnapshots(SimNode node)
     {
-        var facts = _judge[node.Index];
+        var facts = _checker[node.Index];
         facts.Snapshot = node.Snapshots.All.FirstOrDefault(s => s.Intact)?.Slot ?? Slot.Zero;
         if (facts.Snapshot >= facts.Base)
         {
@@ -87,7 +87,7 @@ internal sealed partial class Simulation
     /// <summary>Deletes old writes, or randomly skips the deletion. The next deletion then removes them.</summary>
     private void DeleteWrites(SimNode node, long through)
     {
-        if (_storage.Below(2) == 0)
+        if (_storageRandom.Below(2) == 0)
         {
             return;
         }
@@ -100,13 +100,13 @@ internal sealed partial class Simulation
 
         foreach (var record in deleted)
         {
-            _judge.Deleted(node.Index, record);
+            _checker.Deleted(node.Index, record);
         }
     }
 
     // Snapshots sent to other nodes.
 
-    private Message Piece(SimNode node, SnapshotRequest m)
+    private Message ReadSnapshotChunk(SimNode node, SnapshotRequest m)
     {
         var snapshot =
             m.Slot == Slot.Zero ? node.Snapshots.Newest : node.Snapshots.All.FirstOrDefault(s => s.Slot == m.Slot);
@@ -121,7 +121,7 @@ internal sealed partial class Simulation
         return new SnapshotPiece(snapshot.Base, count, m.Index, BitConverter.GetBytes(snapshot.Digest), data);
     }
 
-    private void PieceStored(SimNode node, SnapshotPiece piece)
+    private void OnChunkStored(SimNode node, SnapshotPiece piece)
     {
         if (piece.Index == 0)
         {
@@ -143,12 +143,12 @@ internal sealed partial class Simulation
         }
 
         After(
-            Storing(node, 2),
+            DrawStorageDelay(node, 2),
             new Event(EventKind.IncomingSnapshotDone, Node: node.Index, Incarnation: node.Incarnation)
         );
     }
 
-    private void IncomingSnapshotDone(SimNode node)
+    private void OnIncomingSnapshotDone(SimNode node)
     {
         if (node.IncomingSnapshot is not { } intake)
         {
@@ -168,8 +168,8 @@ internal sealed partial class Simulation
             return;
         }
 
-        Keep(node, whole);
-        if (DiesHere(node))
+        StoreSnapshot(node, whole);
+        if (CrashIfScheduled(node))
         {
             return;
         }
@@ -181,11 +181,11 @@ internal sealed partial class Simulation
             node.ExternalConfigurationVersion = whole.Base.Configurations[^1].Configuration.Version;
             node.State.Install(whole.Data);
             _trace.Note(_now, node.Index, $"installs the snapshot of {whole.Slot}");
-            _judge.Snapshot(node.Index, whole, node.State);
+            _checker.CheckSnapshot(node.Index, whole, node.State);
             _workload.OnInstalled(node);
         }
 
-        if (DiesHere(node))
+        if (CrashIfScheduled(node))
         {
             return;
         }
@@ -205,10 +205,10 @@ internal sealed partial class Simulation
 
         var known = _nodes
             .Where(n => n != node && !IsBroken(n))
-            .Select(n => _judge[n.Index].DurableChosen)
+            .Select(n => _checker[n.Index].DurableChosen)
             .DefaultIfEmpty(Slot.Zero)
             .Max();
-        foreach (var found in _judge.From(known.Next).Select(g => g.Configuration).Concat(_judge.Pending))
+        foreach (var found in _checker.From(known.Next).Select(g => g.Configuration).Concat(_checker.Pending))
         {
             var configuration = found.Find(node.Id) is { Kind: MemberKind.Candidate }
                 ? found.With(node.Id, MemberKind.Voter)
@@ -220,15 +220,15 @@ internal sealed partial class Simulation
             }
         }
 
-        return _judge.CouldLose(node.Index, journal, Gone);
+        return _checker.CouldLose(node.Index, journal, Gone);
     }
 
     private bool IsBroken(SimNode node) =>
         node.Identity is null
         || node.Gone != StopReason.None
         || node.Wiped
-        || !_judge[node.Index].Admitted
-        || _judge[node.Index].HasLogGap;
+        || !_checker[node.Index].Admitted
+        || _checker[node.Index].HasLogGap;
 
     private ulong Gone =>
         _nodes
@@ -243,10 +243,10 @@ internal sealed partial class Simulation
         }
 
         // Nodes with no record of this node cannot distinguish a wiped former voter from a new member.
-        var mayBeTakenForNew = _judge
-            .Pending.Append(_judge.Newest)
+        var mayBeTakenForNew = _checker
+            .Pending.Append(_checker.Newest)
             .Any(c => c.Find(node.Id) is { Kind: not MemberKind.Voter });
-        if (fault.Kind == FaultKind.Wipe && mayBeTakenForNew && _judge.HadVote(node.Id))
+        if (fault.Kind == FaultKind.Wipe && mayBeTakenForNew && _checker.HadVote(node.Id))
         {
             return;
         }
@@ -269,14 +269,14 @@ internal sealed partial class Simulation
                 break;
         }
 
-        _judge.CheckDisks();
+        _checker.CheckDisks();
     }
 
     /// <summary>Damages a journal, then executes the resulting startup decision.</summary>
     private void DamageJournal(SimNode node)
     {
         var before = node.Journal.Writes.SelectMany(w => w.Records).ToImmutableArray();
-        if (!node.Journal.Damage(_storage))
+        if (!node.Journal.Damage(_storageRandom))
         {
             return;
         }
@@ -296,8 +296,8 @@ internal sealed partial class Simulation
         }
         else
         {
-            // Only a node that knows no other voter may refuse the repair. The operator must replace it.
-            var wasOnlyVoter = _judge.From(Slot.Zero.Next).Any(g => g.Configuration.Voters.All(v => v == node.Id));
+            // Only a node that knows no other voter may refuse the repair. The operator must replace such a node.
+            var wasOnlyVoter = _checker.From(Slot.Zero.Next).Any(g => g.Configuration.Voters.All(v => v == node.Id));
             if (!wasOnlyVoter)
             {
                 throw new ViolationException("start refused", $"n{node.Index + 1} refuses a repair");
@@ -325,17 +325,18 @@ internal sealed partial class Simulation
         }
 
         Counters.Damaged++;
-        NoteSnapshots(node);
-        if (_judge[node.Index].Snapshot < _judge[node.Index].Base)
+        RecordSnapshots(node);
+        if (_checker[node.Index].Snapshot < _checker[node.Index].Base)
         {
-            _judge[node.Index].HasLogGap = true;
+            _checker[node.Index].HasLogGap = true;
         }
 
         _trace.Note(_now, node.Index, "finds snapshots damaged");
     }
 
     /// <summary>
-    /// Gives a node empty disks under its old ID. It starts with its old flags, or asks the other members.
+    /// Gives a node empty disks under its old ID. The node either starts with its old flags or asks the other members
+    /// to let it join.
     /// </summary>
     private void Wipe(SimNode node, int arg)
     {
@@ -345,10 +346,10 @@ internal sealed partial class Simulation
         ReplaceJournal(node, [], wiped: true);
         var joinedAt = node.Identity!.JoinedAt;
         var asks = node.Identity.JoinedAt > 0 || _plan.Voters == 1 || arg % 2 == 0;
-        var told = asks ? AskToJoin(node) : null;
+        var joinBase = asks ? AskToJoin(node) : null;
 
         // A single founding member, or a node that joined later, stays down when no member answers it.
-        if (asks && told is null && (joinedAt > 0 || _plan.Voters == 1))
+        if (asks && joinBase is null && (joinedAt > 0 || _plan.Voters == 1))
         {
             node.Gone = StopReason.JournalLost;
             node.Retired = true;
@@ -357,16 +358,16 @@ internal sealed partial class Simulation
         node.Identity = new Identity(
             ++_incarnations,
             false,
-            told ?? LogBase.Initial(_first),
-            told is null ? joinedAt : told.Configurations[^1].Configuration.Version
+            joinBase ?? LogBase.Initial(_initialConfiguration),
+            joinBase is null ? joinedAt : joinBase.Configurations[^1].Configuration.Version
         );
         _trace.Note(_now, node.Index, "has lost its disks");
     }
 
     private void ReplaceJournal(SimNode node, ImmutableArray<JournalRecord> records, bool wiped)
     {
-        _judge.Lost(node.Index, wiped);
+        _checker.OnRecordsLost(node.Index, wiped);
         node.Journal.Replace(records);
-        MadeDurable(node, records);
+        OnDurable(node, records);
     }
 }

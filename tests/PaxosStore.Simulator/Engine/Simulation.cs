@@ -17,13 +17,13 @@ internal sealed partial class Simulation
     private readonly IWorkload _workload;
     private readonly Operator? _operator;
     private readonly Network _network;
-    private readonly Judge _judge;
-    private readonly SplitMix _disk;
-    private readonly SplitMix _local;
-    private readonly SplitMix _faults;
-    private readonly SplitMix _storage;
+    private readonly ProtocolChecker _checker;
+    private readonly SplitMix _diskRandom;
+    private readonly SplitMix _localRandom;
+    private readonly SplitMix _faultRandom;
+    private readonly SplitMix _storageRandom;
     private readonly Trace _trace;
-    private readonly Configuration _first;
+    private readonly Configuration _initialConfiguration;
 
     private long _now;
     private long _tenures;
@@ -33,28 +33,28 @@ internal sealed partial class Simulation
         _plan = plan;
         _defects = defects;
         _trace = trace;
-        _disk = new SplitMix(Plan.Mix(plan.Seed, 3));
-        _local = new SplitMix(Plan.Mix(plan.Seed, 4));
-        _faults = new SplitMix(Plan.Mix(plan.Seed, 5));
-        _storage = new SplitMix(Plan.Mix(plan.Seed, 8));
+        _diskRandom = new SplitMix(Plan.Mix(plan.Seed, 3));
+        _localRandom = new SplitMix(Plan.Mix(plan.Seed, 4));
+        _faultRandom = new SplitMix(Plan.Mix(plan.Seed, 5));
+        _storageRandom = new SplitMix(Plan.Mix(plan.Seed, 8));
         _network = new Network(plan, Counters);
         var kinds = Enumerable
             .Range(0, plan.FirstNodes)
             .Select(i => i < plan.Voters ? MemberKind.Voter : MemberKind.NonVoting);
-        _first = new Configuration(
+        _initialConfiguration = new Configuration(
             0,
             plan.Extras.Alpha,
             kinds.Select((kind, i) => new Member(new NodeId((ulong)i + 1), kind))
         );
         _nodes = [.. Enumerable.Range(0, plan.Nodes).Select(i => new SimNode(i, plan, defects))];
-        _judge = new Judge(plan, _first, Leads);
+        _checker = new ProtocolChecker(plan, _initialConfiguration, IsLeading);
         _workload = plan.Steps is null
-            ? new Clients(this, plan, defects, _nodes, _judge)
-            : new Whole.Users(this, plan, defects, _nodes, _judge);
-        _judge.Asked = _workload.Asked;
+            ? new Clients(this, plan, defects, _nodes, _checker)
+            : new FullSystem.Users(this, plan, defects, _nodes, _checker);
+        _checker.Asked = _workload.Asked;
         if (plan.Extras.Churn != Churn.None)
         {
-            _operator = new Operator(this, plan, _nodes, _judge);
+            _operator = new Operator(this, plan, _nodes, _checker);
         }
     }
 
@@ -67,7 +67,7 @@ internal sealed partial class Simulation
     {
         foreach (var node in _nodes.Take(_plan.FirstNodes))
         {
-            Found(node);
+            StartFoundingMember(node);
         }
 
         for (var i = 0; i < _plan.Faults.Count; i++)
@@ -80,8 +80,8 @@ internal sealed partial class Simulation
         RunUntil(_plan.FaultsEnd);
         HealCore();
         CheckProgress();
-        Counters.Chosen = _judge.Chosen;
-        (Counters.Changes, Counters.Void) = _judge.Changes;
+        Counters.Chosen = _checker.Chosen;
+        (Counters.Changes, Counters.Void) = _checker.Changes;
     }
 
     public void At(long time, in Event e) => _queue.Add(time, e);
@@ -89,7 +89,7 @@ internal sealed partial class Simulation
     public void After(long delay, in Event e) => At(_now + delay, e);
 
     /// <summary>
-    /// Runs until a condition holds, but at most for a time (in microseconds); returns whether it holds.
+    /// Runs until a condition holds, or until a timeout (in microseconds). Returns whether the condition holds.
     /// </summary>
     public bool RunFor(long time, Func<bool> done)
     {
@@ -161,28 +161,28 @@ internal sealed partial class Simulation
         }
         else if (node.Paused)
         {
-            Hold(node, e);
+            DeferEvent(node, e);
         }
         else
         {
-            HandleOn(node, e);
+            HandleOnNode(node, e);
         }
     }
 
-    private void Hold(SimNode node, in Event e)
+    private void DeferEvent(SimNode node, in Event e)
     {
         // One tick makes up for all that were missed.
         if (e.Kind == EventKind.Tick)
         {
             After(TickInterval, e);
         }
-        else if (node.Held.Count < 2_000 || e.Kind != EventKind.Deliver || e.Message is Whole.FacadeInput)
+        else if (node.Held.Count < 2_000 || e.Kind != EventKind.Deliver || e.Message is FullSystem.FacadeInput)
         {
             node.Held.Enqueue(e);
         }
     }
 
-    private void HandleOn(SimNode node, in Event e)
+    private void HandleOnNode(SimNode node, in Event e)
     {
         try
         {
@@ -192,13 +192,13 @@ internal sealed partial class Simulation
                     Deliver(node, e);
                     break;
                 case EventKind.SnapshotDone:
-                    SnapshotDone(node);
+                    OnSnapshotDone(node);
                     break;
                 case EventKind.PieceStored:
-                    PieceStored(node, (SnapshotPiece)e.Message!);
+                    OnChunkStored(node, (SnapshotPiece)e.Message!);
                     break;
                 case EventKind.IncomingSnapshotDone:
-                    IncomingSnapshotDone(node);
+                    OnIncomingSnapshotDone(node);
                     break;
                 default:
                     Tick(node, e);
@@ -214,7 +214,7 @@ internal sealed partial class Simulation
     private void Deliver(SimNode node, in Event e)
     {
         var message = e.Message!;
-        _trace.Delivered(_now, e, message);
+        _trace.RecordDelivered(_now, e, message);
         var from = new NodeId((ulong)e.From + 1);
         if (e.Role == Role.Facade)
         {
@@ -256,14 +256,14 @@ internal sealed partial class Simulation
 
         if (node.Up)
         {
-            After(TickInterval + _local.Below((int)TickInterval / 4), e);
+            After(TickInterval + _localRandom.Below((int)TickInterval / 4), e);
         }
     }
 
     private static bool IsStill(SimNode node, in Event e) => node.Up && node.Incarnation == e.Incarnation;
 
     /// <summary>Returns whether a node still leads under a ballot, and so may still count its votes.</summary>
-    private bool Leads(Ballot ballot)
+    private bool IsLeading(Ballot ballot)
     {
         var node = Node(ballot.Node);
         return node.Up && node.Proposer.Phase == ProposerPhase.Leading && node.Proposer.Ballot == ballot;

@@ -8,13 +8,13 @@ internal sealed class Trace(Action<string>? line = null)
     /// <summary>Gets a hash over the events of the run; equal runs have equal hashes.</summary>
     public ulong Hash { get; private set; } = 14695981039346656037;
 
-    public void Delivered(long now, Event e, Message message)
+    public void RecordDelivered(long now, Event e, Message message)
     {
         Mix((ulong)now, (ulong)((e.Node * 64) + (e.From * 4) + (int)e.Role), Digest(message));
         line?.Invoke($"{now, 9} n{e.Node + 1}.{e.Role, -8} <- n{e.From + 1}  {Describe(message)}");
     }
 
-    public void Applied(long now, int node, ChosenValue chosen, ulong chain)
+    public void RecordApplied(long now, int node, ChosenValue chosen, ulong chain)
     {
         Mix((ulong)now, (ulong)node, chain);
         line?.Invoke(
@@ -23,7 +23,7 @@ internal sealed class Trace(Action<string>? line = null)
         );
     }
 
-    public void Durable(long now, int node, JournalRecord record) =>
+    public void RecordDurable(long now, int node, JournalRecord record) =>
         line?.Invoke($"{now, 9} n{node + 1} has on disk {record}");
 
     public void Note(

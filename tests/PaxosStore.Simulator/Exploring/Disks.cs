@@ -27,7 +27,7 @@ internal sealed class Disks
     private readonly List<JournalRecord> _records = [];
     private readonly Dictionary<(int Disk, int Record), DiskState> _longer = [];
     private readonly Dictionary<(UInt128 Recovered, UInt128 Votes), DiskState> _known = [];
-    private readonly List<DiskState> _all = [];
+    private readonly List<DiskState> _states = [];
 
     public Disks(Fingerprint fingerprint, Roles roles)
     {
@@ -35,7 +35,7 @@ internal sealed class Disks
         _roles = roles;
     }
 
-    public DiskState this[int id] => _all[id];
+    public DiskState this[int id] => _states[id];
 
     public JournalRecord Record(int id) => _records[id];
 
@@ -92,7 +92,7 @@ internal sealed class Disks
             return disk;
         }
 
-        _all.Add(_known[key] = disk = new DiskState(_all.Count, records, promised, votes, _roles.Votes(acceptor)));
+        _states.Add(_known[key] = disk = new DiskState(_states.Count, records, promised, votes, _roles.Votes(acceptor)));
         return disk;
     }
 }

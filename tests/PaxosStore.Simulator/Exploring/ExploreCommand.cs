@@ -39,25 +39,25 @@ internal static class ExploreCommand
                     Console.WriteLine(Help);
                     return 0;
                 case "--nodes":
-                    bounds = bounds with { Nodes = Number(arg, rest, 3) };
+                    bounds = bounds with { Nodes = ReadNumber(arg, rest, 3) };
                     break;
                 case "--slots":
-                    bounds = bounds with { Slots = Number(arg, rest, 9) };
+                    bounds = bounds with { Slots = ReadNumber(arg, rest, 9) };
                     break;
                 case "--ballots":
-                    bounds = bounds with { Ballots = Number(arg, rest, 9) };
+                    bounds = bounds with { Ballots = ReadNumber(arg, rest, 9) };
                     break;
                 case "--candidates":
-                    bounds = bounds with { Candidates = Number(arg, rest, 3) };
+                    bounds = bounds with { Candidates = ReadNumber(arg, rest, 3) };
                     break;
                 case "--commands":
-                    bounds = bounds with { Commands = Number(arg, rest, 9) };
+                    bounds = bounds with { Commands = ReadNumber(arg, rest, 9) };
                     break;
                 case "--crashes":
-                    bounds = bounds with { Crashes = Number(arg, rest, 9) };
+                    bounds = bounds with { Crashes = ReadNumber(arg, rest, 9) };
                     break;
                 case "--fetches":
-                    bounds = bounds with { Fetches = Number(arg, rest, 9) };
+                    bounds = bounds with { Fetches = ReadNumber(arg, rest, 9) };
                     break;
                 case "--apart":
                     bounds = bounds with { RolesApart = true };
@@ -72,7 +72,7 @@ internal static class ExploreCommand
                     bounds = bounds with { Plain = true };
                     break;
                 case "--states":
-                    bounds = bounds with { MaxStates = Number(arg, rest, uint.MaxValue) };
+                    bounds = bounds with { MaxStates = ReadNumber(arg, rest, uint.MaxValue) };
                     break;
                 case "--mutant":
                     mutant = CommandLine.Find(
@@ -87,10 +87,10 @@ internal static class ExploreCommand
             }
         }
 
-        return all ? Mutants() : One(bounds, mutant);
+        return all ? ExploreMutants() : ExploreOne(bounds, mutant);
     }
 
-    private static int One(Bounds bounds, Mutant? mutant)
+    private static int ExploreOne(Bounds bounds, Mutant? mutant)
     {
         Console.WriteLine(mutant is null ? $"{bounds}" : $"{bounds}; {mutant.Name}: {mutant.What}");
         var clock = Stopwatch.StartNew();
@@ -119,7 +119,7 @@ internal static class ExploreCommand
         return found.Complete ? 0 : 3;
     }
 
-    private static int Mutants()
+    private static int ExploreMutants()
     {
         var survivors = 0;
         Console.WriteLine("| mutant | bounds | caught by | steps | states |");
@@ -143,13 +143,13 @@ internal static class ExploreCommand
         return survivors == 0 ? 0 : 1;
     }
 
-    private static int Number(string option, Queue<string> rest, int most) => (int)Number(option, rest, (long)most);
+    private static int ReadNumber(string option, Queue<string> rest, int max) => (int)ReadNumber(option, rest, (long)max);
 
-    private static long Number(string option, Queue<string> rest, long most) =>
+    private static long ReadNumber(string option, Queue<string> rest, long max) =>
         rest.TryDequeue(out var text)
         && long.TryParse(text.Replace("_", "", StringComparison.Ordinal), CultureInfo.InvariantCulture, out var number)
         && number >= 0
-        && number <= most
+        && number <= max
             ? number
-            : throw new FormatException($"{option} needs a number from 0 to {most}");
+            : throw new FormatException($"{option} needs a number from 0 to {max}");
 }

@@ -29,7 +29,7 @@ internal sealed class Explorer(Bounds bounds, Defects defects)
     private readonly World _world = new(bounds, defects.Rules);
     private readonly Visited _visited = new();
 
-    // For each state, in the order of discovery: the state before it, and the step between them.
+    // For each state, in the order of discovery: its predecessor and the transition from that predecessor.
     private readonly Chunks<ulong> _origins = new(1);
     private long _beginnings;
     private long _transitions;

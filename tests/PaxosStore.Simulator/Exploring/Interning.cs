@@ -4,14 +4,14 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator.Exploring;
 
 /// <summary>An interned message between two roles, with its sender and receiver.</summary>
-/// <param name="Id">Number among all letters.</param>
-/// <param name="Index">Number among the letters to the same role of the same node.</param>
+/// <param name="Id">Number among all packets.</param>
+/// <param name="Index">Number among the packets to the same role of the same node.</param>
 /// <param name="From">Index of the sending node.</param>
 /// <param name="Sender">Sending role.</param>
 /// <param name="To">Index of the receiving node.</param>
 /// <param name="Receiver">Receiving role.</param>
 /// <param name="Message">The message.</param>
-internal sealed record Letter(int Id, int Index, int From, Role Sender, int To, Role Receiver, Message Message)
+internal sealed record Packet(int Id, int Index, int From, Role Sender, int To, Role Receiver, Message Message)
 {
     public bool IsLocal => From == To;
 
@@ -21,36 +21,36 @@ internal sealed record Letter(int Id, int Index, int From, Role Sender, int To, 
     public override string ToString() => $"n{From + 1}.{Sender} > n{To + 1}.{Receiver} {Trace.Describe(Message)}";
 }
 
-/// <summary>Interns the letters of an exploration.</summary>
-internal sealed class Letters(Fingerprint fingerprint)
+/// <summary>Interns the packets of an exploration.</summary>
+internal sealed class PacketTable(Fingerprint fingerprint)
 {
-    private readonly Dictionary<(UInt128, int, Role, int, Role), Letter> _known = [];
+    private readonly Dictionary<(UInt128, int, Role, int, Role), Packet> _known = [];
     private readonly Dictionary<(int, Role), int> _counts = [];
-    private readonly List<Letter> _all = [];
+    private readonly List<Packet> _all = [];
 
-    public Letter this[int id] => _all[id];
+    public Packet this[int id] => _all[id];
 
-    public Letter Of(int from, Role sender, Outgoing outgoing)
+    public Packet Of(int from, Role sender, Outgoing outgoing)
     {
         var to = (int)outgoing.To.Value - 1;
         var key = (fingerprint.Of(outgoing.Message), from, sender, to, outgoing.Role);
-        if (_known.TryGetValue(key, out var letter))
+        if (_known.TryGetValue(key, out var packet))
         {
-            return letter;
+            return packet;
         }
 
         var index = _counts[(to, outgoing.Role)] = _counts.GetValueOrDefault((to, outgoing.Role)) + 1;
         _all.Add(
-            _known[key] = letter = new Letter(_all.Count, index, from, sender, to, outgoing.Role, outgoing.Message)
+            _known[key] = packet = new Packet(_all.Count, index, from, sender, to, outgoing.Role, outgoing.Message)
         );
-        return letter;
+        return packet;
     }
 }
 
 /// <summary>Gives each sequence of numbers an ID; 0 is the empty sequence.</summary>
 internal sealed class Sequences
 {
-    private readonly Dictionary<int[], int> _ids = new(new ByContent());
+    private readonly Dictionary<int[], int> _ids = new(new ContentComparer());
     private readonly List<int[]> _all = [];
 
     public Sequences() => Of([]);
@@ -72,7 +72,7 @@ internal sealed class Sequences
         return id;
     }
 
-    private sealed class ByContent : IEqualityComparer<int[]>, IAlternateEqualityComparer<ReadOnlySpan<int>, int[]>
+    private sealed class ContentComparer : IEqualityComparer<int[]>, IAlternateEqualityComparer<ReadOnlySpan<int>, int[]>
     {
         public bool Equals(int[]? x, int[]? y) => x.AsSpan().SequenceEqual(y);
 
@@ -96,53 +96,53 @@ internal sealed class Sequences
 }
 
 /// <summary>
-/// Assigns an ID to each set of letters on the network; 0 is the empty set. Letters stay on the network after delivery
+/// Assigns an ID to each set of packets on the network; 0 is the empty set. Packets stay on the network after delivery
 /// and may arrive any number of times in any order, so loss, duplication and reordering need no separate steps.
 /// </summary>
 internal sealed class Networks
 {
-    // A set is an earlier set plus one letter. Its key does not depend on the order of the letters.
-    private readonly List<(int Before, int Letter, UInt128 Key)> _all = [(-1, -1, 0)];
+    // A set is an earlier set plus one packet. Its key does not depend on the order of the packets.
+    private readonly List<(int Before, int Packet, UInt128 Key)> _all = [(-1, -1, 0)];
     private readonly Dictionary<UInt128, int> _ids = [];
 
     public int Count => _all.Count;
 
-    public int With(int network, int letter)
+    public int With(int network, int packet)
     {
-        if (Contains(network, letter))
+        if (Contains(network, packet))
         {
             return network;
         }
 
-        var key = _all[network].Key ^ new UInt128(SplitMix64((ulong)letter * 2), SplitMix64(((ulong)letter * 2) + 1));
+        var key = _all[network].Key ^ new UInt128(SplitMix64((ulong)packet * 2), SplitMix64(((ulong)packet * 2) + 1));
         if (_ids.TryGetValue(key, out var id))
         {
             return id;
         }
 
         _ids[key] = id = _all.Count;
-        _all.Add((network, letter, key));
+        _all.Add((network, packet, key));
         return id;
     }
 
-    /// <summary>Returns the ID of the set of these letters.</summary>
-    public int Of(List<int> letters)
+    /// <summary>Returns the ID of the set of these packets.</summary>
+    public int Of(List<int> packets)
     {
-        letters.Sort();
+        packets.Sort();
         var network = 0;
-        foreach (var letter in letters)
+        foreach (var packet in packets)
         {
-            network = With(network, letter);
+            network = With(network, packet);
         }
 
         return network;
     }
 
-    public bool Contains(int network, int letter)
+    public bool Contains(int network, int packet)
     {
         for (; network > 0; network = _all[network].Before)
         {
-            if (_all[network].Letter == letter)
+            if (_all[network].Packet == packet)
             {
                 return true;
             }
@@ -151,12 +151,12 @@ internal sealed class Networks
         return false;
     }
 
-    /// <summary>Appends the letters of a set.</summary>
-    public void List(int network, List<int> letters)
+    /// <summary>Appends the packets of a set.</summary>
+    public void List(int network, List<int> packets)
     {
         for (; network > 0; network = _all[network].Before)
         {
-            letters.Add(_all[network].Letter);
+            packets.Add(_all[network].Packet);
         }
     }
 

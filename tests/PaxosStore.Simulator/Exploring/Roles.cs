@@ -10,7 +10,7 @@ internal enum Cause
     Start,
 
     /// <summary>A message.</summary>
-    Letter,
+    Packet,
 
     /// <summary>An election timeout of a proposer that does not lead, with positive answers to its probes.</summary>
     Elect,
@@ -25,10 +25,10 @@ internal enum Cause
     Time,
 }
 
-/// <summary>A state of one role of one node, with the outcome of each input that was tried in it.</summary>
+/// <summary>A state of one role of one node, with the outcome of each input that was tried in this state.</summary>
 internal sealed class RoleState
 {
-    private Outcome?[] _letters = [];
+    private Outcome?[] _packets = [];
 
     public required int Id { get; init; }
 
@@ -69,12 +69,12 @@ internal sealed class RoleState
 
     public ref Outcome? At(int index)
     {
-        if (index >= _letters.Length)
+        if (index >= _packets.Length)
         {
-            Array.Resize(ref _letters, Math.Max(index + 8, _letters.Length * 2));
+            Array.Resize(ref _packets, Math.Max(index + 8, _packets.Length * 2));
         }
 
-        return ref _letters[index];
+        return ref _packets[index];
     }
 }
 
@@ -82,8 +82,8 @@ internal sealed class RoleState
 internal sealed record Outcome(
     RoleState Next,
     JournalRecord[] Records,
-    Letter[] Now,
-    Letter[] AfterDurable,
+    Packet[] Now,
+    Packet[] AfterDurable,
     (Slot Slot, int Value)[] Delivered
 )
 {
@@ -109,18 +109,18 @@ internal sealed class Roles
     private readonly PaxosOptions _options;
     private readonly LogBase _start;
     private readonly Fingerprint _fingerprint;
-    private readonly Letters _letters;
+    private readonly PacketTable _packets;
     private readonly Dictionary<(int, Role, int, UInt128), RoleState> _known = [];
-    private readonly List<RoleState> _all = [];
+    private readonly List<RoleState> _states = [];
     private readonly Dictionary<(int, Role, int, int), RoleState> _starts = [];
-    private readonly Dictionary<(int, int), Letter[]> _recoveredLogs = [];
+    private readonly Dictionary<(int, int), Packet[]> _recoveredLogs = [];
     private readonly Dictionary<Value, int> _values = [];
 
-    public Roles(Bounds bounds, SafetyRules rules, Letters letters, Fingerprint fingerprint)
+    public Roles(Bounds bounds, SafetyRules rules, PacketTable packets, Fingerprint fingerprint)
     {
         _bounds = bounds;
         _rules = rules;
-        _letters = letters;
+        _packets = packets;
         _fingerprint = fingerprint;
         _options = bounds.Options;
         _start = LogBase.Initial(
@@ -128,9 +128,9 @@ internal sealed class Roles
         );
     }
 
-    public RoleState this[int id] => _all[id];
+    public RoleState this[int id] => _states[id];
 
-    public int Count => _all.Count;
+    public int Count => _states.Count;
 
     /// <summary>Gets the number of inputs tried.</summary>
     public long Tried { get; private set; }
@@ -155,7 +155,7 @@ internal sealed class Roles
         }
 
         return _starts[(node, role, disk.Id, clock)] = Intern(
-            Make(node, role, disk, clock),
+            CreateRole(node, role, disk, clock),
             node,
             role,
             clock,
@@ -167,7 +167,7 @@ internal sealed class Roles
     }
 
     /// <summary>Returns the messages in which an acceptor passes the recovered log to its learner at startup.</summary>
-    public Letter[] GetRecoveredLog(int node, DiskState disk)
+    public Packet[] GetRecoveredLog(int node, DiskState disk)
     {
         if (_recoveredLogs.TryGetValue((node, disk.Id), out var log))
         {
@@ -177,13 +177,13 @@ internal sealed class Roles
         var messages = Recovered(node, disk.Records).GetRecoveredLog(Slot.Zero);
         return _recoveredLogs[(node, disk.Id)] = [
             .. messages.Select(m =>
-                _letters.Of(node, Role.Acceptor, new Outgoing(new NodeId((ulong)node + 1), Role.Learner, m))
+                _packets.Of(node, Role.Acceptor, new Outgoing(new NodeId((ulong)node + 1), Role.Learner, m))
             ),
         ];
     }
 
-    public Outcome Receive(RoleState state, Letter letter) =>
-        state.At(letter.Index) ??= Try(state, Cause.Letter, letter.Id);
+    public Outcome Receive(RoleState state, Packet packet) =>
+        state.At(packet.Index) ??= Try(state, Cause.Packet, packet.Id);
 
     public Outcome Do(RoleState state, Cause cause) =>
         state.Other[(int)cause - (int)Cause.Elect] ??= Try(state, cause, 0);
@@ -192,7 +192,7 @@ internal sealed class Roles
     {
         Tried++;
         var machine = Replay(state);
-        var clock = state.Clock + (cause is Cause.Letter or Cause.Command ? 0 : 1);
+        var clock = state.Clock + (cause is Cause.Packet or Cause.Command ? 0 : 1);
         try
         {
             if (cause == Cause.Time)
@@ -206,13 +206,13 @@ internal sealed class Roles
                 );
             }
 
-            var effects = Feed(machine, state, cause, argument, clock);
+            var effects = ApplyInput(machine, state, cause, argument, clock);
             var next = Intern(machine, state.Node, state.Role, clock, state, cause, argument, null);
             return new Outcome(
                 next,
                 [.. effects.Records],
-                ToLetters(state, effects.Now),
-                ToLetters(state, effects.AfterDurable),
+                ToPackets(state, effects.Now),
+                ToPackets(state, effects.AfterDurable),
                 [.. effects.Deliver.Select(d => (d.Slot, ValueOf(d.Value)))]
             );
         }
@@ -222,11 +222,11 @@ internal sealed class Roles
         }
     }
 
-    private Letter[] ToLetters(RoleState state, List<Outgoing> outgoing) =>
+    private Packet[] ToPackets(RoleState state, List<Outgoing> outgoing) =>
         [
             .. outgoing
                 .Where(o => o.Role != Role.Facade && IsInBounds(o.Message))
-                .Select(o => _letters.Of(state.Node, state.Role, o)),
+                .Select(o => _packets.Of(state.Node, state.Role, o)),
         ];
 
     /// <summary>
@@ -243,7 +243,7 @@ internal sealed class Roles
 
     // The machines.
 
-    private object Make(int node, Role role, DiskState disk, int clock)
+    private object CreateRole(int node, Role role, DiskState disk, int clock)
     {
         var id = new NodeId((ulong)node + 1);
         if (role == Role.Learner)
@@ -281,10 +281,10 @@ internal sealed class Roles
             path.Push(origin);
         }
 
-        var machine = Make(origin.Node, origin.Role, origin.Disk!, origin.Clock);
+        var machine = CreateRole(origin.Node, origin.Role, origin.Disk!, origin.Clock);
         foreach (var step in path)
         {
-            Feed(machine, step, step.Cause, step.Argument, step.Clock);
+            ApplyInput(machine, step, step.Cause, step.Argument, step.Clock);
         }
 
         return machine;
@@ -292,7 +292,7 @@ internal sealed class Roles
 
     private static Instant Now(int node, int clock) => new(Tick * clock, node + 1);
 
-    private Effects Feed(object machine, RoleState state, Cause cause, int argument, int clock)
+    private Effects ApplyInput(object machine, RoleState state, Cause cause, int argument, int clock)
     {
         var now = Now(state.Node, clock);
         return (machine, cause) switch
@@ -303,15 +303,15 @@ internal sealed class Roles
                 new Propose(1, [new byte[] { 1 }]),
                 now
             ),
-            (Proposer p, Cause.Letter) => p.Step(Sender(argument), _letters[argument].Message, now),
-            (Acceptor a, Cause.Letter) => a.Step(Sender(argument), _letters[argument].Message, now.Elapsed),
-            (Learner l, Cause.Letter) => l.Step(Sender(argument), _letters[argument].Message, now.Elapsed),
+            (Proposer p, Cause.Packet) => p.Step(GetSender(argument), _packets[argument].Message, now),
+            (Acceptor a, Cause.Packet) => a.Step(GetSender(argument), _packets[argument].Message, now.Elapsed),
+            (Learner l, Cause.Packet) => l.Step(GetSender(argument), _packets[argument].Message, now.Elapsed),
             (Learner l, Cause.Fetch) => l.Tick(now.Elapsed),
             _ => new Effects(),
         };
     }
 
-    private NodeId Sender(int letter) => new((ulong)_letters[letter].From + 1);
+    private NodeId GetSender(int packet) => new((ulong)_packets[packet].From + 1);
 
     /// <summary>
     /// Runs an election timeout with its round of probes. Safety must not depend on their answers, so the
@@ -354,7 +354,7 @@ internal sealed class Roles
 
         state = new RoleState
         {
-            Id = _all.Count,
+            Id = _states.Count,
             Node = node,
             Role = role,
             Clock = clock,
@@ -369,7 +369,7 @@ internal sealed class Roles
             Votes = machine is Acceptor acceptor ? Votes(acceptor) : [],
         };
         _known[key] = state;
-        _all.Add(state);
+        _states.Add(state);
         return state;
     }
 

@@ -144,11 +144,11 @@ internal sealed partial class World
         }
     }
 
-    private bool IsOnNetwork(ReadOnlySpan<int> state, Func<Letter, bool> condition)
+    private bool IsOnNetwork(ReadOnlySpan<int> state, Func<Packet, bool> condition)
     {
         _found.Clear();
         _networks.List(state[Network], _found);
-        return _found.Exists(l => condition(_letters[l]));
+        return _found.Exists(l => condition(_packets[l]));
     }
 
     /// <summary>
@@ -156,33 +156,33 @@ internal sealed partial class World
     /// </summary>
     private void CheckSubmitted(ReadOnlySpan<int> state, int node, JournalRecord record)
     {
-        var said = _ballots[state[(node * PerNode) + HighestAcknowledged]];
-        if (record is AcceptRecord r && r.Ballot < said)
+        var acknowledged = _ballots[state[(node * PerNode) + HighestAcknowledged]];
+        if (record is AcceptRecord r && r.Ballot < acknowledged)
         {
             throw new ViolationException(
                 "vote below what was promised to others",
-                $"n{node + 1} {r.Ballot} at {r.Slot} after {said}"
+                $"n{node + 1} {r.Ballot} at {r.Slot} after {acknowledged}"
             );
         }
     }
 
-    private void CheckSent(Span<int> state, Letter letter)
+    private void CheckSent(Span<int> state, Packet packet)
     {
-        switch (letter.Message)
+        switch (packet.Message)
         {
             case Promise m:
-                CheckAcknowledgement(state, letter, m.Ballot);
+                CheckAcknowledgement(state, packet, m.Ballot);
                 break;
             case Accepted m:
-                CheckAcknowledgement(state, letter, m.Ballot);
-                CheckVoted(state, letter.From, m);
+                CheckAcknowledgement(state, packet, m.Ballot);
+                CheckVoted(state, packet.From, m);
                 break;
             case Accept m:
-                CheckAnnounced(state, letter, m.Chosen);
-                CheckProposed(state, letter, m);
+                CheckAnnounced(state, packet, m.Chosen);
+                CheckProposed(state, packet, m);
                 break;
             case ChosenUpTo m:
-                CheckAnnounced(state, letter, m.Chosen);
+                CheckAnnounced(state, packet, m.Chosen);
                 break;
         }
     }
@@ -190,30 +190,30 @@ internal sealed partial class World
     /// <summary>
     /// Checks that an acceptor's message matches its disk and does not contradict an earlier message.
     /// </summary>
-    private void CheckAcknowledgement(Span<int> state, Letter letter, Ballot ballot)
+    private void CheckAcknowledgement(Span<int> state, Packet packet, Ballot ballot)
     {
-        ref var said = ref state[(letter.From * PerNode) + HighestAcknowledged];
-        if (ballot < _ballots[said])
+        ref var acknowledged = ref state[(packet.From * PerNode) + HighestAcknowledged];
+        if (ballot < _ballots[acknowledged])
         {
             throw new ViolationException(
                 "promise taken back",
-                $"n{letter.From + 1} says {ballot} after {_ballots[said]}"
+                $"n{packet.From + 1} says {ballot} after {_ballots[acknowledged]}"
             );
         }
 
-        var onDisk = DiskOf(state, letter.From).Promised;
+        var onDisk = DiskOf(state, packet.From).Promised;
         if (onDisk < ballot)
         {
-            throw new ViolationException("said before durable", $"{letter}, on disk {onDisk}");
+            throw new ViolationException("said before durable", $"{packet}, on disk {onDisk}");
         }
 
-        said = _ballots.IndexOf(ballot);
-        if (said >= 0)
+        acknowledged = _ballots.IndexOf(ballot);
+        if (acknowledged >= 0)
         {
             return;
         }
 
-        said = _ballots.Count;
+        acknowledged = _ballots.Count;
         _ballots.Add(ballot);
     }
 
@@ -238,14 +238,14 @@ internal sealed partial class World
     }
 
     /// <summary>Checks that a leader proposes one value per slot and ballot.</summary>
-    private void CheckProposed(ReadOnlySpan<int> state, Letter letter, Accept m)
+    private void CheckProposed(ReadOnlySpan<int> state, Packet packet, Accept m)
     {
         if (!IsOnNetwork(state, l => l.Message is Accept other && other.Ballot == m.Ballot && Differ(m, other)))
         {
             return;
         }
 
-        throw new ViolationException("two values under one ballot", letter.ToString());
+        throw new ViolationException("two values under one ballot", packet.ToString());
     }
 
     private static bool Differ(Accept a, Accept b)
@@ -262,7 +262,7 @@ internal sealed partial class World
         return false;
     }
 
-    private void CheckAnnounced(ReadOnlySpan<int> state, Letter letter, Slot through)
+    private void CheckAnnounced(ReadOnlySpan<int> state, Packet packet, Slot through)
     {
         if (through == Slot.Zero)
         {
@@ -274,7 +274,7 @@ internal sealed partial class World
         {
             if (chosen[slot].Value == 0)
             {
-                throw new ViolationException("announced what is not chosen", $"{letter}, but #{slot + 1} is not");
+                throw new ViolationException("announced what is not chosen", $"{packet}, but #{slot + 1} is not");
             }
         }
     }

@@ -33,7 +33,7 @@ internal sealed partial class World
         ListNetwork(state[Network]);
         foreach (var id in _onNetwork)
         {
-            if (!IsIgnoredByProposer(state, _letters[id]) && !IsIgnoredByAcceptor(state, _letters[id]))
+            if (!IsIgnoredByProposer(state, _packets[id]) && !IsIgnoredByAcceptor(state, _packets[id]))
             {
                 _kept.Add(id);
             }
@@ -51,7 +51,7 @@ internal sealed partial class World
     /// </summary>
     private bool IsRetired(ReadOnlySpan<int> state, int node) =>
         _roles[state[node * PerNode]].Phase == ProposerPhase.Idle
-        && (node >= _bounds.Candidates || Left(state, TransitionKind.Elects) == 0);
+        && (node >= _bounds.Candidates || GetRemainingBudget(state, TransitionKind.Elects) == 0);
 
     private bool IsAt(ReadOnlySpan<int> state, Ballot ballot)
     {
@@ -64,21 +64,21 @@ internal sealed partial class World
     /// promises and votes for any other than its current ballot are permanently stale. It already knows their round,
     /// because its own promise came first. Rejections only report rounds, which matter only for another election.
     /// </summary>
-    private bool IsIgnoredByProposer(ReadOnlySpan<int> state, Letter letter)
+    private bool IsIgnoredByProposer(ReadOnlySpan<int> state, Packet packet)
     {
-        if (!Reduces || letter.Receiver != Role.Proposer)
+        if (!Reduces || packet.Receiver != Role.Proposer)
         {
             return false;
         }
 
-        if (IsRetired(state, letter.To))
+        if (IsRetired(state, packet.To))
         {
             return true;
         }
 
-        var proposer = _roles[state[letter.To * PerNode]];
-        var isLast = Left(state, TransitionKind.Elects) == 0;
-        return letter.Message switch
+        var proposer = _roles[state[packet.To * PerNode]];
+        var isLast = GetRemainingBudget(state, TransitionKind.Elects) == 0;
+        return packet.Message switch
         {
             Promise m => proposer.Phase != ProposerPhase.Preparing || proposer.Ballot != m.Ballot,
             Accepted m => proposer.Phase != ProposerPhase.Leading || proposer.Ballot != m.Ballot,
@@ -92,21 +92,21 @@ internal sealed partial class World
     /// Returns whether a message to an acceptor can have no effect: the acceptor has promised a higher ballot and can't
     /// forget that in a crash, so it can only refuse, and the proposer has given up that ballot.
     /// </summary>
-    private bool IsIgnoredByAcceptor(ReadOnlySpan<int> state, Letter letter)
+    private bool IsIgnoredByAcceptor(ReadOnlySpan<int> state, Packet packet)
     {
-        if (letter.Receiver != Role.Acceptor || Left(state, TransitionKind.Elects) > 0 || MayCrash(state, letter.To))
+        if (packet.Receiver != Role.Acceptor || GetRemainingBudget(state, TransitionKind.Elects) > 0 || MayCrash(state, packet.To))
         {
             return false;
         }
 
-        var ballot = letter.Message switch
+        var ballot = packet.Message switch
         {
             Prepare m => m.Ballot,
             Accept m => m.Ballot,
             _ => Ballot.None,
         };
         return ballot != Ballot.None
-            && _roles[state[(letter.To * PerNode) + (int)Role.Acceptor]].Promised > ballot
+            && _roles[state[(packet.To * PerNode) + (int)Role.Acceptor]].Promised > ballot
             && !IsAt(state, ballot);
     }
 }

@@ -53,7 +53,7 @@ internal sealed partial class World
 
     private readonly Bounds _bounds;
     private readonly SafetyRules _rules;
-    private readonly Letters _letters;
+    private readonly PacketTable _packets;
     private readonly Roles _roles;
     private readonly Disks _disks;
     private readonly Sequences _sequences = new();
@@ -67,8 +67,8 @@ internal sealed partial class World
         _bounds = bounds;
         _rules = rules;
         var fingerprint = new Fingerprint(rules);
-        _letters = new Letters(fingerprint);
-        _roles = new Roles(bounds, rules, _letters, fingerprint);
+        _packets = new PacketTable(fingerprint);
+        _roles = new Roles(bounds, rules, _packets, fingerprint);
         _disks = new Disks(fingerprint, _roles);
         _idle =
         [
@@ -142,9 +142,9 @@ internal sealed partial class World
         own[Disk] = disk.Id;
         own[Pending] = 0;
         own[Lanes] = 0;
-        foreach (var letter in _roles.GetRecoveredLog(node, disk))
+        foreach (var packet in _roles.GetRecoveredLog(node, disk))
         {
-            Enqueue(state, letter);
+            Enqueue(state, packet);
         }
     }
 
@@ -157,16 +157,16 @@ internal sealed partial class World
         ListNetwork(state[Network]);
         foreach (var id in _onNetwork)
         {
-            var letter = _letters[id];
-            if (IsIgnoredByProposer(state, letter))
+            var packet = _packets[id];
+            if (IsIgnoredByProposer(state, packet))
             {
                 continue;
             }
 
-            var receiver = _roles[state[(letter.To * PerNode) + (int)letter.Receiver]];
-            if (!_roles.Receive(receiver, letter).IsNothing(receiver))
+            var receiver = _roles[state[(packet.To * PerNode) + (int)packet.Receiver]];
+            if (!_roles.Receive(receiver, packet).IsNothing(receiver))
             {
-                possibleTransitions.Add(new Transition(TransitionKind.Arrives, letter.To, id));
+                possibleTransitions.Add(new Transition(TransitionKind.Arrives, packet.To, id));
             }
         }
 
@@ -192,17 +192,17 @@ internal sealed partial class World
             }
 
             var leads = _roles[own[0]].Phase == ProposerPhase.Leading;
-            if (!leads && node < _bounds.Candidates && Left(state, TransitionKind.Elects) > 0)
+            if (!leads && node < _bounds.Candidates && GetRemainingBudget(state, TransitionKind.Elects) > 0)
             {
                 possibleTransitions.Add(new Transition(TransitionKind.Elects, node, 0));
             }
 
-            if (leads && Left(state, TransitionKind.Commands) > 0)
+            if (leads && GetRemainingBudget(state, TransitionKind.Commands) > 0)
             {
                 possibleTransitions.Add(new Transition(TransitionKind.Commands, node, 0));
             }
 
-            if (Left(state, TransitionKind.Fetches) > 0 && _roles.Do(_roles[own[2]], Cause.Fetch).Now.Length > 0)
+            if (GetRemainingBudget(state, TransitionKind.Fetches) > 0 && _roles.Do(_roles[own[2]], Cause.Fetch).Now.Length > 0)
             {
                 possibleTransitions.Add(new Transition(TransitionKind.Fetches, node, 0));
             }
@@ -226,21 +226,21 @@ internal sealed partial class World
         var lane = -1;
         foreach (var id in _sequences[lanes])
         {
-            if (_letters[id].Lane == lane)
+            if (_packets[id].Lane == lane)
             {
                 continue;
             }
 
-            lane = _letters[id].Lane;
+            lane = _packets[id].Lane;
             possibleTransitions.Add(new Transition(TransitionKind.Passes, node, id));
         }
     }
 
     private bool MayCrash(ReadOnlySpan<int> state, int node) =>
-        Left(state, TransitionKind.Crashes) > 0 && (state[CrashableNodes] & (1 << node)) != 0;
+        GetRemainingBudget(state, TransitionKind.Crashes) > 0 && (state[CrashableNodes] & (1 << node)) != 0;
 
-    private int Left(ReadOnlySpan<int> state, TransitionKind kind) =>
-        MaxCount(kind) - ((state[Spent] >> Shift(kind)) & 255);
+    private int GetRemainingBudget(ReadOnlySpan<int> state, TransitionKind kind) =>
+        MaxCount(kind) - ((state[Spent] >> GetBitShift(kind)) & 255);
 
     private int MaxCount(TransitionKind kind) =>
         kind switch
@@ -251,7 +251,7 @@ internal sealed partial class World
             _ => _bounds.Commands,
         };
 
-    private static int Shift(TransitionKind kind) => ((int)kind - (int)TransitionKind.Crashes) * 8;
+    private static int GetBitShift(TransitionKind kind) => ((int)kind - (int)TransitionKind.Crashes) * 8;
 
     private int PendingRecords(int pending)
     {
@@ -274,13 +274,13 @@ internal sealed partial class World
         TraceLine?.Invoke(Describe(transition));
         if (kind >= TransitionKind.Crashes)
         {
-            state[Spent] += 1 << Shift(kind);
+            state[Spent] += 1 << GetBitShift(kind);
         }
 
         switch (kind)
         {
             case TransitionKind.Arrives:
-                Receive(state, _letters[transition.Argument]);
+                Receive(state, _packets[transition.Argument]);
                 break;
             case TransitionKind.Passes:
                 Pass(state, node, transition.Argument);
@@ -331,20 +331,20 @@ internal sealed partial class World
         }
     }
 
-    private void Receive(Span<int> state, Letter letter)
+    private void Receive(Span<int> state, Packet packet)
     {
-        ref var role = ref state[(letter.To * PerNode) + (int)letter.Receiver];
+        ref var role = ref state[(packet.To * PerNode) + (int)packet.Receiver];
         var before = _roles[role];
-        Perform(state, before, _roles.Receive(before, letter));
+        Perform(state, before, _roles.Receive(before, packet));
     }
 
-    private void Pass(Span<int> state, int node, int letter)
+    private void Pass(Span<int> state, int node, int packet)
     {
         ref var lanes = ref state[(node * PerNode) + Lanes];
         var content = _sequences[lanes];
-        var at = Array.IndexOf(content, letter);
+        var at = Array.IndexOf(content, packet);
         lanes = _sequences.Of([.. content[..at], .. content[(at + 1)..]]);
-        Receive(state, _letters[letter]);
+        Receive(state, _packets[packet]);
     }
 
     private void Work(Span<int> state, int node, Role role, Cause cause)
@@ -385,9 +385,9 @@ internal sealed partial class World
         }
 
         HandOver(state, node, outcome);
-        foreach (var letter in outcome.Now)
+        foreach (var packet in outcome.Now)
         {
-            Send(state, letter);
+            Send(state, packet);
         }
 
         foreach (var (slot, value) in outcome.Delivered)
@@ -411,9 +411,9 @@ internal sealed partial class World
         ref var pending = ref state[(node * PerNode) + Pending];
         if (outcome.Records.Length == 0 && pending == 0)
         {
-            foreach (var letter in outcome.AfterDurable)
+            foreach (var packet in outcome.AfterDurable)
             {
-                Send(state, letter);
+                Send(state, packet);
             }
 
             return;
@@ -443,18 +443,18 @@ internal sealed partial class World
             return false;
         }
 
-        foreach (var letter in outcome.AfterDurable)
+        foreach (var packet in outcome.AfterDurable)
         {
-            if (letter.IsLocal)
+            if (packet.IsLocal)
             {
                 return false;
             }
 
-            if (_networks.Contains(state[Network], letter.Id))
+            if (_networks.Contains(state[Network], packet.Id))
             {
-                CheckSent(state, letter);
+                CheckSent(state, packet);
             }
-            else if (!Array.Exists(pending, u => _sequences[u].AsSpan(1 + _sequences[u][0]).Contains(letter.Id)))
+            else if (!Array.Exists(pending, u => _sequences[u].AsSpan(1 + _sequences[u][0]).Contains(packet.Id)))
             {
                 return false;
             }
@@ -474,9 +474,9 @@ internal sealed partial class World
             Write(own, node, unit[i]);
         }
 
-        foreach (var letter in unit.AsSpan(1 + unit[0]))
+        foreach (var packet in unit.AsSpan(1 + unit[0]))
         {
-            Send(state, _letters[letter]);
+            Send(state, _packets[packet]);
         }
     }
 
@@ -503,33 +503,33 @@ internal sealed partial class World
         Start(state, node, _disks[own[Disk]], _roles[own[2]].Clock);
     }
 
-    private void Send(Span<int> state, Letter letter)
+    private void Send(Span<int> state, Packet packet)
     {
-        CheckSent(state, letter);
-        TraceLine?.Invoke($"    {letter}");
-        if (letter.IsLocal)
+        CheckSent(state, packet);
+        TraceLine?.Invoke($"    {packet}");
+        if (packet.IsLocal)
         {
-            Enqueue(state, letter);
+            Enqueue(state, packet);
         }
         else
         {
-            state[Network] = _networks.With(state[Network], letter.Id);
+            state[Network] = _networks.With(state[Network], packet.Id);
         }
     }
 
-    private void Enqueue(Span<int> state, Letter letter)
+    private void Enqueue(Span<int> state, Packet packet)
     {
-        ref var lanes = ref state[(letter.To * PerNode) + Lanes];
+        ref var lanes = ref state[(packet.To * PerNode) + Lanes];
         var content = _sequences[lanes];
 
         // Duplicates from the network could grow the lane without bound, so queue only one copy of a message.
-        if (Array.IndexOf(content, letter.Id) >= 0)
+        if (Array.IndexOf(content, packet.Id) >= 0)
         {
             return;
         }
 
-        var at = Array.FindLastIndex(content, l => _letters[l].Lane <= letter.Lane) + 1;
-        lanes = _sequences.Of([.. content[..at], letter.Id, .. content[at..]]);
+        var at = Array.FindLastIndex(content, l => _packets[l].Lane <= packet.Lane) + 1;
+        lanes = _sequences.Of([.. content[..at], packet.Id, .. content[at..]]);
     }
 
     private string Describe(Transition transition)
@@ -537,7 +537,7 @@ internal sealed partial class World
         var node = $"n{transition.Node + 1}";
         return transition.Kind switch
         {
-            TransitionKind.Arrives or TransitionKind.Passes => $"arrives: {_letters[transition.Argument]}",
+            TransitionKind.Arrives or TransitionKind.Passes => $"arrives: {_packets[transition.Argument]}",
             TransitionKind.Durable => $"{node}'s disk completes a write",
             TransitionKind.Crashes =>
                 $"{node} dies, {transition.Argument} records on their way to the disk survive, and starts again",

@@ -14,7 +14,7 @@ internal sealed class Clients : IWorkload
     private readonly Plan _plan;
     private readonly Defects _defects;
     private readonly SimNode[] _nodes;
-    private readonly Judge _judge;
+    private readonly ProtocolChecker _checker;
     private readonly SplitMix _random;
     private readonly Client[] _clients;
     private readonly int[] _issued;
@@ -22,13 +22,13 @@ internal sealed class Clients : IWorkload
     private bool _probing;
     private bool _probeWrote;
 
-    public Clients(Simulation simulation, Plan plan, Defects defects, SimNode[] nodes, Judge judge)
+    public Clients(Simulation simulation, Plan plan, Defects defects, SimNode[] nodes, ProtocolChecker checker)
     {
         _simulation = simulation;
         _plan = plan;
         _defects = defects;
         _nodes = nodes;
-        _judge = judge;
+        _checker = checker;
         _random = new SplitMix(Plan.Mix(plan.Seed, 6));
         _issued = new int[plan.Clients + 1];
         _clients = [.. Enumerable.Range(0, plan.Clients + 1).Select(i => new Client(i))];
@@ -125,7 +125,7 @@ internal sealed class Clients : IWorkload
     private void StartWrite(Client client)
     {
         client.ClientActivity = ClientActivity.Write;
-        client.Floor = _judge.Witnessed;
+        client.Floor = _checker.Witnessed;
         client.Attempts = 0;
         _issued[client.Index] = ++client.Request;
         client.Bytes = Command.Encode(client.Index, client.Request, _plan.CommandBytes);
@@ -135,7 +135,7 @@ internal sealed class Clients : IWorkload
     private void StartRead(Client client)
     {
         client.ClientActivity = ClientActivity.Read;
-        client.Floor = _judge.Witnessed;
+        client.Floor = _checker.Witnessed;
         client.Attempts = 0;
         Attempt(client);
     }
@@ -182,7 +182,7 @@ internal sealed class Clients : IWorkload
         }
     }
 
-    private void ClaimDone(Client client) => _judge.ClaimedDone(client.Index, client.Request);
+    private void ClaimDone(Client client) => _checker.OnClaimedDone(client.Index, client.Request);
 
     private void Schedule(Client client, long delay) =>
         _simulation.After(
@@ -195,7 +195,7 @@ internal sealed class Clients : IWorkload
         switch (message)
         {
             case ReadBarrier m:
-                if (WhoAsked(node, m.Number) is { ClientActivity: ClientActivity.Read } reader)
+                if (FindRequester(node, m.Number) is { ClientActivity: ClientActivity.Read } reader)
                 {
                     reader.Barrier = m.Slot.Number;
                     FinishRead(reader, node);
@@ -203,15 +203,15 @@ internal sealed class Clients : IWorkload
 
                 break;
             case ReadBarrierRejected m:
-                Refused(WhoAsked(node, m.Number));
+                OnRefused(FindRequester(node, m.Number));
                 break;
             case ProposeRejected m:
-                Refused(WhoAsked(node, m.Batch));
+                OnRefused(FindRequester(node, m.Batch));
                 break;
         }
     }
 
-    private Client? WhoAsked(SimNode node, long number)
+    private Client? FindRequester(SimNode node, long number)
     {
         foreach (var client in _clients)
         {
@@ -230,7 +230,7 @@ internal sealed class Clients : IWorkload
         return null;
     }
 
-    private void Refused(Client? client)
+    private void OnRefused(Client? client)
     {
         if (client is null)
         {
@@ -309,7 +309,7 @@ internal sealed class Clients : IWorkload
 
     public void Settle()
     {
-        // The judge has already checked everything.
+        // The checker has already checked everything.
     }
 
     private void FinishRead(Client client, SimNode node)
@@ -320,8 +320,8 @@ internal sealed class Clients : IWorkload
         }
 
         _simulation.Counters.Reads++;
-        _judge.Answered(client.Index, read: true, client.Floor, node.State.Applied);
-        Rest(client);
+        _checker.OnAnswered(client.Index, read: true, client.Floor, node.State.Applied);
+        BecomeIdle(client);
     }
 
     private void FinishWrite(Client client, SimNode node, ChosenValue chosen)
@@ -335,18 +335,18 @@ internal sealed class Clients : IWorkload
             }
 
             _simulation.Counters.Writes++;
-            _judge.Answered(
+            _checker.OnAnswered(
                 client.Index,
                 read: false,
                 client.Floor,
                 ((StateMachine)node.State).Session(client.Index).Slot
             );
-            Rest(client);
+            BecomeIdle(client);
             return;
         }
     }
 
-    private void Rest(Client client)
+    private void BecomeIdle(Client client)
     {
         client.ClientActivity = ClientActivity.Nothing;
         client.Barrier = -1;

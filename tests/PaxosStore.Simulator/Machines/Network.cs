@@ -69,7 +69,7 @@ internal sealed class Network(Plan plan, Counters counters)
     {
         counters.Messages++;
         var fate = _random.NextUnit();
-        var delay = Delay();
+        var delay = DrawDelay();
         if (_cuts[from, to] > 0)
         {
             counters.Cut++;
@@ -89,21 +89,21 @@ internal sealed class Network(Plan plan, Counters counters)
         }
 
         counters.Duplicated++;
-        delays[1] = delays[0] + Delay() + (_random.Below(2) * Exponential(plan.TailMean));
+        delays[1] = delays[0] + DrawDelay() + (_random.Below(2) * DrawExponential(plan.TailMean));
         return 2;
     }
 
-    private long Delay()
+    private long DrawDelay()
     {
-        var delay = 50 + Exponential(plan.DelayMean);
+        var delay = 50 + DrawExponential(plan.DelayMean);
         if (_faultsStopped || plan.Tail == 0 || _random.NextUnit() >= plan.Tail)
         {
             return delay;
         }
 
         counters.Late++;
-        return delay + Exponential(plan.TailMean);
+        return delay + DrawExponential(plan.TailMean);
     }
 
-    private long Exponential(long mean) => (long)(-Math.Log(1 - _random.NextUnit()) * mean);
+    private long DrawExponential(long mean) => (long)(-Math.Log(1 - _random.NextUnit()) * mean);
 }

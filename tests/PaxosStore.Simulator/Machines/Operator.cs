@@ -6,10 +6,10 @@ namespace PaxosStore.Simulator;
 /// Simulates an operator who changes the membership. Reads the membership from a possibly stale node and sends each
 /// change to that node's leader. Retries until the change is in the log, or gives up.
 /// </summary>
-internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes, Judge judge)
+internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes, ProtocolChecker checker)
 {
     private readonly SplitMix _random = new(Plan.Mix(plan.Seed, 10));
-    private Configuration? _wanted;
+    private Configuration? _targetConfiguration;
     private long _turn;
     private long _number;
     private ulong _change;
@@ -18,7 +18,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
 
     // State for conflicting changes: the muted leader, and the number of polls for its successor (−1 before the first
     // change).
-    private SimNode? _muted;
+    private SimNode? _mutedLeader;
     private int _successorPolls;
 
     public void Begin() => Schedule(plan.Extras.Pace);
@@ -32,24 +32,24 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
             return;
         }
 
-        if (_muted is not null)
+        if (_mutedLeader is not null)
         {
-            ContinueConflictingChanges(_muted);
+            ContinueConflictingChanges(_mutedLeader);
             return;
         }
 
-        if (_wanted is { } wanted && (judge.Newest.Version >= wanted.Version || _attempts > 8))
+        if (_targetConfiguration is { } wanted && (checker.Newest.Version >= wanted.Version || _attempts > 8))
         {
-            _wanted = null;
+            _targetConfiguration = null;
         }
 
-        if (_wanted is null)
+        if (_targetConfiguration is null)
         {
-            Think();
+            ChooseNextAction();
         }
         else
         {
-            Ask();
+            RequestChange();
         }
     }
 
@@ -64,7 +64,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
         simulation.Counters.Refused++;
         if (m.Reason is not (Rejection.NotLeader or Rejection.Overloaded) && _random.Below(3) > 0)
         {
-            _wanted = null;
+            _targetConfiguration = null;
         }
 
         Schedule(Plan.Heartbeat);
@@ -76,31 +76,31 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
             new Event(EventKind.OperatorTurn, Role: Role.Facade, Arg: ++_turn)
         );
 
-    private void Think()
+    private void ChooseNextAction()
     {
         Schedule(plan.Extras.Pace);
-        if (AnyNode() is not { } node)
+        if (PickNode() is not { } node)
         {
             return;
         }
 
         if (
             plan.Extras.Rivals
-            && _wanted is null
+            && _targetConfiguration is null
             && _random.Below(2) == 0
             && simulation.LeaderIndex() is var leading and >= 0
         )
         {
-            _muted = nodes[leading];
+            _mutedLeader = nodes[leading];
             _successorPolls = -1;
-            simulation.Mute(_muted, Plan.ElectionTimeout + _random.Below(2 * (int)Plan.ElectionTimeout));
+            simulation.Mute(_mutedLeader, Plan.ElectionTimeout + _random.Below(2 * (int)Plan.ElectionTimeout));
             Schedule(Plan.Heartbeat);
             return;
         }
 
         if (_random.Below(6) == 0)
         {
-            HandOver(node);
+            TransferLeadership(node);
             return;
         }
 
@@ -109,10 +109,10 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
             return;
         }
 
-        if (_wanted is not null)
+        if (_targetConfiguration is not null)
         {
             // Another operator, which does not know of the first, asks through another node.
-            if (AnyNode() is { Proposer.Leader: { } leader } other)
+            if (PickNode() is { Proposer.Leader: { } leader } other)
             {
                 simulation.SendFromClient(other, leader, new Reconfigure(-1, next));
             }
@@ -120,12 +120,12 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
             return;
         }
 
-        _wanted = next;
+        _targetConfiguration = next;
         _attempts = 0;
-        Ask();
+        RequestChange();
         if (_random.Below(3) == 0)
         {
-            Think();
+            ChooseNextAction();
         }
     }
 
@@ -137,7 +137,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
             Churn.Grow => Grow(known),
             Churn.Shrink => Shrink(known),
             Churn.Replace => Replace(known),
-            _ => Anything(known, node),
+            _ => PickArbitraryMembers(known, node),
         };
         var voters = members?.Where(m => m.Kind == MemberKind.Voter).ToArray() ?? [];
 
@@ -157,13 +157,13 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
         }
 
         var next = known.With(members, ++_change);
-        judge.Requested(next);
+        checker.OnChangeRequested(next);
         return next;
     }
 
     /// <summary>
-    /// Requests a change from the muted leader. Once a new leader is elected, requests from it a conflicting change
-    /// based on the same configuration.
+    /// Requests a change from the muted leader. Once a new leader is elected, asks the new leader for a conflicting
+    /// change based on the same configuration.
     /// </summary>
     private void ContinueConflictingChanges(SimNode muted)
     {
@@ -189,7 +189,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
 
         if (++_successorPolls > 10)
         {
-            _muted = null;
+            _mutedLeader = null;
         }
 
         Schedule(Plan.Heartbeat);
@@ -203,19 +203,19 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
         }
     }
 
-    private void Ask()
+    private void RequestChange()
     {
         _attempts++;
         Schedule(Plan.ElectionTimeout / 2);
-        if (AnyNode() is not { Proposer.Leader: { } leader } node)
+        if (PickNode() is not { Proposer.Leader: { } leader } node)
         {
             return;
         }
 
-        simulation.SendFromClient(node, leader, new Reconfigure(++_number, _wanted!));
+        simulation.SendFromClient(node, leader, new Reconfigure(++_number, _targetConfiguration!));
     }
 
-    private void HandOver(SimNode asked)
+    private void TransferLeadership(SimNode asked)
     {
         if (asked.Proposer.Leader is not { } leader)
         {
@@ -226,7 +226,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
         simulation.SendFromClient(asked, leader, new HandOver(_random.Below(2) == 0 ? null : Pick(newest.Voters)));
     }
 
-    private SimNode? AnyNode()
+    private SimNode? PickNode()
     {
         var up = nodes.Where(n => n.Up && !n.Paused).ToArray();
         return up.Length == 0 ? null : up[_random.Below(up.Length)];
@@ -235,7 +235,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
     private bool IsLost(NodeId id)
     {
         var node = nodes[(int)id.Value - 1];
-        return node.Identity is null || node.Wiped || node.Gone != StopReason.None || !judge[node.Index].Admitted;
+        return node.Identity is null || node.Wiped || node.Gone != StopReason.None || !checker[node.Index].Admitted;
     }
 
     private T Pick<T>(IReadOnlyList<T> choices) => choices[_random.Below(choices.Count)];
@@ -244,16 +244,16 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
     /// Returns a node that has never been a member. IDs are never reused, even if the member was removed before it
     /// started.
     /// </summary>
-    private NodeId? Spare(Configuration known)
+    private NodeId? PickSpareNode(Configuration known)
     {
-        var spares = nodes.Where(n => n.Identity is null && !judge.WasMember(n.Id, known.Version)).ToArray();
+        var spares = nodes.Where(n => n.Identity is null && !checker.WasMember(n.Id, known.Version)).ToArray();
         return spares.Length == 0 ? null : spares[_random.Below(spares.Length)].Id;
     }
 
     // Each method returns the new members, or null when there is nothing to do.
 
     private Member[]? Grow(Configuration known) =>
-        known.Members.Count(m => m.Kind != MemberKind.NonVoting) < 5 && Spare(known) is { } spare
+        known.Members.Count(m => m.Kind != MemberKind.NonVoting) < 5 && PickSpareNode(known) is { } spare
             ? [.. known.Members, new Member(spare, MemberKind.Candidate)]
             : null;
 
@@ -275,13 +275,13 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
         return known.Voters.Length > plan.Voters ? Without(known, Pick(known.Voters)) : Grow(known);
     }
 
-    private Member[]? Anything(Configuration known, SimNode node)
+    private Member[]? PickArbitraryMembers(Configuration known, SimNode node)
     {
         switch (_random.Below(8))
         {
-            case 0 when Spare(known) is { } spare:
+            case 0 when PickSpareNode(known) is { } spare:
                 return [.. known.Members, new Member(spare, (MemberKind)_random.Below(3))];
-            case 1 when Spare(known) is { } spare:
+            case 1 when PickSpareNode(known) is { } spare:
                 return [.. known.Members, new Member(spare, MemberKind.Candidate)];
             case 2:
                 return Without(known, Pick(known.Nodes));

@@ -11,7 +11,7 @@ namespace PaxosStore.Simulator;
 /// </summary>
 /// <param name="Incarnation">The ID generated when the journal was created.</param>
 /// <param name="HasLostRecords">Whether the journal has lost records.</param>
-/// <param name="Start">The base of the log, unless the journal has another one.</param>
+/// <param name="Start">The base of the log, unless the journal records a different base.</param>
 /// <param name="JoinedAt">
 /// Version of the configuration with which the node joined, or null for a founding member.
 /// </param>
@@ -42,7 +42,7 @@ internal sealed class SimNode
         _seeds = new SplitMix(Plan.Mix(plan.Seed, 20 + (ulong)index));
         State = plan.Steps is null
             ? new StateMachine(plan.Clients + 1, plan.Extras.SnapshotEvery, defects)
-            : new Whole.KvReplica(this, plan, defects);
+            : new FullSystem.KvReplica(this, plan, defects);
         Journal = new SimulatedJournal(defects.Journal);
         Snapshots = new SnapshotStore(defects.OldSnapshotWins);
     }
@@ -83,7 +83,7 @@ internal sealed class SimNode
     /// </summary>
     public int DiesAfterChange { get; set; } = -1;
 
-    /// <summary>Gets or sets whether the judge has checked the node's admission.</summary>
+    /// <summary>Gets or sets whether the checker has checked the node's admission.</summary>
     public bool AdmissionNoted { get; set; }
 
     public SimulatedJournal Journal { get; }
@@ -120,7 +120,7 @@ internal sealed class SimNode
     /// <summary>Events that arrived while the node was paused.</summary>
     public Queue<Event> Held { get; } = new();
 
-    /// <summary>Gets or sets the sequence number of the node's current leadership, used by the judge.</summary>
+    /// <summary>Gets or sets the sequence number of the node's current leadership, used by the checker.</summary>
     public long Tenure { get; set; }
 
     public bool WasLeading { get; set; }

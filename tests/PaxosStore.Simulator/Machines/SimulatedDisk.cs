@@ -4,7 +4,7 @@ using PaxosStore.Node.Journal;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// A disk for a journal's files. When the power fails, it loses, tears, reorders and damages unflushed writes.
+/// A disk for a journal's files. When the power fails, the disk loses, tears, reorders and damages unflushed writes.
 /// </summary>
 internal sealed class SimulatedDisk : ISegmentDisk
 {
@@ -17,7 +17,7 @@ internal sealed class SimulatedDisk : ISegmentDisk
     private readonly List<(string Name, SimulatedFile File)> _deleted = [];
     private readonly List<string> _named = [];
 
-    /// <summary>Gets all files and their content; callers may damage it.</summary>
+    /// <summary>Gets all files and their content; callers may corrupt the content.</summary>
     public IEnumerable<(string Name, byte[] Content)> Contents =>
         _files.OrderBy(f => f.Key, StringComparer.Ordinal).Select(f => (f.Key, f.Value.Now));
 
@@ -27,7 +27,9 @@ internal sealed class SimulatedDisk : ISegmentDisk
     /// <summary>For mutants: flushes do nothing.</summary>
     public bool IgnoresFlush { get; set; }
 
-    /// <summary>For mutants: a power failure loses the files that were created or renamed since the last one.</summary>
+    /// <summary>
+    /// For mutants: a power failure loses the files that were created or renamed since the previous power failure.
+    /// </summary>
     public bool ForgetsNames { get; init; }
 
     public IReadOnlyList<string> List() => [.. _files.Keys.Order(StringComparer.Ordinal)];

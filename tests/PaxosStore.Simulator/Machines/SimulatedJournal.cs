@@ -72,7 +72,7 @@ internal sealed class SimulatedJournal
     /// </summary>
     public ImmutableArray<JournalRecord> Die(ImmutableArray<JournalRecord> inProgress, SplitMix random)
     {
-        var told = _log.Last;
+        var lastAcknowledged = _log.Last;
         if (inProgress.Length > 0 && random.Below(3) > 0)
         {
             Interrupt(_defect == JournalDefect.SkipsTornRecord ? inProgress.RemoveAt(0) : inProgress);
@@ -93,12 +93,12 @@ internal sealed class SimulatedJournal
             throw new ViolationException("durable records lost", e.Message);
         }
 
-        if (_log.Last < told)
+        if (_log.Last < lastAcknowledged)
         {
-            throw new ViolationException("durable records lost", $"{told} writes were durable, {_log.Last} are left");
+            throw new ViolationException("durable records lost", $"{lastAcknowledged} writes were durable, {_log.Last} are left");
         }
 
-        return _log.Last > told ? _writes[^1].Records : [];
+        return _log.Last > lastAcknowledged ? _writes[^1].Records : [];
     }
 
     /// <summary>Replaces the journal by a new one.</summary>
@@ -127,7 +127,7 @@ internal sealed class SimulatedJournal
         }
 
         var content = files[random.Below(files.Length)].Content;
-        var told = _log.Last;
+        var lastAcknowledged = _log.Last;
         var at = random.Below(content.Length);
         var bit = (byte)(1 << random.Below(8));
         content[at] ^= bit;
@@ -135,8 +135,9 @@ internal sealed class SimulatedJournal
         {
             Read();
 
-            // A damaged last record looks like a torn write after a power failure, so the journal can't notice it.
-            if (_log.Last < told)
+            // A damaged last record looks like a torn write after a power failure, so the journal can't detect the
+            // damage.
+            if (_log.Last < lastAcknowledged)
             {
                 content[at] ^= bit;
             }
@@ -154,7 +155,7 @@ internal sealed class SimulatedJournal
     public IEnumerable<JournalRecord> Salvage() =>
         SegmentLog.Salvage(_disk).Where(r => r.Length > 0).SelectMany(bytes => Records(bytes));
 
-    /// <summary>Interrupts a write: the disk may have all of it, a part or nothing.</summary>
+    /// <summary>Interrupts a write: the disk may keep all, some or none of the data.</summary>
     private void Interrupt(ImmutableArray<JournalRecord> inProgress)
     {
         if (inProgress.IsEmpty)

@@ -41,19 +41,19 @@ internal sealed class Snapshot(LogBase logBase, byte[] data, ulong digest)
 
 /// <summary>
 /// The snapshots on a node's disk: two generations, newest first. The node truncates the log only below the older one,
-/// so that it survives damage to the newer one.
+/// so that the node can recover if the newer snapshot is damaged.
 /// </summary>
 internal sealed class SnapshotStore(bool keepsOldest)
 {
     private const int Generations = 2;
 
-    private readonly List<Snapshot> _all = [];
+    private readonly List<Snapshot> _snapshots = [];
     private readonly List<Snapshot> _written = [];
 
     /// <summary>Gets the newest first.</summary>
-    public IReadOnlyList<Snapshot> All => _all;
+    public IReadOnlyList<Snapshot> All => _snapshots;
 
-    public Snapshot? Newest => _all.Count > 0 ? _all[0] : null;
+    public Snapshot? Newest => _snapshots.Count > 0 ? _snapshots[0] : null;
 
     /// <summary>
     /// Gets the snapshot below which the node may truncate the log, or null while there is only one. A mutant takes the
@@ -62,7 +62,7 @@ internal sealed class SnapshotStore(bool keepsOldest)
     public Snapshot? Older =>
         keepsOldest && _written.Count >= Generations
             ? _written[^Generations]
-            : _all.ElementAtOrDefault(Generations - 1);
+            : _snapshots.ElementAtOrDefault(Generations - 1);
 
     /// <summary>Adds a durable snapshot and deletes the oldest of three.</summary>
     public void Add(Snapshot snapshot)
@@ -72,12 +72,12 @@ internal sealed class SnapshotStore(bool keepsOldest)
             _written.Add(snapshot);
         }
 
-        _all.RemoveAll(s => s.Slot == snapshot.Slot);
-        _all.Add(snapshot);
-        _all.Sort((a, b) => b.Slot.CompareTo(a.Slot));
-        if (_all.Count > Generations)
+        _snapshots.RemoveAll(s => s.Slot == snapshot.Slot);
+        _snapshots.Add(snapshot);
+        _snapshots.Sort((a, b) => b.Slot.CompareTo(a.Slot));
+        if (_snapshots.Count > Generations)
         {
-            _all.RemoveAt(keepsOldest ? 0 : Generations);
+            _snapshots.RemoveAt(keepsOldest ? 0 : Generations);
         }
     }
 
@@ -88,7 +88,7 @@ internal sealed class SnapshotStore(bool keepsOldest)
     {
         if (!skipDigestCheck)
         {
-            _all.RemoveAll(s => !s.Intact);
+            _snapshots.RemoveAll(s => !s.Intact);
         }
 
         return Newest;
@@ -96,7 +96,7 @@ internal sealed class SnapshotStore(bool keepsOldest)
 
     public void Clear()
     {
-        _all.Clear();
+        _snapshots.Clear();
         _written.Clear();
     }
 }

@@ -41,7 +41,7 @@ internal sealed class StateMachine(int clients, int snapshotEvery, Defects defec
         Chain = 0;
     }
 
-    public void Apply(ChosenValue chosen, Judge judge)
+    public void Apply(ChosenValue chosen, ProtocolChecker checker)
     {
         Begin(chosen);
         foreach (var bytes in chosen.Value.Commands)
@@ -49,7 +49,7 @@ internal sealed class StateMachine(int clients, int snapshotEvery, Defects defec
             var command = Command.Decode(bytes.Span);
             if (Apply(command))
             {
-                judge.Effect(command.Client, command.Request, chosen.Slot.Number);
+                checker.OnEffect(command.Client, command.Request, chosen.Slot.Number);
             }
         }
     }

@@ -36,7 +36,7 @@ internal sealed record Defects
     public bool AckAtVote { get; init; }
 
     /// <summary>Gets the bug injected into a whole-store run.</summary>
-    public Whole.WholeDefect Whole { get; init; }
+    public FullSystem.FullSystemDefect SystemDefect { get; init; }
 
     // Snapshots.
 

@@ -7,56 +7,56 @@ internal sealed partial record Mutant
 {
     private static Mutant[] OfDriver =>
         [
-            Rule(
+            CreateRuleMutant(
                 "leaves-with-write-under-way",
                 15,
                 "a message is sent when its write has begun, not when it is durable",
                 new LeavesTooEarly()
             ),
-            Rule(
+            CreateRuleMutant(
                 "votes-recovered-without-promise",
                 1,
                 "recovery does not count votes as promises",
                 new RecoversNoPromise()
             ),
-            Rule("votes-recovered-as-chosen", 25, "recovery applies all that was voted for", new RecoversTooMuch()),
-            Rule(
+            CreateRuleMutant("votes-recovered-as-chosen", 25, "recovery applies all that was voted for", new RecoversTooMuch()),
+            CreateRuleMutant(
                 "snapshot-unknown-to-journal",
                 26,
                 "recovery does not tell the acceptor of a snapshot that its journal does not know",
                 new SnapshotUnknown()
             ),
-            Journals(
+            CreateJournalMutant(
                 "journal-never-flushed",
                 "a write counts as durable before it is flushed",
                 JournalDefect.NeverFlushes
             ),
-            Journals(
+            CreateJournalMutant(
                 "journal-trusts-memory",
                 "recovery treats records as durable that are only in the system's memory",
                 JournalDefect.TrustsMemory
             ),
-            Journals("journal-forgets-names", "the names of new files are not flushed", JournalDefect.ForgetsNames),
-            Journals(
+            CreateJournalMutant("journal-forgets-names", "the names of new files are not flushed", JournalDefect.ForgetsNames),
+            CreateJournalMutant(
                 "journal-deletes-too-much",
                 "the journal deletes files that it still needs",
                 JournalDefect.DeletesTooMuch
             ),
-            Journals(
+            CreateJournalMutant(
                 "journal-ends-at-damage",
                 "recovery treats damage as the end of the journal",
                 JournalDefect.EndsAtDamage
             ),
-            Journals("journal-leaves-out-last", "recovery omits the last write", JournalDefect.LeavesOutLast),
-            Rule(
+            CreateJournalMutant("journal-leaves-out-last", "recovery omits the last write", JournalDefect.LeavesOutLast),
+            CreateRuleMutant(
                 "reads-miss-learners",
                 8,
                 "a read misses slots that learners may have counted as chosen",
                 new ReadsMissLearners()
             ),
-            Rule("one-vote-is-chosen", 2, "a learner counts one vote as a quorum", new OneVoteIsChosen()),
-            Rule("counts-votes-of-two-ballots", 43, "a learner counts votes of two ballots", new CountsTwoBallots()),
-            Rule(
+            CreateRuleMutant("one-vote-is-chosen", 2, "a learner counts one vote as a quorum", new OneVoteIsChosen()),
+            CreateRuleMutant("counts-votes-of-two-ballots", 43, "a learner counts votes of two ballots", new CountsTwoBallots()),
+            CreateRuleMutant(
                 "lost-votes-count-on",
                 27,
                 "a node that lost its votes is admitted while others still count them",
@@ -64,7 +64,7 @@ internal sealed partial record Mutant
             ),
         ];
 
-    private static Mutant Journals(string name, string what, JournalDefect defect) =>
+    private static Mutant CreateJournalMutant(string name, string what, JournalDefect defect) =>
         new(name, 48, what, new Defects { Journal = defect, SafetyOnly = true });
 
     private sealed class LeavesTooEarly : SafetyRules

@@ -11,48 +11,48 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
 {
     public static IReadOnlyList<Mutant> All { get; } =
     [
-        Rule("promise-not-recorded", 1, "a promise is kept in memory only", new PromiseNotRecorded()),
-        Rule("vote-not-recorded", 1, "a vote is kept in memory only", new VoteNotRecorded()),
-        Rule("promises-anything", 2, "an acceptor promises ballots below its promise", new PromisesAnything()),
-        Rule("half-is-a-quorum", 2, "half of the voters decide", new HalfIsAQuorum()),
-        Rule(
+        CreateRuleMutant("promise-not-recorded", 1, "a promise is kept in memory only", new PromiseNotRecorded()),
+        CreateRuleMutant("vote-not-recorded", 1, "a vote is kept in memory only", new VoteNotRecorded()),
+        CreateRuleMutant("promises-anything", 2, "an acceptor promises ballots below its promise", new PromisesAnything()),
+        CreateRuleMutant("half-is-a-quorum", 2, "half of the voters decide", new HalfIsAQuorum()),
+        CreateRuleMutant(
             "ballot-reused-after-restart",
             3,
             "rounds start from the rounds that peers report, not from the journal",
             new BallotReused()
         ),
-        Rule(
+        CreateRuleMutant(
             "own-promise-not-first",
             3,
             "a proposer sends a ballot to others before its own journal has it",
             new OwnPromiseLate()
         ),
-        Rule("stale-promise-counts", 4, "a promise for an older ballot counts", new StalePromiseCounts()),
-        Rule("duplicates-count", 4, "messages are counted, not voters", new DuplicatesCount()),
-        Rule("leads-again-under-old-ballot", 5, "a late promise makes a leader again", new LeadsAgain()),
-        Rule("accept-does-not-promise", 6, "a vote does not raise the promise", new AcceptDoesNotPromise()),
-        Rule("lowest-ballot-adopted", 7, "of several votes the oldest is adopted", new LowestAdopted()),
-        Rule("nothing-adopted", 7, "reported votes are not proposed again", new NothingAdopted()),
-        Rule(
+        CreateRuleMutant("stale-promise-counts", 4, "a promise for an older ballot counts", new StalePromiseCounts()),
+        CreateRuleMutant("duplicates-count", 4, "messages are counted, not voters", new DuplicatesCount()),
+        CreateRuleMutant("leads-again-under-old-ballot", 5, "a late promise makes a leader again", new LeadsAgain()),
+        CreateRuleMutant("accept-does-not-promise", 6, "a vote does not raise the promise", new AcceptDoesNotPromise()),
+        CreateRuleMutant("lowest-ballot-adopted", 7, "of several votes the oldest is adopted", new LowestAdopted()),
+        CreateRuleMutant("nothing-adopted", 7, "reported votes are not proposed again", new NothingAdopted()),
+        CreateRuleMutant(
             "any-local-vote-is-chosen",
             7,
             "a leader's watermark covers votes of older ballots",
             new AnyVoteIsChosen()
         ),
-        Rule("reads-open-at-once", 8, "reads are served before an own entry is chosen", new ReadsOpenAtOnce()),
+        CreateRuleMutant("reads-open-at-once", 8, "reads are served before an own entry is chosen", new ReadsOpenAtOnce()),
         new(
             "read-before-applied",
             8,
             "a read does not wait for its barrier to be applied",
             new Defects { ReadBeforeApplied = true }
         ),
-        Rule("reads-without-quorum", 9, "a read round needs no confirmation", new ReadsWithoutQuorum()),
-        Rule("confirms-any-ballot", 9, "an acceptor confirms a leader that lost", new ConfirmsAnything()),
-        Rule("old-confirmation-counts", 10, "a read round takes the answer to the round before", new OldConfirmation()),
-        Rule("confirmation-of-other-ballot", 10, "confirmations of an older ballot count", new ConfirmationOfOther()),
-        Rule("unheard-clock-runs-on", 11, "the clock of a leader without a quorum keeps running", new UnheardStamps()),
-        Rule("log-time-runs-ahead", 12, "a new leader starts ahead of the log's time", new LogTimeAhead()),
-        Rule("vote-before-durable", 15, "a vote is sent before it is on disk", new VoteEarly()),
+        CreateRuleMutant("reads-without-quorum", 9, "a read round needs no confirmation", new ReadsWithoutQuorum()),
+        CreateRuleMutant("confirms-any-ballot", 9, "an acceptor confirms a leader that lost", new ConfirmsAnything()),
+        CreateRuleMutant("old-confirmation-counts", 10, "a read round takes the answer to the round before", new OldConfirmation()),
+        CreateRuleMutant("confirmation-of-other-ballot", 10, "confirmations of an older ballot count", new ConfirmationOfOther()),
+        CreateRuleMutant("unheard-clock-runs-on", 11, "the clock of a leader without a quorum keeps running", new UnheardStamps()),
+        CreateRuleMutant("log-time-runs-ahead", 12, "a new leader starts ahead of the log's time", new LogTimeAhead()),
+        CreateRuleMutant("vote-before-durable", 15, "a vote is sent before it is on disk", new VoteEarly()),
         new(
             "ack-before-chosen",
             15,
@@ -77,20 +77,20 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
             "a snapshot is installed after its first piece",
             new Defects { InstallsPart = true, SafetyOnly = true }
         ),
-        Rule("truncates-unchosen", 25, "the log is truncated beyond what is chosen", new TruncatesUnchosen()),
+        CreateRuleMutant("truncates-unchosen", 25, "the log is truncated beyond what is chosen", new TruncatesUnchosen()),
         new(
             "cut-before-snapshot-durable",
             25,
             "the log is truncated when a snapshot begins",
             new Defects { CutBeforeDurable = true, SafetyOnly = true }
         ),
-        Rule(
+        CreateRuleMutant(
             "watermark-skips-gap",
             25,
             "the watermark passes a slot because the next has its quorum",
             new WatermarkSkips()
         ),
-        Rule("part-of-promise-is-enough", 25, "one part of a promise counts as the whole", new PartIsEnough()),
+        CreateRuleMutant("part-of-promise-is-enough", 25, "one part of a promise counts as the whole", new PartIsEnough()),
         new(
             "old-snapshot-wins",
             26,
@@ -109,23 +109,23 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
             "a node that lost records does not say so",
             new Defects { HidesLoss = true, SafetyOnly = true }
         ),
-        Rule(
+        CreateRuleMutant(
             "forgetful-learns-nothing",
             27,
             "a forgetful node votes before it has learned what others voted for",
             new LearnsNothing()
         ),
-        Rule("majority-vouches-for-forgetful", 27, "a forgetful node asks a majority only", new MajorityVouches()),
-        Rule("promise-before-durable", 28, "a promise is sent before it is on disk", new PromiseEarly()),
-        Rule("cuts-votes", 28, "votes after the base are deleted with what was before it", new CutsVotes()),
+        CreateRuleMutant("majority-vouches-for-forgetful", 27, "a forgetful node asks a majority only", new MajorityVouches()),
+        CreateRuleMutant("promise-before-durable", 28, "a promise is sent before it is on disk", new PromiseEarly()),
+        CreateRuleMutant("cuts-votes", 28, "votes after the base are deleted with what was before it", new CutsVotes()),
         new(
             "base-loses-promise",
             29,
             "the base record omits the promise",
             new Defects { BaseWithoutPromise = true, SafetyOnly = true }
         ),
-        Rule("reports-cut-log", 30, "a promise stays silent about slots that were cut", new ReportsCutLog()),
-        Rule("first-vote-not-reported", 30, "a promise omits the first vote above the watermark", new FirstVoteKept()),
+        CreateRuleMutant("reports-cut-log", 30, "a promise stays silent about slots that were cut", new ReportsCutLog()),
+        CreateRuleMutant("first-vote-not-reported", 30, "a promise omits the first vote above the watermark", new FirstVoteKept()),
         new(
             "write-error-ignored",
             31,
@@ -133,57 +133,57 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
             new Defects { WriteErrorIgnored = true, SafetyOnly = true }
         ),
         new("no-session-dedup", 33, "a repeated request is applied again", new Defects { NoSessionDedup = true }),
-        Rule("governs-at-once", 35, "a configuration governs from the next slot on", new GovernsAtOnce()),
-        Rule(
+        CreateRuleMutant("governs-at-once", 35, "a configuration governs from the next slot on", new GovernsAtOnce()),
+        CreateRuleMutant(
             "prepares-newest-only",
             35,
             "phase 1 asks a quorum of the newest configuration only",
             new PreparesNewest()
         ),
-        Rule(
+        CreateRuleMutant(
             "leads-without-a-vote",
             35,
             "a node leads without a vote in every configuration of the suffix",
             new LeadsOutside()
         ),
-        Rule(
+        CreateRuleMutant(
             "prepares-oldest-only",
             35,
             "phase 1 asks a quorum of the configuration of the first slot only",
             new PreparesOldest()
         ),
-        Rule("two-changes-at-once", 35, "a change is made before the one before it governs", new TwoChanges()),
-        Rule(
+        CreateRuleMutant("two-changes-at-once", 35, "a change is made before the one before it governs", new TwoChanges()),
+        CreateRuleMutant(
             "changes-before-own-entry",
             35,
             "a new leader makes a change before an own entry is chosen",
             new ChangesFirst()
         ),
-        Rule("proposes-beyond-alpha", 36, "slots are proposed whose voters are not decided", new BeyondAlpha()),
-        Rule(
+        CreateRuleMutant("proposes-beyond-alpha", 36, "slots are proposed whose voters are not decided", new BeyondAlpha()),
+        CreateRuleMutant(
             "void-change-applied",
             36,
             "of two successors of one configuration the second takes effect too",
             new VoidApplied()
         ),
-        Rule("promotes-laggard", 37, "a node gets a vote before it has caught up", new PromotesLaggard()),
+        CreateRuleMutant("promotes-laggard", 37, "a node gets a vote before it has caught up", new PromotesLaggard()),
         new(
             "leaves-at-once",
             37,
             "a removed node stops as soon as it knows",
             new Defects { Rules = new LeavesAtOnce() }
         ),
-        Rule("unadmitted-votes", 38, "a node takes part before it is admitted", new UnadmittedVotes()),
-        Rule("one-vouches", 38, "one vouching member is enough", new OneVouches()),
-        Rule("accepts-other-incarnation", 38, "another incarnation counts as the same node", new OtherIncarnation()),
-        Rule("strangers-vouch", 38, "a node vouches for a voter that it never met", new StrangersVouch()),
-        Rule(
+        CreateRuleMutant("unadmitted-votes", 38, "a node takes part before it is admitted", new UnadmittedVotes()),
+        CreateRuleMutant("one-vouches", 38, "one vouching member is enough", new OneVouches()),
+        CreateRuleMutant("accepts-other-incarnation", 38, "another incarnation counts as the same node", new OtherIncarnation()),
+        CreateRuleMutant("strangers-vouch", 38, "a node vouches for a voter that it never met", new StrangersVouch()),
+        CreateRuleMutant(
             "stamps-unheard",
             11,
             "a leader without a quorum stamps values with the time at which its clock stood still",
             new StampsStandingStill()
         ),
-        Rule(
+        CreateRuleMutant(
             "old-welcome-counts",
             4,
             "a forgetful node accepts an answer to an earlier introduction",
@@ -195,9 +195,9 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
             "a node votes again under its identity after losing its disk",
             new Defects { JournalLostAtRestart = true }
         ),
-        Rule("accepts-anything", 43, "a promise does not void older ballots", new AcceptsAnything()),
-        Rule("vote-of-other-ballot-counts", 43, "votes given to other ballots count", new VoteOfOther()),
-        Rule("applies-twice", 46, "a slot fetched twice is applied twice", new AppliesTwice()),
+        CreateRuleMutant("accepts-anything", 43, "a promise does not void older ballots", new AcceptsAnything()),
+        CreateRuleMutant("vote-of-other-ballot-counts", 43, "votes given to other ballots count", new VoteOfOther()),
+        CreateRuleMutant("applies-twice", 46, "a slot fetched twice is applied twice", new AppliesTwice()),
         new(
             "torn-write-skipped",
             48,
@@ -267,6 +267,6 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
             _ => "",
         };
 
-    private static Mutant Rule(string name, int row, string what, SafetyRules rules) =>
+    private static Mutant CreateRuleMutant(string name, int row, string what, SafetyRules rules) =>
         new(name, row, what, new Defects { Rules = rules, SafetyOnly = true });
 }

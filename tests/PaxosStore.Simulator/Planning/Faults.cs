@@ -107,16 +107,16 @@ internal static class Faults
         switch (schedule)
         {
             case Schedule.Swizzle:
-                Swizzle(r, nodes, end, faults);
+                AddSwizzleFaults(r, nodes, end, faults);
                 break;
             case Schedule.HuntLeader:
-                HuntLeader(r, end, faults);
+                AddHuntLeaderFaults(r, end, faults);
                 break;
             case Schedule.Comeback:
-                Comeback(r, nodes, end, faults);
+                AddComebackFaults(r, nodes, end, faults);
                 break;
             case Schedule.Stutter:
-                Stutter(r, nodes, end, faults);
+                AddStutterFaults(r, nodes, end, faults);
                 break;
         }
 
@@ -167,7 +167,7 @@ internal static class Faults
     }
 
     /// <summary>Adds faults that take nodes down in one random order and bring them back in another.</summary>
-    private static void Swizzle(SplitMix r, int nodes, long end, List<Fault> faults)
+    private static void AddSwizzleFaults(SplitMix r, int nodes, long end, List<Fault> faults)
     {
         var begin = r.Below((int)end / 2);
         for (var i = 0; i < nodes; i++)
@@ -192,7 +192,7 @@ internal static class Faults
     }
 
     /// <summary>Adds faults that repeatedly hit the current leader.</summary>
-    private static void HuntLeader(SplitMix r, long end, List<Fault> faults)
+    private static void AddHuntLeaderFaults(SplitMix r, long end, List<Fault> faults)
     {
         FaultKind[] kinds =
         [
@@ -223,7 +223,7 @@ internal static class Faults
     /// Pauses and isolates the leader. The other nodes, sometimes after a partition of their own, elect a new leader.
     /// The old leader then resumes, unaware that it was replaced.
     /// </summary>
-    private static void Comeback(SplitMix r, int nodes, long end, List<Fault> faults)
+    private static void AddComebackFaults(SplitMix r, int nodes, long end, List<Fault> faults)
     {
         for (long at = 3 * ElectionTimeout / 2; at < end; at += 6 * ElectionTimeout)
         {
@@ -251,7 +251,7 @@ internal static class Faults
     /// Cuts all links briefly, so that the leader steps down. The same node may be re-elected while messages from its
     /// previous ballot are in flight. The new leader is then paused and isolated.
     /// </summary>
-    private static void Stutter(SplitMix r, int nodes, long end, List<Fault> faults)
+    private static void AddStutterFaults(SplitMix r, int nodes, long end, List<Fault> faults)
     {
         for (long at = 2 * ElectionTimeout; at < end; at += 7 * ElectionTimeout)
         {
@@ -272,7 +272,7 @@ internal static class Faults
     /// Isolates the leader and a neighbour until about when the leader steps down. When the next leader starts, the old
     /// proposals lack a quorum and the neighbour's votes are still in flight.
     /// </summary>
-    public static IEnumerable<Fault> OfCorners(SplitMix r, long end)
+    public static IEnumerable<Fault> DrawCornerCaseFaults(SplitMix r, long end)
     {
         for (var at = ElectionTimeout * 3 / 2; at < end; at += ElectionTimeout * 3)
         {
@@ -288,7 +288,7 @@ internal static class Faults
     }
 
     /// <summary>Generates additional random faults for an extended run, on all nodes.</summary>
-    public static IEnumerable<Fault> More(SplitMix r, int nodes, long from, long end)
+    public static IEnumerable<Fault> DrawAdditionalFaults(SplitMix r, int nodes, long from, long end)
     {
         var count = r.Below(8);
         for (var i = 0; i < count; i++)
@@ -298,7 +298,7 @@ internal static class Faults
     }
 
     /// <summary>Damages one node's journal repeatedly.</summary>
-    public static IEnumerable<Fault> OfBadDisk(SplitMix r, int nodes, long end)
+    public static IEnumerable<Fault> DrawBadDiskFaults(SplitMix r, int nodes, long end)
     {
         var node = r.Below(nodes);
         for (var at = ElectionTimeout * 2; at < end; at += ElectionTimeout + r.Below(3 * (int)ElectionTimeout))
@@ -308,7 +308,7 @@ internal static class Faults
     }
 
     /// <summary>Damages journals and snapshots, and wipes disks.</summary>
-    public static IEnumerable<Fault> OfStorage(SplitMix r, int nodes, long end, bool wipes)
+    public static IEnumerable<Fault> DrawStorageFaults(SplitMix r, int nodes, long end, bool wipes)
     {
         var count = 1 + r.Below(4);
         for (var i = 0; i < count; i++)

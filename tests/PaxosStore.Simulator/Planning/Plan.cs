@@ -41,7 +41,7 @@ internal sealed record Plan
     public required Extras Extras { get; init; }
 
     /// <summary>Gets the client steps of a whole-store run, or null in a protocol-only run.</summary>
-    public List<Whole.Step>? Steps { get; init; }
+    public List<FullSystem.Step>? Steps { get; init; }
 
     /// <summary>Gets the number of nodes at the beginning.</summary>
     public int FirstNodes => Voters + NonVoting;
@@ -95,22 +95,22 @@ internal sealed record Plan
         var end = plan.FaultsEnd + extras.Longer;
         if (extras.Longer > 0)
         {
-            plan.Faults.AddRange(Simulator.Faults.More(r, plan.FirstNodes + extras.Spares, usualEnd / 2, end));
+            plan.Faults.AddRange(Simulator.Faults.DrawAdditionalFaults(r, plan.FirstNodes + extras.Spares, usualEnd / 2, end));
         }
 
         if (corners)
         {
-            plan = plan with { Faults = [.. Simulator.Faults.OfCorners(r, end)] };
+            plan = plan with { Faults = [.. Simulator.Faults.DrawCornerCaseFaults(r, end)] };
         }
 
         if (extras is { Storage: true, Relapses: true })
         {
-            plan.Faults.AddRange(Simulator.Faults.OfBadDisk(r, plan.FirstNodes, end));
+            plan.Faults.AddRange(Simulator.Faults.DrawBadDiskFaults(r, plan.FirstNodes, end));
             plan = plan with { Tail = 0.2, TailMean = 3 * ElectionTimeout };
         }
         else if (extras.Storage)
         {
-            plan.Faults.AddRange(Simulator.Faults.OfStorage(r, plan.FirstNodes + extras.Spares, end, wipes: true));
+            plan.Faults.AddRange(Simulator.Faults.DrawStorageFaults(r, plan.FirstNodes + extras.Spares, end, wipes: true));
         }
 
         if (extras.Longer > 0 || extras.Storage)
@@ -146,13 +146,13 @@ internal sealed record Plan
     /// Creates the whole-store plan for a seed. Runs are longer so that leases can expire, and snapshot pieces are
     /// larger.
     /// </summary>
-    public static Plan WholeFromSeed(ulong seed)
+    public static Plan FullSystemFromSeed(ulong seed)
     {
         var plan = FromSeed(seed);
         var r = new SplitMix(Mix(seed, 40));
         var usualEnd = plan.FaultsEnd;
         var end = plan.FaultsEnd + 500_000 + r.Below(1_500_000);
-        var faults = plan.Faults.Concat(Simulator.Faults.More(r, plan.Nodes, usualEnd / 2, end)).OrderBy(f => f.At);
+        var faults = plan.Faults.Concat(Simulator.Faults.DrawAdditionalFaults(r, plan.Nodes, usualEnd / 2, end)).OrderBy(f => f.At);
         plan = plan with
         {
             FaultsEnd = end,
@@ -161,7 +161,7 @@ internal sealed record Plan
             Extras = plan.Extras with { PieceBytes = Pick(r, 300, 1_000, 4_000) },
             Options = plan.Options with { MaxBatchBytes = Pick(r, 1 << 20, 1 << 20, 400, 60) },
         };
-        return plan with { Steps = Whole.Steps.Draw(r, plan) };
+        return plan with { Steps = FullSystem.Steps.Draw(r, plan) };
     }
 
     private static Plan DrawUsual(ulong seed)

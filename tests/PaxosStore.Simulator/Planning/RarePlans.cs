@@ -28,8 +28,8 @@ internal static class RarePlans
             Duplicate = 0,
             Tail = 0,
             Core = (1 << voters) - 1,
-            Extras = Quiet(voters) with { Storage = forgets },
-            Faults = [.. forgets ? OfLostPeerRecords(r) : OfStaleStamp(r)],
+            Extras = CreateQuietExtras(voters) with { Storage = forgets },
+            Faults = [.. forgets ? DrawLostPeerRecordFaults(r) : DrawStaleStampFaults(r)],
         };
     }
 
@@ -37,7 +37,7 @@ internal static class RarePlans
     /// Makes two founding members lose their records of peer incarnations. A third then loses its disk, while a member
     /// that still has its record is isolated.
     /// </summary>
-    private static IEnumerable<Fault> OfLostPeerRecords(SplitMix r)
+    private static IEnumerable<Fault> DrawLostPeerRecordFaults(SplitMix r)
     {
         int[] order = [0, 1, 2, 3, 4];
         for (var i = order.Length - 1; i > 0; i--)
@@ -64,7 +64,7 @@ internal static class RarePlans
     /// The old leader resumes and votes for its own proposal. The successor is then paused, and the next leader adopts
     /// that vote.
     /// </summary>
-    private static IEnumerable<Fault> OfStaleStamp(SplitMix r)
+    private static IEnumerable<Fault> DrawStaleStampFaults(SplitMix r)
     {
         var asleep = 2L * ElectionTimeout;
         var awake = asleep + ((6 + r.Below(3)) * (long)ElectionTimeout);
@@ -81,7 +81,7 @@ internal static class RarePlans
         yield return new Fault(awake + r.Below(ElectionTimeout), FaultKind.Pause, -1, -1, 4L * ElectionTimeout, 0);
     }
 
-    private static Extras Quiet(int nodes) =>
+    private static Extras CreateQuietExtras(int nodes) =>
         new()
         {
             Churn = Churn.None,

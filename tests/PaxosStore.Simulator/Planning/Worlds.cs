@@ -19,8 +19,8 @@ internal interface INodeState
     /// <summary>Resets the state for a new process, which has applied nothing.</summary>
     void Reset();
 
-    /// <summary>Applies the next slot, and reports every request that takes effect to the judge.</summary>
-    void Apply(ChosenValue chosen, Judge judge);
+    /// <summary>Applies the next slot, and reports every request that takes effect to the checker.</summary>
+    void Apply(ChosenValue chosen, ProtocolChecker checker);
 
     /// <summary>Returns whether a snapshot is due, given the number of slots since the last one.</summary>
     bool WantsSnapshot(int slots);

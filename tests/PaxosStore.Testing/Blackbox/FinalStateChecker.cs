@@ -30,7 +30,7 @@ internal sealed class FinalStateChecker(
     {
         var client = context.Cluster.Clients[0];
         if (
-            !await UntilAsync(async () =>
+            !await WaitUntilAsync(async () =>
                 (
                     await client.Lease.LeaseLeasesAsync(
                         new LeaseLeasesRequest(),
@@ -79,14 +79,14 @@ internal sealed class FinalStateChecker(
         var caughtUp = new List<NodeClient>();
         foreach (var node in context.Cluster.Clients)
         {
-            if (!await UntilAsync(async () => (await StateAsync(node)).Header.Revision >= revision))
+            if (!await WaitUntilAsync(async () => (await ReadStateAsync(node)).Header.Revision >= revision))
             {
                 findings.Add($"liveness: {node.Name} is not at revision {revision} after {Timeout.TotalSeconds} s");
                 continue;
             }
 
             caughtUp.Add(node);
-            CompareState(node.Name, await StateAsync(node), state);
+            CompareState(node.Name, await ReadStateAsync(node), state);
         }
 
         await CompareHashesAsync(caughtUp, revision);
@@ -99,7 +99,7 @@ internal sealed class FinalStateChecker(
     private async Task CompareHashesAsync(List<NodeClient> nodes, long revision)
     {
         NodeHash[] hashes = [];
-        if (!await UntilAsync(async () => NodeHash.AreComparable(hashes = await Task.WhenAll(nodes.Select(HashAsync)))))
+        if (!await WaitUntilAsync(async () => NodeHash.AreComparable(hashes = await Task.WhenAll(nodes.Select(HashAsync)))))
         {
             findings.Add(
                 $"liveness: the nodes have different compact revisions after {Timeout.TotalSeconds} s: "
@@ -144,7 +144,7 @@ internal sealed class FinalStateChecker(
         }
     }
 
-    private static async Task<RangeResponse> StateAsync(NodeClient node) =>
+    private static async Task<RangeResponse> ReadStateAsync(NodeClient node) =>
         await node.Kv.RangeAsync(
             new RangeRequest
             {
@@ -155,7 +155,7 @@ internal sealed class FinalStateChecker(
             deadline: NodeClient.Within(CallTimeout)
         );
 
-    private static async Task<bool> UntilAsync(Func<Task<bool>> holds)
+    private static async Task<bool> WaitUntilAsync(Func<Task<bool>> holds)
     {
         var end = HistoryRecorder.Now + (long)Timeout.TotalNanoseconds;
         while (true)

@@ -37,7 +37,7 @@ internal static class PlanGenerator
         var nodes = random.Next(4) == 0 ? 5 : 3;
         var faulty = 4 + random.NextDouble() * 8;
         var count = random.Next(1, 5);
-        var faults = Enumerable.Range(0, count).Select(_ => Fault(random, faulty)).OrderBy(f => f.At).ToArray();
+        var faults = Enumerable.Range(0, count).Select(_ => DrawFault(random, faulty)).OrderBy(f => f.At).ToArray();
         return new RunPlan
         {
             Seed = seed,
@@ -60,7 +60,7 @@ internal static class PlanGenerator
     private static bool IsDiskFault(PlannedFault fault) =>
         fault.Kind == "kill-at-sync" || fault.Kind.Contains("disk", StringComparison.Ordinal);
 
-    private static PlannedFault Fault(Random random, double faulty)
+    private static PlannedFault DrawFault(Random random, double faulty)
     {
         var at = Math.Round(random.NextDouble() * faulty * 0.6, 1);
         double Duration(double min, double max) => Math.Round(min + random.NextDouble() * (max - min), 1);

@@ -62,8 +62,8 @@ public sealed record RunOptions
     public double MinRate { get; init; } = 100;
 
     /// <summary>
-    /// Returns the minimum rate for a plan. It is lower with more nodes or a shifted clock, because all nodes share one
-    /// machine and libfaketime is slow.
+    /// Returns the minimum rate for a plan. The rate is lower with more nodes or a shifted clock, because all nodes
+    /// share one machine and libfaketime is slow.
     /// </summary>
     public double MinRateOf(RunPlan plan) => MinRate * 3 / plan.Nodes / (plan.ClockNode is null ? 1 : 2);
 

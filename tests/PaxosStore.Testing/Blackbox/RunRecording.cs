@@ -45,7 +45,7 @@ internal sealed class RunRecording(
         var log = Dumps[0].Log;
         return Dumps
             .Skip(1)
-            .Select(d => Difference(d.Node, d.Log, log))
+            .Select(d => FindDifference(d.Node, d.Log, log))
             .OfType<string>()
             .Concat(Check(operations, log, Subscriptions, logRecorder.SeenAt()));
     }
@@ -97,7 +97,7 @@ internal sealed class RunRecording(
     private static IEnumerable<string> Named(string checker, Verdict verdict) =>
         verdict.Violations.Select(v => $"{checker}: {v}");
 
-    private static string? Difference(string node, LogDump log, LogDump other)
+    private static string? FindDifference(string node, LogDump log, LogDump other)
     {
         var difference = log.Changes.Zip(other.Changes).FirstOrDefault(p => p.First != p.Second);
         return

@@ -10,7 +10,7 @@ internal static class SocketOwners
     public static NodeProcess? Of(int port, IEnumerable<NodeProcess> nodes)
     {
         string[] tables = ["/proc/net/tcp", "/proc/net/tcp6"];
-        var link = tables.Select(t => Inode(t, port)).FirstOrDefault(i => i is not null);
+        var link = tables.Select(t => FindInode(t, port)).FirstOrDefault(i => i is not null);
         return link is null ? null : nodes.FirstOrDefault(n => n.IsRunning && Holds(n.Pid, $"socket:[{link}]"));
     }
 
@@ -18,7 +18,7 @@ internal static class SocketOwners
     /// Returns the inode of a socket. The second column of the table is the local address as hexadecimal host:port, the
     /// tenth the inode.
     /// </summary>
-    private static string? Inode(string table, int port)
+    private static string? FindInode(string table, int port)
     {
         if (!File.Exists(table))
         {
@@ -37,7 +37,7 @@ internal static class SocketOwners
     {
         try
         {
-            return Directory.EnumerateFiles($"/proc/{pid}/fd").Any(f => Target(f) == socket);
+            return Directory.EnumerateFiles($"/proc/{pid}/fd").Any(f => ReadLinkTarget(f) == socket);
         }
         catch (IOException)
         {
@@ -45,7 +45,7 @@ internal static class SocketOwners
         }
     }
 
-    private static string? Target(string file)
+    private static string? ReadLinkTarget(string file)
     {
         try
         {

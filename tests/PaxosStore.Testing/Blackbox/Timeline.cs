@@ -41,7 +41,7 @@ internal static class Timeline
             marks.Select(m => m.To).DefaultIfEmpty(0).Max()
         );
         double X(long time) => Left + (time - begin) / 1e9 * PixelsPerSecond;
-        var lanes = Lanes(operations);
+        var lanes = AssignLanes(operations);
         var bands = marks.OrderBy(m => m.From).ToArray();
         var top = 30 + bands.Length * LaneHeight;
         var height = top + (lanes.Count + 1) * LaneHeight + 20;
@@ -78,14 +78,14 @@ internal static class Timeline
         }
 
         svg.Append("</svg>");
-        return Page(outcome, svg.ToString());
+        return RenderPage(outcome, svg.ToString());
     }
 
     /// <summary>
     /// Puts clients that do not overlap in time into one lane, because a client gets a new number after an unknown
     /// outcome.
     /// </summary>
-    private static Dictionary<int, List<Operation>> Lanes(IReadOnlyList<Operation> operations)
+    private static Dictionary<int, List<Operation>> AssignLanes(IReadOnlyList<Operation> operations)
     {
         var lanes = new Dictionary<int, List<Operation>>();
         var free = new List<long>();
@@ -157,7 +157,7 @@ internal static class Timeline
         }
     }
 
-    private static string Page(RunOutcome outcome, string svg)
+    private static string RenderPage(RunOutcome outcome, string svg)
     {
         var page = new StringBuilder();
         page.Append(

@@ -52,9 +52,9 @@ internal sealed class WatchClient
     private readonly CancellationToken _stop;
     private readonly int _id;
     private readonly List<Subscription> _subscriptions = [];
-    private long _next = 2;
+    private long _nextRevision = 2;
     private long _eventCount;
-    private long _covered;
+    private long _coveredRevision;
     private volatile bool _finishing;
 
     public WatchClient(
@@ -86,7 +86,7 @@ internal sealed class WatchClient
     public long EventCount => Interlocked.Read(ref _eventCount);
 
     /// <summary>Gets the revision up to which the client has received all events.</summary>
-    public long Covered => Interlocked.Read(ref _covered);
+    public long Covered => Interlocked.Read(ref _coveredRevision);
 
     /// <summary>
     /// Gets a value indicating whether the client must have received all events by the end of the run.
@@ -105,7 +105,7 @@ internal sealed class WatchClient
     private async Task RunAsync()
     {
         using var connections = new Connections(_cluster);
-        var start = _next;
+        var start = _nextRevision;
         while (!_stop.IsCancellationRequested)
         {
             if (_options.StartsAtRandomRevision)
@@ -126,7 +126,7 @@ internal sealed class WatchClient
                 await Task.WhenAny(Task.Delay(RetryDelay, _stop));
             }
 
-            start = _next;
+            start = _nextRevision;
         }
     }
 
@@ -135,7 +135,7 @@ internal sealed class WatchClient
     {
         _subscriptions.Add(NewSubscription());
         var known = _logRecorder.Contiguous;
-        return _next = _random.Next(3) switch
+        return _nextRevision = _random.Next(3) switch
         {
             0 => 0,
             1 => Math.Max(2, known - _random.Next(300)),
@@ -241,7 +241,7 @@ internal sealed class WatchClient
         switch (reply.Kind)
         {
             case WatchReplyKind.Created:
-                _next = stream.Start == 0 ? reply.Revision + 1 : stream.Start;
+                _nextRevision = stream.Start == 0 ? reply.Revision + 1 : stream.Start;
                 break;
             case WatchReplyKind.Events:
                 Interlocked.Add(ref _eventCount, reply.Events.Count);
@@ -251,21 +251,21 @@ internal sealed class WatchClient
                 }
 
                 // After a fragment, the next stream asks for the whole revision again.
-                _next = Math.Max(_next, reply.Events[^1].Revision + (reply.IsFragment ? 0 : 1));
-                Cover(_next - 1);
+                _nextRevision = Math.Max(_nextRevision, reply.Events[^1].Revision + (reply.IsFragment ? 0 : 1));
+                Cover(_nextRevision - 1);
                 break;
             case WatchReplyKind.Progress:
                 Cover(reply.Revision);
                 break;
             case WatchReplyKind.Canceled:
-                _next = Math.Max(_next, reply.CompactRevision);
+                _nextRevision = Math.Max(_nextRevision, reply.CompactRevision);
                 return false;
         }
 
         return true;
     }
 
-    private void Cover(long revision) => Interlocked.Exchange(ref _covered, Math.Max(_covered, revision));
+    private void Cover(long revision) => Interlocked.Exchange(ref _coveredRevision, Math.Max(_coveredRevision, revision));
 
     private static WatchReply Translate(WatchResponse response)
     {

@@ -48,8 +48,8 @@ public sealed class RevisionChecker
             }
 
             previous = change.Revision;
-            Bucket(_byRevision, change.Revision).Add(change);
-            Bucket(_byKey, change.Key).Add(change);
+            GetBucket(_byRevision, change.Revision).Add(change);
+            GetBucket(_byKey, change.Key).Add(change);
             if (change.Value is { } value && !_byValue.TryAdd(value, change))
             {
                 _violations.Add(
@@ -95,7 +95,7 @@ public sealed class RevisionChecker
             var held = ValueAt(operation.Key, operation.Revision);
             AddViolation(
                 operation,
-                $"read {Show(operation.Seen)} at revision {operation.Revision}, the log holds {Show(held)}"
+                $"read {Format(operation.Seen)} at revision {operation.Revision}, the log holds {Format(held)}"
             );
         }
 
@@ -141,7 +141,7 @@ public sealed class RevisionChecker
         {
             AddViolation(
                 operation,
-                $"deleted {Show(operation.Seen)} at revision {operation.Revision}, the log held {Show(before)}"
+                $"deleted {Format(operation.Seen)} at revision {operation.Revision}, the log held {Format(before)}"
             );
         }
     }
@@ -172,8 +172,8 @@ public sealed class RevisionChecker
         {
             AddViolation(
                 operation,
-                $"compared with {Show(operation.Expected)} at revision {at} and received "
-                    + $"{operation.Succeeded}, the log held {Show(held)}"
+                $"compared with {Format(operation.Expected)} at revision {at} and received "
+                    + $"{operation.Succeeded}, the log held {Format(held)}"
             );
         }
     }
@@ -284,7 +284,7 @@ public sealed class RevisionChecker
         };
         if (!fits)
         {
-            AddViolation(author, $"with an unknown outcome left [{string.Join(", ", changes)}] over {Show(before)}");
+            AddViolation(author, $"with an unknown outcome left [{string.Join(", ", changes)}] over {Format(before)}");
         }
     }
 
@@ -316,9 +316,9 @@ public sealed class RevisionChecker
     private void AddViolation(Operation o, string what) =>
         _violations.Add($"operation {o.Id} (client {o.Client} at {o.Node}: {o.Kind} {o.Key} {o.Value}): {what}");
 
-    private static string Show(string? value) => value ?? "nothing";
+    private static string Format(string? value) => value ?? "nothing";
 
-    private static List<KeyChange> Bucket<TKey>(Dictionary<TKey, List<KeyChange>> index, TKey key)
+    private static List<KeyChange> GetBucket<TKey>(Dictionary<TKey, List<KeyChange>> index, TKey key)
         where TKey : notnull
     {
         if (!index.TryGetValue(key, out var bucket))

@@ -26,7 +26,7 @@ public sealed class WatchChecker
     private readonly Subscription _subscription;
     private readonly Replay _replay;
     private readonly IReadOnlyList<Compaction> _compactions;
-    private readonly SeenEvent[] _wanted;
+    private readonly SeenEvent[] _expectedEvents;
     private readonly Dictionary<(long Revision, string Key), int> _position = [];
     private readonly HashSet<int> _missing = [];
     private readonly List<string> _violations = [];
@@ -41,10 +41,10 @@ public sealed class WatchChecker
         _compactions = compactions;
         _subscription = subscription;
         _replay = replay;
-        _wanted = [.. replay.Events.Where(e => subscription.Wants(e.Change))];
-        for (var i = 0; i < _wanted.Length; i++)
+        _expectedEvents = [.. replay.Events.Where(e => subscription.Wants(e.Change))];
+        for (var i = 0; i < _expectedEvents.Length; i++)
         {
-            _position[(_wanted[i].Revision, _wanted[i].Key)] = i;
+            _position[(_expectedEvents[i].Revision, _expectedEvents[i].Key)] = i;
         }
     }
 
@@ -97,11 +97,11 @@ public sealed class WatchChecker
             }
         }
 
-        if (_subscription.ToTheEnd && _next < _wanted.Length)
+        if (_subscription.ToTheEnd && _next < _expectedEvents.Length)
         {
             AddViolation(
                 "reliable",
-                $"{_wanted.Length - _next} events were never received, the first is {_wanted[_next].Change}"
+                $"{_expectedEvents.Length - _next} events were never received, the first is {_expectedEvents[_next].Change}"
             );
         }
 
@@ -109,7 +109,7 @@ public sealed class WatchChecker
     }
 
     /// <summary>
-    /// Begins a stream. If the one before it ended within a revision, this one repeats the whole revision.
+    /// Begins a stream. If the previous stream ended within a revision, the new stream repeats the whole revision.
     /// </summary>
     private void Begin(bool first)
     {
@@ -121,12 +121,12 @@ public sealed class WatchChecker
         }
 
         _start = _stream.Start == 0 ? created!.Revision + 1 : _stream.Start;
-        var position = Array.FindIndex(_wanted, e => e.Revision >= _start) is var found and >= 0
+        var position = Array.FindIndex(_expectedEvents, e => e.Revision >= _start) is var found and >= 0
             ? found
-            : _wanted.Length;
+            : _expectedEvents.Length;
         if (!first && position > _next)
         {
-            AddViolation("resumable", $"the harness left out {_wanted[_next].Change} itself");
+            AddViolation("resumable", $"the harness left out {_expectedEvents[_next].Change} itself");
         }
 
         _next = position;
@@ -183,7 +183,7 @@ public sealed class WatchChecker
             AddViolation("bookmarkable", $"received {e.Change} after a progress notification for {_lastProgress}");
         }
 
-        if (!_position.TryGetValue((e.Revision, e.Key), out var position) || _wanted[position].Value != e.Value)
+        if (!_position.TryGetValue((e.Revision, e.Key), out var position) || _expectedEvents[position].Value != e.Value)
         {
             AddViolation("false", $"received {e.Change}, which is not in the log");
         }
@@ -212,13 +212,13 @@ public sealed class WatchChecker
         {
             AddViolation(
                 _lastRevision == 0 ? "resumable" : "reliable",
-                $"received {e.Change} without {_wanted[_next].Change} (lost {position - _next}) before it"
+                $"received {e.Change} without {_expectedEvents[_next].Change} (lost {position - _next}) before it"
             );
             _missing.UnionWith(Enumerable.Range(_next, position - _next));
         }
 
         _next = position + 1;
-        var expected = _wanted[position];
+        var expected = _expectedEvents[position];
         var previous = _subscription.WantsPrevious ? expected.Previous : null;
         if (e.Previous != previous && !(e.Previous is null && IsCompacted(e.Revision, time)))
         {
@@ -241,9 +241,9 @@ public sealed class WatchChecker
 
     private void CheckProgress(long revision)
     {
-        if (_next < _wanted.Length && _wanted[_next].Revision <= revision)
+        if (_next < _expectedEvents.Length && _expectedEvents[_next].Revision <= revision)
         {
-            AddViolation("bookmarkable", $"progress up to {revision}, but {_wanted[_next].Change} was not received");
+            AddViolation("bookmarkable", $"progress up to {revision}, but {_expectedEvents[_next].Change} was not received");
         }
 
         if (revision < Math.Max(_lastProgress, _start - 1))
@@ -276,7 +276,7 @@ public sealed class WatchChecker
             );
         }
 
-        while (_next < _wanted.Length && _wanted[_next].Revision < revision)
+        while (_next < _expectedEvents.Length && _expectedEvents[_next].Revision < revision)
         {
             _next++;
         }

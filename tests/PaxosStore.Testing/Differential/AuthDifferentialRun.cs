@@ -54,7 +54,8 @@ public sealed class AuthDifferentialRun
     }
 
     /// <summary>
-    /// Runs the comparison. It stops after a few differences, because later ones are usually caused by the first.
+    /// Runs the comparison. The run stops after a few differences, because the first difference usually causes the
+    /// rest.
     /// </summary>
     public async Task<Report> RunAsync(CancellationToken cancellation = default)
     {
@@ -72,7 +73,7 @@ public sealed class AuthDifferentialRun
         )
         {
             cancellation.ThrowIfCancellationRequested();
-            var operation = Next();
+            var operation = NextOperation();
             _report.Begin("Auth");
             await CompareAsync(operation, reference, tested);
         }
@@ -112,18 +113,18 @@ public sealed class AuthDifferentialRun
         }
     }
 
-    private Operation Next() =>
+    private Operation NextOperation() =>
         _random.Next(100) switch
         {
-            < 2 when !_enabled => Switch(enable: true),
-            < 30 when !_enabled => Switch(enable: true),
-            0 when _random.Next(4) == 0 => Switch(enable: false),
+            < 2 when !_enabled => ToggleAuth(enable: true),
+            < 30 when !_enabled => ToggleAuth(enable: true),
+            0 when _random.Next(4) == 0 => ToggleAuth(enable: false),
             < 8 => Authenticate(),
             < 40 => Manage(),
             _ => UseKeys(),
         };
 
-    private Operation Switch(bool enable)
+    private Operation ToggleAuth(bool enable)
     {
         var caller = enable ? Anonymous : RandomCaller();
         return new Operation(
@@ -132,8 +133,8 @@ public sealed class AuthDifferentialRun
             async (c, side) =>
             {
                 IMessage reply = enable
-                    ? await c.Auth.AuthEnableAsync(new AuthEnableRequest(), As(caller, side))
-                    : await c.Auth.AuthDisableAsync(new AuthDisableRequest(), As(caller, side));
+                    ? await c.Auth.AuthEnableAsync(new AuthEnableRequest(), CreateHeadersFor(caller, side))
+                    : await c.Auth.AuthDisableAsync(new AuthDisableRequest(), CreateHeadersFor(caller, side));
                 if (side == Side.Tested)
                 {
                     _enabled = enable;
@@ -273,7 +274,7 @@ public sealed class AuthDifferentialRun
                 _state.Leases.Add(grant.ID);
                 return Call(holder, grant, (c, q, m) => c.Lease.LeaseGrantAsync(q, m));
             default:
-                return Call(Known() ?? InvalidTokenUser, new LeaseRevokeRequest { ID = Lease() }, (c, q, m) =>
+                return Call(Known() ?? InvalidTokenUser, new LeaseRevokeRequest { ID = PickLease() }, (c, q, m) =>
                     c.Lease.LeaseRevokeAsync(q, m)
                 );
         }
@@ -290,7 +291,7 @@ public sealed class AuthDifferentialRun
         new(
             $"{typeof(TRequest).Name} as {caller}",
             request,
-            async (client, side) => await call(client, request, As(caller, side)),
+            async (client, side) => await call(client, request, CreateHeadersFor(caller, side)),
             normalize
         );
 
@@ -326,7 +327,7 @@ public sealed class AuthDifferentialRun
 
     // A user who has not signed in, or cannot, sends no token. While authentication is disabled, no user sends one,
     // because etcd 3.4 still refuses unknown tokens then.
-    private Metadata As(string caller, Side side)
+    private Metadata CreateHeadersFor(string caller, Side side)
     {
         if (!_enabled)
         {
@@ -365,7 +366,7 @@ public sealed class AuthDifferentialRun
             .OrderBy(_ => _random.Next())
             .FirstOrDefault();
 
-    private long Lease() => _state.Leases.Count == 0 ? 999 : _state.Leases[_random.Next(_state.Leases.Count)];
+    private long PickLease() => _state.Leases.Count == 0 ? 999 : _state.Leases[_random.Next(_state.Leases.Count)];
 
     private string Pick(string[] items) => items[_random.Next(items.Length)];
 

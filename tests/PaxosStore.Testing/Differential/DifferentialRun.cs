@@ -13,7 +13,8 @@ public sealed class DifferentialRun(string endpointA, string endpointB, int seed
     private const int MaxDifferences = 10;
 
     /// <summary>
-    /// Runs the comparison. It stops after a few differences, because later ones are usually caused by the first.
+    /// Runs the comparison. The run stops after a few differences, because the first difference usually causes the
+    /// rest.
     /// </summary>
     public async Task<Report> RunAsync(CancellationToken cancellation = default)
     {

@@ -48,7 +48,7 @@ public sealed partial class JsonApi(string endpoint)
         }
 
         using var reader = new StreamReader(await response.Content.ReadAsStreamAsync());
-        return answer with { Body = await LinesAsync(reader, lines) };
+        return answer with { Body = await ReadLinesAsync(reader, lines) };
     }
 
     /// <summary>Sends a GET request.</summary>
@@ -62,7 +62,7 @@ public sealed partial class JsonApi(string endpoint)
         );
     }
 
-    private static async Task<string> LinesAsync(StreamReader reader, int lines)
+    private static async Task<string> ReadLinesAsync(StreamReader reader, int lines)
     {
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(5));
         var read = new StringBuilder();

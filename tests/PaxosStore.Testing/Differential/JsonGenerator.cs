@@ -10,92 +10,92 @@ public sealed class JsonGenerator(Random random)
         random.Next(10) switch
         {
             < 4 => ("/v3/kv/put", Put()),
-            < 6 => ("/v3/kv/range", Range()),
+            < 6 => ("/v3/kv/range", GenerateRange()),
             6 => ("/v3/kv/deleterange", Delete()),
-            _ => ("/v3/kv/txn", Txn(depth: 0)),
+            _ => ("/v3/kv/txn", GenerateTxn(depth: 0)),
         };
 
     private string Put() =>
-        Object(("key", Key()), ("value", Bytes(random.Next(20))), Maybe(Name("prev_kv", "prevKv"), Flag()));
+        FormatObject(("key", GenerateKey()), ("value", Bytes(random.Next(20))), Maybe(FormatName("prev_kv", "prevKv"), GenerateFlag()));
 
-    private string Range() =>
-        Object(
-            ("key", Key()),
-            Maybe(Name("range_end", "rangeEnd"), Key()),
-            Maybe("limit", Number(random.Next(4))),
-            Maybe(Name("keys_only", "keysOnly"), Flag()),
-            Maybe(Name("count_only", "countOnly"), Flag()),
-            Maybe(Name("sort_order", "sortOrder"), Choice("NONE", "ASCEND", "DESCEND")),
-            Maybe("revision", Number(random.Next(30)))
+    private string GenerateRange() =>
+        FormatObject(
+            ("key", GenerateKey()),
+            Maybe(FormatName("range_end", "rangeEnd"), GenerateKey()),
+            Maybe("limit", GenerateNumber(random.Next(4))),
+            Maybe(FormatName("keys_only", "keysOnly"), GenerateFlag()),
+            Maybe(FormatName("count_only", "countOnly"), GenerateFlag()),
+            Maybe(FormatName("sort_order", "sortOrder"), GenerateChoice("NONE", "ASCEND", "DESCEND")),
+            Maybe("revision", GenerateNumber(random.Next(30)))
         );
 
     private string Delete() =>
-        Object(("key", Key()), Maybe(Name("range_end", "rangeEnd"), Key()), Maybe("prev_kv", Flag()));
+        FormatObject(("key", GenerateKey()), Maybe(FormatName("range_end", "rangeEnd"), GenerateKey()), Maybe("prev_kv", GenerateFlag()));
 
-    private string Txn(int depth) =>
-        Object(
-            Maybe("compare", List(Compare)),
-            Maybe("success", List(() => Operation(depth))),
-            Maybe("failure", List(() => Operation(depth)))
+    private string GenerateTxn(int depth) =>
+        FormatObject(
+            Maybe("compare", GenerateList(Compare)),
+            Maybe("success", GenerateList(() => GenerateOperation(depth))),
+            Maybe("failure", GenerateList(() => GenerateOperation(depth)))
         );
 
     private string Compare() =>
-        Object(
-            ("result", Choice("EQUAL", "GREATER", "LESS", "NOT_EQUAL")),
-            ("key", Key()),
+        FormatObject(
+            ("result", GenerateChoice("EQUAL", "GREATER", "LESS", "NOT_EQUAL")),
+            ("key", GenerateKey()),
             random.Next(3) switch
             {
-                0 => ("version", Number(random.Next(3))),
-                1 => (Name("mod_revision", "modRevision"), Number(random.Next(30))),
-                _ => (Name("create_revision", "createRevision"), Number(random.Next(30))),
+                0 => ("version", GenerateNumber(random.Next(3))),
+                1 => (FormatName("mod_revision", "modRevision"), GenerateNumber(random.Next(30))),
+                _ => (FormatName("create_revision", "createRevision"), GenerateNumber(random.Next(30))),
             },
-            ("target", Choice("VERSION", "CREATE", "MOD"))
+            ("target", GenerateChoice("VERSION", "CREATE", "MOD"))
         );
 
-    private string Operation(int depth) =>
+    private string GenerateOperation(int depth) =>
         random.Next(depth > 1 ? 3 : 4) switch
         {
-            0 => Object((Name("request_range", "requestRange"), Range())),
-            1 => Object((Name("request_put", "requestPut"), Put())),
-            2 => Object((Name("request_delete_range", "requestDeleteRange"), Delete())),
-            _ => Object((Name("request_txn", "requestTxn"), Txn(depth + 1))),
+            0 => FormatObject((FormatName("request_range", "requestRange"), GenerateRange())),
+            1 => FormatObject((FormatName("request_put", "requestPut"), Put())),
+            2 => FormatObject((FormatName("request_delete_range", "requestDeleteRange"), Delete())),
+            _ => FormatObject((FormatName("request_txn", "requestTxn"), GenerateTxn(depth + 1))),
         };
 
-    private string Object(params (string Name, string Value)[] fields)
+    private string FormatObject(params (string Name, string Value)[] fields)
     {
         var text = new StringBuilder("{");
         foreach (var (name, value) in fields.Where(field => field.Name.Length > 0))
         {
             if (text.Length > 1)
             {
-                text.Append(Blank()).Append(',');
+                text.Append(PickWhitespace()).Append(',');
             }
 
-            text.Append(Blank()).Append('"').Append(name).Append("\":").Append(Blank()).Append(value);
+            text.Append(PickWhitespace()).Append('"').Append(name).Append("\":").Append(PickWhitespace()).Append(value);
         }
 
-        return text.Append(Blank()).Append('}').ToString();
+        return text.Append(PickWhitespace()).Append('}').ToString();
     }
 
-    private string List(Func<string> item) =>
+    private string GenerateList(Func<string> item) =>
         "[" + string.Join(',', Enumerable.Range(0, random.Next(3)).Select(_ => item())) + "]";
 
     private (string Name, string Value) Maybe(string name, string value) =>
         random.Next(3) == 0 ? ("", "") : (name, random.Next(12) == 0 ? "null" : value);
 
-    private string Name(string proto, string camel) => random.Next(2) == 0 ? proto : camel;
+    private string FormatName(string proto, string camel) => random.Next(2) == 0 ? proto : camel;
 
-    private string Choice(params string[] names)
+    private string GenerateChoice(params string[] names)
     {
         var choice = random.Next(names.Length);
         return random.Next(2) == 0 ? $"\"{names[choice]}\"" : $"{choice}";
     }
 
-    private string Number(int value) => random.Next(2) == 0 ? $"{value}" : $"\"{value}\"";
+    private string GenerateNumber(int value) => random.Next(2) == 0 ? $"{value}" : $"\"{value}\"";
 
-    private string Flag() => random.Next(2) == 0 ? "true" : "false";
+    private string GenerateFlag() => random.Next(2) == 0 ? "true" : "false";
 
-    private string Key() => $"\"{Convert.ToBase64String([(byte)('a' + random.Next(5))])}\"";
+    private string GenerateKey() => $"\"{Convert.ToBase64String([(byte)('a' + random.Next(5))])}\"";
 
     private string Bytes(int length)
     {
@@ -104,5 +104,5 @@ public sealed class JsonGenerator(Random random)
         return $"\"{Convert.ToBase64String(bytes)}\"";
     }
 
-    private string Blank() => random.Next(8) == 0 ? " \n" : "";
+    private string PickWhitespace() => random.Next(8) == 0 ? " \n" : "";
 }

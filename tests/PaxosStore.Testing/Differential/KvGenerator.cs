@@ -88,12 +88,12 @@ internal sealed class KvGenerator(Random random, GeneratorState state)
         var request = new PutRequest
         {
             Key = Key(),
-            Value = Value(),
+            Value = PickValue(),
             PrevKv = Chance(30),
         };
         if (Chance(15))
         {
-            request.Lease = Lease();
+            request.Lease = PickLease();
         }
 
         if (Chance(8))
@@ -134,17 +134,17 @@ internal sealed class KvGenerator(Random random, GeneratorState state)
         var request = new TxnRequest();
         for (var n = random.Next(0, 4); n > 0; n--)
         {
-            request.Compare.Add(Condition());
+            request.Compare.Add(GenerateCondition());
         }
 
         for (var n = random.Next(0, 4); n > 0; n--)
         {
-            request.Success.Add(Op(depth));
+            request.Success.Add(GenerateOp(depth));
         }
 
         for (var n = random.Next(0, 4); n > 0; n--)
         {
-            request.Failure.Add(Op(depth));
+            request.Failure.Add(GenerateOp(depth));
         }
 
         if (depth == 0 && random.Next(300) == 0)
@@ -207,7 +207,7 @@ internal sealed class KvGenerator(Random random, GeneratorState state)
 
     internal bool Chance(int percent) => random.Next(100) < percent;
 
-    private ByteString Value() =>
+    private ByteString PickValue() =>
         random.Next(40) switch
         {
             0 => ByteString.Empty,
@@ -215,10 +215,10 @@ internal sealed class KvGenerator(Random random, GeneratorState state)
             _ => ByteString.CopyFromUtf8("v" + random.Next(0, 6)),
         };
 
-    private long Lease() =>
+    private long PickLease() =>
         Chance(5) || state.Leases.Count == 0 ? 999_999 : state.Leases[random.Next(state.Leases.Count)];
 
-    private Compare Condition()
+    private Compare GenerateCondition()
     {
         var compare = new Compare
         {
@@ -244,17 +244,17 @@ internal sealed class KvGenerator(Random random, GeneratorState state)
                 compare.ModRevision = Chance(50) ? 0 : AnyRevision();
                 break;
             case CompareTarget.Value:
-                compare.Value = Value();
+                compare.Value = PickValue();
                 break;
             default:
-                compare.Lease = Chance(50) ? 0 : Lease();
+                compare.Lease = Chance(50) ? 0 : PickLease();
                 break;
         }
 
         return compare;
     }
 
-    private RequestOp Op(int depth) =>
+    private RequestOp GenerateOp(int depth) =>
         random.Next(depth < 3 ? 40 : 34) switch
         {
             < 12 => new RequestOp { RequestRange = Range(insideTxn: true) },

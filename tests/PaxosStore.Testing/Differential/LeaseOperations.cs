@@ -28,7 +28,7 @@ internal sealed class LeaseOperations(Random random, GeneratorState state)
                 request.TTL = 9_000_000_001;
                 break;
             case 1 when state.Leases.Count > 0:
-                request.ID = Known();
+                request.ID = PickKnownLease();
                 break;
             case 2:
                 return GrantShort(random.Next(-1, 3));
@@ -57,7 +57,7 @@ internal sealed class LeaseOperations(Random random, GeneratorState state)
         });
     }
 
-    // The server chooses the ID, so the comparison only checks that it is positive.
+    // The server chooses the ID, so the comparison only checks that the ID is positive.
     private Operation GrantAutomatic()
     {
         var request = new LeaseGrantRequest { TTL = random.Next(1000, 5000) };
@@ -72,14 +72,14 @@ internal sealed class LeaseOperations(Random random, GeneratorState state)
 
     private Operation Revoke()
     {
-        var request = new LeaseRevokeRequest { ID = random.Next(8) == 0 ? 777_777 : Known() };
+        var request = new LeaseRevokeRequest { ID = random.Next(8) == 0 ? 777_777 : PickKnownLease() };
         state.Leases.Remove(request.ID);
         return new Operation("LeaseRevoke", request, async (c, _) => await c.Lease.LeaseRevokeAsync(request));
     }
 
     private Operation KeepAlive()
     {
-        var request = new LeaseKeepAliveRequest { ID = random.Next(8) == 0 ? 777_777 : Known() };
+        var request = new LeaseKeepAliveRequest { ID = random.Next(8) == 0 ? 777_777 : PickKnownLease() };
         return new Operation("LeaseKeepAlive", request, async (c, _) =>
         {
             using var call = c.Lease.LeaseKeepAlive();
@@ -99,7 +99,7 @@ internal sealed class LeaseOperations(Random random, GeneratorState state)
     {
         var request = new LeaseTimeToLiveRequest
         {
-            ID = random.Next(8) == 0 ? 777_777 : Known(),
+            ID = random.Next(8) == 0 ? 777_777 : PickKnownLease(),
             Keys = random.Next(2) == 0,
         };
         return new Operation(
@@ -141,5 +141,5 @@ internal sealed class LeaseOperations(Random random, GeneratorState state)
         );
     }
 
-    private long Known() => state.Leases.Count == 0 ? 777_777 : state.Leases[random.Next(state.Leases.Count)];
+    private long PickKnownLease() => state.Leases.Count == 0 ? 777_777 : state.Leases[random.Next(state.Leases.Count)];
 }

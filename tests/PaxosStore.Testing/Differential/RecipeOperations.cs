@@ -112,7 +112,7 @@ internal sealed class RecipeOperations(Random random, GeneratorState state)
         return leader;
     }
 
-    // The lease in the queue, or a new one.
+    // Returns the lease that is in the queue, or a new lease if the queue is empty.
     private long Holder(int queue)
     {
         if (random.Next(8) == 0)

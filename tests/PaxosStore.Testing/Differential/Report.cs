@@ -55,7 +55,7 @@ public sealed class Report
         _exceptions[exception] = _exceptions.GetValueOrDefault(exception) + 1;
 
     internal void SetReferenceLost(string name, object? request, string why) =>
-        ReferenceLost = $"seed {Seed}, step {Step}, {name} {Short(request?.ToString() ?? "")}: {why}";
+        ReferenceLost = $"seed {Seed}, step {Step}, {name} {Truncate(request?.ToString() ?? "")}: {why}";
 
     internal void Compare(string name, IMessage? request, IMessage reference, IMessage tested)
     {
@@ -67,8 +67,8 @@ public sealed class Report
 
     internal void AddDifference(string name, object? request, string reference, string tested) =>
         _differences.Add(
-            $"seed {Seed}, step {Step}, {name} {Short(request?.ToString() ?? "")}\n    reference: "
-                + $"{Short(reference)}\n    tested:    {Short(tested)}"
+            $"seed {Seed}, step {Step}, {name} {Truncate(request?.ToString() ?? "")}\n    reference: "
+                + $"{Truncate(reference)}\n    tested:    {Truncate(tested)}"
         );
 
     /// <summary>Formats all counts and differences as readable text.</summary>
@@ -101,5 +101,5 @@ public sealed class Report
         return text.ToString();
     }
 
-    private static string Short(string text) => text.Length <= 1500 ? text : text[..1500] + "…";
+    private static string Truncate(string text) => text.Length <= 1500 ? text : text[..1500] + "…";
 }

@@ -7,7 +7,7 @@ public readonly record struct KeyChange(long Revision, string Key, string? Value
     public bool IsDelete => Value is null;
 }
 
-/// <summary>The log as the store shows it: every change in order, between the first and the last revision.</summary>
+/// <summary>The log that the store reports: every change in order, between the first and the last revision.</summary>
 public sealed record LogDump(IReadOnlyList<KeyChange> Changes, long FirstRevision, long LastRevision)
 {
     /// <summary>Gets the compactions that clients requested, whether they succeeded or not.</summary>

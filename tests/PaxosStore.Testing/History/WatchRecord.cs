@@ -58,7 +58,7 @@ public sealed class WatchStream(string node, long start, long call)
     /// <summary>Gets the name of the node that served the stream.</summary>
     public string Node { get; } = node;
 
-    /// <summary>Gets the requested start revision, or 0 for the next one.</summary>
+    /// <summary>Gets the requested start revision, or 0 to start after the current revision.</summary>
     public long Start { get; } = start;
 
     /// <summary>Gets the time of the request, as returned by <see cref="HistoryRecorder.Now"/>.</summary>
@@ -69,7 +69,7 @@ public sealed class WatchStream(string node, long start, long call)
 }
 
 /// <summary>
-/// A client's subscription over all its streams. Each stream continues after the last revision of the one before it.
+/// A client's subscription over all its streams. Each stream continues after the last revision of the previous stream.
 /// </summary>
 public sealed class Subscription(
     int watcher,

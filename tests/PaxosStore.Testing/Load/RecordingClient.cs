@@ -18,7 +18,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
     public static string UniqueValue() => $"v{Interlocked.Increment(ref _values)}";
 
     public Task<Operation> GetAsync(NodeClient node, string key, TimeSpan limit, bool serializable = false) =>
-        PerformAsync(Draft(node, OperationKind.Get, key) with { Serializable = serializable }, async draft =>
+        PerformAsync(CreateOperation(node, OperationKind.Get, key) with { Serializable = serializable }, async draft =>
         {
             var request = new RangeRequest { Key = Bytes(key), Serializable = serializable };
             var reply = await node.Kv.RangeAsync(request, deadline: NodeClient.Within(limit));
@@ -31,7 +31,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
 
     /// <summary>Reads all keys that begin with <paramref name="prefix"/>.</summary>
     public Task<Operation> RangeAsync(NodeClient node, string prefix, TimeSpan limit, bool serializable = false) =>
-        PerformAsync(Draft(node, OperationKind.Range, prefix) with { Serializable = serializable }, async draft =>
+        PerformAsync(CreateOperation(node, OperationKind.Range, prefix) with { Serializable = serializable }, async draft =>
         {
             var request = new RangeRequest
             {
@@ -52,7 +52,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
     /// </summary>
     public Task<Operation> PutAsync(NodeClient node, string key, TimeSpan limit, int padding = 0, long lease = 0) =>
         PerformAsync(
-            Draft(node, OperationKind.Put, key) with
+            CreateOperation(node, OperationKind.Put, key) with
             {
                 Value = UniqueValue().PadRight(padding, '.'),
                 Lease = lease,
@@ -72,7 +72,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
 
     public Task<Operation> CompareAndSetAsync(NodeClient node, string key, string? expected, TimeSpan limit) =>
         PerformAsync(
-            Draft(node, OperationKind.CompareAndSet, key) with
+            CreateOperation(node, OperationKind.CompareAndSet, key) with
             {
                 Value = UniqueValue(),
                 Expected = expected,
@@ -112,7 +112,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
         );
 
     public Task<Operation> DeleteAsync(NodeClient node, string key, TimeSpan limit) =>
-        PerformAsync(Draft(node, OperationKind.Delete, key) with { Value = UniqueValue() }, async draft =>
+        PerformAsync(CreateOperation(node, OperationKind.Delete, key) with { Value = UniqueValue() }, async draft =>
         {
             var request = new TxnRequest
             {
@@ -140,7 +140,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
 
     /// <summary>Grants a lease with an ID that the client chose.</summary>
     public Task<Operation> GrantAsync(NodeClient node, long lease, long seconds, TimeSpan limit) =>
-        PerformAsync(Draft(node, OperationKind.LeaseGrant, "") with { Lease = lease }, async draft =>
+        PerformAsync(CreateOperation(node, OperationKind.LeaseGrant, "") with { Lease = lease }, async draft =>
         {
             var reply = await node.Lease.LeaseGrantAsync(
                 new LeaseGrantRequest { ID = lease, TTL = seconds },
@@ -150,7 +150,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
         });
 
     public Task<Operation> KeepAliveAsync(NodeClient node, long lease, TimeSpan limit) =>
-        PerformAsync(Draft(node, OperationKind.LeaseKeepAlive, "") with { Lease = lease }, async draft =>
+        PerformAsync(CreateOperation(node, OperationKind.LeaseKeepAlive, "") with { Lease = lease }, async draft =>
         {
             using var call = node.Lease.LeaseKeepAlive(deadline: NodeClient.Within(limit));
             await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = lease });
@@ -164,7 +164,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
         });
 
     public Task<Operation> RevokeAsync(NodeClient node, long lease, TimeSpan limit) =>
-        PerformAsync(Draft(node, OperationKind.LeaseRevoke, "") with { Lease = lease }, async draft =>
+        PerformAsync(CreateOperation(node, OperationKind.LeaseRevoke, "") with { Lease = lease }, async draft =>
         {
             var reply = await node.Lease.LeaseRevokeAsync(
                 new LeaseRevokeRequest { ID = lease },
@@ -203,7 +203,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
         return wasRejected || wasNeverSent ? Outcome.Fail : Outcome.Info;
     }
 
-    private Operation Draft(NodeClient node, OperationKind kind, string key) =>
+    private Operation CreateOperation(NodeClient node, OperationKind kind, string key) =>
         new()
         {
             Client = _id,

@@ -87,11 +87,11 @@ internal sealed record ResourceUsage(
     string Name,
     long MaxDataBytes,
     long LastDataBytes,
-    double FirstMegabytes,
-    double LastMegabytes
+    double FirstPhasePeakMemoryMb,
+    double LastPhaseMedianMemoryMb
 )
 {
     public override string ToString() =>
-        $"{Name}: data at most {MaxDataBytes >> 20} MB, in the end {LastDataBytes >> 20} MB; resident "
-        + $"{FirstMegabytes:F0} MB in the first part, {LastMegabytes:F0} MB in the last";
+        $"{Name}: data: peak {MaxDataBytes >> 20} MB, final {LastDataBytes >> 20} MB; memory: "
+        + $"{FirstPhasePeakMemoryMb:F0} MB in the first phase, {LastPhaseMedianMemoryMb:F0} MB in the last";
 }

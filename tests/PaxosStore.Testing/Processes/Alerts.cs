@@ -39,7 +39,7 @@ internal static class Alerts
         var end = TimeProvider.System.GetUtcNow() + limit;
         while (true)
         {
-            var result = await EvaluateAsync(await SeriesAsync(nodes, meanwhile), expected);
+            var result = await EvaluateAsync(await CollectSeriesAsync(nodes, meanwhile), expected);
             if (result.ExitCode == 0)
             {
                 return;
@@ -97,7 +97,7 @@ internal static class Alerts
         }
     }
 
-    private static async Task<List<object>> SeriesAsync(IReadOnlyList<NodeProcess> nodes, Func<Task> meanwhile)
+    private static async Task<List<object>> CollectSeriesAsync(IReadOnlyList<NodeProcess> nodes, Func<Task> meanwhile)
     {
         var begun = TimeProvider.System.GetTimestamp();
         var before = await Task.WhenAll(nodes.Select(ScrapeAsync));
@@ -108,7 +108,7 @@ internal static class Alerts
         foreach (var (node, first, last) in nodes.Zip(before, after))
         {
             var target = $"job=\"etcd\",instance=\"{node.Name}\"";
-            series.Add(Series($"up{{{target}}}", last is null ? 0 : 1, 0));
+            series.Add(CreateSeries($"up{{{target}}}", last is null ? 0 : 1, 0));
             foreach (var (name, sample) in last ?? [])
             {
                 var step =
@@ -117,7 +117,7 @@ internal static class Alerts
                         : 0;
                 var brace = name.IndexOf('{', StringComparison.Ordinal);
                 series.Add(
-                    Series(
+                    CreateSeries(
                         brace < 0 ? $"{name}{{{target}}}" : $"{name[..brace]}{{{target},{name[(brace + 1)..]}",
                         sample.Value,
                         step
@@ -129,7 +129,7 @@ internal static class Alerts
         return series;
     }
 
-    private static object Series(string name, double value, double step) =>
+    private static object CreateSeries(string name, double value, double step) =>
         new
         {
             series = name,

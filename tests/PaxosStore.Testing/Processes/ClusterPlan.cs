@@ -20,7 +20,7 @@ internal sealed record ClusterPlan(string Purpose, int Size, params string[] Fla
     public bool UsesSql { get; init; }
 
     /// <summary>Provides the ports of the next node.</summary>
-    public Func<NodePorts> Ports { get; init; } = NodePorts.Free;
+    public Func<NodePorts> Ports { get; init; } = NodePorts.Allocate;
 
     /// <summary>Provides the token for the requests of the harness's clients, or null for none.</summary>
     public Func<string?>? Token { get; init; }

@@ -13,7 +13,7 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
     private readonly Dictionary<string, string> _blocks;
     private readonly Dictionary<string, int> _ports = [];
     private readonly Dictionary<string, NodeClient> _clients = [];
-    private bool _keep;
+    private bool _keepFiles;
 
     private DocumentRunner(string document)
     {
@@ -23,7 +23,7 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
             Directory.CreateDirectory(Path.Combine(_root, directory));
         }
 
-        _blocks = Block().Matches(document).ToDictionary(m => m.Groups[1].Value, m => m.Groups[2].Value);
+        _blocks = BlockRegex().Matches(document).ToDictionary(m => m.Groups[1].Value, m => m.Groups[2].Value);
     }
 
     /// <summary>Reads a page in docs.</summary>
@@ -99,7 +99,7 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
     /// <summary>Kills a node (kill -9) and deletes its data, as when its machine is lost.</summary>
     public void DestroyNode(string name)
     {
-        if (Running(name) is { } pid)
+        if (FindRunningProcess(name) is { } pid)
         {
             Signals.Send(pid, Signals.Kill);
         }
@@ -116,7 +116,7 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
         }
         catch (Exception e)
         {
-            _keep = true;
+            _keepFiles = true;
             var tails = Directory
                 .GetFiles(_root, "*.log")
                 .Select(f => $"--- {f}\n{string.Join('\n', File.ReadLines(f).TakeLast(20))}");
@@ -136,13 +136,13 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
 
         foreach (var file in Directory.GetFiles(_root, "*.pid"))
         {
-            if (Running(Path.GetFileNameWithoutExtension(file)) is { } pid)
+            if (FindRunningProcess(Path.GetFileNameWithoutExtension(file)) is { } pid)
             {
                 Signals.Send(pid, Signals.Kill);
             }
         }
 
-        if (!_keep)
+        if (!_keepFiles)
         {
             Directory.Delete(_root, recursive: true);
         }
@@ -153,7 +153,7 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
     /// <summary>
     /// Returns the process ID of a running service, or null. Checks the command line to detect a reused ID.
     /// </summary>
-    private int? Running(string name)
+    private int? FindRunningProcess(string name)
     {
         var file = Path.Combine(_root, name + ".pid");
         if (
@@ -185,7 +185,7 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
         text = text.Replace("/etc/paxosstore", Path.Combine(_root, "etc"))
             .Replace("/var/lib/paxosstore", Path.Combine(_root, "lib"))
             .Replace("/var/backups/paxosstore", Path.Combine(_root, "backups"));
-        return Address()
+        return AddressRegex()
             .Replace(text, m =>
             {
                 if (!_ports.TryGetValue(m.Value, out var port))
@@ -198,8 +198,8 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
     }
 
     [GeneratedRegex(@"<!-- ((?:procedure|file): \S+) -->\n```\w+\n(.*?)\n```", RegexOptions.Singleline)]
-    private static partial Regex Block();
+    private static partial Regex BlockRegex();
 
     [GeneratedRegex(@"10\.0\.0\.\d+:\d+")]
-    private static partial Regex Address();
+    private static partial Regex AddressRegex();
 }

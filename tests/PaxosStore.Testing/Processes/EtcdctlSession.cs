@@ -71,7 +71,7 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
             : cluster.Nodes[endpoint].ClientUrl;
         string[] all = step.Tool == "etcdctl" ? ["--endpoints", endpoints, .. arguments] : arguments;
         var result = await RunAsync(step, etcd.Tool(step.Tool), all);
-        if (GrantedLease().Match(result.Output) is { Success: true } lease)
+        if (GrantedLeaseRegex().Match(result.Output) is { Success: true } lease)
         {
             _lease = lease.Groups[1].Value;
         }
@@ -82,10 +82,10 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
         }
 
         var isUnordered = step.Arguments.Any(a => a is "member" or "endpoint" or "alarm" or "defrag");
-        var output = isUnordered ? ListBorder().Replace(result.Output, "\n") : result.Output;
+        var output = isUnordered ? ListBorderRegex().Replace(result.Output, "\n") : result.Output;
         var lines = (output + "\n" + result.Error)
             .Split('\n', StringSplitOptions.RemoveEmptyEntries)
-            .Where(l => !InfoLine().IsMatch(l))
+            .Where(l => !InfoLineRegex().IsMatch(l))
             .TakeWhile(l => !l.StartsWith("goroutine ", StringComparison.Ordinal))
             .ToArray();
         var clean = lines.Any(IsRow) ? CleanTable(lines) : lines.Select(CleanLine);
@@ -115,8 +115,8 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
         argument switch
         {
             "$ENDPOINT" => cluster.Nodes[endpoint].ClientUrl["http://".Length..],
-            "$MEMBER" => await AddedMemberAsync(),
-            "$FOLLOWER" => await FollowerAsync(),
+            "$MEMBER" => await FindAddedMemberAsync(),
+            "$FOLLOWER" => await FindFollowerAsync(),
             "$REVISION" => $"{await cluster.Clients[endpoint].ReadRevisionAsync(MaxWait)}",
             "$EARLIER" => $"{await cluster.Clients[endpoint].ReadRevisionAsync(MaxWait) - 5}",
             _ => argument
@@ -124,7 +124,7 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
                 .Replace("$DIRECTORY", cluster.Directory, StringComparison.Ordinal),
         };
 
-    private async Task<string> FollowerAsync()
+    private async Task<string> FindFollowerAsync()
     {
         var leader = await cluster.LeaderAsync(TimeSpan.FromSeconds(20));
         var status = await cluster
@@ -136,7 +136,7 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
     /// <summary>
     /// Returns the ID of the added member that has not started yet, or the previous result if there is none.
     /// </summary>
-    private async Task<string> AddedMemberAsync()
+    private async Task<string> FindAddedMemberAsync()
     {
         var members = await cluster.Clients[endpoint].Cluster.MemberListAsync(new MemberListRequest());
         return _member = members.Members.FirstOrDefault(m => m.Name.Length == 0) is { } added
@@ -152,34 +152,34 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
             line = line.Replace($"127.0.0.1:{node.Ports.Peer}", $"<peer {node.Name}>", StringComparison.Ordinal);
         }
 
-        if (LoggedError().Match(line) is { Success: true } logged)
+        if (LoggedErrorRegex().Match(line) is { Success: true } logged)
         {
             return "logged: " + logged.Groups[1].Value;
         }
 
         line = line.Replace(cluster.Directory, "<directory>", StringComparison.Ordinal);
-        line = PaddedId().Replace(line, "$1 ");
-        line = StatusLine().Replace(line, "$1, <status>, learner $2,$3");
-        line = HashLine().Replace(line, "$1, <hash>");
-        line = BackupLine().Replace(line, "<hash>, $1, <keys>, <size>");
-        line = EncodedText()
+        line = PaddedIdRegex().Replace(line, "$1 ");
+        line = StatusLineRegex().Replace(line, "$1, <status>, learner $2,$3");
+        line = HashLineRegex().Replace(line, "$1, <hash>");
+        line = BackupLineRegex().Replace(line, "<hash>, $1, <keys>, <size>");
+        line = EncodedTextRegex()
             .Replace(line, m =>
                 m.Groups[1].Value + Encoding.UTF8.GetString(Convert.FromBase64String(m.Groups[2].Value))
             );
-        line = MessageHeader().Replace(line, "$1 4:<own>");
-        line = VariableFields().Replace(line, "$1<own>");
-        line = InitialCluster()
+        line = MessageHeaderRegex().Replace(line, "$1 4:<own>");
+        line = VariableFieldsRegex().Replace(line, "$1<own>");
+        line = InitialClusterRegex()
             .Replace(line, m =>
                 m.Groups[1].Value + string.Join(',', m.Groups[2].Value.Split(',').Order(StringComparer.Ordinal))
             );
-        line = VariableNumbers().Replace(line, "$1<own>");
-        line = Remaining().Replace(line, "remaining(<s>)");
-        line = Took().Replace(line, "took = <t>");
-        line = AttachedKeys()
+        line = VariableNumbersRegex().Replace(line, "$1<own>");
+        line = RemainingTtlRegex().Replace(line, "remaining(<s>)");
+        line = DurationRegex().Replace(line, "took = <t>");
+        line = AttachedKeysRegex()
             .Replace(line, m =>
                 m.Groups[1].Value + string.Join(' ', m.Groups[2].Value.Split(' ', ',').Order(StringComparer.Ordinal))
             );
-        return HexIds().Replace(line, "<id>");
+        return HexIdsRegex().Replace(line, "<id>");
     }
 
     /// <summary>
@@ -220,35 +220,35 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
 
     /// <summary>Matches an informational log line from etcd's tools.</summary>
     [GeneratedRegex("^(?:\\{\"level\":\"info\"|[0-9T:-]+Z\\tinfo\\t)")]
-    private static partial Regex InfoLine();
+    private static partial Regex InfoLineRegex();
 
     [GeneratedRegex(@"lease ([0-9a-f]+) granted")]
-    private static partial Regex GrantedLease();
+    private static partial Regex GrantedLeaseRegex();
 
     [GeneratedRegex(@"^\{""level"":.*""error"":""(.*)""\}")]
-    private static partial Regex LoggedError();
+    private static partial Regex LoggedErrorRegex();
 
     /// <summary>Matches a separator between list elements in JSON or protobuf output.</summary>
     [GeneratedRegex(@"\[\{|\},\{|\}\]|\} \d:\{|\}$")]
-    private static partial Regex ListBorder();
+    private static partial Regex ListBorderRegex();
 
     /// <summary>Matches a backup's hash, revision, number of entries (not only keys) and size.</summary>
     [GeneratedRegex(@"^[0-9a-f]+, (\d+), \d+, [\d.]+ [kM]?B$")]
-    private static partial Regex BackupLine();
+    private static partial Regex BackupLineRegex();
 
     [GeneratedRegex(@"(""(?:key|value|range_end)"":"")([A-Za-z0-9+/=]+)")]
-    private static partial Regex EncodedText();
+    private static partial Regex EncodedTextRegex();
 
     /// <summary>Matches a reply's header: cluster, member, revision if there is one, and ballot round.</summary>
     [GeneratedRegex(@"(1:<id> 2:<id>(?: 3:\d+)?) 4:\d+")]
-    private static partial Regex MessageHeader();
+    private static partial Regex MessageHeaderRegex();
 
     [GeneratedRegex(
         @"((?:memberID|cluster_id|member_id|raft_term):|"
             + @"""(?:cluster_id|member_id|raft_term|lease|id|ttl|ID)"":|"
             + @"""(?:ClusterID|MemberID|RaftTerm|Lease)"" : )\d+"
     )]
-    private static partial Regex VariableNumbers();
+    private static partial Regex VariableNumbersRegex();
 
     /// <summary>Matches the fields that describe the answering member, in the formats json and fields.</summary>
     [GeneratedRegex(
@@ -257,34 +257,34 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
             + @"""(?:Version|Took)"" : ""?|"
             + @"""(?:ID|TTL|DBSize|Leader|RaftIndex|RaftAppliedIndex|DBSizeInUse|Hash|Keys|Size)"" : )[\w.]+"
     )]
-    private static partial Regex VariableFields();
+    private static partial Regex VariableFieldsRegex();
 
     [GeneratedRegex(
         @"^(\S*<client \w+>), [0-9a-f]+, [\d.]+, [\d.]+ [kMG]?B, (?:true|false), (true|false), \d+, \d+, \d+,(.*)$"
     )]
-    private static partial Regex StatusLine();
+    private static partial Regex StatusLineRegex();
 
     [GeneratedRegex(@"^(\S*<client \w+>), \d+$")]
-    private static partial Regex HashLine();
+    private static partial Regex HashLineRegex();
 
     /// <summary>Matches the list of members, whose order depends on their IDs.</summary>
     [GeneratedRegex("(ETCD_INITIAL_CLUSTER=\")([^\"]*)")]
-    private static partial Regex InitialCluster();
+    private static partial Regex InitialClusterRegex();
 
     /// <summary>Matches the padding before an ID; the tools print a space for a leading zero.</summary>
     [GeneratedRegex("(^Member|cluster) +(?=[0-9a-f]+)")]
-    private static partial Regex PaddedId();
+    private static partial Regex PaddedIdRegex();
 
     [GeneratedRegex(@"remaining\(\d+s\)")]
-    private static partial Regex Remaining();
+    private static partial Regex RemainingTtlRegex();
 
     /// <summary>Matches the keys of a lease, which etcd lists in random order.</summary>
     [GeneratedRegex(@"(attached keys\(\[|""keys"":\[)([^\]]*)")]
-    private static partial Regex AttachedKeys();
+    private static partial Regex AttachedKeysRegex();
 
     [GeneratedRegex(@"took = [\d.]+[µnm]?s")]
-    private static partial Regex Took();
+    private static partial Regex DurationRegex();
 
     [GeneratedRegex(@"\b[0-9a-f]{11,16}\b")]
-    private static partial Regex HexIds();
+    private static partial Regex HexIdsRegex();
 }

@@ -38,7 +38,7 @@ internal sealed class Membership(TestCluster cluster)
     public async Task<int> RemoveAsync(NodeProcess node)
     {
         var id = (await MemberAsync(node)).ID;
-        await UntilAsync($"remove {node}", node, async client =>
+        await RetryUntilAsync($"remove {node}", node, async client =>
         {
             try
             {
@@ -65,7 +65,7 @@ internal sealed class Membership(TestCluster cluster)
     private async Task<IReadOnlyList<Member>> ListAsync(NodeProcess? avoid)
     {
         IReadOnlyList<Member> members = [];
-        await UntilAsync("list the members", avoid, async client =>
+        await RetryUntilAsync("list the members", avoid, async client =>
         {
             members =
             [
@@ -88,7 +88,7 @@ internal sealed class Membership(TestCluster cluster)
     private async Task<string[]> AddMemberAsync(string peerUrl, bool learner)
     {
         IReadOnlyList<Member> members = [];
-        await UntilAsync("add a member", null, async client =>
+        await RetryUntilAsync("add a member", null, async client =>
         {
             members = await ListAsync(null);
             if (members.Any(m => m.PeerURLs.Contains(peerUrl)))
@@ -113,7 +113,7 @@ internal sealed class Membership(TestCluster cluster)
         ];
     }
 
-    private Task PromoteAsync(NodeProcess node) => UntilAsync($"promote {node}", node, async client =>
+    private Task PromoteAsync(NodeProcess node) => RetryUntilAsync($"promote {node}", node, async client =>
         {
             var member = await MemberAsync(node);
             if (member.IsLearner)
@@ -128,13 +128,13 @@ internal sealed class Membership(TestCluster cluster)
         });
 
     private Task WaitVoterAsync(NodeProcess node) =>
-        UntilAsync($"see {node} vote", node, async _ => !(await MemberAsync(node)).IsLearner);
+        RetryUntilAsync($"see {node} vote", node, async _ => !(await MemberAsync(node)).IsLearner);
 
     /// <summary>
     /// Retries on each member in turn until the attempt succeeds. Members reject a change while another change is
     /// pending or a learner is catching up.
     /// </summary>
-    private async Task UntilAsync(string what, NodeProcess? avoid, Func<NodeClient, Task<bool>> attempt)
+    private async Task RetryUntilAsync(string what, NodeProcess? avoid, Func<NodeClient, Task<bool>> attempt)
     {
         var stopwatch = Stopwatch.StartNew();
         for (var i = 0; ; i++)

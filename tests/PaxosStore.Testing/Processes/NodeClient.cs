@@ -42,7 +42,8 @@ internal sealed class NodeClient : IDisposable
                 HttpHandler = handler,
                 DisposeHttpClient = true,
 
-                // Reconnect soon after a node's restart. The default of one second would count as the node's delay.
+                // Reconnect soon after a node's restart. The default backoff of one second would inflate the measured
+                // downtime.
                 InitialReconnectBackoff = TimeSpan.FromMilliseconds(20),
                 MaxReconnectBackoff = TimeSpan.FromMilliseconds(100),
             }

@@ -7,7 +7,7 @@ namespace PaxosStore.Testing.Processes;
 /// </summary>
 internal sealed class NodeProcess : IDisposable
 {
-    private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
     private readonly Target _target;
     private readonly string[] _flags;
     private readonly string _clientScheme;
@@ -40,7 +40,7 @@ internal sealed class NodeProcess : IDisposable
     public string LogFile { get; }
 
     /// <summary>
-    /// Gets or sets a wrapper command, such as env, that starts the node. It must exec the node's process.
+    /// Gets or sets a wrapper command, such as env, that starts the node. The wrapper must exec the node's process.
     /// </summary>
     public IReadOnlyList<string> Wrapper { get; set; } = [];
 
@@ -88,7 +88,9 @@ internal sealed class NodeProcess : IDisposable
                 .Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries)[1]
         ) / 1024.0;
 
-    /// <summary>Starts the process. It writes directly to its log file, so a busy harness never blocks it.</summary>
+    /// <summary>
+    /// Starts the process. Output goes directly to the log file, so a busy harness never blocks the node.
+    /// </summary>
     public void Start()
     {
         if (IsRunning)
@@ -116,7 +118,7 @@ internal sealed class NodeProcess : IDisposable
 
         start.Environment["DOTNET_gcServer"] = "0";
 
-        // Another thread may be using the former process object, so only Dispose releases it.
+        // Keep the previous Process until Dispose, because another thread may still use it.
         _processes.Add(_process = Process.Start(start)!);
     }
 
@@ -129,7 +131,7 @@ internal sealed class NodeProcess : IDisposable
             if (!IsRunning)
             {
                 throw new InvalidOperationException(
-                    $"{Name} ended with exit code {_process?.ExitCode} before it was ready\n{LogTail}"
+                    $"{Name} exited with code {_process?.ExitCode} before it was ready\n{LogTail}"
                 );
             }
 
@@ -138,7 +140,7 @@ internal sealed class NodeProcess : IDisposable
                 throw new TimeoutException($"{Name} was not ready within {limit.TotalSeconds} s\n{LogTail}");
             }
 
-            await Task.Delay(Poll);
+            await Task.Delay(PollInterval);
         }
     }
 
@@ -226,13 +228,13 @@ internal sealed class NodeProcess : IDisposable
 }
 
 /// <summary>
-/// The ports of one node. The advertised peer port may differ from the one it listens on, so that a proxy between them
-/// can disturb the connections.
+/// The ports of one node. A node can advertise a proxy's port instead of its own peer port, so that the proxy can
+/// inject network faults.
 /// </summary>
 internal readonly record struct NodePorts(int Client, int Peer, int Advertised)
 {
     public NodePorts(int client, int peer)
         : this(client, peer, peer) { }
 
-    public static NodePorts Free() => new(FreePorts.One(), FreePorts.One());
+    public static NodePorts Allocate() => new(FreePorts.One(), FreePorts.One());
 }

@@ -44,7 +44,7 @@ internal static class Programs
         var error = process.StandardError.ReadToEndAsync(CancellationToken.None);
         await process.StandardInput.WriteAsync(input ?? "");
         process.StandardInput.Close();
-        return await ResultAsync(process, output, error, timeout ?? Timeout);
+        return await CollectResultAsync(process, output, error, timeout ?? Timeout);
     }
 
     /// <summary>
@@ -72,16 +72,16 @@ internal static class Programs
             process.StandardInput.Close();
         }
 
-        if (!await EndsAsync(process, quiet))
+        if (!await TryWaitForExitAsync(process, quiet))
         {
             process.StandardInput.Close();
-            if (input.Length == 0 || !await EndsAsync(process, maxWait))
+            if (input.Length == 0 || !await TryWaitForExitAsync(process, maxWait))
             {
                 Signals.Send(process.Id, Signals.Terminate);
             }
         }
 
-        return await ResultAsync(process, output, error, Timeout);
+        return await CollectResultAsync(process, output, error, Timeout);
 
         async Task<string> ReadAsync(StreamReader reader)
         {
@@ -119,14 +119,14 @@ internal static class Programs
         return Process.Start(start)!;
     }
 
-    private static async Task<ProgramResult> ResultAsync(
+    private static async Task<ProgramResult> CollectResultAsync(
         Process process,
         Task<string> output,
         Task<string> error,
         TimeSpan limit
     )
     {
-        if (!await EndsAsync(process, limit))
+        if (!await TryWaitForExitAsync(process, limit))
         {
             process.Kill();
             throw new TimeoutException(
@@ -138,13 +138,13 @@ internal static class Programs
         return new ProgramResult(process.ExitCode, await output, await error);
     }
 
-    private static async Task<bool> EndsAsync(Process process, TimeSpan limit)
+    private static async Task<bool> TryWaitForExitAsync(Process process, TimeSpan limit)
     {
         using var cancellation = new CancellationTokenSource(limit);
-        return await EndsAsync(process, cancellation);
+        return await TryWaitForExitAsync(process, cancellation);
     }
 
-    private static async Task<bool> EndsAsync(Process process, CancellationTokenSource limit)
+    private static async Task<bool> TryWaitForExitAsync(Process process, CancellationTokenSource limit)
     {
         try
         {

@@ -49,7 +49,7 @@ internal sealed class Prometheus : IDisposable
         var stopwatch = Stopwatch.StartNew();
         while (true)
         {
-            var answer = await AskAsync(query);
+            var answer = await QueryAsync(query);
             if (answer.Contains($",\"{value}\"]", StringComparison.Ordinal))
             {
                 return;
@@ -57,7 +57,7 @@ internal sealed class Prometheus : IDisposable
 
             if (stopwatch.Elapsed > limit)
             {
-                throw new TimeoutException($"{query} is not {value}: {answer}\n{await AskAsync("up")}");
+                throw new TimeoutException($"{query} is not {value}: {answer}\n{await QueryAsync("up")}");
             }
 
             await Task.Delay(100);
@@ -71,7 +71,7 @@ internal sealed class Prometheus : IDisposable
         _process.Dispose();
     }
 
-    private async Task<string> AskAsync(string query)
+    private async Task<string> QueryAsync(string query)
     {
         try
         {

@@ -44,13 +44,13 @@ internal static class SmallDisk
     public static async Task FillAsync(NodeProcess node)
     {
         await using var file = new FileStream(
-            Ballast(node),
+            GetFillerPath(node),
             FileMode.Create,
             FileAccess.Write,
             FileShare.None,
             bufferSize: 0
         );
-        var room = new DriveInfo(Path.GetDirectoryName(Ballast(node))!).AvailableFreeSpace - LastBytes;
+        var room = new DriveInfo(Path.GetDirectoryName(GetFillerPath(node))!).AvailableFreeSpace - LastBytes;
         for (var block = new byte[1 << 16]; file.Length < room; )
         {
             await file.WriteAsync(block);
@@ -71,7 +71,7 @@ internal static class SmallDisk
     }
 
     /// <summary>Frees the space again.</summary>
-    public static void Free(NodeProcess node) => File.Delete(Ballast(node));
+    public static void Free(NodeProcess node) => File.Delete(GetFillerPath(node));
 
-    private static string Ballast(NodeProcess node) => $"/proc/{node.Pid}/root{node.DataDirectory}/ballast";
+    private static string GetFillerPath(NodeProcess node) => $"/proc/{node.Pid}/root{node.DataDirectory}/ballast";
 }

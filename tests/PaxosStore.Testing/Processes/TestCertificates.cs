@@ -10,7 +10,7 @@ namespace PaxosStore.Testing.Processes;
 internal sealed class TestCertificates : IDisposable
 {
     private readonly TestAuthority _authority = new("authority");
-    private readonly TestAuthority _other = new("other");
+    private readonly TestAuthority _untrustedAuthority = new("other");
     private readonly X509Certificate2 _client;
 
     public TestCertificates()
@@ -22,7 +22,7 @@ internal sealed class TestCertificates : IDisposable
             Renew(name);
         }
 
-        _other.Issue("stranger").Write(Directory, "stranger");
+        _untrustedAuthority.Issue("stranger").Write(Directory, "stranger");
         using var client = X509Certificate2.CreateFromPemFile(At("client.crt"), At("client.key"));
         _client = X509CertificateLoader.LoadPkcs12(client.Export(X509ContentType.Pkcs12), null);
     }
@@ -56,7 +56,7 @@ internal sealed class TestCertificates : IDisposable
 
     /// <summary>Gets TLS options of a trusted client.</summary>
     public SslClientAuthenticationOptions Client =>
-        new() { CertificateChainPolicy = Trusting(_authority), ClientCertificates = [_client] };
+        new() { CertificateChainPolicy = CreateChainPolicy(_authority), ClientCertificates = [_client] };
 
     /// <summary>Gets TLS flags for etcdctl and paxosctl.</summary>
     public string[] ClientArguments =>
@@ -75,18 +75,18 @@ internal sealed class TestCertificates : IDisposable
         return identity.Serial;
     }
 
-    /// <summary>Replaces a certificate with one of an untrusted authority.</summary>
-    public void ReplaceWithUntrusted(string name) => _other.Issue(name).Write(Directory, name);
+    /// <summary>Replaces a certificate with a certificate from an untrusted authority.</summary>
+    public void ReplaceWithUntrusted(string name) => _untrustedAuthority.Issue(name).Write(Directory, name);
 
     public void Dispose()
     {
         _client.Dispose();
         _authority.Dispose();
-        _other.Dispose();
+        _untrustedAuthority.Dispose();
         System.IO.Directory.Delete(Directory, recursive: true);
     }
 
-    private static X509ChainPolicy Trusting(TestAuthority authority)
+    private static X509ChainPolicy CreateChainPolicy(TestAuthority authority)
     {
         var policy = new X509ChainPolicy
         {

@@ -16,7 +16,7 @@ internal sealed class TestCluster : IAsyncDisposable
     private readonly List<NodeClient> _connections = [];
     private Roster _roster = new([], []);
     private ImmutableArray<NodeProcess> _created = [];
-    private bool _keep;
+    private bool _keepFiles;
 
     private TestCluster(ClusterPlan plan)
     {
@@ -45,7 +45,7 @@ internal sealed class TestCluster : IAsyncDisposable
     public ImmutableArray<NodeProcess> Created => _created;
 
     /// <summary>Keeps data and logs when the cluster is disposed.</summary>
-    public void Keep() => _keep = true;
+    public void Keep() => _keepFiles = true;
 
     /// <summary>
     /// Gets the current members, running or not. The array is replaced as a whole, so other threads may read it while
@@ -80,7 +80,7 @@ internal sealed class TestCluster : IAsyncDisposable
         }
         catch
         {
-            cluster._keep = true;
+            cluster._keepFiles = true;
             await cluster.DisposeAsync();
             throw;
         }
@@ -192,7 +192,7 @@ internal sealed class TestCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Reads the log from each node, checks that all logs are equal, and returns it.</summary>
+    /// <summary>Reads the log from each node, checks that all logs are equal, and returns that log.</summary>
     public async Task<LogDump> DumpAsync()
     {
         var clients = Clients;
@@ -221,7 +221,7 @@ internal sealed class TestCluster : IAsyncDisposable
         }
         catch (Exception e) when (e is not SkipException)
         {
-            _keep = true;
+            _keepFiles = true;
             throw new ScenarioFailedException($"{e.Message}\nlogs and data are kept in {Directory}\n{LogTails()}", e);
         }
     }
@@ -238,7 +238,7 @@ internal sealed class TestCluster : IAsyncDisposable
             node.Dispose();
         }
 
-        if (!_keep)
+        if (!_keepFiles)
         {
             System.IO.Directory.Delete(Directory, recursive: true);
         }

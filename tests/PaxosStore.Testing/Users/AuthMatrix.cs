@@ -77,9 +77,9 @@ internal static class AuthMatrix
         select $"/{service.FullName}/{method.Name}";
 
     internal static IReadOnlyList<AuthRow> Rows { get; } =
-    [.. Kv(), .. Transactions(), .. Watches(), .. Leases(), .. Operators(), .. Users(), .. Recipes(), .. Others()];
+    [.. GetKvRows(), .. GetTransactionRows(), .. GetWatchRows(), .. GetLeaseRows(), .. GetOperatorRows(), .. GetUserRows(), .. GetRecipeRows(), .. GetOtherRows()];
 
-    private static IEnumerable<AuthRow> Kv()
+    private static IEnumerable<AuthRow> GetKvRows()
     {
         const string service = "/etcdserverpb.KV/";
         yield return Range("one key", Reads, new RangeRequest { Key = Bytes("k/1") });
@@ -130,7 +130,7 @@ internal static class AuthMatrix
             new(service + "DeleteRange", shape, expected, async (c, m) => await c.Kv.DeleteRangeAsync(request, m));
     }
 
-    private static IEnumerable<AuthRow> Transactions()
+    private static IEnumerable<AuthRow> GetTransactionRows()
     {
         yield return Row("empty", User, new TxnRequest());
         yield return Row("reads", Reads, Txn([Expect.Range("k/1")]));
@@ -207,7 +207,7 @@ internal static class AuthMatrix
             new("/etcdserverpb.KV/Txn", shape, expected, async (c, m) => await c.Kv.TxnAsync(request, m));
     }
 
-    private static IEnumerable<AuthRow> Watches()
+    private static IEnumerable<AuthRow> GetWatchRows()
     {
         yield return Row("one key", Reads, new WatchCreateRequest { Key = Bytes("k/1") });
         yield return Row(
@@ -245,7 +245,7 @@ internal static class AuthMatrix
             });
     }
 
-    private static IEnumerable<AuthRow> Leases()
+    private static IEnumerable<AuthRow> GetLeaseRows()
     {
         const string service = "/etcdserverpb.Lease/";
         yield return new AuthRow(service + "LeaseGrant", "plain", "eio+++++", async (c, m) =>
@@ -281,7 +281,7 @@ internal static class AuthMatrix
             );
     }
 
-    private static IEnumerable<AuthRow> Operators()
+    private static IEnumerable<AuthRow> GetOperatorRows()
     {
         const string cluster = "/etcdserverpb.Cluster/",
             maintenance = "/etcdserverpb.Maintenance/";
@@ -348,7 +348,7 @@ internal static class AuthMatrix
         });
     }
 
-    private static IEnumerable<AuthRow> Users()
+    private static IEnumerable<AuthRow> GetUserRows()
     {
         const string service = "/etcdserverpb.Auth/";
         var permission = new Permission { Key = Bytes("q") };
@@ -435,7 +435,7 @@ internal static class AuthMatrix
         );
     }
 
-    private static IEnumerable<AuthRow> Recipes()
+    private static IEnumerable<AuthRow> GetRecipeRows()
     {
         const string service = "/v3electionpb.Election/";
         var leader = new LeaderKey
@@ -488,7 +488,7 @@ internal static class AuthMatrix
         });
     }
 
-    private static IEnumerable<AuthRow> Others()
+    private static IEnumerable<AuthRow> GetOtherRows()
     {
         yield return Row("/paxosstorepb.Retry/Register", "eio+++++", (c, m) =>
             c.Retry.RegisterAsync(new Paxosstorepb.RegisterRequest(), m)

@@ -102,7 +102,7 @@ public sealed class RealZooKeeper : IAsyncDisposable
             await Task.Delay(100)
         )
         {
-            if (await server.ServesAsync())
+            if (await server.IsServingAsync())
             {
                 return server;
             }
@@ -123,7 +123,7 @@ public sealed class RealZooKeeper : IAsyncDisposable
         Directory.Delete(_folder, recursive: true);
     }
 
-    private async Task<bool> ServesAsync()
+    private async Task<bool> IsServingAsync()
     {
         try
         {

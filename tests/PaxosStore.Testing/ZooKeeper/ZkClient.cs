@@ -156,7 +156,8 @@ public sealed class ZkClient(Stream stream) : IDisposable
     }
 
     /// <summary>
-    /// Returns the next reply, or null if the server has closed the connection. Events before it are kept for
+    /// Returns the next reply, or null if the server has closed the connection. Events that precede the reply are kept
+    /// for
     /// <see cref="TakeEvents"/>.
     /// </summary>
     public async Task<ZkReply?> ReplyAsync()

@@ -46,9 +46,9 @@ public static class ZkWire
 /// <summary>Reads the fields of one frame, and throws if the frame ends too early.</summary>
 internal sealed class ZkReader(byte[] frame)
 {
-    private int _at;
+    private int _position;
 
-    internal int Left => frame.Length - _at;
+    internal int Left => frame.Length - _position;
 
     internal bool Bool() => Take(1)[0] != 0;
 
@@ -83,10 +83,10 @@ internal sealed class ZkReader(byte[] frame)
     {
         if (count < 0 || count > Left)
         {
-            throw new InvalidDataException($"The frame {Convert.ToHexString(frame)} has no {count} bytes at {_at}.");
+            throw new InvalidDataException($"The frame {Convert.ToHexString(frame)} has no {count} bytes at {_position}.");
         }
 
-        _at += count;
-        return frame.AsSpan(_at - count, count);
+        _position += count;
+        return frame.AsSpan(_position - count, count);
     }
 }

@@ -12,8 +12,8 @@ namespace PaxosStore.Testing;
 /// replaces the older one.</item>
 /// <item>An unknown opcode or an oversized request gets an error. ZooKeeper closes the connection, and clients then
 /// retry indefinitely.</item>
-/// <item>Resuming with a wrong password does not affect the session's connection. ZooKeeper closes it, so anyone can
-/// disconnect any client.</item>
+/// <item>Resuming with a wrong password does not affect the session's connection. ZooKeeper closes that connection, so
+/// anyone can disconnect any client.</item>
 /// <item>A quota counts in-flight writes. ZooKeeper lets pipelined writes exceed the limit.</item>
 /// <item>A setACL applies to the next request. ZooKeeper may check later pipelined writes against the old ACL.</item>
 /// <item>A check outside a multi gets a reply. ZooKeeper never replies if the check succeeds.</item>
@@ -21,7 +21,7 @@ namespace PaxosStore.Testing;
 /// <item>A client that has seen a higher zxid than the cluster is told that its session has expired. ZooKeeper closes
 /// the connection, and the client retries indefinitely.</item>
 /// <item>An event has the zxid of its change, as in 3.9.</item>
-/// <item>An ACL larger than 8 KiB is invalid, because each write to the znode copies it.</item>
+/// <item>An ACL larger than 8 KiB is invalid, because each write to the znode copies the ACL.</item>
 /// <item>The work of a multi and the reply size of a multiRead are limited, so that one request cannot stall the
 /// members.</item>
 /// </list>

@@ -49,7 +49,7 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
     {
         // ZooKeeper may answer an auth request before earlier requests, and ignores in-flight writes when it checks
         // quotas and ACLs.
-        List<ZkRequest> burst = Chance(8) ? [Chance(90) ? Auth(Credentials()) : Auth("10.0.0.1", "ip")] : [];
+        List<ZkRequest> burst = Chance(8) ? [Chance(90) ? Auth(PickCredentials()) : Auth("10.0.0.1", "ip")] : [];
         for (var length = burst.Count + (hasQuota ? 1 : Pick(1, 1, 2, 4, 12)); burst.Count < length; )
         {
             var request = Next(client);
@@ -80,7 +80,7 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
     public Func<long, ZkRequest> Rewatch(int client)
     {
         string[] Paths(ZkWatchType kind) =>
-            [.. Times(random.Next(5), Known).Distinct().Where(path => WatchKind(client, path) == kind)];
+            [.. Repeat(random.Next(5), PickKnownPath).Distinct().Where(path => WatchKind(client, path) == kind)];
         var data = Paths(ZkWatchType.Any);
         var exist = Paths(ZkWatchType.Any);
         var child = Paths(ZkWatchType.Any);
@@ -93,20 +93,20 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
 
     internal T Pick<T>(params T[] choices) => choices[random.Next(choices.Length)];
 
-    private static T[] Times<T>(int count, Func<T> make) => [.. Enumerable.Range(0, count).Select(_ => make())];
+    private static T[] Repeat<T>(int count, Func<T> make) => [.. Enumerable.Range(0, count).Select(_ => make())];
 
     private ZkRequest Next(int client) =>
         random.Next(100) switch
         {
             < 38 => Write(),
-            < 42 => new(ZkOp.SetAcl, WritePath(), Acl(), Version()),
-            < 54 => Multi(Times(random.Next(7), MultiOperation)),
-            < 57 => MultiRead(Times(random.Next(5), () => Faulty && Chance(10) ? Write() : Lookup())),
+            < 42 => new(ZkOp.SetAcl, WritePath(), PickAcl(), PickVersion()),
+            < 54 => Multi(Repeat(random.Next(7), MultiOperation)),
+            < 57 => MultiRead(Repeat(random.Next(5), () => Faulty && Chance(10) ? Write() : GenerateRead())),
             < 82 => Watch(client, ReadPath()),
-            < 85 => Unwatch(client, Known()),
+            < 85 => Unwatch(client, PickKnownPath()),
             < 89 => GetAcl(ReadPath()),
             < 92 => new(ZkOp.GetAllChildrenNumber, ReadPath()),
-            < 94 => new(ZkOp.GetEphemerals, Pick(null, "", "/", " ", root, root + "/", Known(), Malformed())),
+            < 94 => new(ZkOp.GetEphemerals, Pick(null, "", "/", " ", root, root + "/", PickKnownPath(), PickMalformedPath())),
             < 97 when hasQuota => GetData($"/zookeeper/quota{root}/zookeeper_stats"),
             < 99 => Pick(
                 Ping(),
@@ -114,40 +114,40 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
                 Sync(ReadPath()),
                 Delete(Pick("/", "/zookeeper", "/zookeeper/quota", "/zookeeper/config"))
             ),
-            _ => Unreadable(),
+            _ => GenerateUnreadableRequest(),
         };
 
     private ZkRequest MultiOperation()
     {
         if (Faulty && Chance(5))
         {
-            return Lookup();
+            return GenerateRead();
         }
 
-        return Chance(20) ? new ZkRequest(ZkOp.Check, ReadPath(), Version()) : Write();
+        return Chance(20) ? new ZkRequest(ZkOp.Check, ReadPath(), PickVersion()) : Write();
     }
 
-    private ZkRequest Unreadable() =>
+    private ZkRequest GenerateUnreadableRequest() =>
         Pick<ZkRequest>(
             new(
                 Pick(ZkOp.Create, ZkOp.Delete, ZkOp.SetData, ZkOp.SetAcl, ZkOp.GetData, ZkOp.Exists, ZkOp.AddWatch),
-                Known()
+                PickKnownPath()
             ),
             new(Pick(ZkOp.GetData, ZkOp.Exists, ZkOp.GetChildren, ZkOp.Sync), null, false),
-            new(Pick(ZkOp.AddWatch, ZkOp.CheckWatches), Known(), 9)
+            new(Pick(ZkOp.AddWatch, ZkOp.CheckWatches), PickKnownPath(), 9)
         );
 
-    private ZkRequest Lookup() => new(Pick(ZkOp.GetData, ZkOp.GetChildren), ReadPath(), Chance(30));
+    private ZkRequest GenerateRead() => new(Pick(ZkOp.GetData, ZkOp.GetChildren), ReadPath(), Chance(30));
 
     private ZkRequest Write() =>
         random.Next(10) switch
         {
-            < 5 => AnyCreate(),
-            < 8 => SetData(WritePath(), Data(), Version()),
-            _ => Delete(DeletePath(), Version()),
+            < 5 => GenerateCreate(),
+            < 8 => SetData(WritePath(), PickData(), PickVersion()),
+            _ => Delete(DeletePath(), PickVersion()),
         };
 
-    private ZkRequest AnyCreate()
+    private ZkRequest GenerateCreate()
     {
         var mode = (ZkMode)(Faulty && Chance(30) ? Pick(-1, 7, 64) : Pick(0, 0, 0, 0, 1, 1, 2, 3, 4, 5, 6));
         var op = mode switch
@@ -157,7 +157,7 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
             ZkMode.Ttl or ZkMode.TtlSequential => ZkOp.CreateTtl,
             _ => Pick(ZkOp.Create, ZkOp.Create2),
         };
-        object?[] fields = [Faulty ? Malformed() : Fresh(), Data(), Acl(), mode];
+        object?[] fields = [Faulty ? PickMalformedPath() : PickNewPath(), PickData(), PickAcl(), mode];
         return new(
             op,
             op == ZkOp.CreateTtl
@@ -202,7 +202,7 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
         return _watchKinds[(client, path)];
     }
 
-    private string Known()
+    private string PickKnownPath()
     {
         if (Chance(15))
         {
@@ -210,27 +210,27 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
         }
 
         var recent = Math.Min(_created.Count, 8);
-        return Chance(75) && recent > 0 ? _created[^random.Next(1, recent + 1)] : Fresh();
+        return Chance(75) && recent > 0 ? _created[^random.Next(1, recent + 1)] : PickNewPath();
     }
 
     private string DeletePath()
     {
         var path = WritePath();
-        return path == root ? Fresh() : path;
+        return path == root ? PickNewPath() : path;
     }
 
-    private string Fresh() =>
-        $"{(Chance(50) ? root : Known())}/"
+    private string PickNewPath() =>
+        $"{(Chance(50) ? root : PickKnownPath())}/"
         + $"{(Chance(80) ? Pick("a", "b", "a-b") : Pick("..a", " ", "節", $"a000000000{random.Next(6)}"))}";
 
-    private string WritePath() => Faulty ? Malformed() : Known();
+    private string WritePath() => Faulty ? PickMalformedPath() : PickKnownPath();
 
     private string ReadPath() => Chance(5) ? Pick("/", "", "/zookeeper", "/zookeeper/config") : WritePath();
 
-    private string Malformed() =>
+    private string PickMalformedPath() =>
         Chance(20)
             ? Pick("", "a", "a/b", "//", "//a", "/.")
-            : Known()
+            : PickKnownPath()
                 + Pick(
                     "/",
                     "/",
@@ -247,35 +247,35 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
                     "/\U0001F600"
                 );
 
-    private string? Data() => Pick(null, "", "x", "x", "yz", "longer");
+    private string? PickData() => Pick(null, "", "x", "x", "yz", "longer");
 
-    private int Version() => Chance(75) && !Faulty ? -1 : Pick(0, 0, 0, 1, 1, 2, -2);
+    private int PickVersion() => Chance(75) && !Faulty ? -1 : Pick(0, 0, 0, 1, 1, 2, -2);
 
-    private string Credentials() => Pick("ann:1", "ann:1", "ann:2", "bob:1", "bob", "bob:1:2");
+    private string PickCredentials() => Pick("ann:1", "ann:1", "ann:2", "bob:1", "bob", "bob:1:2");
 
-    private ZkAcl[]? Acl()
+    private ZkAcl[]? PickAcl()
     {
         if (Faulty)
         {
-            return Pick<ZkAcl[]?>(null, [], [OddEntry()], [Entry(), OddEntry()], [OddEntry(), Entry()]);
+            return Pick<ZkAcl[]?>(null, [], [PickUnusualAclEntry()], [PickAclEntry(), PickUnusualAclEntry()], [PickUnusualAclEntry(), PickAclEntry()]);
         }
 
-        return Chance(_aclPercent) ? Times(random.Next(1, 4), Entry) : [ZkAcl.World()];
+        return Chance(_aclPercent) ? Repeat(random.Next(1, 4), PickAclEntry) : [ZkAcl.World()];
     }
 
-    private ZkAcl Entry()
+    private ZkAcl PickAclEntry()
     {
         var permissions = Pick(ZkAcl.All, ZkAcl.All ^ (1 << random.Next(5)), random.Next(64));
         var network = Pick("127.0.0.1", "127.9.0.0/8", "127.0.0.2/31", "127.0.0.2/30", "10.0.0.0/0", "10.0.0.1");
         return Pick(
             ZkAcl.World(permissions),
-            ZkAcl.Digest(Credentials(), permissions),
+            ZkAcl.Digest(PickCredentials(), permissions),
             new(permissions, "auth", ""),
             new(permissions, "ip", network)
         );
     }
 
-    private ZkAcl OddEntry() =>
+    private ZkAcl PickUnusualAclEntry() =>
         Pick<ZkAcl>(
             new(ZkAcl.All, Pick("world", "nothing", "super", "sasl", "", null), "ann"),
             new(ZkAcl.All, "digest", Pick("ann", "a:b:c", "", ":a", "a:", "a:b")),

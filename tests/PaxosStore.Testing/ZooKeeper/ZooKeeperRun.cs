@@ -15,8 +15,8 @@ public sealed class ZooKeeperRun : IDisposable
     private const int Administrator = Clients;
     private const int Steps = 80;
 
-    private readonly ZooKeeperSide _theirs;
-    private readonly ZooKeeperSide _ours;
+    private readonly ZooKeeperSide _reference;
+    private readonly ZooKeeperSide _paxosStore;
     private readonly ZooKeeperGenerator _generator;
     private readonly Random _random;
     private readonly string _root;
@@ -24,8 +24,8 @@ public sealed class ZooKeeperRun : IDisposable
 
     public ZooKeeperRun(int realPort, int ourPort, int seed)
     {
-        _theirs = new(realPort, isReal: true);
-        _ours = new(ourPort, isReal: false);
+        _reference = new(realPort, isReal: true);
+        _paxosStore = new(ourPort, isReal: false);
         _random = new Random(seed);
         _root = $"/r{seed}";
         _generator = new ZooKeeperGenerator(_random, _root, hasQuota: seed % 4 == 0);
@@ -49,7 +49,7 @@ public sealed class ZooKeeperRun : IDisposable
 
         foreach (var request in _generator.Begin().Prepend(Auth(Super)))
         {
-            await BothAsync(side => side.SendAsync(Administrator, [request]));
+            await RunOnBothServersAsync(side => side.SendAsync(Administrator, [request]));
         }
 
         for (var step = 0; step < Steps; step++)
@@ -57,8 +57,8 @@ public sealed class ZooKeeperRun : IDisposable
             await StepAsync(_random.Next(Clients));
         }
 
-        await BothAsync(side => RemoveAsync(side, $"/zookeeper/quota{_root}"));
-        await BothAsync(side => RemoveAsync(side, _root));
+        await RunOnBothServersAsync(side => RemoveAsync(side, $"/zookeeper/quota{_root}"));
+        await RunOnBothServersAsync(side => RemoveAsync(side, _root));
         for (var client = 0; client <= Administrator; client++)
         {
             if (!_connected.Contains(client))
@@ -69,26 +69,26 @@ public sealed class ZooKeeperRun : IDisposable
             await CloseAsync(client, []);
         }
 
-        var same = _theirs.Lines.Zip(_ours.Lines).TakeWhile(pair => pair.First == pair.Second).Count();
-        if (same == _theirs.Lines.Count && same == _ours.Lines.Count)
+        var same = _reference.Lines.Zip(_paxosStore.Lines).TakeWhile(pair => pair.First == pair.Second).Count();
+        if (same == _reference.Lines.Count && same == _paxosStore.Lines.Count)
         {
             return null;
         }
 
         return string.Join(
             '\n',
-            _theirs
+            _reference
                 .Lines.Take(same)
-                .Concat(_theirs.Lines.Skip(same).Take(1).Select(line => $"real: {line}"))
-                .Concat(_ours.Lines.Skip(same).Take(1).Select(line => $"ours: {line}"))
+                .Concat(_reference.Lines.Skip(same).Take(1).Select(line => $"real: {line}"))
+                .Concat(_paxosStore.Lines.Skip(same).Take(1).Select(line => $"ours: {line}"))
         );
     }
 
     /// <inheritdoc/>
     public void Dispose()
     {
-        _theirs.Dispose();
-        _ours.Dispose();
+        _reference.Dispose();
+        _paxosStore.Dispose();
     }
 
     private static async Task RemoveAsync(ZooKeeperSide side, string path)
@@ -107,7 +107,7 @@ public sealed class ZooKeeperRun : IDisposable
         switch (_connected.Contains(client), _random.Next(100))
         {
             case (false, < 10):
-                await BothAsync(side => side.TryResumeAsync(side[client].Session with { Password = new byte[16] }));
+                await RunOnBothServersAsync(side => side.TryResumeAsync(side[client].Session with { Password = new byte[16] }));
                 break;
             case (false, _) or (true, < 2):
                 await ConnectAsync(client, resume: true);
@@ -116,14 +116,14 @@ public sealed class ZooKeeperRun : IDisposable
                 break;
             case (true, < 6):
                 // The events that the client has not read yet get lost with the connection.
-                _theirs[client].Dispose();
-                _ours[client].Dispose();
+                _reference[client].Dispose();
+                _paxosStore[client].Dispose();
                 _connected.Remove(client);
                 break;
             case (true, < 7):
                 var auth = Auth("ann:1", _generator.Pick("world", "x509", "nothing"));
                 await SendAsync(client, _ => [auth]);
-                await BothAsync(side => side.ExpectCloseAsync(side[client]));
+                await RunOnBothServersAsync(side => side.ExpectCloseAsync(side[client]));
                 _connected.Remove(client);
                 break;
             case (true, < 10):
@@ -139,9 +139,9 @@ public sealed class ZooKeeperRun : IDisposable
 
     private async Task SendAsync(int client, Func<ZooKeeperSide, List<ZkRequest>> requests)
     {
-        await BothAsync(side => side.SendAsync(client, requests(side)));
-        Seen.AddRange(_theirs.Received);
-        foreach (var reply in _theirs.Received.OfType<ZkReply>())
+        await RunOnBothServersAsync(side => side.SendAsync(client, requests(side)));
+        Seen.AddRange(_reference.Received);
+        foreach (var reply in _reference.Received.OfType<ZkReply>())
         {
             _generator.Learn(reply);
             Requests++;
@@ -152,15 +152,15 @@ public sealed class ZooKeeperRun : IDisposable
     {
         var timeout = _generator.Pick(30_000, 33_333, int.MaxValue);
         var oldIsOpen = !_connected.Add(client);
-        return BothAsync(side => side.ConnectAsync(client, timeout, resume, oldIsOpen));
+        return RunOnBothServersAsync(side => side.ConnectAsync(client, timeout, resume, oldIsOpen));
     }
 
     private async Task CloseAsync(int client, List<ZkRequest> before)
     {
         await CollectEventsAsync(sessionEnded: false);
-        await BothAsync(side => side.SendAsync(client, [.. before, CloseSession()], sessionEnded: true));
-        await BothAsync(side => side.ExpectCloseAsync(side[client]));
-        await BothAsync(side => side.TryResumeAsync(side[client].Session));
+        await RunOnBothServersAsync(side => side.SendAsync(client, [.. before, CloseSession()], sessionEnded: true));
+        await RunOnBothServersAsync(side => side.ExpectCloseAsync(side[client]));
+        await RunOnBothServersAsync(side => side.TryResumeAsync(side[client].Session));
         _connected.Remove(client);
         await CollectEventsAsync(sessionEnded: true);
     }
@@ -169,14 +169,14 @@ public sealed class ZooKeeperRun : IDisposable
     {
         foreach (var client in _connected)
         {
-            await BothAsync(side => side.SendAsync(client, [Sync()], sessionEnded));
+            await RunOnBothServersAsync(side => side.SendAsync(client, [Sync()], sessionEnded));
         }
     }
 
-    private Task BothAsync(Func<ZooKeeperSide, Task> step) =>
-        Task.WhenAll(OneAsync(_theirs, step), OneAsync(_ours, step));
+    private Task RunOnBothServersAsync(Func<ZooKeeperSide, Task> step) =>
+        Task.WhenAll(RunOnServerAsync(_reference, step), RunOnServerAsync(_paxosStore, step));
 
-    private async Task OneAsync(ZooKeeperSide side, Func<ZooKeeperSide, Task> step)
+    private async Task RunOnServerAsync(ZooKeeperSide side, Func<ZooKeeperSide, Task> step)
     {
         try
         {
@@ -184,7 +184,7 @@ public sealed class ZooKeeperRun : IDisposable
         }
         catch (Exception e) when (e is IOException or InvalidDataException or TimeoutException)
         {
-            var who = side == _ours ? "The store" : "ZooKeeper";
+            var who = side == _paxosStore ? "The store" : "ZooKeeper";
             throw new InvalidOperationException(
                 $"{who} broke the protocol below {_root}, after:\n{string.Join('\n', side.Lines.TakeLast(10))}",
                 e

@@ -35,7 +35,7 @@ internal sealed class ZooKeeperSide(int port, bool isReal) : IDisposable
 
         var samePassword = old is not null && now.Session.Password.SequenceEqual(old.Session.Password);
         Lines.Add(
-            $"{client}: {(resume ? "resume" : "connect")} -> {Session(now.Session.Id)}, "
+            $"{client}: {(resume ? "resume" : "connect")} -> {NormalizeSession(now.Session.Id)}, "
                 + $"{now.Session.TimeoutMs} ms, same password {samePassword}"
         );
         if (oldIsOpen)
@@ -49,7 +49,7 @@ internal sealed class ZooKeeperSide(int port, bool isReal) : IDisposable
     {
         using var refused = await ZkClient.ConnectAsync(port, resume: session);
         Lines.Add(
-            $"bad resume -> {Session(refused.Session.Id)}, {refused.Session.TimeoutMs} ms, "
+            $"bad resume -> {NormalizeSession(refused.Session.Id)}, {refused.Session.TimeoutMs} ms, "
                 + $"{Convert.ToHexString(refused.Session.Password)}"
         );
         await ExpectCloseAsync(refused);
@@ -121,7 +121,7 @@ internal sealed class ZooKeeperSide(int port, bool isReal) : IDisposable
         object?[] parts =
         [
             reply.Error,
-            changes ? Zxid(reply.Zxid) : specialZxid,
+            changes ? NormalizeZxid(reply.Zxid) : specialZxid,
             reply.Path,
             reply.Data,
             reply.Number,
@@ -147,8 +147,8 @@ internal sealed class ZooKeeperSide(int port, bool isReal) : IDisposable
             ];
 
     private string Show(ZkStat stat, long replyZxid) =>
-        $"c {Zxid(stat.Czxid)} m {Zxid(stat.Mzxid)} p {Zxid(stat.Pzxid)} v{stat.Version} cv{stat.Cversion} "
-        + $"av{stat.Aversion} {Session(stat.EphemeralOwner)} length {stat.DataLength} children "
+        $"c {NormalizeZxid(stat.Czxid)} m {NormalizeZxid(stat.Mzxid)} p {NormalizeZxid(stat.Pzxid)} v{stat.Version} cv{stat.Cversion} "
+        + $"av{stat.Aversion} {NormalizeSession(stat.EphemeralOwner)} length {stat.DataLength} children "
         + $"{stat.NumChildren}{(stat.Ctime == 0 ? " no ctime" : "")}"
         + $"{(stat.Ctime > stat.Mtime ? " ctime > mtime" : "")}"
         + (Math.Max(stat.Mzxid, stat.Pzxid) > replyZxid ? " newer than its reply" : "");
@@ -157,7 +157,7 @@ internal sealed class ZooKeeperSide(int port, bool isReal) : IDisposable
     /// Returns the rank of a zxid among those seen so far, with an asterisk if it is new. Equal transcripts therefore
     /// imply the same relative order of zxids.
     /// </summary>
-    private string Zxid(long zxid)
+    private string NormalizeZxid(long zxid)
     {
         var rank = _zxids.BinarySearch(zxid);
         if (rank >= 0)
@@ -169,6 +169,6 @@ internal sealed class ZooKeeperSide(int port, bool isReal) : IDisposable
         return $"z{~rank}*";
     }
 
-    private string Session(long id) =>
+    private string NormalizeSession(long id) =>
         _sessions.IndexOf(id) is var index and >= 0 ? $"s{index}" : $"unknown session {id:x}";
 }

@@ -19,10 +19,10 @@ internal sealed class BenchCommand(Options options)
 
     private async Task<int> CompareAsync()
     {
-        ClusterSystem[] pair =
+        BenchmarkCluster[] pair =
         [
-            options.ZooKeeper ? new ZooKeeperSystem() : new EtcdSystem(),
-            new CommandSystem(options.Up, options.Down),
+            options.ZooKeeper ? new ZooKeeperCluster() : new EtcdCluster(),
+            new ScriptedPaxosStoreCluster(options.Up, options.Down),
         ];
         try
         {
@@ -59,9 +59,9 @@ internal sealed class BenchCommand(Options options)
         return 0;
     }
 
-    private async Task MeasureAsync(ClusterSystem system, int round)
+    private async Task MeasureAsync(BenchmarkCluster system, int round)
     {
-        ClusterSystem.RequirePorts();
+        BenchmarkCluster.RequirePorts();
         try
         {
             await system.UpAsync();
@@ -91,7 +91,7 @@ internal sealed class BenchCommand(Options options)
         }
     }
 
-    private async Task<Sample> RunAsync(LoadShape shape, double seconds, ClusterSystem system)
+    private async Task<Sample> RunAsync(LoadShape shape, double seconds, BenchmarkCluster system)
     {
         if (options.ZooKeeper)
         {
@@ -102,7 +102,7 @@ internal sealed class BenchCommand(Options options)
         return await load.RunAsync(TimeSpan.FromSeconds(seconds), system);
     }
 
-    private double Median(LoadShape load, ClusterSystem system, Func<Sample, double> figure)
+    private double Median(LoadShape load, BenchmarkCluster system, Func<Sample, double> figure)
     {
         var sorted = _samples[(load, system.Name)].Select(figure).Order().ToArray();
         return sorted.Length % 2 == 1

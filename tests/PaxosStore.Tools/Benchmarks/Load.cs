@@ -39,11 +39,11 @@ internal sealed class Load : IDisposable
         [
             .. Enumerable
                 .Range(0, shape.Connections)
-                .Select(i => new Connection(ClusterSystem.ClientPorts[i % ClusterSystem.ClientPorts.Count])),
+                .Select(i => new Connection(BenchmarkCluster.ClientPorts[i % BenchmarkCluster.ClientPorts.Count])),
         ];
     }
 
-    public async Task<Sample> RunAsync(TimeSpan measured, ClusterSystem system)
+    public async Task<Sample> RunAsync(TimeSpan measured, BenchmarkCluster system)
     {
         if (_shape.Operation is "range-l" or "range-s" or "mixed" or "txn")
         {
@@ -132,7 +132,7 @@ internal sealed class Load : IDisposable
     {
         try
         {
-            await OneAsync(connection, KeyBytes[random.Next(Keys)], random.Next(5));
+            await SendOneRequestAsync(connection, KeyBytes[random.Next(Keys)], random.Next(5));
             return true;
         }
         catch (RpcException)
@@ -141,9 +141,9 @@ internal sealed class Load : IDisposable
         }
     }
 
-    private async Task OneAsync(Connection c, ByteString key, int roll)
+    private async Task SendOneRequestAsync(Connection c, ByteString key, int roll)
     {
-        var deadline = Clock.In(Timeout);
+        var deadline = Deadline.After(Timeout);
         switch (_shape.Operation)
         {
             case "put" or "watch":

@@ -26,7 +26,7 @@ internal sealed class ZooKeeperLoad(string path) : IDisposable
     /// Runs a workload. A single client measures each server for a third of the time, because the leader responds
     /// faster than a follower.
     /// </summary>
-    public static async Task<Sample> RunAsync(LoadShape shape, TimeSpan measured, ClusterSystem system)
+    public static async Task<Sample> RunAsync(LoadShape shape, TimeSpan measured, BenchmarkCluster system)
     {
         var latencies = new List<double>();
         var turns = shape.Clients < Ports.Count ? Ports.Count : 1;

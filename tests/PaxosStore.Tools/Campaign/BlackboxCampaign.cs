@@ -17,7 +17,7 @@ internal sealed class BlackboxCampaign(Options options)
         }
 
         var clock = Stopwatch.StartNew();
-        foreach (var plan in Plans(clock))
+        foreach (var plan in GeneratePlans(clock))
         {
             var begun = clock.Elapsed;
             var run = new BlackboxTally();
@@ -25,7 +25,7 @@ internal sealed class BlackboxCampaign(Options options)
             _tally.Add(outcome);
             run.Add(outcome);
             Results.Add(run.Result((clock.Elapsed - begun).TotalSeconds));
-            Console.WriteLine(Line(outcome, _tally));
+            Console.WriteLine(FormatLine(outcome, _tally));
             foreach (var finding in outcome.Findings.Take(10))
             {
                 Console.WriteLine($"    {finding.Split('\n')[0]}");
@@ -53,7 +53,7 @@ internal sealed class BlackboxCampaign(Options options)
             Failures = Path.Combine(Results.Folder, "failures"),
         };
 
-    private IEnumerable<RunPlan> Plans(Stopwatch clock)
+    private IEnumerable<RunPlan> GeneratePlans(Stopwatch clock)
     {
         if (options.Plan is { } file)
         {
@@ -74,7 +74,7 @@ internal sealed class BlackboxCampaign(Options options)
     private string RequiredRateNote(RunOutcome run) =>
         run.Verdict == RunVerdict.Invalid ? $" (needs {Settings(options).MinRateOf(run.Plan):F0})" : "";
 
-    private string Line(RunOutcome run, BlackboxTally tally) =>
+    private string FormatLine(RunOutcome run, BlackboxTally tally) =>
         $"seed {run.Plan.Seed}: {run.Verdict.ToString().ToUpperInvariant()} {run.Plan.Nodes} nodes, "
         + $"{run.Acknowledged} of {run.Operations} answered, {run.Rate:F0}/s before{RequiredRateNote(run)}, "
         + $"{run.WatchEvents} events, {run.LeaderChanges} leader changes, {run.Seconds:F0} s; "

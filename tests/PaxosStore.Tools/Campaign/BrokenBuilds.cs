@@ -20,7 +20,7 @@ internal sealed class BrokenBuilds(Options options)
         if (mistakes.Length == 0)
         {
             throw new FormatException(
-                $"there is no mistake {options.Name}; choose one of "
+                $"unknown mistake '{options.Name}'; choose one of "
                     + $"{string.Join(", ", Mistake.All.Select(m => m.Name))}"
             );
         }

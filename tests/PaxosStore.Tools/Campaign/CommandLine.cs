@@ -10,7 +10,7 @@ internal static class CommandLine
 
           blackbox [30m] [--runs N] [--seed N] [--plan FILE] [--least-rate R] [--keep]
           plan --seed N                    print the plan of a seed
-          judge DIRECTORY                  judge the files of a run again
+          judge DIRECTORY                  check the saved history of a run again
           broken [NAME] [--runs N]         run servers built with a mistake until each is caught
           next-seed NAME                   print the first seed that no campaign has run
           note-sim NAME --from N --seeds N --seconds N --violations N
@@ -29,7 +29,7 @@ internal static class CommandLine
                 Console.WriteLine(BlackboxRun.PlanOf(options.Seed).ToJson());
                 return 0;
             case "judge":
-                return Judge(options.Directory ?? throw new FormatException("judge needs a directory"));
+                return CheckRecording(options.Directory ?? throw new FormatException("judge needs a directory"));
             case "broken":
                 return await new BrokenBuilds(options).RunAsync() ? 0 : 1;
             case "next-seed":
@@ -58,7 +58,7 @@ internal static class CommandLine
         }
     }
 
-    private static int Judge(string directory)
+    private static int CheckRecording(string directory)
     {
         var findings = RunRecording.Check(directory).ToArray();
         foreach (var finding in findings)

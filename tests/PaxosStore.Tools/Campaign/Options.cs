@@ -39,17 +39,17 @@ internal sealed record Options
                 ++i < arguments.Count ? arguments[i] : throw new FormatException($"{arguments[i - 1]} needs a value");
             options = arguments[i] switch
             {
-                "--seed" => options with { Seed = (int)Number(Value()) },
-                "--runs" => options with { Runs = (int)Number(Value()) },
+                "--seed" => options with { Seed = (int)ParseNumber(Value()) },
+                "--runs" => options with { Runs = (int)ParseNumber(Value()) },
                 "--plan" => options with { Plan = Value() },
-                "--least-rate" => options with { MinRate = Number(Value()) },
+                "--least-rate" => options with { MinRate = ParseNumber(Value()) },
                 "--keep" => options with { Keep = true },
-                "--from" => options with { From = Number(Value()) },
-                "--seeds" => options with { Seeds = Number(Value()) },
-                "--seconds" => options with { Seconds = Number(Value()) },
-                "--violations" => options with { Violations = Number(Value()) },
+                "--from" => options with { From = ParseNumber(Value()) },
+                "--seeds" => options with { Seeds = ParseNumber(Value()) },
+                "--seconds" => options with { Seconds = ParseNumber(Value()) },
+                "--violations" => options with { Violations = ParseNumber(Value()) },
                 ['-', ..] unknown => throw new FormatException($"unknown option {unknown}"),
-                [.., 's' or 'm' or 'h'] time when char.IsAsciiDigit(time[0]) => options with { Time = Duration(time) },
+                [.., 's' or 'm' or 'h'] time when char.IsAsciiDigit(time[0]) => options with { Time = ParseDuration(time) },
                 var name => options with { Name = name, Directory = name },
             };
         }
@@ -57,14 +57,14 @@ internal sealed record Options
         return options;
     }
 
-    private static long Number(string text) =>
+    private static long ParseNumber(string text) =>
         long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
             ? number
             : throw new FormatException($"{text} is not a number");
 
-    private static TimeSpan Duration(string text)
+    private static TimeSpan ParseDuration(string text)
     {
-        var count = Number(text[..^1]);
+        var count = ParseNumber(text[..^1]);
         return text[^1] switch
         {
             's' => TimeSpan.FromSeconds(count),

@@ -12,8 +12,8 @@ internal static class Report
     public static void Write()
     {
         var results = Results.All();
-        Replace("figures", Figures(results));
-        Replace("broken builds", Broken([.. results.OfType<BrokenResult>()]));
+        Replace("figures", FormatFigures(results));
+        Replace("broken builds", FormatBrokenBuilds([.. results.OfType<BrokenResult>()]));
         Console.WriteLine($"wrote {Document}");
     }
 
@@ -32,7 +32,7 @@ internal static class Report
         File.WriteAllText(Document, text[..(from + begin.Length)] + "\n" + with + text[to..]);
     }
 
-    private static string Figures(IReadOnlyList<Result> results)
+    private static string FormatFigures(IReadOnlyList<Result> results)
     {
         var text = new StringBuilder();
         text.AppendLine(
@@ -43,7 +43,7 @@ internal static class Report
         if (results.OfType<BlackboxResult>().ToArray() is { Length: > 0 } box)
         {
             text.AppendLine(
-                $"| black box | {Span(box, s => s.Commit)} | {Span(box, s => s.Date)} | "
+                $"| black box | {FormatDuration(box, s => s.Commit)} | {FormatDuration(box, s => s.Date)} | "
                     + $"{box.Sum(r => r.Passed + r.Failed):N0} | {box.Sum(r => r.Failed):N0} | "
                     + $"{box.Sum(r => r.Invalid):N0} | {box.Sum(r => r.Operations):N0} | "
                     + $"{box.Sum(r => r.Acknowledged):N0} | {box.Sum(r => r.Unknown):N0} | "
@@ -55,7 +55,7 @@ internal static class Report
         foreach (var kind in results.OfType<SimulatorResult>().GroupBy(r => r.Name))
         {
             text.AppendLine(
-                $"| simulator: {kind.Key} | {Span([.. kind], s => s.Commit)} | {Span([.. kind], s => s.Date)} "
+                $"| simulator: {kind.Key} | {FormatDuration([.. kind], s => s.Commit)} | {FormatDuration([.. kind], s => s.Date)} "
                     + $"| {kind.Sum(r => r.Seeds):N0} seeds | {kind.Sum(r => r.Violations):N0} | | | | | | | "
                     + $"{kind.Sum(r => r.Seconds) / 3600:F1} |"
             );
@@ -80,7 +80,7 @@ internal static class Report
         return text.ToString();
     }
 
-    private static string Broken(BrokenResult[] results)
+    private static string FormatBrokenBuilds(BrokenResult[] results)
     {
         var text = new StringBuilder();
         text.AppendLine("| Mistake | What it does | Caught by | Runs needed |").AppendLine("|---|---|---|---|");
@@ -92,7 +92,7 @@ internal static class Report
         return text.ToString();
     }
 
-    private static string Span(IReadOnlyList<Result> results, Func<RunStamp, string> part)
+    private static string FormatDuration(IReadOnlyList<Result> results, Func<RunStamp, string> part)
     {
         var parts = results.Select(r => part(r.Stamp)).Distinct().ToArray();
         return parts.Length < 3 ? string.Join(", ", parts) : $"{parts[0]} … {parts[^1]}";

@@ -111,8 +111,8 @@ internal static class Results
     public static RunStamp Stamp() =>
         new(
             DateTimeOffset.UtcNow.ToString("yyyy-MM-dd"),
-            Git("rev-parse --short HEAD")
-                + (Git("status --porcelain --untracked-files=no -- src").Length > 0 ? "+" : "")
+            RunGit("rev-parse --short HEAD")
+                + (RunGit("status --porcelain --untracked-files=no -- src").Length > 0 ? "+" : "")
         );
 
     /// <summary>
@@ -160,7 +160,7 @@ internal static class Results
             .DefaultIfEmpty(FirstSeed)
             .Max();
 
-    private static string Git(string arguments)
+    private static string RunGit(string arguments)
     {
         var start = new ProcessStartInfo("git", arguments)
         {

@@ -56,10 +56,10 @@ internal sealed record Options(
             {
                 "--help" or "-h" => options with { Help = true },
                 "--verbose" => options with { Verbose = true },
-                "--operations" => options with { Operations = Number(Value()) },
-                "--seed" => options with { Seed = Number(Value()) },
+                "--operations" => options with { Operations = ParseNumber(Value()) },
+                "--seed" => options with { Seed = ParseNumber(Value()) },
                 "--target" => Target(options, Value()),
-                "--kinds" => options with { Kinds = Value().Split(',').Select(Kind).ToHashSet() },
+                "--kinds" => options with { Kinds = Value().Split(',').Select(ParseKind).ToHashSet() },
                 var unknown => throw new FormatException($"unknown option {unknown}"),
             };
         }
@@ -67,12 +67,12 @@ internal sealed record Options(
         return options;
     }
 
-    private static int Number(string text) =>
+    private static int ParseNumber(string text) =>
         int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number > 0
             ? number
             : throw new FormatException($"{text} is not a positive number");
 
-    private static string Kind(string name) =>
+    private static string ParseKind(string name) =>
         AllKinds.Contains(name)
             ? name
             : throw new FormatException($"unknown kind {name}; valid values: {string.Join(", ", AllKinds)}");

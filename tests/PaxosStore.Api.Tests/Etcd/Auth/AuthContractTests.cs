@@ -39,7 +39,7 @@ public sealed class AuthContractTests : IAsyncLifetime
     public async Task The_token_header_takes_precedence_over_the_authorization_header()
     {
         var token = (await SignInAsync("reader")).Token;
-        await ErrorAsync(StatusCode.Unauthenticated, InvalidToken, () =>
+        await AssertRpcErrorAsync(StatusCode.Unauthenticated, InvalidToken, () =>
             GetAsync("k/1", new Metadata { { "authorization", token }, { "token", "x" } })
         );
         Assert.Single((await GetAsync("k/1", new Metadata { { "authorization", "x" }, { "token", token } })).Kvs);
@@ -53,7 +53,7 @@ public sealed class AuthContractTests : IAsyncLifetime
         {
             Assert.Single((await GetAsync("k/1", new Metadata { { header, token }, { header, token } })).Kvs);
             Assert.Single((await GetAsync("k/1", new Metadata { { header, token }, { header, "x" } })).Kvs);
-            await ErrorAsync(StatusCode.Unauthenticated, InvalidToken, () =>
+            await AssertRpcErrorAsync(StatusCode.Unauthenticated, InvalidToken, () =>
                 GetAsync("k/1", new Metadata { { header, "x" }, { header, token } })
             );
         }
@@ -63,23 +63,23 @@ public sealed class AuthContractTests : IAsyncLifetime
     public async Task Passwords_are_checked_and_kept_as_hashes_only()
     {
         const string failed = "etcdserver: authentication failed, invalid user ID or password";
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.InvalidArgument,
             failed,
             Auth.AuthenticateAsync(new AuthenticateRequest { Name = "reader", Password = "wrong" })
         );
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.InvalidArgument,
             failed,
             Auth.AuthenticateAsync(new AuthenticateRequest { Name = "nobody", Password = "reader" })
         );
-        await ErrorAsync(StatusCode.InvalidArgument, failed, Auth.AuthenticateAsync(new AuthenticateRequest()));
+        await AssertRpcErrorAsync(StatusCode.InvalidArgument, failed, Auth.AuthenticateAsync(new AuthenticateRequest()));
         for (var i = 0; i < 3; i++)
         {
             Assert.NotEmpty((await SignInAsync("reader")).Token);
         }
 
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.InvalidArgument,
             failed,
             Auth.AuthenticateAsync(new AuthenticateRequest { Name = "reader", Password = "wrong" })
@@ -95,12 +95,12 @@ public sealed class AuthContractTests : IAsyncLifetime
             },
             root
         );
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.Unknown,
             "auth: authentication failed, password was given for no password user",
             Auth.AuthenticateAsync(new AuthenticateRequest { Name = "cn", Password = "" })
         );
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.InvalidArgument,
             "etcdserver: password is longer than 72 bytes",
             Auth.UserAddAsync(new AuthUserAddRequest { Name = "long", Password = new string('p', 73) }, root)
@@ -140,7 +140,7 @@ public sealed class AuthContractTests : IAsyncLifetime
         }
 
         Assert.Single((await GetAsync("k/1", new Metadata { { "token", used } })).Kvs);
-        await ErrorAsync(StatusCode.Unauthenticated, InvalidToken, () =>
+        await AssertRpcErrorAsync(StatusCode.Unauthenticated, InvalidToken, () =>
             GetAsync("k/1", new Metadata { { "token", unused } })
         );
 
@@ -158,7 +158,7 @@ public sealed class AuthContractTests : IAsyncLifetime
             new AuthUserChangePasswordRequest { Name = "reader", Password = "new" },
             root
         );
-        await ErrorAsync(StatusCode.Unauthenticated, InvalidToken, () => GetAsync("k/1", reader));
+        await AssertRpcErrorAsync(StatusCode.Unauthenticated, InvalidToken, () => GetAsync("k/1", reader));
         await _fixture.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, writer);
         Assert.NotEmpty(
             (await Auth.AuthenticateAsync(new AuthenticateRequest { Name = "reader", Password = "new" })).Token
@@ -261,7 +261,7 @@ public sealed class AuthContractTests : IAsyncLifetime
         Assert.True(await call.ResponseStream.MoveNext(default));
         await _fixture.Client.Kv.PutAsync(new PutRequest { Key = Bytes("y"), Lease = 7 }, root);
         await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = 7 });
-        await ErrorAsync(StatusCode.PermissionDenied, Denied, () => call.ResponseStream.MoveNext(default));
+        await AssertRpcErrorAsync(StatusCode.PermissionDenied, Denied, () => call.ResponseStream.MoveNext(default));
     }
 
     [Fact]
@@ -298,13 +298,13 @@ public sealed class AuthContractTests : IAsyncLifetime
             (WirePermission.Types.Type.Readwrite, "", "\0"),
             (all.PermType, all.Key.ToStringUtf8(), all.RangeEnd.ToStringUtf8())
         );
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.InvalidArgument,
             "etcdserver: permission not given",
             Auth.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest(), root)
         );
         var backwards = new WirePermission { Key = Bytes("b"), RangeEnd = Bytes("a") };
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.InvalidArgument,
             "etcdserver: invalid auth management",
             Auth.RoleGrantPermissionAsync(
@@ -322,12 +322,12 @@ public sealed class AuthContractTests : IAsyncLifetime
             await _fixture.CredentialsForAsync("writer")
         );
         _fixture.Api.Store.QuotaBytes = _fixture.Api.Store.View.UsedBytes;
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.InvalidArgument,
             "etcdserver: user name is empty",
             _fixture.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") })
         );
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.PermissionDenied,
             Denied,
             _fixture.Client.Kv.PutAsync(
@@ -340,7 +340,7 @@ public sealed class AuthContractTests : IAsyncLifetime
             new PutRequest { Key = Bytes("k/1") },
             await _fixture.CredentialsForAsync("writer")
         );
-        await ErrorAsync(StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded", full);
+        await AssertRpcErrorAsync(StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded", full);
         Assert.Single(_fixture.Api.Store.View.Alarms);
     }
 

@@ -46,12 +46,12 @@ public sealed class CertificateTests
             new RangeRequest { Key = Bytes("k") },
             new Metadata { { "token", "ABCDEFGHIJKLMNOP.1" } }
         );
-        await ErrorAsync(StatusCode.Unauthenticated, "etcdserver: invalid auth token", bad);
+        await AssertRpcErrorAsync(StatusCode.Unauthenticated, "etcdserver: invalid auth token", bad);
         var root = (
             await api.Client.Auth.AuthenticateAsync(new AuthenticateRequest { Name = "root", Password = "p" })
         ).Token;
         await api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("x") }, new Metadata { { "token", root } });
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.PermissionDenied,
             "etcdserver: permission denied",
             api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("x") })

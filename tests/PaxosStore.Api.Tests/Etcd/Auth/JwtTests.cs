@@ -36,12 +36,12 @@ public sealed class JwtTests : IDisposable
 
         await api.Store.ExecuteAsync(new RoleAddCommand("r") { Caller = Caller.Node }, default);
         const string old = "etcdserver: revision of auth store is old";
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.InvalidArgument,
             old,
             api.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k") }, metadata)
         );
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.InvalidArgument,
             old,
             api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k") }, metadata)
@@ -68,7 +68,7 @@ public sealed class JwtTests : IDisposable
 
         using var late = api.Client.Lease.LeaseKeepAlive(metadata);
         await late.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = 7 });
-        await ErrorAsync(StatusCode.InvalidArgument, "etcdserver: revision of auth store is old", () =>
+        await AssertRpcErrorAsync(StatusCode.InvalidArgument, "etcdserver: revision of auth store is old", () =>
             late.ResponseStream.MoveNext(default)
         );
     }
@@ -105,7 +105,7 @@ public sealed class JwtTests : IDisposable
                 new RangeRequest { Key = Bytes("k") },
                 new Metadata { { "token", candidate } }
             );
-            await ErrorAsync(StatusCode.Unauthenticated, "etcdserver: invalid auth token", call);
+            await AssertRpcErrorAsync(StatusCode.Unauthenticated, "etcdserver: invalid auth token", call);
         }
     }
 

@@ -37,7 +37,7 @@ public sealed class LongCallTests : IAsyncLifetime
         await _fixture.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, await SignInAsync("root"));
         Assert.Equal(Bytes("k/1"), Assert.Single((await NextAsync(used)).Events).Kv.Key);
         Assert.Equal((true, true), await CreateAsync(used, "x"));
-        await ErrorAsync(
+        await AssertRpcErrorAsync(
             StatusCode.Unauthenticated,
             "etcdserver: invalid auth token",
             _fixture.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k/1") }, reader)
@@ -90,7 +90,7 @@ public sealed class LongCallTests : IAsyncLifetime
         Assert.Equal(600, await RenewAsync(stream, 7));
         await InvalidateTokenAsync("writer", reason);
         Assert.Equal(600, await RenewAsync(stream, 7));
-        await ErrorAsync(StatusCode.PermissionDenied, "etcdserver: permission denied", () => RenewAsync(stream, 8));
+        await AssertRpcErrorAsync(StatusCode.PermissionDenied, "etcdserver: permission denied", () => RenewAsync(stream, 8));
     }
 
     /// <summary>

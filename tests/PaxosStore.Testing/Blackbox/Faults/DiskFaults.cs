@@ -119,7 +119,7 @@ internal static class DiskFaults
             await Strace.EndAsync(strace);
         }
 
-        var hits = Hits(output, died: !node.IsRunning && fault.Kind == "kill-at-sync");
+        var hits = CountHits(output, died: !node.IsRunning && fault.Kind == "kill-at-sync");
         context.Counts.Add(what, hits);
         if (fault.Kind == "disk-error" && hits > 0 && node.IsRunning)
         {
@@ -133,7 +133,7 @@ internal static class DiskFaults
     /// <summary>
     /// Returns the number of calls that strace changed. strace does not record a call that killed the node.
     /// </summary>
-    private static int Hits(string output, bool died)
+    private static int CountHits(string output, bool died)
     {
         if (died)
         {

@@ -102,17 +102,17 @@ internal static class LinkFaults
         ];
         foreach (var rule in rules)
         {
-            await IptablesAsync(["-A", .. rule]);
+            await RunIptablesAsync(["-A", .. rule]);
         }
 
         await FaultContext.WaitAsync(fault, heal);
         context.Counts.Add(
             "packets lost",
-            LostPackets(await IptablesAsync(["-L", "INPUT", "-v", "-n", "-x"]), node.Ports.Peer)
+            CountLostPackets(await RunIptablesAsync(["-L", "INPUT", "-v", "-n", "-x"]), node.Ports.Peer)
         );
         foreach (var rule in rules)
         {
-            await IptablesAsync(["-D", .. rule]);
+            await RunIptablesAsync(["-D", .. rule]);
         }
 
         context.Mark($"packets lost {fault.Amount} %", node.Name, from);
@@ -155,7 +155,7 @@ internal static class LinkFaults
         context.Mark(what, string.Join(' ', nodes), from);
     }
 
-    private static async Task<string> IptablesAsync(string[] arguments)
+    private static async Task<string> RunIptablesAsync(string[] arguments)
     {
         var result = await Programs.RunAsync("iptables", ["-w", .. arguments]);
         return result.ExitCode == 0
@@ -163,7 +163,7 @@ internal static class LinkFaults
             : throw new InvalidOperationException($"iptables {string.Join(' ', arguments)}: {result}");
     }
 
-    private static long LostPackets(string list, int port) =>
+    private static long CountLostPackets(string list, int port) =>
         list.Split('\n')
             .Where(l => l.Contains($"pt:{port} ", StringComparison.Ordinal))
             .Sum(l => long.Parse(l.Split(' ', StringSplitOptions.RemoveEmptyEntries)[0]));

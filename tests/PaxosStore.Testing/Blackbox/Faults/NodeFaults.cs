@@ -62,8 +62,7 @@ internal static class NodeFaults
 
             var from = HistoryRecorder.Now;
             var code = await node.StopAsync(StopTimeout);
-            // A process that gets the signal before its first log line has no handler for it yet, so the signal kills
-            // it.
+            // Before its first log line, a process has no signal handler yet and is killed by the signal.
             if (code != 0 && !(code == 128 + Signals.Terminate && node.LogSinceStart.Length == 0))
             {
                 context.AddViolation($"{node} exited after SIGTERM with code {code}\n{node.LogTail}");

@@ -1,0 +1,140 @@
+using System.Text;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
+
+namespace PaxosStore.Kv.Tests;
+
+/// <summary>
+/// A state machine with one client that numbers its commands. Each command gets its own batch by default.
+/// </summary>
+internal sealed class StateMachineHarness
+{
+    public const ulong Client = 7;
+    private long _slot;
+    private long _number;
+
+    public StateMachineHarness() => Apply(CommandCodec.Encode(Client, 0, 0, new OpenClientSessionCommand()));
+
+    private StateMachineHarness(StateMachineHarness other, KvStateMachine state)
+    {
+        State = state;
+        Time = other.Time;
+        _slot = other._slot;
+        _number = other._number;
+    }
+
+    public KvStateMachine State { get; } = new();
+
+    public KvView View => State.View;
+
+    public long ClockOffsetMs { get; set; } = 1_000;
+
+    public TimeSpan Time { get; set; }
+
+    public long NextSlot => _slot + 1;
+
+    /// <summary>Returns a copy that continues from the same slot and request number on another state machine.</summary>
+    public StateMachineHarness On(KvStateMachine state) => new(this, state);
+
+    public KvResult Run(KvCommand command) => RunAll([command])[0].Result;
+
+    public IReadOnlyList<AppliedCommand> RunAll(IReadOnlyList<KvCommand> commands)
+    {
+        var encoded = new ReadOnlyMemory<byte>[commands.Count];
+        for (var i = 0; i < encoded.Length; i++)
+        {
+            var number = ++_number;
+            encoded[i] = CommandCodec.Encode(Client, number, number - 10, commands[i]);
+        }
+
+        return Apply(encoded);
+    }
+
+    /// <summary>
+    /// Resends the most recent request numbers. The command is irrelevant, because a retry is not applied.
+    /// </summary>
+    public IReadOnlyList<AppliedCommand> Repeat(int requests)
+    {
+        var first = Math.Max(1, _number - requests + 1);
+        var retries = new List<ReadOnlyMemory<byte>>();
+        for (var number = first; number <= _number; number++)
+        {
+            retries.Add(CommandCodec.Encode(Client, number, 0, new LeaseGrantCommand(0, 1)));
+        }
+
+        return Apply([.. retries]);
+    }
+
+    public IReadOnlyList<AppliedCommand> Apply(params ReadOnlyMemory<byte>[] commands) =>
+        State.Apply(new LogBatch(++_slot, 1, Time, ClockOffsetMs + _slot, commands));
+
+    public void Tick(double seconds)
+    {
+        Time += TimeSpan.FromSeconds(seconds);
+        Apply();
+    }
+
+    public WriteResult Put(string key, string value, long lease = 0) =>
+        (WriteResult)Run(new WriteCommand(new PutOp(Bytes.Of(key), Bytes.Of(value)) { Lease = lease }));
+
+    public WriteResult Delete(string key) =>
+        (WriteResult)Run(new WriteCommand(new DeleteRangeOp(KeyRange.SingleKey(Bytes.Of(key)))));
+
+    public RangeResult Get(string key, long revision = 0) =>
+        View.Range(new RangeOp(KeyRange.SingleKey(Bytes.Of(key))) { Revision = revision });
+
+    public RangeResult All(long revision = 0) => View.Range(new RangeOp(Bytes.AllKeys) { Revision = revision });
+}
+
+internal static class Bytes
+{
+    /// <summary>Returns the snapshot of a view as one array.</summary>
+    public static byte[] Snapshot(KvView view, int chunkBytes = 1000)
+    {
+        var bytes = new List<byte>();
+        foreach (var chunk in KvSnapshot.Write(view, chunkBytes))
+        {
+            bytes.AddRange(chunk.Span);
+        }
+
+        KvSnapshotReader.Verify(view, [bytes.ToArray()]);
+        return [.. bytes];
+    }
+
+    public static KvStateMachine Restore(ReadOnlySpan<byte> snapshot, int chunkBytes = 4096)
+    {
+        using var reader = new KvSnapshotReader();
+        for (; !snapshot.IsEmpty; snapshot = snapshot[Math.Min(chunkBytes, snapshot.Length)..])
+        {
+            reader.Add(snapshot[..Math.Min(chunkBytes, snapshot.Length)]);
+        }
+
+        return reader.Complete();
+    }
+
+    public static string Digest(KvView view) => Convert.ToHexString(view.ComputeDigest());
+
+    public static KeyRange AllKeys { get; } = new(new byte[] { 0 }, ReadOnlyMemory<byte>.Empty);
+
+    public static ReadOnlyMemory<byte> Of(string text) => Encoding.Latin1.GetBytes(text);
+
+    /// <summary>Converts a user key to its internal form.</summary>
+    public static byte[] InternalKey(string text) => KeyRange.InternalKey(KeySpace.User, Of(text).Span);
+
+    /// <summary>Gets the full range of each key space.</summary>
+    public static IEnumerable<KeyRange> AllSpaces { get; } =
+        Enum.GetValues<KeySpace>().Select(space => AllKeys with { Space = space });
+
+    public static string Text(ReadOnlyMemory<byte> bytes) => Encoding.Latin1.GetString(bytes.Span);
+
+    public static KeyRange Range(string start, string end) => new(Of(start), Of(end));
+
+    public static string Hex(KvOpResult result) => Convert.ToHexString(ByteCodec.Encode(result.Write));
+
+    public static string Hex(KvResult result) => Convert.ToHexString(ByteCodec.Encode(result.Write));
+
+    public static string Hex(IReadOnlyList<KvEvent> events) =>
+        Convert.ToHexString(ByteCodec.Encode(w => w.List([.. events], static (to, change) => change.Write(to))));
+}

@@ -1,0 +1,197 @@
+using System.Numerics;
+using PaxosStore.Consensus;
+
+namespace PaxosStore.Simulator;
+
+/// <summary>Checks messages against the senders' disks.</summary>
+internal sealed partial class ProtocolChecker
+{
+    private readonly Dictionary<Ballot, long> _tenures = [];
+    private readonly Dictionary<Ballot, int> _preparedBy = [];
+
+    // The leader's watermark at the time of its confirmation request.
+    private readonly Dictionary<(Ballot Ballot, long Number), Slot> _asked = [];
+    private Slot _announcedSlot;
+
+    /// <summary>Checks a message to another node, or to another role of the same node.</summary>
+    /// <param name="node">Index of the sender.</param>
+    /// <param name="incarnation">The number of times that the sender has started.</param>
+    /// <param name="tenure">Number of the sender's current leadership.</param>
+    /// <param name="isRemote">Whether the receiver is another node.</param>
+    /// <param name="message">The message.</param>
+    /// <param name="now">True time, in microseconds.</param>
+    public void OnSent(int node, int incarnation, long tenure, bool isRemote, Message message, long now)
+    {
+        switch (message)
+        {
+            case Prepare m when isRemote:
+                if (!_preparedBy.TryGetValue(m.Ballot, out var before))
+                {
+                    _preparedBy[m.Ballot] = incarnation;
+                }
+                else
+                {
+                    Check(
+                        before == incarnation,
+                        "ballot used twice",
+                        $"n{node + 1} prepares {m.Ballot} again after a restart"
+                    );
+                }
+
+                break;
+            case Promise m:
+                CheckMayAcknowledge(node, m.Ballot);
+                var onDisk = _nodes[node].DurablePromise;
+                Check(onDisk >= m.Ballot, "said before durable", $"n{node + 1} promises {m.Ballot}, on disk {onDisk}");
+                break;
+            case Accept m:
+                OnAnnounced(node, m.Chosen);
+                OnProposed(node, tenure, m, now);
+                break;
+            case Confirm m:
+                _asked[(m.Ballot, m.Number)] = m.Chosen;
+                break;
+            case Confirmed m:
+                var lacked = _nodes[node].MinLag;
+                lacked[m.Ballot] = Math.Min(
+                    lacked.GetValueOrDefault(m.Ballot, long.MaxValue),
+                    _asked[(m.Ballot, m.Number)] - m.Chosen
+                );
+                break;
+            case ChosenUpTo m:
+                OnAnnounced(node, m.Chosen);
+                break;
+            case Accepted m:
+                CheckMayAcknowledge(node, m.Ballot);
+                OnVoted(node, m);
+                break;
+        }
+    }
+
+    private void OnAnnounced(int node, Slot chosen)
+    {
+        for (; _announcedSlot < chosen; _announcedSlot = _announcedSlot.Next)
+        {
+            var isChosen = GetSlotFacts(_announcedSlot.Next).Chosen is not null;
+            Check(
+                isChosen,
+                "announced what is not chosen",
+                $"n{node + 1} says all up to {chosen}, but {_announcedSlot.Next} is not"
+            );
+        }
+    }
+
+    /// <summary>Checks that an acceptor may promise or accept a ballot.</summary>
+    private void CheckMayAcknowledge(int node, Ballot ballot)
+    {
+        var facts = _nodes[node];
+        Check(!facts.Wiped, "wiped node votes", $"n{node + 1} speaks for {ballot} although its journal was lost");
+        Check(facts.Admitted, "votes before it is admitted", $"n{node + 1} speaks for {ballot}");
+        Check(
+            ballot >= facts.HighestAcknowledged,
+            "promise taken back",
+            $"n{node + 1} says {ballot} after {facts.HighestAcknowledged}"
+        );
+        if (ballot.Node.Value == (ulong)node + 1)
+        {
+            facts.AcknowledgedOwn = ballot;
+        }
+        else
+        {
+            facts.AcknowledgedOthers[ballot.Node] = ballot;
+        }
+    }
+
+    private void OnProposed(int node, long tenure, Accept m, long now)
+    {
+        Check(m.Ballot.Node.Value == (ulong)node + 1, "two leaders", $"n{node + 1} proposes under {m.Ballot}");
+        if (!_tenures.TryGetValue(m.Ballot, out var first))
+        {
+            _tenures[m.Ballot] = tenure;
+            foreach (var (from, configuration) in From(m.First))
+            {
+                // The leader of an older ballot need not know a change that was chosen under a newer one.
+                var isKnown = configuration.Version == 0 || GetSlotFacts(from + -_alpha).ChosenUnder < m.Ballot;
+                Check(
+                    !isKnown || configuration.IsVoter(m.Ballot.Node),
+                    "leads where it does not vote",
+                    $"n{node + 1} under {m.Ballot} in {configuration}, which governs from {from}"
+                );
+                var promised = BitOperations.PopCount(GetNodeMask(n => n.Promised >= m.Ballot) & GetVoterMask(configuration));
+                Check(
+                    promised >= configuration.QuorumSize,
+                    "leads without a quorum",
+                    $"n{node + 1} under {m.Ballot}, promised on {promised} disks of {configuration}, which "
+                        + $"governs from {from}"
+                );
+            }
+        }
+        else
+        {
+            Check(first == tenure, "led twice under one ballot", $"n{node + 1} under {m.Ballot}");
+        }
+
+        var slot = m.First;
+        foreach (var value in m.Values)
+        {
+            var facts = GetSlotFacts(slot);
+            if (facts.Find(m.Ballot) is { } proposal)
+            {
+                Check(proposal.Value.Equals(value), "two values under one ballot", $"{slot} under {m.Ballot}");
+            }
+            else
+            {
+                Check(
+                    slot - _watermark <= _alpha,
+                    "voters not known",
+                    $"{slot} is proposed while all up to {_watermark} is chosen"
+                );
+                ValidateValue(slot, value, m);
+                if (value.Round == m.Ballot.Round)
+                {
+                    _ownFirst.TryAdd(m.Ballot, slot);
+                }
+
+                facts.Propose(m.Ballot, value, now);
+            }
+
+            slot = slot.Next;
+        }
+    }
+
+    /// <summary>A leader may propose only no-ops and what clients and operators requested.</summary>
+    private void ValidateValue(Slot slot, Value value, Accept m)
+    {
+        foreach (var command in value.Commands)
+        {
+            Check(Asked(command), "validity", "a command nobody asked for");
+        }
+
+        if (value.Next is { } next)
+        {
+            ValidateChange(slot, value, next, m);
+        }
+    }
+
+    private void OnVoted(int node, Accepted m)
+    {
+        var facts = _nodes[node];
+        for (var slot = m.First; slot < m.First + m.Count; slot = slot.Next)
+        {
+            if (slot <= facts.Base)
+            {
+                continue;
+            }
+
+            var voted = GetSlotFacts(slot).Find(m.Ballot) is { } proposal && (proposal.Voters & (1UL << node)) != 0;
+            var kept =
+                voted
+                || (GetSlotFacts(slot).Chosen is { } chosen && facts.Held(slot) is { } held && chosen.Equals(held.Value));
+            Check(
+                kept,
+                "said before durable",
+                $"n{node + 1} accepted {slot} under {m.Ballot}, which is not on its disk"
+            );
+        }
+    }
+}

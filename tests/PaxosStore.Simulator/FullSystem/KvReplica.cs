@@ -1,0 +1,153 @@
+using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Snapshot;
+using PaxosStore.Node.Actors;
+
+namespace PaxosStore.Simulator.FullSystem;
+
+/// <summary>
+/// The real state machine of one node, driven as the node's learner drives it: it applies batches, writes snapshots at
+/// the same time, and installs states under open watches.
+/// </summary>
+internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INodeState
+{
+    // Small, so that the node applies many batches while it writes a snapshot.
+    private const int ChunkBytes = 512;
+    private const int MinLogBytes = 2_000;
+
+    // A digest of the full state is expensive, so it is computed only every few slots. Snapshots are taken only at
+    // those slots.
+    private const int DigestEvery = 4;
+
+    private SnapshotTrigger _trigger = null!;
+    private IEnumerator<ReadOnlyMemory<byte>>? _writing;
+    private List<byte>? _written;
+    private ulong? _digest;
+    private ulong _term;
+
+    public KvStateMachine Machine { get; private set; } = new();
+
+    /// <summary>Gets the results of the commands in the last slot.</summary>
+    public IReadOnlyList<AppliedCommand> LastApplied { get; private set; } = [];
+
+    public long Applied => Machine.View.AppliedSlot;
+
+    public ulong Chain => (ulong)Machine.View.Checksum;
+
+    public ulong Digest =>
+        _digest ??= Applied % DigestEvery == 0 ? BitConverter.ToUInt64(Machine.View.ComputeDigest()) : Chain;
+
+    public void Reset()
+    {
+        Machine = new KvStateMachine();
+        _trigger = new SnapshotTrigger(plan.Extras.SnapshotEvery, 0, MinLogBytes);
+        _writing = null;
+        _written = null;
+        _digest = null;
+        _term = 0;
+        LastApplied = [];
+    }
+
+    public void Apply(ChosenValue chosen, ProtocolChecker checker)
+    {
+        var (slot, value, _) = chosen;
+        var batch = new LogBatch(slot.Number, (ulong)value.Round, value.LogTime, value.WallClock, value.Commands);
+        var asked = batch;
+        var before = Machine.View;
+        if (defects.SystemDefect != FullSystemDefect.None)
+        {
+            batch = Tampering.WithBatch(defects.SystemDefect, batch, before, node.Index, ref _term);
+        }
+
+        try
+        {
+            LastApplied = Tampering.WithResults(defects.SystemDefect, asked, before, Machine.Apply(batch));
+        }
+        catch (InvalidOperationException x)
+        {
+            throw new ViolationException("applied out of order", $"n{node.Index + 1}: {x.Message}");
+        }
+
+        _digest = null;
+        _trigger.OnApplied(value.Size);
+        WriteNextChunk();
+    }
+
+    public bool WantsSnapshot(int slots) => Applied % DigestEvery == 0 && _trigger.IsDue(Machine.View.HistoryBytes);
+
+    public void Serving(SnapshotRequest request) => _trigger.OnPieceRequested(request);
+
+    public Func<byte[]> Save()
+    {
+        _trigger.OnSnapshotStarted();
+        var pin = Machine.PinView();
+        var writing = KvSnapshot.Write(pin.View, ChunkBytes).GetEnumerator();
+        var written = new List<byte>();
+        _writing = writing;
+        _written = written;
+        return () =>
+        {
+            while (writing.MoveNext())
+            {
+                written.AddRange(writing.Current.Span);
+            }
+
+            pin.Dispose();
+            _writing = null;
+            _trigger.OnSnapshotFinished(written.Count);
+            return Tampering.WithSnapshot(defects.SystemDefect, [.. written]);
+        };
+    }
+
+    /// <summary>Writes the next piece of a snapshot in progress.</summary>
+    private void WriteNextChunk()
+    {
+        if (_writing is { } writing && writing.MoveNext())
+        {
+            _written!.AddRange(writing.Current.Span);
+        }
+    }
+
+    public void Load(byte[] saved)
+    {
+        Machine = StateIn(saved);
+        _digest = null;
+        _trigger = new SnapshotTrigger(plan.Extras.SnapshotEvery, saved.Length, MinLogBytes);
+    }
+
+    public void Install(byte[] saved)
+    {
+        if (defects.SystemDefect == FullSystemDefect.InstallLeavesWatchesBehind)
+        {
+            Machine = StateIn(saved);
+        }
+        else
+        {
+            Machine.Install(StateIn(saved));
+        }
+
+        _digest = null;
+        _trigger.OnSnapshotFinished(saved.Length);
+    }
+
+    public INodeState Read(byte[] saved)
+    {
+        var other = new KvReplica(node, plan, defects);
+        other.Load(saved);
+        return other;
+    }
+
+    private static KvStateMachine StateIn(byte[] saved)
+    {
+        using var reader = new KvSnapshotReader();
+        try
+        {
+            reader.Add(saved);
+            return reader.Complete();
+        }
+        catch (FormatException x)
+        {
+            throw new ViolationException("snapshot can't be read", x.Message);
+        }
+    }
+}

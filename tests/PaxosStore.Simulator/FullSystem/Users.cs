@@ -1,0 +1,692 @@
+using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Wire;
+
+namespace PaxosStore.Simulator.FullSystem;
+
+/// <summary>
+/// The workload for whole-store runs. Each client executes its steps in order through the nodes' facades. If a node
+/// crashes before it responds, the outcome is unknown. Every third client has its own client session and retries such
+/// requests on other nodes with the same request number.
+/// </summary>
+internal sealed class Users : IWorkload
+{
+    private const long MaxWait = Plan.Heartbeat * 4;
+
+    // The number of slots between checksum comparisons in the simulator, and the interval that the production ledger
+    // expects.
+    private const int CompareEvery = 8;
+    private const int LedgerEvery = 256;
+
+    private readonly Simulation _simulation;
+    private readonly FullSystemDefect _defect;
+    private readonly SimNode[] _nodes;
+    private readonly ProtocolChecker _protocolChecker;
+    private readonly HistoryChecker _checker = new();
+    private readonly Facade?[] _facades;
+    private readonly Client[] _clients;
+    private readonly Watchers _watchers;
+    private readonly SplitMix _ids;
+    private readonly TimeSpan _requestTimeout;
+    private readonly bool _awaitsContainers;
+    private long _numbers;
+    private bool _probing;
+    private bool _probeWrote;
+
+    public Users(Simulation simulation, Plan plan, Defects defects, SimNode[] nodes, ProtocolChecker protocol)
+    {
+        _simulation = simulation;
+        _defect = defects.SystemDefect;
+        _nodes = nodes;
+        _protocolChecker = protocol;
+        _ids = new SplitMix(Plan.Mix(plan.Seed, 41));
+        _facades = new Facade?[nodes.Length];
+        var steps = plan.Steps!.ToLookup(s => s.Client);
+        _clients =
+        [
+            .. Enumerable
+                .Range(0, plan.Clients + 1)
+                .Select(i => new Client(i, steps[i], i % 3 == 2 && i < plan.Clients ? 0xC0DE00UL + (ulong)i : 0)),
+        ];
+        _watchers = new Watchers(
+            simulation,
+            nodes,
+            _checker,
+            plan.Clients + 1,
+            defects.SystemDefect,
+            new SplitMix(Plan.Mix(plan.Seed, 42))
+        );
+        _requestTimeout = TimeSpan.FromMicroseconds(Plan.ElectionTimeout * (plan.Seed % 3 == 0 ? 3 : 10));
+        _awaitsContainers = plan.Seed % 25 == 0;
+    }
+
+    public bool ProbeDone { get; private set; }
+
+    private Client Probe => _clients[^1];
+
+    public bool Asked(ReadOnlyMemory<byte> command) => _checker.WasAsked(command);
+
+    public void Begin()
+    {
+        foreach (var client in _clients[..^1])
+        {
+            BecomeIdle(client);
+        }
+    }
+
+    public void BeginProbe(int home)
+    {
+        _probing = true;
+        Probe.Steps.Enqueue(new Step(0, Probe.Index, 0, StepKind.Put, home, 0, 0));
+        Begin(Probe, Probe.Steps.Peek());
+    }
+
+    // Clients' turns.
+
+    public void Turn(int index, long turn)
+    {
+        if (index >= _clients.Length)
+        {
+            _watchers.Turn(index, turn);
+            return;
+        }
+
+        var client = _clients[index];
+        if (client.Turn != turn)
+        {
+            return;
+        }
+
+        if (client.Call is { } call)
+        {
+            if (client.Session != 0)
+            {
+                Repeat(client, call);
+            }
+        }
+        else if (client.Steps.TryPeek(out var step) && (!_probing || client == Probe))
+        {
+            Begin(client, step);
+        }
+    }
+
+    private void BecomeIdle(Client client)
+    {
+        client.Call = null;
+        if (client.Steps.TryPeek(out var next))
+        {
+            Schedule(client, next.Think);
+        }
+    }
+
+    private void Schedule(Client client, long delay) =>
+        _simulation.After(
+            delay,
+            new Event(EventKind.ClientTurn, Node: client.Index, Role: Role.Facade, Arg: ++client.Turn)
+        );
+
+    private SimNode? PickNode(int home) =>
+        Enumerable.Range(0, _nodes.Length).Select(i => _nodes[(home + i) % _nodes.Length]).FirstOrDefault(n => n.Up);
+
+    private void Begin(Client client, Step step)
+    {
+        if (PickNode(client == Probe ? _simulation.ProbeHome() : step.Home) is not { } node)
+        {
+            Schedule(client, Plan.Heartbeat);
+            return;
+        }
+
+        var view = _facades[node.Index]!.Replica.Machine.View;
+        client.Home = node.Index;
+        if (client.Session != 0 && !client.Opened)
+        {
+            step = step with { Kind = StepKind.Put };
+        }
+        else
+        {
+            client.Steps.Dequeue();
+        }
+
+        if (step.Kind is StepKind.Watch or StepKind.EndWatch)
+        {
+            if (step.Kind == StepKind.Watch)
+            {
+                _watchers.Open(step, node);
+            }
+            else
+            {
+                _watchers.End(step);
+            }
+
+            BecomeIdle(client);
+            return;
+        }
+
+        var question = Requests.ReadOperation(step, view);
+        client.Call = new Call(step, client.Index)
+        {
+            Caller = client == Probe ? Caller.Node : Requests.CallerOf(client.Index, view),
+            ReadOperation = question,
+            Command = question switch
+            {
+                not null => null,
+                _ when client.Session != 0 && !client.Opened => new OpenClientSessionCommand(),
+                _ => Requests.Command(step, view)! with
+                {
+                    Caller = client == Probe ? Caller.Node : Requests.CallerOf(client.Index, view),
+                },
+            },
+            FloorSlot = _checker.KnownSlot,
+            FloorRevision = _checker.KnownRevision,
+        };
+        if (client.Session != 0 && question is null)
+        {
+            AssignNumber(client, client.Call);
+        }
+        else
+        {
+            _simulation.SendLocally(node, Role.Facade, Role.Facade, new RequestInput(client.Call));
+        }
+    }
+
+    // Clients with their own session.
+
+    private void AssignNumber(Client client, Call call)
+    {
+        client.Bytes = CommandCodec.Encode(client.Session, ++client.Number, client.Number, call.Command!);
+        _checker.Ask(
+            client.Bytes,
+            new Asked(client.Session, client.Number, client.Number, call.Command!, client.Opened ? call : null)
+        );
+        Attempt(client);
+    }
+
+    private void Repeat(Client client, Call call)
+    {
+        if (call.ReadOperation is not null)
+        {
+            return;
+        }
+
+        _simulation.Counters.Retries++;
+        if (client.Number % 2 == 0 || !_nodes[client.Home].Up)
+        {
+            client.Home = PickNode(client.Home + 1)?.Index ?? client.Home;
+        }
+
+        Attempt(client);
+    }
+
+    private void Attempt(Client client)
+    {
+        Schedule(client, MaxWait);
+        if (_facades[client.Home] is not { } facade || facade.Node.Paused || facade.Leader is not { } leader)
+        {
+            return;
+        }
+
+        _simulation.SendFromClient(facade.Node, leader, new Propose(-++_numbers, [client.Bytes]));
+    }
+
+    private void CompleteOwnSessionCalls(Facade facade, IReadOnlyList<AppliedCommand> applied)
+    {
+        foreach (var command in applied)
+        {
+            var client = Array.Find(_clients, c =>
+                c.Session != 0
+                && c.Session == command.ClientId
+                && c.Number == command.RequestNumber
+                && c.Home == facade.Node.Index
+            );
+            if (client?.Call is not { Command: { } asked } call)
+            {
+                continue;
+            }
+
+            if (asked is OpenClientSessionCommand)
+            {
+                client.Opened = true;
+            }
+            else
+            {
+                Acknowledge(call, command.Result);
+            }
+
+            BecomeIdle(client);
+        }
+    }
+
+    // Nodes.
+
+    public void OnStarted(SimNode node)
+    {
+        ulong id = 0;
+        var replica = (KvReplica)node.State;
+        _facades[node.Index] = new Facade(
+            node,
+            replica,
+            _requestTimeout,
+            () => id = _ids.Next(),
+            (bytes, call) => Ask(id, bytes, call)
+        );
+    }
+
+    /// <summary>
+    /// Registers a command that a node's facade sends: a client's, or the one that opens the node's session.
+    /// </summary>
+    private void Ask(ulong id, ReadOnlyMemory<byte> bytes, Call? call)
+    {
+        if (_checker.WasAsked(bytes))
+        {
+            return;
+        }
+
+        var envelope = CommandCodec.Decode(bytes);
+        var command = call?.Command ?? envelope.Command;
+        HistoryChecker.Check(
+            envelope.ClientId == id && (call is not null || command is OpenClientSessionCommand),
+            "validity",
+            $"a node sends {command} that nobody asked for"
+        );
+        _checker.Ask(bytes, new Asked(id, envelope.RequestNumber, envelope.AcknowledgedBelow, command, call));
+    }
+
+    public void OnStopped(SimNode node)
+    {
+        _facades[node.Index] = null;
+        _watchers.OnStopped(node);
+        foreach (var client in _clients)
+        {
+            // A client with its own session repeats its command at another node.
+            if (
+                client.Call is not { } call
+                || client.Home != node.Index
+                || (client.Session != 0 && call.ReadOperation is null)
+            )
+            {
+                continue;
+            }
+
+            if (client == Probe)
+            {
+                Retry(client, call);
+            }
+            else
+            {
+                BecomeIdle(client);
+            }
+        }
+    }
+
+    public void OnResumed(SimNode node) => Pump(node);
+
+    public void OnProposer(SimNode node)
+    {
+        if (_facades[node.Index] is { } facade && facade.TryUpdateLeader(node.Proposer.Leader))
+        {
+            _simulation.SendLocally(node, Role.Proposer, Role.Facade, new LeaderInput(node.Proposer.Leader));
+        }
+    }
+
+    public void OnTick(SimNode node)
+    {
+        if (_facades[node.Index] is not { } facade)
+        {
+            return;
+        }
+
+        for (var slices = 0; slices < 8 && facade.Replica.Machine.TrimHistory(); slices++) { }
+
+        facade.Tick(node.Elapsed(_simulation.Now));
+        Pump(node);
+        if (
+            _defect != FullSystemDefect.IdleStoreForgetsLeases
+            && facade.Pace.IsDue(node.Proposer.LogTime(node.Instant(_simulation.Now)), facade.Replica.Machine.View)
+        )
+        {
+            _simulation.ProposeHere(node, new Propose(0, []));
+        }
+    }
+
+    public void OnApplied(SimNode node, ChosenValue chosen)
+    {
+        var replica = (KvReplica)node.State;
+        _checker.OnApplied(node.Index, chosen, replica.Machine.View, replica.LastApplied);
+        _simulation.SendLocally(
+            node,
+            Role.Learner,
+            Role.Facade,
+            new AppliedInput(replica.Machine.View, replica.LastApplied)
+        );
+        if (chosen.Slot.Number % CompareEvery == 0 && _facades[node.Index] is { } facade)
+        {
+            BroadcastChecksum(facade, chosen.Slot.Number, replica.Machine.View.Checksum);
+        }
+    }
+
+    /// <summary>Compares the nodes' states as the product does, but far more often.</summary>
+    private void BroadcastChecksum(Facade facade, long slot, UInt128 checksum)
+    {
+        var due = new Slot(slot / CompareEvery * LedgerEvery);
+        facade.Checksums.AddLocal(due, checksum);
+        foreach (var other in facade.Node.Learner.ActiveConfigurations.Nodes().Where(n => n != facade.Node.Id))
+        {
+            _simulation.SendToClients(facade.Node, other, new StateChecksum(due, checksum));
+        }
+
+        CompareChecksums(facade);
+    }
+
+    private static void CompareChecksums(Facade facade)
+    {
+        var damaged = facade.Checksums.FindCorruptSlot(
+            facade.Node.Id,
+            facade.Node.Learner.ActiveConfigurations[^1].Configuration
+        );
+        HistoryChecker.Check(damaged is null, "sound state taken for damaged", $"n{facade.Node.Index + 1} at {damaged}");
+    }
+
+    public void OnInstalled(SimNode node) =>
+        _simulation.SendLocally(
+            node,
+            Role.Learner,
+            Role.Facade,
+            new InstalledInput(((KvReplica)node.State).Machine.View)
+        );
+
+    public void OnMessage(SimNode node, NodeId from, Message message)
+    {
+        if (_facades[node.Index] is not { } facade)
+        {
+            return;
+        }
+
+        if (message is StateChecksum other)
+        {
+            facade.Checksums.AddPeer(from, other.Slot, other.Checksum);
+            CompareChecksums(facade);
+            return;
+        }
+
+        var now = node.Elapsed(_simulation.Now);
+        if (message is RequestInput { Call: var call })
+        {
+            Take(facade, call, now);
+        }
+        else
+        {
+            facade.Step(message, now);
+        }
+
+        if (message is AppliedInput applied)
+        {
+            CompleteOwnSessionCalls(facade, applied.Commands);
+        }
+
+        Pump(node);
+    }
+
+    /// <summary>Handles a request that has reached a node's API.</summary>
+    private void Take(Facade facade, Call call, TimeSpan now)
+    {
+        var atOnce =
+            call.Step.Kind == StepKind.StaleGet
+            || (_defect == FullSystemDefect.ReadWithoutBarrier && call.ReadOperation is not null);
+        if (atOnce)
+        {
+            Show(facade, call, facade.Replica.Machine.View);
+        }
+        else if (call.ReadOperation is not null)
+        {
+            facade.Read(call, now);
+        }
+        else if (_defect == FullSystemDefect.KeepAliveWithoutLog && call.Command is LeaseKeepAliveCommand kept)
+        {
+            KeepAlone(facade, call, kept);
+        }
+        else
+        {
+            facade.Write(call, now);
+        }
+    }
+
+    private void KeepAlone(Facade facade, Call call, LeaseKeepAliveCommand kept)
+    {
+        var view = facade.Replica.Machine.View;
+        Acknowledge(
+            call,
+            new LeaseKeepAliveResult([.. kept.Ids.Select(id => view.Lease(id)?.GrantedTtlSeconds ?? 0)])
+            {
+                Revision = view.Revision,
+                Term = view.Term,
+            }
+        );
+        BecomeIdle(_clients[call.Client]);
+    }
+
+    /// <summary>Sends the messages of a node's facade, and hands answers to the waiting clients.</summary>
+    private void Pump(SimNode node)
+    {
+        if (_facades[node.Index] is not { } facade || node.Paused)
+        {
+            return;
+        }
+
+        foreach (var message in facade.Flush(node.Elapsed(_simulation.Now)))
+        {
+            _simulation.SendFromClient(node, message.To, message.Message);
+            if (_facades[node.Index] != facade)
+            {
+                return;
+            }
+        }
+
+        for (var i = 0; i < facade.Calls.Count; i++)
+        {
+            var call = facade.Calls[i];
+            if (!call.IsAnswered)
+            {
+                continue;
+            }
+
+            facade.Calls.RemoveAt(i--);
+            Finish(facade, call);
+        }
+    }
+
+    // Answers.
+
+    private void Finish(Facade facade, Call call)
+    {
+        var client = _clients[call.Client];
+        if (call.Failure is { } failure)
+        {
+            _simulation.Counters.Refused++;
+            if (
+                call.Command is not null
+                && (failure.Outcome == KvOutcome.DidNotHappen || _defect == FullSystemDefect.UnknownReportedAsDenied)
+            )
+            {
+                HistoryChecker.OnDenied(call);
+            }
+
+            if (client == Probe)
+            {
+                Retry(client, call);
+            }
+            else if (client.Call == call)
+            {
+                BecomeIdle(client);
+            }
+        }
+        else if (call.Read is { } read)
+        {
+            Show(facade, call, read.Completion.Task.Result);
+        }
+        else
+        {
+            Acknowledge(call, call.Write!.Completion.Task.Result);
+            if (client == Probe)
+            {
+                OnProbeAnswered();
+            }
+            else if (client.Call == call)
+            {
+                BecomeIdle(client);
+            }
+        }
+    }
+
+    private void Acknowledge(Call call, KvResult result)
+    {
+        _simulation.Counters.Writes++;
+        _checker.OnAnswered(call, ReplyText.Of(result), result.Revision);
+    }
+
+    /// <summary>Answers a read from a state, as an API does.</summary>
+    private void Show(Facade facade, Call call, KvView view)
+    {
+        _simulation.Counters.Reads++;
+        var early = _defect == FullSystemDefect.ReadAuthorizedEarly;
+        var verdict = early ? KvErrorCode.None : view.Check(call.Caller, call.ReadOperation!);
+        string replyText;
+        try
+        {
+            replyText =
+                verdict != KvErrorCode.None
+                    ? ReplyText.Refused(verdict)
+                    : ReplyText.Of(
+                        call.ReadOperation is RangeOp range
+                            ? view.Range(range)
+                            : view.Evaluate((TxnOp)call.ReadOperation!)
+                    );
+        }
+        catch (KvException x)
+        {
+            replyText = ReplyText.Refused(x.Code);
+        }
+
+        _checker.OnReadAnswered(
+            call,
+            view.AppliedSlot,
+            replyText,
+            facade.Replica.Machine.View.CompactRevision,
+            fresh: call.Step.Kind != StepKind.StaleGet
+        );
+        var client = _clients[call.Client];
+        if (client == Probe)
+        {
+            OnProbeAnswered();
+        }
+        else if (client.Call == call)
+        {
+            BecomeIdle(client);
+        }
+    }
+
+    // Liveness phase.
+
+    private void OnProbeAnswered()
+    {
+        ProbeDone = _probeWrote;
+        Probe.Call = null;
+        if (_probeWrote)
+        {
+            return;
+        }
+
+        _probeWrote = true;
+        Probe.Steps.Enqueue(new Step(0, Probe.Index, 0, StepKind.Get, 0, 0, 0));
+        Schedule(Probe, 0);
+    }
+
+    private void Retry(Client probe, Call call)
+    {
+        probe.Steps.Enqueue(call.Step);
+        probe.Call = null;
+        Schedule(probe, Plan.Heartbeat);
+    }
+
+    public void Settle()
+    {
+        var core = _nodes.Where(n => _simulation.InCore(n.Index) && n.Up).ToArray();
+        var began = _simulation.Now;
+        var lapsed = _simulation.RunFor(12_000_000, () => !GetShortLeases().Any());
+        HistoryChecker.Check(
+            lapsed,
+            "lease outlives its time",
+            $"{string.Join(", ", GetShortLeases().Select(l => l.Id))} still there {_simulation.Now - began} us after the last client was done"
+        );
+        if (_awaitsContainers)
+        {
+            AwaitContainers();
+        }
+
+        var goal = _protocolChecker.AppliedAnywhere;
+        HistoryChecker.Check(
+            _simulation.RunFor(40 * Plan.ElectionTimeout, () => _simulation.CoreApplied(goal)),
+            "core not level",
+            $"not all of the core applied #{goal}"
+        );
+        _simulation.RunFor(8 * (long)_requestTimeout.TotalMicroseconds, () =>
+            core.All(n => _facades[n.Index] is not { Calls.Count: > 0 })
+        );
+        foreach (var node in core)
+        {
+            HistoryChecker.Check(
+                _facades[node.Index] is not { Calls.Count: > 0 },
+                "request never answered",
+                $"n{node.Index + 1}: {_facades[node.Index]?.Calls[0]}"
+            );
+        }
+
+        _watchers.Settle();
+    }
+
+    /// <summary>
+    /// Waits until empty containers are deleted. This takes a minute, far longer than a normal run, so only some runs
+    /// do it.
+    /// </summary>
+    private void AwaitContainers()
+    {
+        var last = _checker.Model.Znodes.Timers.Select(t => t.Until).DefaultIfEmpty().Max();
+        var ended = _simulation.RunFor(90_000_000, () => _checker.Model.Znodes.Timers.All(t => t.Until > last));
+        HistoryChecker.Check(
+            ended,
+            "lease outlives its time",
+            $"log time stands at {_checker.Model.Last.LogTime}, and a znode waits for {last}"
+        );
+    }
+
+    private IEnumerable<ModelLease> GetShortLeases() => _checker.Model.Last.Leases.Values.Where(l => l.Ttl < 10);
+
+    private sealed class Client(int index, IEnumerable<Step> steps, ulong session)
+    {
+        public int Index => index;
+
+        public Queue<Step> Steps { get; } = new(steps);
+
+        /// <summary>Gets the client's own session ID, or 0 if it uses the nodes' sessions.</summary>
+        public ulong Session => session;
+
+        public bool Opened { get; set; }
+
+        /// <summary>Gets or sets the last request number in the client's own session.</summary>
+        public long Number { get; set; }
+
+        public ReadOnlyMemory<byte> Bytes { get; set; }
+
+        public Call? Call { get; set; }
+
+        public int Home { get; set; }
+
+        public long Turn { get; set; }
+    }
+}
+
+/// <summary>A client's request reaches a node.</summary>
+internal sealed record RequestInput(Call Call) : FacadeInput;
