@@ -663,7 +663,11 @@ public class AdmissionTests
                         answer
                     );
                 Assert.False(hasLostRecords && time == 0 && self.MayAdmit(governing, new Slot(chosen)));
-                self.OnWelcome(hello.To, Assert.IsType<Welcome>(Assert.Single(answer.AfterDurable).Message), welcomeEffects);
+                self.OnWelcome(
+                    hello.To,
+                    Assert.IsType<Welcome>(Assert.Single(answer.AfterDurable).Message),
+                    welcomeEffects
+                );
                 if (welcomeEffects.Stop != StopReason.None)
                 {
                     return (false, welcomeEffects.Stop);

@@ -201,10 +201,15 @@ public partial class ApplyCostTests
         return (GC.GetAllocatedBytesForCurrentThread() - allocated, ByteOrder.Comparisons - comparisons);
     }
 
-    private static Func<StateMachineHarness, int, KvCommand> After(Action<StateMachineHarness, int> fill, KvCommand command) =>
-        After(fill, _ => command);
+    private static Func<StateMachineHarness, int, KvCommand> After(
+        Action<StateMachineHarness, int> fill,
+        KvCommand command
+    ) => After(fill, _ => command);
 
-    private static Func<StateMachineHarness, int, KvCommand> After(Action<StateMachineHarness, int> fill, Func<int, KvCommand> command) =>
+    private static Func<StateMachineHarness, int, KvCommand> After(
+        Action<StateMachineHarness, int> fill,
+        Func<int, KvCommand> command
+    ) =>
         (machine, n) =>
         {
             fill(machine, n);

@@ -311,7 +311,12 @@ public class CodecTests
     public void A_malformed_command_fails_the_whole_batch()
     {
         var machine = new StateMachineHarness();
-        var good = CommandCodec.Encode(StateMachineHarness.Client, 1, 0, new WriteCommand(new PutOp(Bytes.Of("k"), default)));
+        var good = CommandCodec.Encode(
+            StateMachineHarness.Client,
+            1,
+            0,
+            new WriteCommand(new PutOp(Bytes.Of("k"), default))
+        );
         var batch = new LogBatch(2, 1, TimeSpan.Zero, 0, [good, new byte[] { 9 }]);
         Assert.Throws<FormatException>(() => machine.State.Apply(batch));
         Assert.Equal((1L, 1L), (machine.View.Revision, machine.View.AppliedSlot));

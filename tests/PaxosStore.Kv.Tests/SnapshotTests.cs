@@ -46,7 +46,11 @@ public class SnapshotTests
                 threads: 2
             );
 
-    private static List<string> Run(StateMachineHarness machine, (int Seconds, KvCommand[] Commands) batch, bool repeat = false)
+    private static List<string> Run(
+        StateMachineHarness machine,
+        (int Seconds, KvCommand[] Commands) batch,
+        bool repeat = false
+    )
     {
         machine.Time += TimeSpan.FromSeconds(batch.Seconds);
         var applied = repeat ? machine.Repeat(15) : machine.RunAll(batch.Commands);
@@ -351,7 +355,12 @@ public class SnapshotTests
         var slot = one.View.AppliedSlot;
         ReadOnlyMemory<byte>[] commands =
         [
-            CommandCodec.Encode(StateMachineHarness.Client, 900, 0, new WriteCommand(new PutOp(Bytes.Of("x"), default))),
+            CommandCodec.Encode(
+                StateMachineHarness.Client,
+                900,
+                0,
+                new WriteCommand(new PutOp(Bytes.Of("x"), default))
+            ),
             CommandCodec.Encode(8, 0, 0, new OpenClientSessionCommand()),
             CommandCodec.Encode(8, 1, 0, new WriteCommand(new PutOp(Bytes.Of("b"), Bytes.Of("3")))),
         ];

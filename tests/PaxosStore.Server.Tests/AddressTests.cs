@@ -34,7 +34,9 @@ public sealed class AddressTests
             TestOptions.GetError("--initial-advertise-peer-urls", peer),
             StringComparison.Ordinal
         );
-        var node = TestOptions.From("--initial-advertise-peer-urls", peer, "--listen-peer-urls=http://0.0.0.0:2380").Node;
+        var node = TestOptions
+            .From("--initial-advertise-peer-urls", peer, "--listen-peer-urls=http://0.0.0.0:2380")
+            .Node;
         Assert.Equal("db1.example", node.AdvertisePeerUrl.Host);
     }
 
@@ -115,11 +117,13 @@ public sealed class AddressTests
     [Fact]
     public void The_advertised_address_replaces_this_nodes_wildcard_in_the_initial_cluster()
     {
-        var node = TestOptions.From(
-            "--name=n1",
-            "--initial-cluster=n1=http://0.0.0.0:2380,n2=http://10.0.0.2:2380",
-            "--initial-advertise-peer-urls=http://10.0.0.1:2380"
-        ).Node;
+        var node = TestOptions
+            .From(
+                "--name=n1",
+                "--initial-cluster=n1=http://0.0.0.0:2380,n2=http://10.0.0.2:2380",
+                "--initial-advertise-peer-urls=http://10.0.0.1:2380"
+            )
+            .Node;
 
         Assert.Equal(["10.0.0.1", "10.0.0.2"], node.InitialCluster.Values.Select(url => url.Host));
         Assert.Equal("10.0.0.1", node.AdvertisePeerUrl.Host);
@@ -144,10 +148,9 @@ public sealed class AddressTests
 
         Assert.Equal("10.0.0.1", Assert.Single(options.Node.AdvertiseClientUrls).Host);
         Assert.Equal("127.0.0.1", options.Node.AdvertisePeerUrl.Host);
-        var local = TestOptions.From(
-            "--initial-advertise-peer-urls=http://10.0.0.1:2380",
-            "--advertise-client-urls=http://0.0.0.0:2379"
-        ).Node;
+        var local = TestOptions
+            .From("--initial-advertise-peer-urls=http://10.0.0.1:2380", "--advertise-client-urls=http://0.0.0.0:2379")
+            .Node;
         Assert.Equal("127.0.0.1", Assert.Single(local.AdvertiseClientUrls).Host);
     }
 
@@ -169,10 +172,12 @@ public sealed class AddressTests
         Assert.Equal(2, options.Node.InitialCluster.Count);
         Assert.Equal(2, options.Notices.Count);
         Assert.Empty(
-            TestOptions.From(
-                "--listen-peer-urls=http://127.0.0.1:2380,http://0.0.0.0:2380",
-                "--initial-advertise-peer-urls=http://127.0.0.1:2380"
-            ).Notices
+            TestOptions
+                .From(
+                    "--listen-peer-urls=http://127.0.0.1:2380,http://0.0.0.0:2380",
+                    "--initial-advertise-peer-urls=http://127.0.0.1:2380"
+                )
+                .Notices
         );
     }
 
@@ -184,17 +189,20 @@ public sealed class AddressTests
     public void An_address_that_another_one_covers_is_not_listened_on_twice(string flag, params string[] listened) =>
         Assert.Equal(
             listened,
-            TestOptions.From("--listen-client-urls", flag, "--advertise-client-urls=http://10.0.0.1:2379")
+            TestOptions
+                .From("--listen-client-urls", flag, "--advertise-client-urls=http://10.0.0.1:2379")
                 .Node.ListenClientUrls.Select(url => url.ToString())
         );
 
     [Fact]
     public void Two_names_for_one_address_do_not_conflict()
     {
-        var node = TestOptions.From(
-            "--initial-advertise-peer-urls=http://127.0.0.1:2380",
-            "--initial-cluster=default=http://localhost:2380"
-        ).Node;
+        var node = TestOptions
+            .From(
+                "--initial-advertise-peer-urls=http://127.0.0.1:2380",
+                "--initial-cluster=default=http://localhost:2380"
+            )
+            .Node;
 
         Assert.Equal("localhost", node.AdvertisePeerUrl.Host);
     }
@@ -207,11 +215,13 @@ public sealed class AddressTests
     [InlineData("--advertise-client-urls=http://10.0.0.1:2379", null)]
     public void A_loopback_client_address_in_a_multi_machine_cluster_causes_a_warning(string flag, string? warning)
     {
-        var notices = TestOptions.From(
-            flag,
-            "--name=n1",
-            "--initial-cluster=n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380"
-        ).Notices;
+        var notices = TestOptions
+            .From(
+                flag,
+                "--name=n1",
+                "--initial-cluster=n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380"
+            )
+            .Notices;
 
         if (warning is null)
         {
@@ -227,7 +237,8 @@ public sealed class AddressTests
     public void A_loopback_peer_address_in_a_multi_machine_cluster_causes_a_warning() =>
         Assert.Contains(
             "members on other machines can't reach n2 at http://localhost:2380",
-            TestOptions.From(
+            TestOptions
+                .From(
                     "--name=n1",
                     "--initial-cluster=n1=http://10.0.0.1:2380,n2=http://localhost:2380",
                     "--advertise-client-urls=http://10.0.0.1:2379"

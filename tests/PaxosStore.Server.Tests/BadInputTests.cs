@@ -4,7 +4,8 @@ namespace PaxosStore.Server.Tests;
 
 public sealed class BadInputTests
 {
-    private const string ThreeMemberCluster = "n1=http://127.0.0.1:2380,n2=http://127.0.0.1:22380,n3=http://127.0.0.1:32380";
+    private const string ThreeMemberCluster =
+        "n1=http://127.0.0.1:2380,n2=http://127.0.0.1:22380,n3=http://127.0.0.1:32380";
 
     [Theory]
     [InlineData("--nmae", "unknown flag --nmae; did you mean --name?")]

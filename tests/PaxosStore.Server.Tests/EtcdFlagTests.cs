@@ -38,12 +38,14 @@ public sealed class EtcdFlagTests
         Assert.All(flags, flag => Assert.Empty(TestOptions.From($"--{flag.Name}={flag.Default}").Notices));
         Assert.Empty(TestOptions.From([.. flags.Select(flag => $"--{flag.Name}={flag.Default}")]).Notices);
         Assert.Empty(
-            TestOptions.With(
-                flags.ToDictionary(
-                    flag => "ETCD_" + flag.Name.Replace('-', '_').ToUpperInvariant(),
-                    flag => flag.Default
+            TestOptions
+                .With(
+                    flags.ToDictionary(
+                        flag => "ETCD_" + flag.Name.Replace('-', '_').ToUpperInvariant(),
+                        flag => flag.Default
+                    )
                 )
-            ).Notices
+                .Notices
         );
     }
 
@@ -80,7 +82,10 @@ public sealed class EtcdFlagTests
             StringComparison.Ordinal
         );
 
-        var options = TestOptions.From("--discovery-srv=example.org", "--initial-cluster=default=http://127.0.0.1:2380");
+        var options = TestOptions.From(
+            "--discovery-srv=example.org",
+            "--initial-cluster=default=http://127.0.0.1:2380"
+        );
 
         Assert.Equal(["--discovery-srv has no effect: there is no discovery service"], options.Notices);
     }
@@ -121,14 +126,18 @@ public sealed class EtcdFlagTests
         Assert.Equal(
             7777,
             Assert
-                .Single(TestOptions.From("--listen-client-http-urls=http://127.0.0.1:7777").Get(OptionTable.ListenHttpUrls))
+                .Single(
+                    TestOptions.From("--listen-client-http-urls=http://127.0.0.1:7777").Get(OptionTable.ListenHttpUrls)
+                )
                 .Port
         );
         Assert.Equal(
             7778,
             Assert
                 .Single(
-                    TestOptions.With(environment, "--listen-http-urls=http://127.0.0.1:7778").Get(OptionTable.ListenHttpUrls)
+                    TestOptions
+                        .With(environment, "--listen-http-urls=http://127.0.0.1:7778")
+                        .Get(OptionTable.ListenHttpUrls)
                 )
                 .Port
         );
@@ -197,7 +206,13 @@ public sealed class EtcdFlagTests
             ["PAXOSSTORE_SNAPSHOT_COUNT"] = "7",
         };
 
-        var options = TestOptions.With(environment, "--name=x", "--data-dir=/x", "--enable-v2=false", "--snapshot-count=8");
+        var options = TestOptions.With(
+            environment,
+            "--name=x",
+            "--data-dir=/x",
+            "--enable-v2=false",
+            "--snapshot-count=8"
+        );
 
         Assert.Equal(("x", "/x", 8), (options.Node.Name, options.Node.DataDirectory, options.Node.SnapshotCount));
         Assert.Equal(

@@ -131,6 +131,9 @@ public sealed class HelpTests
             Regex.Replace(sample, @"^  #(?=[a-z-]+ = (?!""""))", "  ", RegexOptions.Multiline)
         );
 
-        Assert.Equal(TestOptions.From().Node.ElectionTimeout, TestOptions.From("--config-file", file.Path).Node.ElectionTimeout);
+        Assert.Equal(
+            TestOptions.From().Node.ElectionTimeout,
+            TestOptions.From("--config-file", file.Path).Node.ElectionTimeout
+        );
     }
 }

@@ -34,12 +34,9 @@ public sealed class LayerTests
         Assert.Equal("file", TestOptions.From(fileFlag).Node.Name);
         Assert.Equal("etcd", TestOptions.With(etcd, fileFlag).Node.Name);
         Assert.Equal("own", TestOptions.With(both, fileFlag).Node.Name);
-        var all = TestOptions.With(
-            new Dictionary<string, string> { ["PAXOSSTORE_NAME"] = "own" },
-            fileFlag,
-            "--name",
-            "flag"
-        ).Node;
+        var all = TestOptions
+            .With(new Dictionary<string, string> { ["PAXOSSTORE_NAME"] = "own" }, fileFlag, "--name", "flag")
+            .Node;
         Assert.Equal("flag", all.Name);
         Assert.Equal(TimeSpan.FromSeconds(11), all.RequestTimeout);
         Assert.NotEqual(RequestTimeoutByDefault, all.RequestTimeout);
@@ -74,7 +71,10 @@ public sealed class LayerTests
     [InlineData("1m1.5s", 61_500)]
     [InlineData("1500000us", 1_500)]
     public void A_duration_without_a_unit_counts_milliseconds(string text, int milliseconds) =>
-        Assert.Equal(TimeSpan.FromMilliseconds(milliseconds), TestOptions.From("--request-timeout", text).Node.RequestTimeout);
+        Assert.Equal(
+            TimeSpan.FromMilliseconds(milliseconds),
+            TestOptions.From("--request-timeout", text).Node.RequestTimeout
+        );
 
     [Theory]
     [InlineData(2L << 30)]
@@ -100,12 +100,14 @@ public sealed class LayerTests
     [Fact]
     public void The_etcd_storage_and_membership_options_are_read()
     {
-        var node = TestOptions.From(
-            "--max-learners=3",
-            "--snapshot-count=5",
-            "--initial-cluster-state=existing",
-            "--initial-cluster=default=http://127.0.0.1:2380,n2=http://127.0.0.1:22380"
-        ).Node;
+        var node = TestOptions
+            .From(
+                "--max-learners=3",
+                "--snapshot-count=5",
+                "--initial-cluster-state=existing",
+                "--initial-cluster=default=http://127.0.0.1:2380,n2=http://127.0.0.1:22380"
+            )
+            .Node;
 
         Assert.Equal((3, 5, ClusterState.Existing), (node.MaxNonVoting, node.SnapshotCount, node.ClusterState));
         Assert.Equal(ClusterState.New, TestOptions.From().Node.ClusterState);
@@ -143,7 +145,8 @@ public sealed class LayerTests
         Assert.Equal(2181, Assert.Single(TestOptions.From("--zookeeper").ZooKeeperUrls).Port);
         Assert.Equal(
             [false, false, true],
-            TestOptions.From(urls, "0.0.0.0:1,tcp://[::1]:2,tls://localhost:3", "--auto-tls")
+            TestOptions
+                .From(urls, "0.0.0.0:1,tcp://[::1]:2,tls://localhost:3", "--auto-tls")
                 .ZooKeeperUrls.Select(NodeSettings.IsTls)
         );
         Assert.Contains(
@@ -183,7 +186,10 @@ public sealed class LayerTests
             "paxosstore { listen-client-urls = [\"http://127.0.0.1:1001\", \"http://127.0.0.2:1002\"] }"
         );
 
-        Assert.Equal([1001, 1002], TestOptions.From("--config-file", file.Path).Node.ListenClientUrls.Select(url => url.Port));
+        Assert.Equal(
+            [1001, 1002],
+            TestOptions.From("--config-file", file.Path).Node.ListenClientUrls.Select(url => url.Port)
+        );
     }
 
     [Fact]

@@ -138,10 +138,12 @@ public sealed class TlsOptionTests
     {
         Assert.Equal(SslProtocols.Tls12 | SslProtocols.Tls13, TestOptions.From().ClientTls.Protocols);
         Assert.Equal(SslProtocols.Tls13, TestOptions.From("--tls-min-version=TLS1.3").ClientTls.Protocols);
-        var tls = TestOptions.From(
-            "--tls-max-version=TLS1.2",
-            "--cipher-suites=TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305,TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"
-        ).ClientTls;
+        var tls = TestOptions
+            .From(
+                "--tls-max-version=TLS1.2",
+                "--cipher-suites=TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305,TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"
+            )
+            .ClientTls;
         Assert.Equal(SslProtocols.Tls12, tls.Protocols);
         Assert.Equal(
             [

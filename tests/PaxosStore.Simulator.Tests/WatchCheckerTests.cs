@@ -152,7 +152,8 @@ public class WatchCheckerTests
     private void DeliverEvents(long through, params KvEvent[] events) =>
         _bench.Checker.Watches.CheckDelivery(_watch, Frame(through, events));
 
-    private Frame Frame(long through, params KvEvent[] events) => new(events, through, 4, _bench.Checker.Model.Last.Slot);
+    private Frame Frame(long through, params KvEvent[] events) =>
+        new(events, through, 4, _bench.Checker.Model.Last.Slot);
 
     private static void Fails(string invariant, Action act) =>
         Assert.Equal(invariant, Assert.Throws<ViolationException>(act).Invariant);

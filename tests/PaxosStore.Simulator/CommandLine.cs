@@ -146,7 +146,9 @@ internal static class CommandLine
         Console.WriteLine("| mutant | row, seen in | mistake | caught by | seed |");
         Console.WriteLine("|---|---|---|---|---|");
         foreach (
-            var mutant in options.Name is { } name ? [Find(name)] : Mutant.All.Where(m => m.IsFullSystem || !options.UsesFullSystem)
+            var mutant in options.Name is { } name
+                ? [Find(name)]
+                : Mutant.All.Where(m => m.IsFullSystem || !options.UsesFullSystem)
         )
         {
             var caught = options.Search

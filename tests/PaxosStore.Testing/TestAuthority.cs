@@ -85,7 +85,12 @@ public sealed class TestAuthority : IDisposable
         }
 
         request.CertificateExtensions.Add(names.Build());
-        using var certificate = request.Create(Certificate, Now.AddDays(fromDay), Now.AddDays(untilDay), CreateSerialNumber());
+        using var certificate = request.Create(
+            Certificate,
+            Now.AddDays(fromDay),
+            Now.AddDays(untilDay),
+            CreateSerialNumber()
+        );
         var chain = _issuer is null ? "" : Pem;
         return new TestIdentity(
             certificate.ExportCertificatePem() + "\n" + chain,

@@ -121,8 +121,16 @@ public sealed class ClusterContractTests : IAsyncLifetime
             "etcdserver: can only promote a learner member",
             Members.MemberPromoteAsync(new MemberPromoteRequest { ID = InMemoryKvStore.Self })
         );
-        await AssertRpcErrorAsync(StatusCode.NotFound, unknown, Members.MemberPromoteAsync(new MemberPromoteRequest { ID = 5 }));
-        await AssertRpcErrorAsync(StatusCode.NotFound, unknown, Members.MemberRemoveAsync(new MemberRemoveRequest { ID = 5 }));
+        await AssertRpcErrorAsync(
+            StatusCode.NotFound,
+            unknown,
+            Members.MemberPromoteAsync(new MemberPromoteRequest { ID = 5 })
+        );
+        await AssertRpcErrorAsync(
+            StatusCode.NotFound,
+            unknown,
+            Members.MemberRemoveAsync(new MemberRemoveRequest { ID = 5 })
+        );
         await AssertRpcErrorAsync(
             StatusCode.NotFound,
             unknown,

@@ -36,7 +36,11 @@ public sealed class FailureContractTests : IAsyncLifetime
         _api.Store.Fault = new KvException(failure);
         await AssertRpcErrorAsync(code, text, _api.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k") }));
         await AssertRpcErrorAsync(code, text, _api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k") }));
-        await AssertRpcErrorAsync(code, text, _api.Client.Lease.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = 1 }));
+        await AssertRpcErrorAsync(
+            code,
+            text,
+            _api.Client.Lease.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = 1 })
+        );
         using var keepAlive = _api.Client.Lease.LeaseKeepAlive();
         await keepAlive.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = 1 });
         await AssertRpcErrorAsync(code, text, () => keepAlive.ResponseStream.MoveNext(default));

@@ -56,7 +56,11 @@ public sealed class KvContractTests : IAsyncLifetime
             SortOrder = (RangeRequest.Types.SortOrder)order,
             SortTarget = (RangeRequest.Types.SortTarget)target,
         };
-        await AssertRpcErrorAsync(StatusCode.InvalidArgument, "etcdserver: invalid sort option", Kv.RangeAsync(request));
+        await AssertRpcErrorAsync(
+            StatusCode.InvalidArgument,
+            "etcdserver: invalid sort option",
+            Kv.RangeAsync(request)
+        );
     }
 
     [Fact]
@@ -99,13 +103,21 @@ public sealed class KvContractTests : IAsyncLifetime
             compacted,
             Kv.RangeAsync(new RangeRequest { Key = Bytes("k"), Revision = 3 })
         );
-        await AssertRpcErrorAsync(StatusCode.OutOfRange, compacted, Kv.CompactAsync(new CompactionRequest { Revision = 4 }));
+        await AssertRpcErrorAsync(
+            StatusCode.OutOfRange,
+            compacted,
+            Kv.CompactAsync(new CompactionRequest { Revision = 4 })
+        );
         await AssertRpcErrorAsync(
             StatusCode.OutOfRange,
             future,
             Kv.RangeAsync(new RangeRequest { Key = Bytes("k"), Revision = 9 })
         );
-        await AssertRpcErrorAsync(StatusCode.OutOfRange, future, Kv.CompactAsync(new CompactionRequest { Revision = 9 }));
+        await AssertRpcErrorAsync(
+            StatusCode.OutOfRange,
+            future,
+            Kv.CompactAsync(new CompactionRequest { Revision = 9 })
+        );
         Assert.Single((await Kv.RangeAsync(new RangeRequest { Key = Bytes("k"), Revision = 4 })).Kvs);
     }
 
@@ -121,7 +133,11 @@ public sealed class KvContractTests : IAsyncLifetime
             text,
             Kv.TxnAsync(Txn([.. ops.Take(100), Nested(ops.Skip(100).Append(Range("x")))]))
         );
-        await AssertRpcErrorAsync(StatusCode.InvalidArgument, "etcdserver: key not found", Kv.TxnAsync(Txn([new RequestOp()])));
+        await AssertRpcErrorAsync(
+            StatusCode.InvalidArgument,
+            "etcdserver: key not found",
+            Kv.TxnAsync(Txn([new RequestOp()]))
+        );
     }
 
     [Fact]

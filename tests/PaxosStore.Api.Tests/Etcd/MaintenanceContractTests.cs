@@ -86,7 +86,11 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
         await _api.Client.PutAsync("a");
         await AlarmAsync(AlarmAction.Activate, AlarmType.Nospace, 77);
         var kv = _api.Client.Kv;
-        await AssertRpcErrorAsync(StatusCode.ResourceExhausted, NoSpace, kv.PutAsync(new PutRequest { Key = Bytes("a") }));
+        await AssertRpcErrorAsync(
+            StatusCode.ResourceExhausted,
+            NoSpace,
+            kv.PutAsync(new PutRequest { Key = Bytes("a") })
+        );
         await AssertRpcErrorAsync(StatusCode.ResourceExhausted, NoSpace, kv.TxnAsync(Txn([Range("a")], [Put("a")])));
         await AssertRpcErrorAsync(
             StatusCode.ResourceExhausted,
@@ -113,7 +117,11 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
             Corrupt,
             kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("a") })
         );
-        await AssertRpcErrorAsync(StatusCode.DataLoss, Corrupt, kv.CompactAsync(new CompactionRequest { Revision = 2 }));
+        await AssertRpcErrorAsync(
+            StatusCode.DataLoss,
+            Corrupt,
+            kv.CompactAsync(new CompactionRequest { Revision = 2 })
+        );
         await AssertRpcErrorAsync(StatusCode.DataLoss, Corrupt, kv.RangeAsync(new RangeRequest { Key = Bytes("a") }));
         await AssertRpcErrorAsync(StatusCode.DataLoss, Corrupt, kv.TxnAsync(Txn([Range("a")])));
         await AssertRpcErrorAsync(

@@ -69,7 +69,11 @@ public sealed class QuotaAndLearnerTests
         await kv.TxnAsync(Txn([Range("k"), Delete("x")]));
         await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("x") });
         Assert.Empty(api.Store.View.Alarms);
-        await AssertRpcErrorAsync(StatusCode.ResourceExhausted, NoSpace, kv.TxnAsync(Txn([Range("k")], [Nested([Put("k")])])));
+        await AssertRpcErrorAsync(
+            StatusCode.ResourceExhausted,
+            NoSpace,
+            kv.TxnAsync(Txn([Range("k")], [Nested([Put("k")])]))
+        );
         Assert.Single(api.Store.View.Alarms);
     }
 

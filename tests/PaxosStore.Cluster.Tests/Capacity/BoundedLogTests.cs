@@ -85,6 +85,9 @@ public class BoundedLogTests(ITestOutputHelper output)
     private static void AssertFlat(ResourceUsage usage, int puts)
     {
         var allowed = puts >= 1_000_000 ? 1.2 : 2;
-        Assert.True(usage.LastPhaseMedianMemoryMb <= usage.FirstPhasePeakMemoryMb * allowed + 32, $"{usage}: memory grows");
+        Assert.True(
+            usage.LastPhaseMedianMemoryMb <= usage.FirstPhasePeakMemoryMb * allowed + 32,
+            $"{usage}: memory grows"
+        );
     }
 }

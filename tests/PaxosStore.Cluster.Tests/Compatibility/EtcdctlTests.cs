@@ -198,7 +198,9 @@ public partial class EtcdctlTests(ITestOutputHelper output)
                 missing.Add(command);
             }
 
-            missing.AddRange(ParseFlags(await ReadHelpAsync(etcd, command)).Except(used).Select(flag => $"{command} {flag}"));
+            missing.AddRange(
+                ParseFlags(await ReadHelpAsync(etcd, command)).Except(used).Select(flag => $"{command} {flag}")
+            );
             if (!EtcdctlCommands.OutputFormats.All(used.Contains))
             {
                 missing.Add($"{command} -w");

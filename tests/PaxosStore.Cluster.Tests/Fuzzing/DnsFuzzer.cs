@@ -80,7 +80,12 @@ internal sealed class DnsFuzzer(FuzzTarget fuzzTarget) : Fuzzer
 
         var labels = random.Pick(Names).Split('.').Select(l => random.Next(8) == 0 ? random.Pick(Extremes.Texts) : l);
         int? payloadSize = random.Next(2) == 0 ? random.Pick(0, 1, 512, 4096, 65535) : null;
-        var query = Mutator.Mutate(BuildQuery(labels, random.Pick(Types), payloadSize), random, maxMutations: 2, Tokens);
+        var query = Mutator.Mutate(
+            BuildQuery(labels, random.Pick(Types), payloadSize),
+            random,
+            maxMutations: 2,
+            Tokens
+        );
         if (random.Next(4) == 0)
         {
             byte[] bytes = [.. EncodeUInt16(query.Length), .. query, .. EncodeUInt16(query.Length), .. query];

@@ -82,10 +82,11 @@ public class FuzzTests(ITestOutputHelper output)
                 Measurements.Report(
                     output,
                     $"{title}, {access}: {result.Requests} "
-                        + $"requests{(attack.CountsPrivilegedSuccesses ? $", {privilegedSuccesses} privileged successes" : "")}, slowest answer "
-                        + $"{result.SlowestFuzzedCall}; honest client: {result.ValidCalls} calls, slowest "
-                        + $"{result.SlowestValidCall}; resident {before:F0} MB before, {result.PeakMegabytes:F0} MB at "
-                        + $"most, {after:F0} MB after"
+                        + "requests"
+                        + $"{(attack.CountsPrivilegedSuccesses ? $", {privilegedSuccesses} privileged successes" : "")}"
+                        + $", slowest answer {result.SlowestFuzzedCall}; honest client: {result.ValidCalls} calls, "
+                        + $"slowest {result.SlowestValidCall}; resident {before:F0} MB before, "
+                        + $"{result.PeakMegabytes:F0} MB at most, {after:F0} MB after"
                 );
 
                 Assert.True(node.IsRunning, "the node died");
@@ -101,7 +102,10 @@ public class FuzzTests(ITestOutputHelper output)
                     $"the node had {before:F0} MB before and keeps {after:F0} MB"
                 );
                 var expectsSuccesses = attack.CountsPrivilegedSuccesses && access != Access.Anonymous;
-                Assert.True(expectsSuccesses ? privilegedSuccesses > 0 : privilegedSuccesses == 0, $"{privilegedSuccesses} privileged successes in the phase {access}");
+                Assert.True(
+                    expectsSuccesses ? privilegedSuccesses > 0 : privilegedSuccesses == 0,
+                    $"{privilegedSuccesses} privileged successes in the phase {access}"
+                );
             }
 
             var slot = await fuzzTarget.SnapshotAsync();

@@ -49,7 +49,9 @@ internal sealed class Http2Fuzzer(FuzzTarget fuzzTarget) : Fuzzer
 
     private List<byte[]> ValidFrames(Random random)
     {
-        byte[] credentials = fuzzTarget.AttackerToken() is { } token ? [0x00, .. EncodeString("token"), .. EncodeString(token)] : [];
+        byte[] credentials = fuzzTarget.AttackerToken() is { } token
+            ? [0x00, .. EncodeString("token"), .. EncodeString(token)]
+            : [];
         List<byte[]> frames = [BuildFrame(Settings, 0, 0, [])];
         for (var stream = 1; stream < 2 + (2 * random.Next(5)); stream += 2)
         {
@@ -172,7 +174,8 @@ internal sealed class Http2Fuzzer(FuzzTarget fuzzTarget) : Fuzzer
             ? [(byte)text.Length, .. Encoding.ASCII.GetBytes(text)]
             : [0x7F, .. EncodeVarInt(text.Length - 127), .. Encoding.ASCII.GetBytes(text)];
 
-    private static byte[] EncodeVarInt(int value) => value < 128 ? [(byte)value] : [(byte)(value | 0x80), (byte)(value >> 7)];
+    private static byte[] EncodeVarInt(int value) =>
+        value < 128 ? [(byte)value] : [(byte)(value | 0x80), (byte)(value >> 7)];
 
     private static byte[] BuildMessage(byte[] payload)
     {

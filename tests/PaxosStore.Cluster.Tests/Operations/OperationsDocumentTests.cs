@@ -68,7 +68,10 @@ public class OperationsDocumentTests
 
             await AssertVotersAsync(runner.Client("10.0.0.12"), "r1", "r2", "r3");
 
-            await WaitUntilCaughtUpAsync(runner.Client("10.0.0.3"), await runner.Client("10.0.0.1").ReadRevisionAsync(Timeout));
+            await WaitUntilCaughtUpAsync(
+                runner.Client("10.0.0.3"),
+                await runner.Client("10.0.0.1").ReadRevisionAsync(Timeout)
+            );
             runner.DestroyNode("n1");
             runner.DestroyNode("n2");
             await FollowAsync("lost-majority");

@@ -84,7 +84,9 @@ internal sealed partial class ProtocolChecker
     /// <param name="node">Index of the node.</param>
     /// <param name="delivered">The slot and its value.</param>
     /// <param name="state">The node's state afterwards.</param>
-    /// <param name="joinedVersion">The version of the newest configuration that the node learned outside the log.</param>
+    /// <param name="joinedVersion">
+    /// The version of the newest configuration that the node learned outside the log.
+    /// </param>
     /// <param name="now">True time, in microseconds.</param>
     public void OnApplied(int node, ChosenValue delivered, INodeState state, long joinedVersion, long now)
     {
@@ -98,7 +100,8 @@ internal sealed partial class ProtocolChecker
         if (delivered.Value.Next is { } next)
         {
             var takesEffect =
-                _changes.ContainsKey(delivered.Slot.Number) && (next.Version > joinedVersion || delivered.Next is not null);
+                _changes.ContainsKey(delivered.Slot.Number)
+                && (next.Version > joinedVersion || delivered.Next is not null);
             Check(
                 takesEffect == delivered.Next is not null,
                 "void change",

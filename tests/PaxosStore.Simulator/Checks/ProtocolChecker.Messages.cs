@@ -117,7 +117,9 @@ internal sealed partial class ProtocolChecker
                     "leads where it does not vote",
                     $"n{node + 1} under {m.Ballot} in {configuration}, which governs from {from}"
                 );
-                var promised = BitOperations.PopCount(GetNodeMask(n => n.Promised >= m.Ballot) & GetVoterMask(configuration));
+                var promised = BitOperations.PopCount(
+                    GetNodeMask(n => n.Promised >= m.Ballot) & GetVoterMask(configuration)
+                );
                 Check(
                     promised >= configuration.QuorumSize,
                     "leads without a quorum",
@@ -186,7 +188,9 @@ internal sealed partial class ProtocolChecker
             var voted = GetSlotFacts(slot).Find(m.Ballot) is { } proposal && (proposal.Voters & (1UL << node)) != 0;
             var kept =
                 voted
-                || (GetSlotFacts(slot).Chosen is { } chosen && facts.Held(slot) is { } held && chosen.Equals(held.Value));
+                || (
+                    GetSlotFacts(slot).Chosen is { } chosen && facts.Held(slot) is { } held && chosen.Equals(held.Value)
+                );
             Check(
                 kept,
                 "said before durable",

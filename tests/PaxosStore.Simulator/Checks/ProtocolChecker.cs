@@ -211,7 +211,9 @@ internal sealed partial class ProtocolChecker
 
             var ignorant = GetNodeMask(n => n.Admitted && slot > n.Base && !n.Holds(slot, facts));
             var isSafe = From(slot)
-                .Any(g => BitOperations.PopCount(ignorant & GetVoterMask(g.Configuration)) < g.Configuration.QuorumSize);
+                .Any(g =>
+                    BitOperations.PopCount(ignorant & GetVoterMask(g.Configuration)) < g.Configuration.QuorumSize
+                );
             Check(
                 isSafe,
                 "chosen value lost",
@@ -249,7 +251,9 @@ internal sealed partial class ProtocolChecker
             if (
                 journal
                 && !From(slot)
-                    .Any(g => BitOperations.PopCount(ignorant & GetVoterMask(g.Configuration)) < g.Configuration.QuorumSize)
+                    .Any(g =>
+                        BitOperations.PopCount(ignorant & GetVoterMask(g.Configuration)) < g.Configuration.QuorumSize
+                    )
             )
             {
                 return false;

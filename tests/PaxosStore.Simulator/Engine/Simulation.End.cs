@@ -147,7 +147,10 @@ internal sealed partial class Simulation
             && IsVoterInAll(n)
             && _checker
                 .From(KnownOn(n).Next)
-                .All(g => BitOperations.PopCount(core & ProtocolChecker.GetVoterMask(g.Configuration)) >= g.Configuration.QuorumSize)
+                .All(g =>
+                    BitOperations.PopCount(core & ProtocolChecker.GetVoterMask(g.Configuration))
+                    >= g.Configuration.QuorumSize
+                )
         );
 
     private bool IsVoterInAll(SimNode node) =>
@@ -305,7 +308,10 @@ internal sealed partial class Simulation
                 && IsVoterInAll(n)
             )
             .ToArray();
-        if (leaders.Length == 0 || _checker.UndecidedAmong(_core).Any(change => !leaders.Any(n => change.IsVoter(n.Id))))
+        if (
+            leaders.Length == 0
+            || _checker.UndecidedAmong(_core).Any(change => !leaders.Any(n => change.IsVoter(n.Id)))
+        )
         {
             return true;
         }
@@ -359,7 +365,10 @@ internal sealed partial class Simulation
     {
         if (_checker.NewestFrom > _checker.Watermark.Next)
         {
-            throw new ViolationException("change never governs", $"{_checker.Newest} governs from {_checker.NewestFrom}");
+            throw new ViolationException(
+                "change never governs",
+                $"{_checker.Newest} governs from {_checker.NewestFrom}"
+            );
         }
 
         if (!HasNoCandidates())

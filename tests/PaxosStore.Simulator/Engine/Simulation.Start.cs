@@ -153,7 +153,12 @@ internal sealed partial class Simulation
         if (AskToJoin(node) is { } joinBase)
         {
             Counters.Joined++;
-            node.Identity = new Identity(++_incarnations, false, joinBase, joinBase.Configurations[^1].Configuration.Version);
+            node.Identity = new Identity(
+                ++_incarnations,
+                false,
+                joinBase,
+                joinBase.Configurations[^1].Configuration.Version
+            );
             Start(node);
         }
         else
@@ -174,6 +179,10 @@ internal sealed partial class Simulation
             .ToArray();
         return peers.Length == 0
             ? null
-            : new LogBase(Slot.Zero, TimeSpan.Zero, peers[_storageRandom.Below(peers.Length)].Learner.ActiveConfigurations);
+            : new LogBase(
+                Slot.Zero,
+                TimeSpan.Zero,
+                peers[_storageRandom.Below(peers.Length)].Learner.ActiveConfigurations
+            );
     }
 }

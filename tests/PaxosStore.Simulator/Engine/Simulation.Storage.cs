@@ -27,7 +27,10 @@ internal sealed partial class Simulation
 
         node.Writing = (covers, node.State.Save());
         node.SinceSnapshot = 0;
-        After(DrawStorageDelay(node, 4), new Event(EventKind.SnapshotDone, Node: node.Index, Incarnation: node.Incarnation));
+        After(
+            DrawStorageDelay(node, 4),
+            new Event(EventKind.SnapshotDone, Node: node.Index, Incarnation: node.Incarnation)
+        );
         if (_defects.CutBeforeDurable)
         {
             SendLocally(node, Role.Learner, Role.Acceptor, new Truncate(covers));
@@ -35,7 +38,10 @@ internal sealed partial class Simulation
     }
 
     private long DrawStorageDelay(SimNode node, int times) =>
-        20 + (long)(-Math.Log(1 - _storageRandom.NextUnit()) * _plan.DiskMean * times * _plan.Extras.DiskFactors[node.Index]);
+        20
+        + (long)(
+            -Math.Log(1 - _storageRandom.NextUnit()) * _plan.DiskMean * times * _plan.Extras.DiskFactors[node.Index]
+        );
 
     private void OnSnapshotDone(SimNode node)
     {

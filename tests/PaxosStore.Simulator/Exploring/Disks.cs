@@ -92,7 +92,9 @@ internal sealed class Disks
             return disk;
         }
 
-        _states.Add(_known[key] = disk = new DiskState(_states.Count, records, promised, votes, _roles.Votes(acceptor)));
+        _states.Add(
+            _known[key] = disk = new DiskState(_states.Count, records, promised, votes, _roles.Votes(acceptor))
+        );
         return disk;
     }
 }

@@ -143,7 +143,8 @@ internal static class ExploreCommand
         return survivors == 0 ? 0 : 1;
     }
 
-    private static int ReadNumber(string option, Queue<string> rest, int max) => (int)ReadNumber(option, rest, (long)max);
+    private static int ReadNumber(string option, Queue<string> rest, int max) =>
+        (int)ReadNumber(option, rest, (long)max);
 
     private static long ReadNumber(string option, Queue<string> rest, long max) =>
         rest.TryDequeue(out var text)

@@ -72,7 +72,9 @@ internal sealed class Sequences
         return id;
     }
 
-    private sealed class ContentComparer : IEqualityComparer<int[]>, IAlternateEqualityComparer<ReadOnlySpan<int>, int[]>
+    private sealed class ContentComparer
+        : IEqualityComparer<int[]>,
+            IAlternateEqualityComparer<ReadOnlySpan<int>, int[]>
     {
         public bool Equals(int[]? x, int[]? y) => x.AsSpan().SequenceEqual(y);
 

@@ -94,7 +94,11 @@ internal sealed partial class World
     /// </summary>
     private bool IsIgnoredByAcceptor(ReadOnlySpan<int> state, Packet packet)
     {
-        if (packet.Receiver != Role.Acceptor || GetRemainingBudget(state, TransitionKind.Elects) > 0 || MayCrash(state, packet.To))
+        if (
+            packet.Receiver != Role.Acceptor
+            || GetRemainingBudget(state, TransitionKind.Elects) > 0
+            || MayCrash(state, packet.To)
+        )
         {
             return false;
         }

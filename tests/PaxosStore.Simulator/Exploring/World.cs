@@ -202,7 +202,10 @@ internal sealed partial class World
                 possibleTransitions.Add(new Transition(TransitionKind.Commands, node, 0));
             }
 
-            if (GetRemainingBudget(state, TransitionKind.Fetches) > 0 && _roles.Do(_roles[own[2]], Cause.Fetch).Now.Length > 0)
+            if (
+                GetRemainingBudget(state, TransitionKind.Fetches) > 0
+                && _roles.Do(_roles[own[2]], Cause.Fetch).Now.Length > 0
+            )
             {
                 possibleTransitions.Add(new Transition(TransitionKind.Fetches, node, 0));
             }

@@ -37,8 +37,20 @@ internal static class ConsulTampering
                 Definition = -1,
             },
             (FullSystemDefect.RegistrationForgetsStatus, CatalogRegisterCommand c) => c with { KeepsStatus = false },
-            (FullSystemDefect.TransactionInParts, ConsulTxnCommand c) when c.Ops.Skip(1).Any(op => MustFail(before, op)) =>
-                new SequenceCommand([c with { Ops = c.Ops[..1] }, c with { Ops = c.Ops[1..] }]) { Caller = c.Caller },
+            (FullSystemDefect.TransactionInParts, ConsulTxnCommand c)
+                when c.Ops.Skip(1).Any(op => MustFail(before, op)) => new SequenceCommand([
+                c with
+                {
+                    Ops = c.Ops[..1],
+                },
+                c with
+                {
+                    Ops = c.Ops[1..],
+                },
+            ])
+            {
+                Caller = c.Caller,
+            },
             (_, ConsulTxnCommand c) => c with
             {
                 Ops = [.. c.Ops.Select(op => Operation(defect, op, c.Ops.Length, before))],

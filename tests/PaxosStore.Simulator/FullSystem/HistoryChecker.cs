@@ -322,7 +322,11 @@ internal sealed class HistoryChecker
             forbidden != KvErrorCode.None
                 ? ReplyText.Refused(forbidden)
                 : Read(call.ReadOperation!, state, state.Compacted);
-        if (actualReply != expected && forbidden == KvErrorCode.None && actualReply == ReplyText.Refused(KvErrorCode.Compacted))
+        if (
+            actualReply != expected
+            && forbidden == KvErrorCode.None
+            && actualReply == ReplyText.Refused(KvErrorCode.Compacted)
+        )
         {
             expected = Read(call.ReadOperation!, state, compacted);
         }

@@ -93,7 +93,15 @@ internal sealed class ModelCatalog(ModelKeys keys)
 
     /// <summary>Returns a key as the Consul API shows it.</summary>
     public string Entry(ModelKeyValue v, bool withValue) =>
-        ReplyText.Entry(v.Key, withValue ? v.Value : null, v.Flags, v.LockIndex, HolderOf(v), v.CreateRevision, v.ModRevision);
+        ReplyText.Entry(
+            v.Key,
+            withValue ? v.Value : null,
+            v.Flags,
+            v.LockIndex,
+            HolderOf(v),
+            v.CreateRevision,
+            v.ModRevision
+        );
 
     // Commands.
 
@@ -325,7 +333,10 @@ internal sealed class ModelCatalog(ModelKeys keys)
     private (string Text, long ModRevision)? Row(CatalogItem item) =>
         item switch
         {
-            CatalogNode n when _tables.Nodes.TryGetValue(Name(n.Name), out var row) => (row.ToString(), row.ModRevision),
+            CatalogNode n when _tables.Nodes.TryGetValue(Name(n.Name), out var row) => (
+                row.ToString(),
+                row.ModRevision
+            ),
             CatalogService s when _tables.Services.TryGetValue(Name(s.Node, s.Id), out var row) => (
                 row.ToString(),
                 row.ModRevision
@@ -656,7 +667,10 @@ internal sealed class ModelCatalog(ModelKeys keys)
         }
 
         _changed = true;
-        return table.SetItem(name, new ModelRow<T>(what, now?.CreateRevision ?? _draft.Revision, _draft.Revision, until));
+        return table.SetItem(
+            name,
+            new ModelRow<T>(what, now?.CreateRevision ?? _draft.Revision, _draft.Revision, until)
+        );
     }
 
     /// <summary>Builds a case-insensitive key.</summary>

@@ -39,7 +39,10 @@ internal sealed class ModelDraft(ModelKeys keys)
     public ModelKeyValue Put(string key, string value, long lease, ulong flags, long lockIndex)
     {
         var current = Find(key);
-        if (current is not null && (current.Value, current.Lease, current.Flags, current.LockIndex) == (value, lease, flags, lockIndex))
+        if (
+            current is not null
+            && (current.Value, current.Lease, current.Flags, current.LockIndex) == (value, lease, flags, lockIndex)
+        )
         {
             return current;
         }

@@ -22,7 +22,9 @@ internal sealed record ModelKeyValue(
     public long LockIndex { get; init; }
 
     public override string ToString() =>
-        Deleted ? $"{Key} gone@{ModRevision}" : ReplyText.KeyValue(Key, Value, CreateRevision, ModRevision, Version, Lease);
+        Deleted
+            ? $"{Key} gone@{ModRevision}"
+            : ReplyText.KeyValue(Key, Value, CreateRevision, ModRevision, Version, Lease);
 }
 
 /// <summary>A change of a key, and the key before the revision of the change, or null if it did not exist.</summary>
@@ -215,7 +217,9 @@ internal sealed class ModelKeys
             // in the history.
             if (before is null && after.Deleted)
             {
-                Add(before = new ModelKeyValue(after.Key, "", _pendingRevision, _pendingRevision, 1, 0, Deleted: false));
+                Add(
+                    before = new ModelKeyValue(after.Key, "", _pendingRevision, _pendingRevision, 1, 0, Deleted: false)
+                );
             }
 
             if (before is not null && isNew)

@@ -44,7 +44,8 @@ internal sealed class ModelTxn(ModelDraft keys, ModelCatalog catalog, Func<Acces
         if (op.Verb == ConsulVerb.GetTree)
         {
             foreach (
-                var version in keys.FindByPrefix(key).Where(v => may(Access.Read, KeyRange.SingleKey(ReplyText.Bytes(v.Key))))
+                var version in keys.FindByPrefix(key)
+                    .Where(v => may(Access.Read, KeyRange.SingleKey(ReplyText.Bytes(v.Key))))
             )
             {
                 AddResult(version, withValue: true);

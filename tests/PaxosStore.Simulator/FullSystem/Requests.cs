@@ -216,7 +216,10 @@ internal static class Requests
 
     private static TxnOp CreateTxn(Step step, KvView view, SplitMix r, int depth)
     {
-        var compare = Enumerable.Range(0, r.Below(3)).Select(i => CreateComparison(step.Key + i, view, r)).ToImmutableArray();
+        var compare = Enumerable
+            .Range(0, r.Below(3))
+            .Select(i => CreateComparison(step.Key + i, view, r))
+            .ToImmutableArray();
         return new TxnOp(compare, CreateBranch(step, view, r, depth), CreateBranch(step, view, r, depth));
     }
 

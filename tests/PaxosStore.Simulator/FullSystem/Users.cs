@@ -387,7 +387,11 @@ internal sealed class Users : IWorkload
             facade.Node.Id,
             facade.Node.Learner.ActiveConfigurations[^1].Configuration
         );
-        HistoryChecker.Check(damaged is null, "sound state taken for damaged", $"n{facade.Node.Index + 1} at {damaged}");
+        HistoryChecker.Check(
+            damaged is null,
+            "sound state taken for damaged",
+            $"n{facade.Node.Index + 1} at {damaged}"
+        );
     }
 
     public void OnInstalled(SimNode node) =>

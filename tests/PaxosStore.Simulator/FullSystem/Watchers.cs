@@ -235,7 +235,10 @@ internal sealed class Watchers(
     private WatchBatch TamperWithBatch(WatchBatch batch) =>
         defect switch
         {
-            FullSystemDefect.SlowWatchLoses when batch.Events.Count > 2 => batch with { Events = [.. batch.Events.Take(2)] },
+            FullSystemDefect.SlowWatchLoses when batch.Events.Count > 2 => batch with
+            {
+                Events = [.. batch.Events.Take(2)],
+            },
             FullSystemDefect.WatchTearsRevision
                 when batch.Events.Count > 1 && batch.Events[^1].Kv.ModRevision == batch.Events[^2].Kv.ModRevision =>
                 batch with

@@ -11,14 +11,16 @@ internal static class ZnodeTampering
     public static KvCommand Command(FullSystemDefect defect, KvCommand command, KvView before) =>
         (defect, command) switch
         {
-            (FullSystemDefect.MovedSessionWrites, ZnodeWriteCommand c) when Holder(before, c.Session.Id) is { } now => c with
-            {
-                Session = now.Session,
-            },
-            (FullSystemDefect.ResumeIgnoresPassword, ZnodeConnectCommand c) when Holder(before, c.Id) is { } now => c with
-            {
-                Secret = now.Secret,
-            },
+            (FullSystemDefect.MovedSessionWrites, ZnodeWriteCommand c) when Holder(before, c.Session.Id) is { } now =>
+                c with
+                {
+                    Session = now.Session,
+                },
+            (FullSystemDefect.ResumeIgnoresPassword, ZnodeConnectCommand c) when Holder(before, c.Id) is { } now =>
+                c with
+                {
+                    Secret = now.Secret,
+                },
             (FullSystemDefect.ResumeOpensSession, ZnodeConnectCommand c) when Holder(before, c.Id) is null => c with
             {
                 Id = 0,
@@ -30,8 +32,10 @@ internal static class ZnodeTampering
             {
                 Ids = [AclId.Super],
             },
-            (FullSystemDefect.MultiFiresOutOfOrder, ZnodeWriteCommand { Ops: [ZnodeDelete a, ZnodeDelete b, .. var rest] } c)
-                when Succeeds(before, c, a) && Succeeds(before, c, b) => c with
+            (
+                FullSystemDefect.MultiFiresOutOfOrder,
+                ZnodeWriteCommand { Ops: [ZnodeDelete a, ZnodeDelete b, .. var rest] } c
+            ) when Succeeds(before, c, a) && Succeeds(before, c, b) => c with
             {
                 Ops = [b, a, .. rest],
             },

@@ -3,8 +3,8 @@ using System.Buffers.Binary;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// A client write in a protocol-only run. The payload is derived from the client and request numbers, so the checker can
-/// detect fabricated commands.
+/// A client write in a protocol-only run. The payload is derived from the client and request numbers, so the checker
+/// can detect fabricated commands.
 /// </summary>
 internal readonly record struct Command(int Client, int Request, ulong Word)
 {

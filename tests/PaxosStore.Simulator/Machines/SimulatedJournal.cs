@@ -95,7 +95,10 @@ internal sealed class SimulatedJournal
 
         if (_log.Last < lastAcknowledged)
         {
-            throw new ViolationException("durable records lost", $"{lastAcknowledged} writes were durable, {_log.Last} are left");
+            throw new ViolationException(
+                "durable records lost",
+                $"{lastAcknowledged} writes were durable, {_log.Last} are left"
+            );
         }
 
         return _log.Last > lastAcknowledged ? _writes[^1].Records : [];

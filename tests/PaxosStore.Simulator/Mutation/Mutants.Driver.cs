@@ -19,7 +19,12 @@ internal sealed partial record Mutant
                 "recovery does not count votes as promises",
                 new RecoversNoPromise()
             ),
-            CreateRuleMutant("votes-recovered-as-chosen", 25, "recovery applies all that was voted for", new RecoversTooMuch()),
+            CreateRuleMutant(
+                "votes-recovered-as-chosen",
+                25,
+                "recovery applies all that was voted for",
+                new RecoversTooMuch()
+            ),
             CreateRuleMutant(
                 "snapshot-unknown-to-journal",
                 26,
@@ -36,7 +41,11 @@ internal sealed partial record Mutant
                 "recovery treats records as durable that are only in the system's memory",
                 JournalDefect.TrustsMemory
             ),
-            CreateJournalMutant("journal-forgets-names", "the names of new files are not flushed", JournalDefect.ForgetsNames),
+            CreateJournalMutant(
+                "journal-forgets-names",
+                "the names of new files are not flushed",
+                JournalDefect.ForgetsNames
+            ),
             CreateJournalMutant(
                 "journal-deletes-too-much",
                 "the journal deletes files that it still needs",
@@ -47,7 +56,11 @@ internal sealed partial record Mutant
                 "recovery treats damage as the end of the journal",
                 JournalDefect.EndsAtDamage
             ),
-            CreateJournalMutant("journal-leaves-out-last", "recovery omits the last write", JournalDefect.LeavesOutLast),
+            CreateJournalMutant(
+                "journal-leaves-out-last",
+                "recovery omits the last write",
+                JournalDefect.LeavesOutLast
+            ),
             CreateRuleMutant(
                 "reads-miss-learners",
                 8,
@@ -55,7 +68,12 @@ internal sealed partial record Mutant
                 new ReadsMissLearners()
             ),
             CreateRuleMutant("one-vote-is-chosen", 2, "a learner counts one vote as a quorum", new OneVoteIsChosen()),
-            CreateRuleMutant("counts-votes-of-two-ballots", 43, "a learner counts votes of two ballots", new CountsTwoBallots()),
+            CreateRuleMutant(
+                "counts-votes-of-two-ballots",
+                43,
+                "a learner counts votes of two ballots",
+                new CountsTwoBallots()
+            ),
             CreateRuleMutant(
                 "lost-votes-count-on",
                 27,

@@ -64,15 +64,30 @@ internal sealed partial record Mutant
                 "a resumed watch starts from the current revision",
                 FullSystemDefect.WatchResumesFromNow
             ),
-            CreateFullSystemMutant("watch-repeats-last", 20, "a resumed watch repeats its last revision", FullSystemDefect.WatchRepeatsLast),
+            CreateFullSystemMutant(
+                "watch-repeats-last",
+                20,
+                "a resumed watch repeats its last revision",
+                FullSystemDefect.WatchRepeatsLast
+            ),
             CreateFullSystemMutant(
                 "watch-tears-revision",
                 20,
                 "a batch of events ends within a revision",
                 FullSystemDefect.WatchTearsRevision
             ),
-            CreateFullSystemMutant("progress-ahead", 21, "a watch reports progress ahead of its events", FullSystemDefect.ProgressAhead),
-            CreateFullSystemMutant("compacts-alone", 23, "one node compacts further than the log says", FullSystemDefect.CompactsAlone),
+            CreateFullSystemMutant(
+                "progress-ahead",
+                21,
+                "a watch reports progress ahead of its events",
+                FullSystemDefect.ProgressAhead
+            ),
+            CreateFullSystemMutant(
+                "compacts-alone",
+                23,
+                "one node compacts further than the log says",
+                FullSystemDefect.CompactsAlone
+            ),
             CreateFullSystemMutant(
                 "unknown-told-as-denied",
                 33,
@@ -103,9 +118,24 @@ internal sealed partial record Mutant
                 "a watch continues after its user has lost the permission",
                 FullSystemDefect.WatchKeepsPermission
             ),
-            CreateFullSystemMutant("snapshot-loses-users", 45, "a snapshot omits users and roles", FullSystemDefect.SnapshotWithoutAuth),
-            CreateFullSystemMutant("leases-by-wall-clock", 55, "key leases end by the wall clock", FullSystemDefect.LeasesByWallClock),
-            CreateFullSystemMutant("lock-given-in-delay", 56, "a lock is granted during its lock delay", FullSystemDefect.LockGivenInDelay),
+            CreateFullSystemMutant(
+                "snapshot-loses-users",
+                45,
+                "a snapshot omits users and roles",
+                FullSystemDefect.SnapshotWithoutAuth
+            ),
+            CreateFullSystemMutant(
+                "leases-by-wall-clock",
+                55,
+                "key leases end by the wall clock",
+                FullSystemDefect.LeasesByWallClock
+            ),
+            CreateFullSystemMutant(
+                "lock-given-in-delay",
+                56,
+                "a lock is granted during its lock delay",
+                FullSystemDefect.LockGivenInDelay
+            ),
             CreateFullSystemMutant(
                 "ended-session-keeps-locks",
                 56,
@@ -118,7 +148,12 @@ internal sealed partial record Mutant
                 "a renewal does not extend a session",
                 FullSystemDefect.RenewalChangesNothing
             ),
-            CreateFullSystemMutant("write-takes-lock", 56, "a plain write releases the lock on its key", FullSystemDefect.WriteTakesLock),
+            CreateFullSystemMutant(
+                "write-takes-lock",
+                56,
+                "a plain write releases the lock on its key",
+                FullSystemDefect.WriteTakesLock
+            ),
             CreateFullSystemMutant(
                 "stale-write-wins",
                 56,
@@ -197,15 +232,30 @@ internal sealed partial record Mutant
                 "a sequence number is the parent's cversion, not its count of creates",
                 FullSystemDefect.SequenceFromCversion
             ),
-            CreateFullSystemMutant("equal-data-skipped", 70, "a setData with equal data changes nothing", FullSystemDefect.EqualDataSkipped),
+            CreateFullSystemMutant(
+                "equal-data-skipped",
+                70,
+                "a setData with equal data changes nothing",
+                FullSystemDefect.EqualDataSkipped
+            ),
             CreateFullSystemMutant(
                 "null-data-becomes-empty",
                 70,
                 "a znode that is created with null data has empty data",
                 FullSystemDefect.NullDataBecomesEmpty
             ),
-            CreateFullSystemMutant("delete-ignores-acl", 70, "a delete needs no permission on the parent", FullSystemDefect.DeleteIgnoresAcl),
-            CreateFullSystemMutant("container-stays", 70, "a container outlives its last child forever", FullSystemDefect.ContainerStays),
+            CreateFullSystemMutant(
+                "delete-ignores-acl",
+                70,
+                "a delete needs no permission on the parent",
+                FullSystemDefect.DeleteIgnoresAcl
+            ),
+            CreateFullSystemMutant(
+                "container-stays",
+                70,
+                "a container outlives its last child forever",
+                FullSystemDefect.ContainerStays
+            ),
             CreateFullSystemMutant(
                 "ttl-in-whole-seconds",
                 70,

@@ -13,7 +13,12 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
     [
         CreateRuleMutant("promise-not-recorded", 1, "a promise is kept in memory only", new PromiseNotRecorded()),
         CreateRuleMutant("vote-not-recorded", 1, "a vote is kept in memory only", new VoteNotRecorded()),
-        CreateRuleMutant("promises-anything", 2, "an acceptor promises ballots below its promise", new PromisesAnything()),
+        CreateRuleMutant(
+            "promises-anything",
+            2,
+            "an acceptor promises ballots below its promise",
+            new PromisesAnything()
+        ),
         CreateRuleMutant("half-is-a-quorum", 2, "half of the voters decide", new HalfIsAQuorum()),
         CreateRuleMutant(
             "ballot-reused-after-restart",
@@ -39,7 +44,12 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
             "a leader's watermark covers votes of older ballots",
             new AnyVoteIsChosen()
         ),
-        CreateRuleMutant("reads-open-at-once", 8, "reads are served before an own entry is chosen", new ReadsOpenAtOnce()),
+        CreateRuleMutant(
+            "reads-open-at-once",
+            8,
+            "reads are served before an own entry is chosen",
+            new ReadsOpenAtOnce()
+        ),
         new(
             "read-before-applied",
             8,
@@ -48,9 +58,24 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
         ),
         CreateRuleMutant("reads-without-quorum", 9, "a read round needs no confirmation", new ReadsWithoutQuorum()),
         CreateRuleMutant("confirms-any-ballot", 9, "an acceptor confirms a leader that lost", new ConfirmsAnything()),
-        CreateRuleMutant("old-confirmation-counts", 10, "a read round takes the answer to the round before", new OldConfirmation()),
-        CreateRuleMutant("confirmation-of-other-ballot", 10, "confirmations of an older ballot count", new ConfirmationOfOther()),
-        CreateRuleMutant("unheard-clock-runs-on", 11, "the clock of a leader without a quorum keeps running", new UnheardStamps()),
+        CreateRuleMutant(
+            "old-confirmation-counts",
+            10,
+            "a read round takes the answer to the round before",
+            new OldConfirmation()
+        ),
+        CreateRuleMutant(
+            "confirmation-of-other-ballot",
+            10,
+            "confirmations of an older ballot count",
+            new ConfirmationOfOther()
+        ),
+        CreateRuleMutant(
+            "unheard-clock-runs-on",
+            11,
+            "the clock of a leader without a quorum keeps running",
+            new UnheardStamps()
+        ),
         CreateRuleMutant("log-time-runs-ahead", 12, "a new leader starts ahead of the log's time", new LogTimeAhead()),
         CreateRuleMutant("vote-before-durable", 15, "a vote is sent before it is on disk", new VoteEarly()),
         new(
@@ -77,7 +102,12 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
             "a snapshot is installed after its first piece",
             new Defects { InstallsPart = true, SafetyOnly = true }
         ),
-        CreateRuleMutant("truncates-unchosen", 25, "the log is truncated beyond what is chosen", new TruncatesUnchosen()),
+        CreateRuleMutant(
+            "truncates-unchosen",
+            25,
+            "the log is truncated beyond what is chosen",
+            new TruncatesUnchosen()
+        ),
         new(
             "cut-before-snapshot-durable",
             25,
@@ -90,7 +120,12 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
             "the watermark passes a slot because the next has its quorum",
             new WatermarkSkips()
         ),
-        CreateRuleMutant("part-of-promise-is-enough", 25, "one part of a promise counts as the whole", new PartIsEnough()),
+        CreateRuleMutant(
+            "part-of-promise-is-enough",
+            25,
+            "one part of a promise counts as the whole",
+            new PartIsEnough()
+        ),
         new(
             "old-snapshot-wins",
             26,
@@ -115,7 +150,12 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
             "a forgetful node votes before it has learned what others voted for",
             new LearnsNothing()
         ),
-        CreateRuleMutant("majority-vouches-for-forgetful", 27, "a forgetful node asks a majority only", new MajorityVouches()),
+        CreateRuleMutant(
+            "majority-vouches-for-forgetful",
+            27,
+            "a forgetful node asks a majority only",
+            new MajorityVouches()
+        ),
         CreateRuleMutant("promise-before-durable", 28, "a promise is sent before it is on disk", new PromiseEarly()),
         CreateRuleMutant("cuts-votes", 28, "votes after the base are deleted with what was before it", new CutsVotes()),
         new(
@@ -124,8 +164,18 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
             "the base record omits the promise",
             new Defects { BaseWithoutPromise = true, SafetyOnly = true }
         ),
-        CreateRuleMutant("reports-cut-log", 30, "a promise stays silent about slots that were cut", new ReportsCutLog()),
-        CreateRuleMutant("first-vote-not-reported", 30, "a promise omits the first vote above the watermark", new FirstVoteKept()),
+        CreateRuleMutant(
+            "reports-cut-log",
+            30,
+            "a promise stays silent about slots that were cut",
+            new ReportsCutLog()
+        ),
+        CreateRuleMutant(
+            "first-vote-not-reported",
+            30,
+            "a promise omits the first vote above the watermark",
+            new FirstVoteKept()
+        ),
         new(
             "write-error-ignored",
             31,
@@ -152,14 +202,24 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
             "phase 1 asks a quorum of the configuration of the first slot only",
             new PreparesOldest()
         ),
-        CreateRuleMutant("two-changes-at-once", 35, "a change is made before the one before it governs", new TwoChanges()),
+        CreateRuleMutant(
+            "two-changes-at-once",
+            35,
+            "a change is made before the one before it governs",
+            new TwoChanges()
+        ),
         CreateRuleMutant(
             "changes-before-own-entry",
             35,
             "a new leader makes a change before an own entry is chosen",
             new ChangesFirst()
         ),
-        CreateRuleMutant("proposes-beyond-alpha", 36, "slots are proposed whose voters are not decided", new BeyondAlpha()),
+        CreateRuleMutant(
+            "proposes-beyond-alpha",
+            36,
+            "slots are proposed whose voters are not decided",
+            new BeyondAlpha()
+        ),
         CreateRuleMutant(
             "void-change-applied",
             36,
@@ -175,7 +235,12 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
         ),
         CreateRuleMutant("unadmitted-votes", 38, "a node takes part before it is admitted", new UnadmittedVotes()),
         CreateRuleMutant("one-vouches", 38, "one vouching member is enough", new OneVouches()),
-        CreateRuleMutant("accepts-other-incarnation", 38, "another incarnation counts as the same node", new OtherIncarnation()),
+        CreateRuleMutant(
+            "accepts-other-incarnation",
+            38,
+            "another incarnation counts as the same node",
+            new OtherIncarnation()
+        ),
         CreateRuleMutant("strangers-vouch", 38, "a node vouches for a voter that it never met", new StrangersVouch()),
         CreateRuleMutant(
             "stamps-unheard",

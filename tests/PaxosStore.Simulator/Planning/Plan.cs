@@ -95,7 +95,9 @@ internal sealed record Plan
         var end = plan.FaultsEnd + extras.Longer;
         if (extras.Longer > 0)
         {
-            plan.Faults.AddRange(Simulator.Faults.DrawAdditionalFaults(r, plan.FirstNodes + extras.Spares, usualEnd / 2, end));
+            plan.Faults.AddRange(
+                Simulator.Faults.DrawAdditionalFaults(r, plan.FirstNodes + extras.Spares, usualEnd / 2, end)
+            );
         }
 
         if (corners)
@@ -110,7 +112,9 @@ internal sealed record Plan
         }
         else if (extras.Storage)
         {
-            plan.Faults.AddRange(Simulator.Faults.DrawStorageFaults(r, plan.FirstNodes + extras.Spares, end, wipes: true));
+            plan.Faults.AddRange(
+                Simulator.Faults.DrawStorageFaults(r, plan.FirstNodes + extras.Spares, end, wipes: true)
+            );
         }
 
         if (extras.Longer > 0 || extras.Storage)
@@ -152,7 +156,9 @@ internal sealed record Plan
         var r = new SplitMix(Mix(seed, 40));
         var usualEnd = plan.FaultsEnd;
         var end = plan.FaultsEnd + 500_000 + r.Below(1_500_000);
-        var faults = plan.Faults.Concat(Simulator.Faults.DrawAdditionalFaults(r, plan.Nodes, usualEnd / 2, end)).OrderBy(f => f.At);
+        var faults = plan
+            .Faults.Concat(Simulator.Faults.DrawAdditionalFaults(r, plan.Nodes, usualEnd / 2, end))
+            .OrderBy(f => f.At);
         plan = plan with
         {
             FaultsEnd = end,

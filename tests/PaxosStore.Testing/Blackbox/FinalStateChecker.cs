@@ -99,7 +99,11 @@ internal sealed class FinalStateChecker(
     private async Task CompareHashesAsync(List<NodeClient> nodes, long revision)
     {
         NodeHash[] hashes = [];
-        if (!await WaitUntilAsync(async () => NodeHash.AreComparable(hashes = await Task.WhenAll(nodes.Select(HashAsync)))))
+        if (
+            !await WaitUntilAsync(async () =>
+                NodeHash.AreComparable(hashes = await Task.WhenAll(nodes.Select(HashAsync)))
+            )
+        )
         {
             findings.Add(
                 $"liveness: the nodes have different compact revisions after {Timeout.TotalSeconds} s: "

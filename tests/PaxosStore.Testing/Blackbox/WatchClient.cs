@@ -265,7 +265,8 @@ internal sealed class WatchClient
         return true;
     }
 
-    private void Cover(long revision) => Interlocked.Exchange(ref _coveredRevision, Math.Max(_coveredRevision, revision));
+    private void Cover(long revision) =>
+        Interlocked.Exchange(ref _coveredRevision, Math.Max(_coveredRevision, revision));
 
     private static WatchReply Translate(WatchResponse response)
     {

@@ -101,7 +101,8 @@ public sealed class WatchChecker
         {
             AddViolation(
                 "reliable",
-                $"{_expectedEvents.Length - _next} events were never received, the first is {_expectedEvents[_next].Change}"
+                $"{_expectedEvents.Length - _next} events were never received, the first is "
+                    + $"{_expectedEvents[_next].Change}"
             );
         }
 
@@ -243,7 +244,10 @@ public sealed class WatchChecker
     {
         if (_next < _expectedEvents.Length && _expectedEvents[_next].Revision <= revision)
         {
-            AddViolation("bookmarkable", $"progress up to {revision}, but {_expectedEvents[_next].Change} was not received");
+            AddViolation(
+                "bookmarkable",
+                $"progress up to {revision}, but {_expectedEvents[_next].Change} was not received"
+            );
         }
 
         if (revision < Math.Max(_lastProgress, _start - 1))

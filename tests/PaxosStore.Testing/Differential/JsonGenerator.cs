@@ -16,7 +16,11 @@ public sealed class JsonGenerator(Random random)
         };
 
     private string Put() =>
-        FormatObject(("key", GenerateKey()), ("value", Bytes(random.Next(20))), Maybe(FormatName("prev_kv", "prevKv"), GenerateFlag()));
+        FormatObject(
+            ("key", GenerateKey()),
+            ("value", Bytes(random.Next(20))),
+            Maybe(FormatName("prev_kv", "prevKv"), GenerateFlag())
+        );
 
     private string GenerateRange() =>
         FormatObject(
@@ -30,7 +34,11 @@ public sealed class JsonGenerator(Random random)
         );
 
     private string Delete() =>
-        FormatObject(("key", GenerateKey()), Maybe(FormatName("range_end", "rangeEnd"), GenerateKey()), Maybe("prev_kv", GenerateFlag()));
+        FormatObject(
+            ("key", GenerateKey()),
+            Maybe(FormatName("range_end", "rangeEnd"), GenerateKey()),
+            Maybe("prev_kv", GenerateFlag())
+        );
 
     private string GenerateTxn(int depth) =>
         FormatObject(

@@ -31,20 +31,26 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
 
     /// <summary>Reads all keys that begin with <paramref name="prefix"/>.</summary>
     public Task<Operation> RangeAsync(NodeClient node, string prefix, TimeSpan limit, bool serializable = false) =>
-        PerformAsync(CreateOperation(node, OperationKind.Range, prefix) with { Serializable = serializable }, async draft =>
-        {
-            var request = new RangeRequest
+        PerformAsync(
+            CreateOperation(node, OperationKind.Range, prefix) with
             {
-                Key = Bytes(prefix),
-                RangeEnd = PrefixEnd(prefix),
                 Serializable = serializable,
-            };
-            var reply = await node.Kv.RangeAsync(request, deadline: NodeClient.Within(limit));
-            var seen = reply
-                .Kvs.Select(kv => KeyValuePair.Create(kv.Key.ToStringUtf8(), kv.Value.ToStringUtf8()))
-                .ToArray();
-            return draft with { Revision = reply.Header.Revision, SeenAll = seen };
-        });
+            },
+            async draft =>
+            {
+                var request = new RangeRequest
+                {
+                    Key = Bytes(prefix),
+                    RangeEnd = PrefixEnd(prefix),
+                    Serializable = serializable,
+                };
+                var reply = await node.Kv.RangeAsync(request, deadline: NodeClient.Within(limit));
+                var seen = reply
+                    .Kvs.Select(kv => KeyValuePair.Create(kv.Key.ToStringUtf8(), kv.Value.ToStringUtf8()))
+                    .ToArray();
+                return draft with { Revision = reply.Header.Revision, SeenAll = seen };
+            }
+        );
 
     /// <summary>
     /// Writes a unique value of at least <paramref name="padding"/> characters, and attaches the key to

@@ -77,7 +77,16 @@ internal static class AuthMatrix
         select $"/{service.FullName}/{method.Name}";
 
     internal static IReadOnlyList<AuthRow> Rows { get; } =
-    [.. GetKvRows(), .. GetTransactionRows(), .. GetWatchRows(), .. GetLeaseRows(), .. GetOperatorRows(), .. GetUserRows(), .. GetRecipeRows(), .. GetOtherRows()];
+    [
+        .. GetKvRows(),
+        .. GetTransactionRows(),
+        .. GetWatchRows(),
+        .. GetLeaseRows(),
+        .. GetOperatorRows(),
+        .. GetUserRows(),
+        .. GetRecipeRows(),
+        .. GetOtherRows(),
+    ];
 
     private static IEnumerable<AuthRow> GetKvRows()
     {

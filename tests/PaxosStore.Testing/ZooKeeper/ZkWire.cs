@@ -83,7 +83,9 @@ internal sealed class ZkReader(byte[] frame)
     {
         if (count < 0 || count > Left)
         {
-            throw new InvalidDataException($"The frame {Convert.ToHexString(frame)} has no {count} bytes at {_position}.");
+            throw new InvalidDataException(
+                $"The frame {Convert.ToHexString(frame)} has no {count} bytes at {_position}."
+            );
         }
 
         _position += count;

@@ -106,7 +106,10 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
             < 85 => Unwatch(client, PickKnownPath()),
             < 89 => GetAcl(ReadPath()),
             < 92 => new(ZkOp.GetAllChildrenNumber, ReadPath()),
-            < 94 => new(ZkOp.GetEphemerals, Pick(null, "", "/", " ", root, root + "/", PickKnownPath(), PickMalformedPath())),
+            < 94 => new(
+                ZkOp.GetEphemerals,
+                Pick(null, "", "/", " ", root, root + "/", PickKnownPath(), PickMalformedPath())
+            ),
             < 97 when hasQuota => GetData($"/zookeeper/quota{root}/zookeeper_stats"),
             < 99 => Pick(
                 Ping(),
@@ -257,7 +260,13 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
     {
         if (Faulty)
         {
-            return Pick<ZkAcl[]?>(null, [], [PickUnusualAclEntry()], [PickAclEntry(), PickUnusualAclEntry()], [PickUnusualAclEntry(), PickAclEntry()]);
+            return Pick<ZkAcl[]?>(
+                null,
+                [],
+                [PickUnusualAclEntry()],
+                [PickAclEntry(), PickUnusualAclEntry()],
+                [PickUnusualAclEntry(), PickAclEntry()]
+            );
         }
 
         return Chance(_aclPercent) ? Repeat(random.Next(1, 4), PickAclEntry) : [ZkAcl.World()];

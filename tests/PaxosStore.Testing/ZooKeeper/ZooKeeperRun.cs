@@ -107,7 +107,9 @@ public sealed class ZooKeeperRun : IDisposable
         switch (_connected.Contains(client), _random.Next(100))
         {
             case (false, < 10):
-                await RunOnBothServersAsync(side => side.TryResumeAsync(side[client].Session with { Password = new byte[16] }));
+                await RunOnBothServersAsync(side =>
+                    side.TryResumeAsync(side[client].Session with { Password = new byte[16] })
+                );
                 break;
             case (false, _) or (true, < 2):
                 await ConnectAsync(client, resume: true);

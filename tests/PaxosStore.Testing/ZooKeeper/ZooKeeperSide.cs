@@ -147,8 +147,9 @@ internal sealed class ZooKeeperSide(int port, bool isReal) : IDisposable
             ];
 
     private string Show(ZkStat stat, long replyZxid) =>
-        $"c {NormalizeZxid(stat.Czxid)} m {NormalizeZxid(stat.Mzxid)} p {NormalizeZxid(stat.Pzxid)} v{stat.Version} cv{stat.Cversion} "
-        + $"av{stat.Aversion} {NormalizeSession(stat.EphemeralOwner)} length {stat.DataLength} children "
+        $"c {NormalizeZxid(stat.Czxid)} m {NormalizeZxid(stat.Mzxid)} p {NormalizeZxid(stat.Pzxid)} "
+        + $"v{stat.Version} cv{stat.Cversion} av{stat.Aversion} {NormalizeSession(stat.EphemeralOwner)} length "
+        + $"{stat.DataLength} children "
         + $"{stat.NumChildren}{(stat.Ctime == 0 ? " no ctime" : "")}"
         + $"{(stat.Ctime > stat.Mtime ? " ctime > mtime" : "")}"
         + (Math.Max(stat.Mzxid, stat.Pzxid) > replyZxid ? " newer than its reply" : "");

@@ -166,7 +166,12 @@ internal abstract class ReferenceCluster(string name) : BenchmarkCluster(name)
             _nodes.Add(
                 Process.Start(
                     "/bin/sh",
-                    ["-c", "exec \"$@\" >/dev/null 2>&1", Name, .. PrepareCommandLine(i, Path.Combine(_directory, $"{i}"))]
+                    [
+                        "-c",
+                        "exec \"$@\" >/dev/null 2>&1",
+                        Name,
+                        .. PrepareCommandLine(i, Path.Combine(_directory, $"{i}")),
+                    ]
                 )
             );
         }

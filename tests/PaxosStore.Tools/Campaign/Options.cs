@@ -49,7 +49,10 @@ internal sealed record Options
                 "--seconds" => options with { Seconds = ParseNumber(Value()) },
                 "--violations" => options with { Violations = ParseNumber(Value()) },
                 ['-', ..] unknown => throw new FormatException($"unknown option {unknown}"),
-                [.., 's' or 'm' or 'h'] time when char.IsAsciiDigit(time[0]) => options with { Time = ParseDuration(time) },
+                [.., 's' or 'm' or 'h'] time when char.IsAsciiDigit(time[0]) => options with
+                {
+                    Time = ParseDuration(time),
+                },
                 var name => options with { Name = name, Directory = name },
             };
         }

@@ -55,9 +55,9 @@ internal static class Report
         foreach (var kind in results.OfType<SimulatorResult>().GroupBy(r => r.Name))
         {
             text.AppendLine(
-                $"| simulator: {kind.Key} | {FormatDuration([.. kind], s => s.Commit)} | {FormatDuration([.. kind], s => s.Date)} "
-                    + $"| {kind.Sum(r => r.Seeds):N0} seeds | {kind.Sum(r => r.Violations):N0} | | | | | | | "
-                    + $"{kind.Sum(r => r.Seconds) / 3600:F1} |"
+                $"| simulator: {kind.Key} | {FormatDuration([.. kind], s => s.Commit)} | "
+                    + $"{FormatDuration([.. kind], s => s.Date)} | {kind.Sum(r => r.Seeds):N0} seeds | "
+                    + $"{kind.Sum(r => r.Violations):N0} | | | | | | | {kind.Sum(r => r.Seconds) / 3600:F1} |"
             );
         }
 

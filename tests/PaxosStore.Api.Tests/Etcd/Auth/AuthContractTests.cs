@@ -73,7 +73,11 @@ public sealed class AuthContractTests : IAsyncLifetime
             failed,
             Auth.AuthenticateAsync(new AuthenticateRequest { Name = "nobody", Password = "reader" })
         );
-        await AssertRpcErrorAsync(StatusCode.InvalidArgument, failed, Auth.AuthenticateAsync(new AuthenticateRequest()));
+        await AssertRpcErrorAsync(
+            StatusCode.InvalidArgument,
+            failed,
+            Auth.AuthenticateAsync(new AuthenticateRequest())
+        );
         for (var i = 0; i < 3; i++)
         {
             Assert.NotEmpty((await SignInAsync("reader")).Token);

@@ -90,7 +90,9 @@ public sealed class LongCallTests : IAsyncLifetime
         Assert.Equal(600, await RenewAsync(stream, 7));
         await InvalidateTokenAsync("writer", reason);
         Assert.Equal(600, await RenewAsync(stream, 7));
-        await AssertRpcErrorAsync(StatusCode.PermissionDenied, "etcdserver: permission denied", () => RenewAsync(stream, 8));
+        await AssertRpcErrorAsync(StatusCode.PermissionDenied, "etcdserver: permission denied", () =>
+            RenewAsync(stream, 8)
+        );
     }
 
     /// <summary>

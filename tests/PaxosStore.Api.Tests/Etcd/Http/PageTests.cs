@@ -112,7 +112,9 @@ public sealed class PageTests : IAsyncLifetime
         _api.Store.IsReading = false;
         await _api.Client.PutAsync("a", new string('v', 1000));
         await _http.PostAsync("/v3/kv/put", """{"key":"Yg=="}""");
-        await AssertRpcErrorAsync(StatusCode.InvalidArgument, "etcdserver: key is not provided", () => _api.Client.PutAsync(""));
+        await AssertRpcErrorAsync(StatusCode.InvalidArgument, "etcdserver: key is not provided", () =>
+            _api.Client.PutAsync("")
+        );
         _api.Store.LeaderId = 0;
 
         var after = await MetricsAsync();
