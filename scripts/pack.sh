@@ -5,7 +5,5 @@ set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 feed=${1:-$root/artifacts/packages}
 
-grep -l 'Package.props' "$root"/src/*/*.csproj | while read -r project; do
-  dotnet pack "$project" --configuration Release --output "$feed" --nologo --verbosity quiet
-done
+dotnet pack "$root/PaxosStore.sln" --configuration Release --output "$feed" --nologo --verbosity quiet
 ls "$feed"/*.nupkg
