@@ -2,6 +2,7 @@ using PaxosStore.Simulator.Exploring;
 
 namespace PaxosStore.Simulator.Tests;
 
+[Trait("Suite", "Long")]
 public class ExplorerTests
 {
     [Fact]

@@ -1,5 +1,6 @@
 namespace PaxosStore.Simulator.Tests;
 
+[Trait("Suite", "Long")]
 public class SimulatorTests
 {
     [Fact]
