@@ -96,6 +96,9 @@ public sealed class Proposer
     /// <summary>Gets the latest ballot that this proposer started.</summary>
     public Ballot Ballot => _ballot;
 
+    /// <summary>Gets the elapsed time at which this node last heard from another leader, or null.</summary>
+    public TimeSpan? LeaderSeenAt => _leaderSeenAt;
+
     /// <summary>Gets the presumed leader, or null if no live leader is known.</summary>
     public NodeId? Leader =>
         _phase switch

@@ -106,6 +106,12 @@ public sealed record StoreStatus(
     /// <summary>The slot that this member has been applying for a minute or more; null if there is none.</summary>
     public long? StuckSlot { get; init; }
 
+    /// <summary>
+    /// Gets the time since this member last heard from a leader. It is zero on the leader, and counts from the member's
+    /// start if there has been no contact.
+    /// </summary>
+    public TimeSpan TimeSinceLeaderContact { get; init; }
+
     /// <summary>Describes a full disk that keeps this member from applying writes; null if there is none.</summary>
     public string? DiskProblem
     {

@@ -70,5 +70,5 @@ public interface IStoreBackup : IDisposable
     /// SHA-256 of all previous chunks.
     /// </summary>
     /// <exception cref="KvException">Thrown during enumeration if the node is stopping.</exception>
-    IEnumerable<ReadOnlyMemory<byte>> Pieces();
+    IEnumerable<ReadOnlyMemory<byte>> Chunks();
 }

@@ -9,6 +9,7 @@ internal sealed class NodeProgress(KvView initial)
 
     private Point _applied = new(initial, TimeSpan.Zero);
     private ulong _leader;
+    private long _leaderContactTicks;
     private long _chosenSlot;
     private volatile bool _hasCaughtUp;
 
@@ -23,6 +24,13 @@ internal sealed class NodeProgress(KvView initial)
     {
         get => Volatile.Read(ref _leader);
         set => Volatile.Write(ref _leader, value);
+    }
+
+    /// <summary>The elapsed time at which this node last led or heard from a leader.</summary>
+    public TimeSpan LeaderContactAt
+    {
+        get => new(Volatile.Read(ref _leaderContactTicks));
+        set => Volatile.Write(ref _leaderContactTicks, value.Ticks);
     }
 
     /// <summary>Gets the highest known chosen watermark. It never decreases, even during log replay.</summary>

@@ -261,7 +261,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     {
         public long Length => content.Length;
 
-        public IEnumerable<ReadOnlyMemory<byte>> Pieces() => [content];
+        public IEnumerable<ReadOnlyMemory<byte>> Chunks() => [content];
 
         public void Dispose() { }
     }
@@ -270,7 +270,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     {
         public long Length => 1 << 20;
 
-        public IEnumerable<ReadOnlyMemory<byte>> Pieces()
+        public IEnumerable<ReadOnlyMemory<byte>> Chunks()
         {
             yield return new byte[100_000];
             throw new KvException(KvErrorCode.Stopped);

@@ -134,20 +134,7 @@ public class AclTests
             false
         );
         Run(register, Policy("p0", new AclRule(AclResource.Service, "web", false, Access.ReadWrite)));
-        var check = new CatalogCheck(
-            Node: "n",
-            Id: id,
-            Name: "",
-            ServiceId: "web",
-            ServiceName: "",
-            Status: CheckStatus.Critical,
-            Notes: "",
-            Output: "",
-            Kind: "",
-            Definition: "",
-            Ttl: TimeSpan.Zero,
-            DeregisterAfter: TimeSpan.Zero
-        );
+        var check = new CatalogCheck("n", id, Name: "", ServiceId: "web");
 
         Assert.Equal(
             isAllowed,

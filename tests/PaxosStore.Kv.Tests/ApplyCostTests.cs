@@ -227,7 +227,20 @@ public partial class ApplyCostTests
     }
 
     private static CatalogCheck Check(string id, string service) =>
-        new("n", id, "", service, service, CheckStatus.Passing, "", "", "ttl", "", TimeSpan.Zero, TimeSpan.Zero);
+        new(
+            "n",
+            id,
+            "",
+            service,
+            service,
+            CheckStatus.Passing,
+            "",
+            "",
+            CheckKind.Ttl,
+            "",
+            TimeSpan.Zero,
+            TimeSpan.Zero
+        );
 
     private static CatalogRegisterCommand Registration(string name)
     {

@@ -201,7 +201,7 @@ public class BackupTests
             ),
         ]);
         var bytes = new MemoryStream();
-        foreach (var piece in image.Pieces())
+        foreach (var piece in image.Chunks())
         {
             bytes.Write(piece.Span);
         }
@@ -268,7 +268,7 @@ public class BackupTests
     private static byte[] Join(KvBackup backup)
     {
         var bytes = new MemoryStream((int)backup.Length);
-        foreach (var piece in backup.Pieces())
+        foreach (var piece in backup.Chunks())
         {
             bytes.Write(piece.Span);
         }

@@ -420,7 +420,7 @@ public class CatalogTests
             Status: status,
             Notes: "",
             Output: "",
-            Kind: "ttl",
+            Kind: CheckKind.Ttl,
             Definition: "",
             Ttl: TimeSpan.Zero,
             DeregisterAfter: TimeSpan.Zero

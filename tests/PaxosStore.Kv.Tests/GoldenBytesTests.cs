@@ -64,7 +64,7 @@ public class GoldenBytesTests
         Status: CheckStatus.Warning,
         Notes: "note",
         Output: "o",
-        Kind: "ttl",
+        Kind: CheckKind.Ttl,
         Definition: "{}",
         Ttl: TimeSpan.FromTicks(3),
         DeregisterAfter: TimeSpan.FromTicks(4)
@@ -141,7 +141,7 @@ public class GoldenBytesTests
         ("1E030000000000000008", new RunnerAliveCommand(3, TimeSpan.FromTicks(4))),
         (
             "1F0300000000000000080119016E016302016F06",
-            new ProbeCommand(new(3, 4), ProbeVerdict.Doubt, new("n", "c", CheckStatus.Critical, "o", 3))
+            new ProbeCommand(new(3, 4), ProbeVerdict.Suspected, new("n", "c", CheckStatus.Critical, "o", 3))
         ),
         (
             "22020104016B0000000000010E6E016E0169016802016101310162013202016101310162013201",

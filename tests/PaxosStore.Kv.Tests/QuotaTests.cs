@@ -115,7 +115,7 @@ public sealed class QuotaTests
         }
 
         Assert.InRange(_machine.View.HistoryBytes, 0, 40 << 20);
-        Assert.Equal(KvErrorCode.Compacted, Assert.Throws<KvException>(() => backup.Pieces().Count()).Code);
+        Assert.Equal(KvErrorCode.Compacted, Assert.Throws<KvException>(() => backup.Chunks().Count()).Code);
     }
 
     [Fact]

@@ -43,7 +43,7 @@ public class ReadBackTests
             new BoltBucket(EtcdBuckets.Keys, []),
             new BoltBucket(EtcdBuckets.Roles, [new BoltEntry(Bytes.Of("app"), role.WrittenMemory)]),
         ]);
-        var view = BackupTests.Read([.. image.Pieces().SelectMany(piece => piece.ToArray())]).View;
+        var view = BackupTests.Read([.. image.Chunks().SelectMany(piece => piece.ToArray())]).View;
 
         AssertSnapshotReadsBack(view);
         Assert.Equal(expected, Assert.Single(view.Auth.Roles["app"].Permissions).Access);
@@ -80,7 +80,7 @@ public class ReadBackTests
 
     private static void AssertImportRefuses(string reason, BoltImage image)
     {
-        byte[] file = [.. image.Pieces().SelectMany(piece => piece.ToArray())];
+        byte[] file = [.. image.Chunks().SelectMany(piece => piece.ToArray())];
         var error = Assert.Throws<FormatException>(() => BackupTests.Read(file));
         Assert.Contains(reason, error.Message, StringComparison.Ordinal);
     }

@@ -247,7 +247,7 @@ public class HistoryCheckerTests
                     CheckStatus.Passing,
                     "",
                     "",
-                    "ttl",
+                    CheckKind.Ttl,
                     "",
                     TimeSpan.FromSeconds(ttl),
                     TimeSpan.Zero

@@ -71,10 +71,14 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
         )
         {
             StuckSlot = StuckSlot,
+            TimeSinceLeaderContact = TimeSinceLeaderContact,
         };
 
     /// <summary>Gets or sets the slot that the status reports as stuck.</summary>
     public long? StuckSlot { get; set; }
+
+    /// <summary>The staleness that the status reports.</summary>
+    public TimeSpan TimeSinceLeaderContact { get; set; }
 
     /// <inheritdoc/>
     public bool HasState => !IsReading;

@@ -49,7 +49,7 @@ internal static class CommonServices
         services.TryAddSingleton<TokenRenewer>();
         services.TryAddSingleton<GuardedStore>();
         services.TryAddSingleton<LeaderMonitor>();
-        services.TryAddSingleton<StreamEnds>();
+        services.TryAddSingleton<StreamCancellation>();
         services.AddMetrics();
     }
 }

@@ -1,34 +1,40 @@
+using Microsoft.AspNetCore.Http;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul;
 
-/// <summary>An answer that is an error: clients know it by its code and by how the text begins.</summary>
-internal sealed class ConsulException(int status, string text) : Exception(text)
+/// <summary>An error response. Clients recognize it by its status code and the start of its message.</summary>
+internal sealed class ConsulException(int status, string message) : Exception(message)
 {
     internal int Status => status;
 
-    internal static ConsulException BadRequest(string text) => new(400, text);
+    internal static ConsulException BadRequest(string message) => new(StatusCodes.Status400BadRequest, message);
 
-    /// <summary>What Consul finds out behind its parser, mistakes of the client included.</summary>
-    internal static ConsulException Fault(string text) => new(500, text);
+    internal static ConsulException Forbidden(string message) => new(StatusCodes.Status403Forbidden, message);
 
-    /// <summary>Errors of the store in Consul's words.</summary>
-    internal static ConsulException Of(KvException error) =>
+    internal static ConsulException NotFound(string message) => new(StatusCodes.Status404NotFound, message);
+
+    internal static ConsulException TooLarge(string message) => new(StatusCodes.Status413PayloadTooLarge, message);
+
+    /// <summary>An error after parsing. Consul treats it as a server error even if the client caused it.</summary>
+    internal static ConsulException ServerError(string message) =>
+        new(StatusCodes.Status500InternalServerError, message);
+
+    /// <summary>Translates an error of the store.</summary>
+    internal static ConsulException From(KvException error) =>
         error.Code switch
         {
-            KvErrorCode.PermissionDenied or KvErrorCode.UserEmpty or KvErrorCode.AuthOldRevision => new ConsulException(
-                403,
+            KvErrorCode.PermissionDenied or KvErrorCode.UserEmpty or KvErrorCode.AuthOldRevision => Forbidden(
                 "Permission denied"
             ),
-            KvErrorCode.AuthNotEnabled => new ConsulException(401, "ACL support disabled"),
-            KvErrorCode.AuthFailed => new ConsulException(403, "ACL not found"),
-            KvErrorCode.NoLeader or KvErrorCode.NotReady or KvErrorCode.Timeout or KvErrorCode.LeaderChanged => Fault(
-                "No cluster leader"
-            ),
-            KvErrorCode.TooCostly => new(413, "Request reads too many records: split it"),
-            KvErrorCode.NoSpace => Fault("The store is full: delete data or raise --quota-backend-bytes"),
-            KvErrorCode.Overloaded => Fault("The store is overloaded: try again"),
-            KvErrorCode.Stopped => Fault("The server stops"),
-            _ => Fault(error.Message),
+            KvErrorCode.AuthNotEnabled => new(StatusCodes.Status401Unauthorized, "ACL support disabled"),
+            KvErrorCode.AuthFailed => Forbidden("ACL not found"),
+            KvErrorCode.NoLeader or KvErrorCode.NotReady or KvErrorCode.Timeout or KvErrorCode.LeaderChanged =>
+                ServerError("No cluster leader"),
+            KvErrorCode.TooCostly => TooLarge("Request reads too many records: split it"),
+            KvErrorCode.NoSpace => ServerError("The store is full: delete data or raise --quota-backend-bytes"),
+            KvErrorCode.Overloaded => ServerError("The store is overloaded: try again"),
+            KvErrorCode.Stopped => ServerError("The server is shutting down"),
+            _ => ServerError(error.Message),
         };
 }

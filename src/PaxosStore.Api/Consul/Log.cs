@@ -20,6 +20,9 @@ internal static partial class Log
     )]
     internal static partial void RunnerNotRenewed(this ILogger logger, KvErrorCode code);
 
-    [LoggerMessage(LogLevel.Warning, "a DNS query could not be answered")]
+    [LoggerMessage(LogLevel.Error, "a DNS query could not be answered")]
     internal static partial void DnsQueryFailed(this ILogger logger, Exception reason);
+
+    [LoggerMessage(LogLevel.Warning, "dropped a malformed DNS message: {reason}")]
+    internal static partial void DnsMessageDropped(this ILogger logger, string reason);
 }

@@ -18,7 +18,7 @@ internal static class SnapshotStream
     )
     {
         var remaining = backup.Length;
-        foreach (var chunk in backup.Pieces())
+        foreach (var chunk in backup.Chunks())
         {
             for (var rest = chunk; !rest.IsEmpty; )
             {

@@ -21,7 +21,7 @@ internal sealed class Handshake(
     IKvStore store,
     GuardedStore guarded,
     RecentStatus status,
-    StreamEnds ends,
+    StreamCancellation streams,
     Clients clients,
     WatchTable watches,
     AdminCommands commands,
@@ -94,7 +94,7 @@ internal sealed class Handshake(
             throw new KvException(KvErrorCode.NoLeader);
         }
 
-        using var outage = ends.Begin(requiresLeader: true, CancellationToken.None);
+        using var outage = streams.Begin(requiresLeader: true, CancellationToken.None);
         await using var _ = outage.Token.Register(cancellation.Cancel);
 
         var lease = new SessionLease(store, options, time, cancellation);

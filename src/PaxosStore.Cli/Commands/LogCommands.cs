@@ -56,7 +56,7 @@ internal static class LogCommands
         {
             await using (var target = Durable.Create(part))
             {
-                foreach (var chunk in backup.Pieces())
+                foreach (var chunk in backup.Chunks())
                 {
                     await target.WriteAsync(chunk, session.Cancellation);
                 }

@@ -106,7 +106,7 @@ internal sealed class InProcessClient(
         async Task<IKvWatcher> OpenAsync(CallerStore store)
         {
             var seen = await store.ReadAsync(ReadConsistency.Serializable, end.Token);
-            GuardedStore.Demand(seen.Check(spec.Range));
+            GuardedStore.ThrowIfError(seen.Check(spec.Range));
             return store.Watch(spec);
         }
 
@@ -115,7 +115,7 @@ internal sealed class InProcessClient(
             var batch = await watcher.ReadAsync(WatchBatchBytes, end.Token);
             if (batch.Auth is { } auth)
             {
-                GuardedStore.Demand(await store.CheckReadAsync(auth, spec.Range));
+                GuardedStore.ThrowIfError(await store.CheckReadAsync(auth, spec.Range));
             }
 
             var events = batch.Events.Select(change => FromStore.Event(change, request.ReturnPrevious));

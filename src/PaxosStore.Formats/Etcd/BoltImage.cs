@@ -63,7 +63,7 @@ internal sealed class BoltImage
     /// <summary>
     /// Enumerates the image in chunks of pages. Each chunk is valid only until the enumerator advances.
     /// </summary>
-    public IEnumerable<ReadOnlyMemory<byte>> Pieces()
+    public IEnumerable<ReadOnlyMemory<byte>> Chunks()
     {
         var writer = new BoltPages();
         for (var i = 0; i < FreeListPage; i++)

@@ -63,10 +63,10 @@ public sealed class KvBackup : IStoreBackup
     public long Length => _image.Length + SHA256.HashSizeInBytes;
 
     /// <inheritdoc/>
-    public IEnumerable<ReadOnlyMemory<byte>> Pieces()
+    public IEnumerable<ReadOnlyMemory<byte>> Chunks()
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        foreach (var piece in _image.Pieces())
+        foreach (var piece in _image.Chunks())
         {
             hash.AppendData(piece.Span);
             yield return piece;

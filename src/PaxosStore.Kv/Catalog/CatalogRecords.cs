@@ -149,9 +149,7 @@ public enum CheckStatus : byte
 /// <param name="Status">The current status.</param>
 /// <param name="Notes">Human-readable notes.</param>
 /// <param name="Output">The output of the last probe.</param>
-/// <param name="Kind">
-/// The type, such as <c>http</c>, <c>tcp</c> or <c>ttl</c>, or empty for a check that is not run.
-/// </param>
+/// <param name="Kind">How the check gets its status.</param>
 /// <param name="Definition">The probe definition as JSON. It is opaque to the state machine.</param>
 /// <param name="Ttl">The time without updates after which the check becomes critical, or zero to disable.</param>
 /// <param name="DeregisterAfter">
@@ -161,15 +159,15 @@ public sealed record CatalogCheck(
     string Node,
     string Id,
     string Name,
-    string ServiceId,
-    string ServiceName,
-    CheckStatus Status,
-    string Notes,
-    string Output,
-    string Kind,
-    string Definition,
-    TimeSpan Ttl,
-    TimeSpan DeregisterAfter
+    string ServiceId = "",
+    string ServiceName = "",
+    CheckStatus Status = CheckStatus.Critical,
+    string Notes = "",
+    string Output = "",
+    CheckKind Kind = CheckKind.None,
+    string Definition = "",
+    TimeSpan Ttl = default,
+    TimeSpan DeregisterAfter = default
 ) : CatalogItem
 {
     /// <summary>The ID of the implicit check of every node. It always passes, because nodes run no agent.</summary>
@@ -190,7 +188,7 @@ public sealed record CatalogCheck(
             Status: reader.Enum<CheckStatus>(),
             Notes: reader.Text(),
             Output: reader.Text(),
-            Kind: reader.Text(),
+            Kind: CheckKindNames.Parse(reader.Text()),
             Definition: reader.Text(),
             Ttl: new TimeSpan(reader.Signed()),
             DeregisterAfter: new TimeSpan(reader.Signed())
@@ -206,7 +204,7 @@ public sealed record CatalogCheck(
             .Byte((byte)Status)
             .Text(Notes)
             .Text(Output)
-            .Text(Kind)
+            .Text(CheckKindNames.Format(Kind))
             .Text(Definition)
             .Signed(Ttl.Ticks)
             .Signed(DeregisterAfter.Ticks);

@@ -51,20 +51,24 @@ public sealed class CatalogView(KvView view)
     /// <summary>
     /// Gets the revision of the last change to checks, runners or suspicions, which determine probe assignments.
     /// </summary>
-    public long LastChangeOfDuties =>
+    public long CheckAssignmentRevision =>
         Math.Max(
             LastChange(CatalogKeys.Checks),
             Math.Max(LastChange(CatalogKeys.Runners), LastChange(CatalogKeys.Suspicions))
         );
 
     /// <summary>Returns the runner that suspects a check of being critical, or 0.</summary>
-    public ulong Doubter(string node, string id) =>
-        view.Find(CatalogKeys.Of(CatalogKeys.Suspicions, node, id)) is { } doubt
-            ? BinaryPrimitives.ReadUInt64BigEndian(KeyContent.Of(doubt).Value.Span)
+    public ulong SuspectedBy(string node, string id) =>
+        view.Find(CatalogKeys.Of(CatalogKeys.Suspicions, node, id)) is { } suspicion
+            ? BinaryPrimitives.ReadUInt64BigEndian(KeyContent.Of(suspicion).Value.Span)
             : 0;
 
     /// <summary>An ACL policy, or null.</summary>
     public Recorded<AclPolicy>? Policy(string id) => Find(CatalogKeys.Of(CatalogKeys.Policies, id), AclPolicy.Read);
+
+    /// <summary>Returns the ACL policy with the given name, or null.</summary>
+    public Recorded<AclPolicy>? PolicyNamed(string name) =>
+        Policies.FirstOrDefault(policy => CatalogEdit.IsSame(policy.Record.Name, name));
 
     /// <summary>An ACL token, or null.</summary>
     public Recorded<AclToken>? Token(string accessor) =>

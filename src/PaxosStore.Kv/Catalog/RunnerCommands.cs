@@ -36,13 +36,13 @@ public sealed record RunnerAliveCommand(ulong Member, TimeSpan Lifetime) : Catal
 public enum ProbeVerdict : byte
 {
     /// <summary>A result of the primary runner that needs no verification. It clears any suspicion.</summary>
-    Sure = 0,
+    Final = 0,
 
     /// <summary>The primary runner suspects that the check is critical, and requests verification.</summary>
-    Doubt = 1,
+    Suspected = 1,
 
     /// <summary>A result of the second runner. It is ignored if the suspicion has been cleared.</summary>
-    Second = 2,
+    SecondOpinion = 2,
 }
 
 /// <summary>
@@ -78,7 +78,7 @@ public sealed record ProbeCommand(CatalogRunner Runner, ProbeVerdict Verdict, Ch
             && edit.Keys.Before(CatalogKeys.Of(CatalogKeys.Checks, Result.Node, Result.CheckId))?.ModRevision
                 == Result.Definition
             && (
-                Verdict != ProbeVerdict.Second
+                Verdict != ProbeVerdict.SecondOpinion
                 || edit.Keys.Find(CatalogKeys.Of(CatalogKeys.Suspicions, Result.Node, Result.CheckId)) is not null
             );
         if (!isCurrent)
@@ -86,11 +86,11 @@ public sealed record ProbeCommand(CatalogRunner Runner, ProbeVerdict Verdict, Ch
             return new DoneResult();
         }
 
-        if (Verdict != ProbeVerdict.Second)
+        if (Verdict != ProbeVerdict.SecondOpinion)
         {
             edit.SetSuspicion(
                 edit.Check(Result.Node, Result.CheckId)!,
-                Verdict == ProbeVerdict.Doubt ? Runner.Member : 0
+                Verdict == ProbeVerdict.Suspected ? Runner.Member : 0
             );
         }
 

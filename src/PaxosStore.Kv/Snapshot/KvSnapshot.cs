@@ -61,7 +61,7 @@ public static class KvSnapshot
         var chunk = new byte[chunkBytes];
         var filled = 0;
         var hashed = 0;
-        foreach (var piece in Pieces(view, HashSoFar))
+        foreach (var piece in Chunks(view, HashSoFar))
         {
             for (var rest = piece; !rest.IsEmpty; )
             {
@@ -106,7 +106,7 @@ public static class KvSnapshot
     /// Enumerates the bytes of the snapshot in segments, each valid only until the enumerator advances. Calls
     /// <paramref name="hashSoFar"/> just before the end record.
     /// </summary>
-    private static IEnumerable<ReadOnlyMemory<byte>> Pieces(KvView view, Func<byte[]> hashSoFar)
+    private static IEnumerable<ReadOnlyMemory<byte>> Chunks(KvView view, Func<byte[]> hashSoFar)
     {
         yield return new KvSnapshotHeader(
             Slot: view.AppliedSlot,

@@ -95,6 +95,12 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
             _phase = Proposer.Phase;
         }
 
+        var contact = _phase == ProposerPhase.Leading ? _node.Elapsed : Proposer.LeaderSeenAt;
+        if (contact > _progress.LeaderContactAt)
+        {
+            _progress.LeaderContactAt = contact.Value;
+        }
+
         if (Proposer.Leader == _leader)
         {
             return;

@@ -75,6 +75,8 @@ internal sealed class PaxosKvStore : IKvStore
             var view = AppliedView;
             var configuration = _node.Newest;
             var isVoter = configuration.IsVoter(_node.Self);
+            var isLeader = _progress.Leader == _node.Self.Value;
+            var contactAt = _progress.LeaderContactAt;
             return new StoreStatus(
                 ClusterId: _node.ClusterId,
                 MemberId: _node.Self.Value,
@@ -90,6 +92,7 @@ internal sealed class PaxosKvStore : IKvStore
             )
             {
                 StuckSlot = _progress.Watchdog.FindStuckSlot(_node.Elapsed),
+                TimeSinceLeaderContact = isLeader ? TimeSpan.Zero : _node.Elapsed - contactAt,
             };
         }
     }

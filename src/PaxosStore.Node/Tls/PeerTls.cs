@@ -1,6 +1,7 @@
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
+using PaxosStore.Formats;
 
 namespace PaxosStore.Node.Tls;
 

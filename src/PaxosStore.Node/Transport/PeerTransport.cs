@@ -5,6 +5,7 @@ using Akka.Actor;
 using Akka.Configuration;
 using Akka.Remote.Transport;
 using Microsoft.Extensions.Logging;
+using PaxosStore.Formats;
 using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Tls;
 

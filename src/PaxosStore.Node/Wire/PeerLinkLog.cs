@@ -2,6 +2,7 @@ using Akka.Actor;
 using Akka.Event;
 using Akka.Remote;
 using Microsoft.Extensions.Logging;
+using PaxosStore.Formats;
 using PaxosStore.Node.Tls;
 
 namespace PaxosStore.Node.Wire;

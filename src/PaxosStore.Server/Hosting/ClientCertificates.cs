@@ -3,6 +3,7 @@ using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Common;
+using PaxosStore.Formats;
 using PaxosStore.Node;
 using PaxosStore.Node.Tls;
 using PaxosStore.Server.Logging;

@@ -90,18 +90,21 @@ internal static class ServerApp
             return;
         }
 
-        services.AddConsulApi(new ServerPlace(options.Node.Name, options.Node.AdvertiseClientUrls[0].Host));
-        services.AddConsulChecks(options.Get(OptionTable.ConsulCheckNetworks));
-        var port = options.Get(OptionTable.ConsulDnsPort);
-        if (port == 0)
+        var dnsPort = options.Get(OptionTable.ConsulDnsPort);
+        var addresses = options.ConsulUrls.Select(Ports.Address).Distinct();
+        var consul = new ConsulOptions(options.Node.Name, options.Node.AdvertiseClientUrls[0].IdnHost)
         {
-            return;
-        }
-
-        foreach (var url in options.ConsulUrls.DistinctBy(url => url.Host))
-        {
-            services.AddConsulDns(new IPEndPoint(Ports.Address(url), port));
-        }
+            Datacenter = options.Get(OptionTable.ConsulDatacenter),
+            TrustedProxies = options.Get(OptionTable.ConsulTrustedProxies),
+            UseSharedNode = options.Get(OptionTable.ConsulSharedNode),
+            CheckNetworks = options.Get(OptionTable.ConsulCheckNetworks),
+            DnsEndPoints = dnsPort == 0 ? [] : [.. addresses.Select(address => new IPEndPoint(address, dnsPort))],
+            Domain = options.Get(OptionTable.ConsulDomain),
+            Recursors = options.Get(OptionTable.ConsulRecursors),
+            ServiceTtl = options.Get(OptionTable.ConsulServiceTtl),
+            NodeTtl = options.Get(OptionTable.ConsulNodeTtl),
+        };
+        services.AddConsulApi(consul).AddConsulChecks();
     }
 
     private static void AddZooKeeper(IServiceCollection services, ServerOptions options)

@@ -170,6 +170,80 @@ internal static class OptionTable
         Default = "8600",
     };
 
+    internal static readonly ConfigOption<string> ConsulDatacenter = new(
+        ConsulClients,
+        "consul-datacenter",
+        "NAME",
+        "Name of the datacenter. Use the same value on all members.",
+        "up to 63 letters, digits, hyphens and underscores",
+        ConsulValues.ParseLabel
+    )
+    {
+        Default = "dc1",
+    };
+
+    internal static readonly ConfigOption<string> ConsulDomain = new(
+        ConsulClients,
+        "consul-domain",
+        "DOMAIN",
+        "DNS domain of services and nodes.",
+        "a domain of up to 128 characters, such as consul.example.com",
+        ConsulValues.ParseDomain
+    )
+    {
+        Default = "consul",
+    };
+
+    internal static readonly ConfigOption<IPEndPoint[]> ConsulRecursors = new(
+        ConsulClients,
+        "consul-recursors",
+        "ADDRESSES",
+        "DNS servers that resolve names outside --consul-domain, in order of preference.",
+        "IP addresses with optional ports, separated by commas, such as 10.0.0.2,10.0.0.3:5353",
+        ConsulValues.ParseRecursors
+    )
+    {
+        DerivedDefault = "none",
+    };
+
+    internal static readonly ConfigOption<TimeSpan> ConsulServiceTtl = Duration(
+        ConsulClients,
+        "consul-dns-service-ttl",
+        "Time for which resolvers may cache the DNS records of a service, in whole seconds.",
+        allowsZero: true
+    ) with
+    {
+        Default = "0s",
+    };
+
+    internal static readonly ConfigOption<TimeSpan> ConsulNodeTtl = Duration(
+        ConsulClients,
+        "consul-dns-node-ttl",
+        "Time for which resolvers may cache the DNS records of a node, in whole seconds.",
+        allowsZero: true
+    ) with
+    {
+        Default = "0s",
+    };
+
+    internal static readonly ConfigOption<IPNetwork[]> ConsulTrustedProxies = new(
+        ConsulClients,
+        "consul-trusted-proxies",
+        "NETWORKS",
+        "Networks of the proxies whose X-Forwarded-For header identifies the client's node.",
+        "networks separated by commas, such as 10.0.0.5/32,fd00::/8",
+        Networks
+    )
+    {
+        DerivedDefault = "none",
+    };
+
+    internal static readonly ConfigOption<bool> ConsulSharedNode = Switch(
+        ConsulClients,
+        "consul-shared-node",
+        "Treats all clients as one node, like a central Consul agent. Use the same value on all members."
+    );
+
     internal static readonly ConfigOption<string> AuthToken = Text(
         Users,
         "auth-token",

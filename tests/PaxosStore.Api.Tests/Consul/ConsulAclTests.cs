@@ -1,9 +1,9 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using ARSoft.Tools.Net;
 using ARSoft.Tools.Net.Dns;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Consul;
+using PaxosStore.Api.Consul.Acl;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.Machine;
@@ -179,7 +179,7 @@ public class ConsulAclTests
     {
         await using var host = await StartAsync();
         await AskAsync(host.Address, Root, """PUT agent/service/register {"Name":"web"}""");
-        Assert.False(IsFound());
+        Assert.False(await IsFoundAsync());
 
         await AskAsync(
             host.Address,
@@ -191,12 +191,10 @@ public class ConsulAclTests
             Root,
             $$"""PUT acl/token/{{AclToken.Anonymous.Accessor}} {"Policies":[{"Name":"dns"}]}"""
         );
-        Assert.True(IsFound());
+        Assert.True(await IsFoundAsync());
 
-        bool IsFound() =>
-            new DnsAnswers(new ConsulCatalog(CallerView.Anonymous(host.Store.View), []))
-                .Answer(new DnsQuestion(DomainName.Parse("web.service.consul"), RecordType.A, RecordClass.INet))
-                .Exists;
+        async Task<bool> IsFoundAsync() =>
+            (await DnsProbe.AskAsync(host.DnsEndPoint, "web.service.consul", RecordType.A)).AnswerRecords.Count > 0;
     }
 
     [Theory]
@@ -208,7 +206,18 @@ public class ConsulAclTests
     [InlineData("""/* key "a" { policy = "deny" }""")]
     [InlineData("[[[[[[[[[[[[]]]]]]]]]]]]")]
     public void Rules_that_are_not_understood_are_refused(string rules) =>
-        Assert.Throws<ConsulException>(() => AclRules.Parse(rules));
+        Assert.Throws<ConsulException>(() => AclRuleParser.Parse(rules));
+
+    [Fact]
+    public async Task A_surrogate_pair_in_the_rules_is_a_syntax_error()
+    {
+        await using var host = await StartAsync();
+        var root = new ConsulClient(host.Address).WithToken(Root);
+
+        await root.FailsAsync(Policy("p", "\U0001F600"), 500, "Failed to parse ACL rules");
+        await root.OkAsync(Policy("p", "key \"\U0001F600\" { policy = \"read\" }"));
+        Assert.Empty(host.Warnings);
+    }
 
     private static string Policy(string name, string rules) =>
         "PUT acl/policy " + JsonSerializer.Serialize(new { name, rules });
@@ -235,15 +244,7 @@ public class ConsulAclTests
 
     private static async Task<(int Status, string Body)> AskAsync(Uri address, string token, string request)
     {
-        var parts = request.Split(' ', 3);
-        using var client = new HttpClient { DefaultRequestHeaders = { { "X-Consul-Token", token } } };
-        using var message = new HttpRequestMessage(new HttpMethod(parts[0]), new Uri(address, "/v1/" + parts[1]));
-        if (parts.Length > 2)
-        {
-            message.Content = new StringContent(parts[2]);
-        }
-
-        using var response = await client.SendAsync(message);
-        return ((int)response.StatusCode, await response.Content.ReadAsStringAsync());
+        var reply = await new ConsulClient(address).WithToken(token).SendAsync(request);
+        return (reply.Status, reply.Body);
     }
 }

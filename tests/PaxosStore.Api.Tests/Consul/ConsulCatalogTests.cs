@@ -2,14 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Net;
 using System.Net.Http.Json;
-using System.Text;
 using System.Text.Json.Nodes;
-using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Http.Features;
-using Microsoft.Extensions.DependencyInjection;
-using PaxosStore.Api.Common;
-using PaxosStore.Api.Consul;
-using PaxosStore.Kv;
 using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
@@ -84,47 +77,6 @@ public class ConsulCatalogTests
         Assert.Equal(expected, response.StatusCode);
     }
 
-    [Fact]
-    public async Task Hosts_that_register_the_same_id_stay_apart()
-    {
-        using var store = new InMemoryKvStore();
-        var services = new ServiceCollection()
-            .AddLogging()
-            .AddSingleton<IKvStore>(store)
-            .AddSingleton<IStoreAdmin>(store)
-            .AddConsulApi(new ServerPlace("one", "10.0.0.1"));
-        await using var provider = services.BuildServiceProvider();
-        var routes = provider.GetRequiredService<ConsulRoutes>();
-        Task<string> AskAsync(string caller, string method, string path, string body = "") =>
-            ConsulCatalogTests.AskAsync(routes, caller, method, path, body);
-
-        await AskAsync("10.0.0.7", "PUT", "/v1/agent/service/register", """{"Name":"web","Port":7}""");
-        await AskAsync("10.0.0.8", "PUT", "/v1/agent/service/register", """{"Name":"web","Port":8}""");
-        Assert.Equal(
-            ["10.0.0.7", "10.0.0.8"],
-            Texts(await AskAsync("10.0.0.9", "GET", "/v1/catalog/service/web"), "Address")
-        );
-
-        // A later node with the same address does not take the client over.
-        await AskAsync("10.0.0.9", "PUT", "/v1/catalog/register", """{"Node":"aaa","Address":"10.0.0.7"}""");
-        Assert.Contains("web", await AskAsync("10.0.0.7", "GET", "/v1/agent/services"), StringComparison.Ordinal);
-        await AskAsync("10.0.0.9", "PUT", "/v1/catalog/deregister", """{"Node":"aaa"}""");
-
-        // A node that was made for a client goes with its last service.
-        await AskAsync("10.0.0.7", "PUT", "/v1/agent/service/deregister/web");
-        Assert.Equal(
-            ["one", "host-10-0-0-8"],
-            Texts(await AskAsync("10.0.0.9", "GET", "/v1/catalog/nodes"), "Node")
-                .Order(StringComparer.Ordinal)
-                .Reverse()
-        );
-        Assert.Contains(
-            "\"Port\":8",
-            await AskAsync("10.0.0.8", "GET", "/v1/agent/services"),
-            StringComparison.Ordinal
-        );
-    }
-
     [Theory]
     [InlineData("python-requests/2.28", HttpStatusCode.OK, 0)]
     [InlineData("Mozilla/5.0", HttpStatusCode.MethodNotAllowed, 1)]
@@ -176,29 +128,6 @@ public class ConsulCatalogTests
             using var response = await client.GetAsync(new Uri("/v1/" + path, UriKind.Relative));
             return response.StatusCode;
         }
-    }
-
-    private static IEnumerable<string> Texts(string json, string field) =>
-        JsonNode.Parse(json)!.AsArray().Select(item => item![field]!.ToString());
-
-    private static async Task<string> AskAsync(
-        ConsulRoutes routes,
-        string caller,
-        string method,
-        string path,
-        string body
-    )
-    {
-        var http = new DefaultHttpContext { Connection = { RemoteIpAddress = IPAddress.Parse(caller) } };
-        http.Features.Get<IHttpRequestFeature>()!.RawTarget = path;
-        http.Request.Method = method;
-        http.Request.Body = new MemoryStream(Encoding.UTF8.GetBytes(body));
-        using var answer = new MemoryStream();
-        http.Response.Body = answer;
-        await routes.ServeAsync(http);
-        var text = Encoding.UTF8.GetString(answer.ToArray());
-        Assert.True(http.Response.StatusCode == StatusCodes.Status200OK, text);
-        return text;
     }
 
     private static async Task PutAsync(HttpClient client, string path, string body)

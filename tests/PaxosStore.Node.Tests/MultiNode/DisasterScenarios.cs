@@ -74,7 +74,7 @@ public sealed class DisasterScenarios
             using var old = new InMemoryKvStore();
             await old.ExecuteAsync(Commands.Put("k", value), fleet.End);
             using var backup = old.OpenBackup();
-            await RestoreAsync(fleet, name, [.. backup.Pieces().SelectMany(piece => piece.ToArray())]);
+            await RestoreAsync(fleet, name, [.. backup.Chunks().SelectMany(piece => piece.ToArray())]);
         }
 
         Assert.Contains(
@@ -404,7 +404,7 @@ public sealed class DisasterScenarios
         using var backup = fleet[name].Admin.OpenBackup();
         revision = fleet[name].Store.View.Revision;
         var bytes = new MemoryStream();
-        foreach (var piece in backup.Pieces())
+        foreach (var piece in backup.Chunks())
         {
             bytes.Write(piece.Span);
         }

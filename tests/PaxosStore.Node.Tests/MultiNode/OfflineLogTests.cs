@@ -23,7 +23,7 @@ public class OfflineLogTests
         string? ExportedValue(long through)
         {
             using var backup = OfflineLog.Read(fleet.DirectoryOf("a"), through).Export(fleet.End);
-            var bytes = backup.Pieces().SelectMany(piece => piece.ToArray()).ToArray();
+            var bytes = backup.Chunks().SelectMany(piece => piece.ToArray()).ToArray();
             var reader = new KvBackupReader(
                 (at, into) => bytes.AsSpan((int)at, into.Length).CopyTo(into),
                 bytes.Length - 32

@@ -294,7 +294,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     private async Task RestoreAsync(string request = """{"revisionBump":1000}""")
     {
         using var backup = _fleet["a"].Admin.OpenBackup();
-        var bytes = backup.Pieces().SelectMany(piece => piece.ToArray()).ToArray();
+        var bytes = backup.Chunks().SelectMany(piece => piece.ToArray()).ToArray();
         await _fleet.StopAsync("a");
         _fleet.Wipe("a");
         Directory.CreateDirectory(Home);

@@ -58,8 +58,8 @@ internal sealed class CatalogChecker(Model model)
         Compare("runners", catalog.Runners.Select(r => $"{r}"), held.Runners.Select(r => $"{r}"));
         Compare(
             "doubts",
-            held.Checks.Select(c => $"{catalog.Doubter(c.What.Node, c.What.Id)}"),
-            held.Checks.Select(c => $"{held.Doubter(c.What)}")
+            held.Checks.Select(c => $"{catalog.SuspectedBy(c.What.Node, c.What.Id)}"),
+            held.Checks.Select(c => $"{held.SuspectedBy(c.What)}")
         );
         Wakes("events", CatalogTopic.Events, held.Events);
         Wakes("nodes", CatalogTopic.Nodes, held.Nodes);

@@ -209,7 +209,7 @@ internal static class ConsulRequests
             status,
             "",
             r.Below(3) == 0 ? $"o{step.Id}" : "",
-            "ttl",
+            CheckKind.Ttl,
             "",
             Time(r, 2, 500),
             Time(r, 2, 700)

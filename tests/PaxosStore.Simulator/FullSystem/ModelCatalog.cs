@@ -350,7 +350,7 @@ internal sealed class ModelCatalog(ModelKeys keys)
 
     // Servers that run checks.
 
-    public ulong Doubter(CatalogCheck check) => _tables.Doubts.GetValueOrDefault(Name(check.Node, check.Id));
+    public ulong SuspectedBy(CatalogCheck check) => _tables.Suspicions.GetValueOrDefault(Name(check.Node, check.Id));
 
     private void Probe(ProbeCommand c)
     {
@@ -364,19 +364,19 @@ internal sealed class ModelCatalog(ModelKeys keys)
             return;
         }
 
-        var doubter = c.Verdict switch
+        var suspectedBy = c.Verdict switch
         {
-            ProbeVerdict.Sure => 0UL,
-            ProbeVerdict.Doubt => c.Runner.Member,
-            _ => Doubter(check.What),
+            ProbeVerdict.Final => 0UL,
+            ProbeVerdict.Suspected => c.Runner.Member,
+            _ => SuspectedBy(check.What),
         };
-        if (c.Verdict == ProbeVerdict.Second && doubter == 0)
+        if (c.Verdict == ProbeVerdict.SecondOpinion && suspectedBy == 0)
         {
             return;
         }
 
-        _changed |= doubter != Doubter(check.What);
-        _tables = _tables with { Doubts = _tables.Doubts.SetItem(name, doubter) };
+        _changed |= suspectedBy != SuspectedBy(check.What);
+        _tables = _tables with { Suspicions = _tables.Suspicions.SetItem(name, suspectedBy) };
         Put(check.What with { Status = c.Result.Status, Output = c.Result.Output });
     }
 
@@ -562,7 +562,7 @@ internal sealed class ModelCatalog(ModelKeys keys)
             return;
         }
 
-        _tables = _tables with { Checks = _tables.Checks.Remove(name), Doubts = _tables.Doubts.Remove(name) };
+        _tables = _tables with { Checks = _tables.Checks.Remove(name), Suspicions = _tables.Suspicions.Remove(name) };
         _changed = true;
         EndBound(check.What.Node, check.What.Id);
         RemoveUnusedNode(check.What.Node);
@@ -699,7 +699,7 @@ internal sealed class ModelCatalog(ModelKeys keys)
 
         public ImmutableSortedDictionary<string, ModelRow<ulong>> Runners { get; init; } = Empty<ulong>();
 
-        public ImmutableDictionary<string, ulong> Doubts { get; init; } = ImmutableDictionary<string, ulong>.Empty;
+        public ImmutableDictionary<string, ulong> Suspicions { get; init; } = ImmutableDictionary<string, ulong>.Empty;
 
         public ImmutableList<Withheld> Withheld { get; init; } = [];
 

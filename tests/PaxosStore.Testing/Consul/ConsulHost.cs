@@ -1,9 +1,11 @@
+using System.Collections.Concurrent;
 using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Consul;
 using PaxosStore.Kv;
@@ -13,49 +15,91 @@ namespace PaxosStore.Testing;
 /// <summary>Consul's API on a real port in front of an in-memory store.</summary>
 public sealed class ConsulHost : IAsyncDisposable
 {
+    /// <summary>A request header that replaces the client's address, to simulate other hosts.</summary>
+    public const string SourceHeader = "X-Test-Source";
+
     private readonly WebApplication _app;
 
-    private ConsulHost(WebApplication app, InMemoryKvStore store, int port)
+    private ConsulHost(Func<ConsulOptions, ConsulOptions>? configure, bool runsChecks)
     {
-        _app = app;
-        Store = store;
-        Address = new Uri($"http://127.0.0.1:{port}");
-    }
+        var options = new ConsulOptions("n1", "127.0.0.1") { DnsEndPoints = [DnsEndPoint] };
+        options = configure?.Invoke(options) ?? options;
+        Store.Members = [new(InMemoryKvStore.Self, "n1", [$"http://{options.Address}:2380"], [], IsNonVoting: false)];
 
-    /// <summary>What stands behind the API.</summary>
-    public InMemoryKvStore Store { get; }
-
-    /// <summary>Where it is served.</summary>
-    public Uri Address { get; }
-
-    /// <summary>Opens one.</summary>
-    public static async Task<ConsulHost> StartAsync()
-    {
-        var port = FreePorts.One();
-        var store = new InMemoryKvStore
-        {
-            Members = [new MemberInfo(InMemoryKvStore.Self, "n1", ["http://127.0.0.1:2380"], [], IsNonVoting: false)],
-        };
         var builder = WebApplication.CreateSlimBuilder();
-        builder.Logging.ClearProviders();
-        builder.Services.AddSingleton<IKvStore>(store);
-        builder.Services.AddSingleton<IStoreAdmin>(store);
-        builder.Services.AddConsulApi(new ServerPlace("n1", "127.0.0.1"));
+        builder.Logging.ClearProviders().AddProvider(new WarningLog(Warnings));
+        builder.Services.AddSingleton<IKvStore>(Store).AddSingleton<IStoreAdmin>(Store).AddConsulApi(options);
+        if (runsChecks)
+        {
+            builder.Services.AddConsulChecks();
+        }
+
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
             kestrel.SetServerLimits();
-            kestrel.Listen(IPAddress.Loopback, port, listen => listen.Protocols = HttpProtocols.Http1);
+            kestrel.Listen(IPAddress.Loopback, Address.Port, listen => listen.Protocols = HttpProtocols.Http1);
         });
-        var app = builder.Build();
-        app.MapConsulApi([port]);
-        await app.StartAsync();
-        return new ConsulHost(app, store, port);
+        _app = builder.Build();
+        _app.Use(
+            (http, next) =>
+            {
+                var source = http.Request.Headers[SourceHeader].FirstOrDefault();
+                http.Connection.RemoteIpAddress = source is null ? IPAddress.Loopback : IPAddress.Parse(source);
+                return next(http);
+            }
+        );
+        _app.MapConsulApi([Address.Port]);
+    }
+
+    /// <summary>The store behind the API.</summary>
+    public InMemoryKvStore Store { get; } = new();
+
+    /// <summary>The URL of the HTTP API.</summary>
+    public Uri Address { get; } = new($"http://127.0.0.1:{FreePorts.One()}");
+
+    /// <summary>The address of the DNS server.</summary>
+    public IPEndPoint DnsEndPoint { get; } = new(IPAddress.Loopback, FreePorts.One());
+
+    /// <summary>The warnings and errors that the API has logged.</summary>
+    public ConcurrentQueue<string> Warnings { get; } = new();
+
+    /// <summary>Starts a server.</summary>
+    public static async Task<ConsulHost> StartAsync(
+        Func<ConsulOptions, ConsulOptions>? configure = null,
+        bool runsChecks = false
+    )
+    {
+        var host = new ConsulHost(configure, runsChecks);
+        await host._app.StartAsync();
+        return host;
     }
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
+        await _app.StopAsync();
         await _app.DisposeAsync();
         Store.Dispose();
+    }
+
+    private sealed class WarningLog(ConcurrentQueue<string> lines) : ILoggerProvider, ILogger
+    {
+        public ILogger CreateLogger(string categoryName) =>
+            categoryName.StartsWith("PaxosStore", StringComparison.Ordinal) ? this : NullLogger.Instance;
+
+        public IDisposable? BeginScope<TState>(TState state)
+            where TState : notnull => null;
+
+        public bool IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Warning;
+
+        public void Log<TState>(
+            LogLevel logLevel,
+            EventId eventId,
+            TState state,
+            Exception? exception,
+            Func<TState, Exception?, string> formatter
+        ) => lines.Enqueue($"{formatter(state, exception)} {exception}");
+
+        public void Dispose() { }
     }
 }

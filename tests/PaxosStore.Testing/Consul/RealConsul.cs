@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Net;
 using System.Text.Json;
 
 namespace PaxosStore.Testing;
@@ -21,6 +22,9 @@ public sealed class RealConsul : IAsyncDisposable
 
     /// <summary>Where it serves HTTP.</summary>
     public Uri Address { get; }
+
+    /// <summary>The address of its DNS server.</summary>
+    public required IPEndPoint DnsEndPoint { get; init; }
 
     /// <summary>
     /// Why tests that need one can't run here; null when they can. With <c>PAXOSSTORE_REQUIRE_ALL=1</c> a missing
@@ -90,7 +94,10 @@ public sealed class RealConsul : IAsyncDisposable
         process.ErrorDataReceived += (_, _) => { };
         process.BeginOutputReadLine();
         process.BeginErrorReadLine();
-        var consul = new RealConsul(process, folder, new Uri($"http://127.0.0.1:{ports[0]}"));
+        var consul = new RealConsul(process, folder, new Uri($"http://127.0.0.1:{ports[0]}"))
+        {
+            DnsEndPoint = new IPEndPoint(IPAddress.Loopback, ports[1]),
+        };
         await consul.WaitUntilReadyAsync(cancellation);
         return consul;
     }

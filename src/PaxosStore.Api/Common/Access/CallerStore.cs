@@ -85,7 +85,7 @@ internal sealed class CallerStore(
             rule == AccessRule.User ? ReadConsistency.Serializable : ReadConsistency.Linearizable,
             disconnected
         );
-        GuardedStore.Demand(rule == AccessRule.User ? view.Auth.CheckUser(caller) : view.Auth.CheckAdmin(caller));
+        GuardedStore.ThrowIfError(rule == AccessRule.User ? view.Auth.CheckUser(caller) : view.Auth.CheckAdmin(caller));
     }
 
     /// <summary>Executes a command on behalf of the caller.</summary>

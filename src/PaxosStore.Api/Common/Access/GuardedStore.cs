@@ -30,7 +30,7 @@ internal readonly record struct CallerView(KvView View, Caller? Caller)
 
     /// <summary>Throws unless the caller has all permissions that <paramref name="op"/> requires.</summary>
     /// <exception cref="KvException">The caller is not authorized.</exception>
-    internal void Demand(KvOp op) => GuardedStore.Demand(View.Check(Caller, op));
+    internal void Demand(KvOp op) => GuardedStore.ThrowIfError(View.Check(Caller, op));
 }
 
 /// <summary>A new token, with the store's revision and term when it was issued.</summary>
@@ -187,7 +187,7 @@ internal sealed class GuardedStore(
     }
 
     /// <exception cref="KvException">The error code is not <see cref="KvErrorCode.None"/>.</exception>
-    internal static void Demand(KvErrorCode error)
+    internal static void ThrowIfError(KvErrorCode error)
     {
         if (error != KvErrorCode.None)
         {

@@ -46,9 +46,9 @@ internal static class CallClient
     /// Creates the cancellation scope for the call. If the call throws an <see cref="OperationCanceledException"/>, the
     /// client receives the reason for the cancellation.
     /// </summary>
-    internal static StreamEnd Begin(this StreamEnds ends, ServerCallContext context)
+    internal static StreamEnd Begin(this StreamCancellation streams, ServerCallContext context)
     {
-        var end = ends.Begin(context.RequiresLeader(), context.CancellationToken);
+        var end = streams.Begin(context.RequiresLeader(), context.CancellationToken);
         context.UserState[typeof(StreamEnd)] = end;
         return end;
     }
@@ -69,7 +69,7 @@ internal static class CallClient
         try
         {
             var (view, caller) = await store.ReadAsync(ReadConsistency.Serializable, cancellation);
-            GuardedStore.Demand(view.Auth.Check(caller, Access.Read, range));
+            GuardedStore.ThrowIfError(view.Auth.Check(caller, Access.Read, range));
             return null;
         }
         catch (KvException e)

@@ -20,7 +20,7 @@ internal sealed class EventCursor(CallerStore store, WatchSpec spec) : IDisposab
         var batch = await _watcher.ReadAsync(BatchBytes, cancellation);
         if (batch.Auth is { } auth)
         {
-            GuardedStore.Demand(await store.CheckReadAsync(auth, spec.Range));
+            GuardedStore.ThrowIfError(await store.CheckReadAsync(auth, spec.Range));
         }
 
         return batch.Events;

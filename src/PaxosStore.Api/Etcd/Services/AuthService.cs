@@ -79,7 +79,7 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
     public override async Task<AuthUserGetResponse> UserGet(AuthUserGetRequest request, ServerCallContext context)
     {
         var (view, caller) = await context.Store().ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
-        GuardedStore.Demand(view.Auth.CheckUserGet(caller, request.Name));
+        GuardedStore.ThrowIfError(view.Auth.CheckUserGet(caller, request.Name));
         if (!view.Auth.Users.TryGetValue(request.Name, out var user))
         {
             throw EtcdErrors.UserNotFound;
@@ -135,7 +135,7 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
     public override async Task<AuthRoleGetResponse> RoleGet(AuthRoleGetRequest request, ServerCallContext context)
     {
         var (view, caller) = await context.Store().ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
-        GuardedStore.Demand(view.Auth.CheckRoleGet(caller, request.Role));
+        GuardedStore.ThrowIfError(view.Auth.CheckRoleGet(caller, request.Role));
         if (!view.Auth.Roles.TryGetValue(request.Role, out var role))
         {
             throw EtcdErrors.RoleNotFound;
@@ -227,7 +227,7 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
     private static async Task<KvView> DemandAdminAsync(ServerCallContext context)
     {
         var (view, caller) = await context.Store().ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
-        GuardedStore.Demand(view.Auth.CheckAdmin(caller));
+        GuardedStore.ThrowIfError(view.Auth.CheckAdmin(caller));
         return view;
     }
 

@@ -15,13 +15,17 @@ namespace PaxosStore.Api.Etcd.Services;
 /// Implements etcd's Election service. Candidates queue under the election name. The oldest candidate is the leader and
 /// can proclaim new values.
 /// </summary>
-internal sealed class ElectionService(IKvStore store, ReplyHeaders headers, StreamEnds ends, TimeProvider time)
-    : Election.ElectionBase
+internal sealed class ElectionService(
+    IKvStore store,
+    ReplyHeaders headers,
+    StreamCancellation streams,
+    TimeProvider time
+) : Election.ElectionBase
 {
     /// <inheritdoc/>
     public override async Task<CampaignResponse> Campaign(CampaignRequest request, ServerCallContext context)
     {
-        using var end = ends.Begin(context);
+        using var end = streams.Begin(context);
         var caller = context.Store();
         var call = new QueueCall(caller, time, end.Token);
         return await call.RunAsync(request.Name.Memory, request.Lease, request.Value.Memory, async (queue, entry) =>
@@ -80,7 +84,7 @@ internal sealed class ElectionService(IKvStore store, ReplyHeaders headers, Stre
         ServerCallContext context
     )
     {
-        using var end = ends.Begin(context);
+        using var end = streams.Begin(context);
         var caller = context.Store();
         while (true)
         {

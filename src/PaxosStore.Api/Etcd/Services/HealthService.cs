@@ -8,7 +8,7 @@ namespace PaxosStore.Api.Etcd.Services;
 /// Implements the standard gRPC health service. As in etcd, a running process always reports SERVING. Use
 /// <c>/health</c> for a stricter check.
 /// </summary>
-internal sealed class HealthService(StreamEnds ends) : Health.HealthBase
+internal sealed class HealthService(StreamCancellation streams) : Health.HealthBase
 {
     /// <inheritdoc/>
     public override Task<HealthCheckResponse> Check(HealthCheckRequest request, ServerCallContext context)
@@ -28,7 +28,7 @@ internal sealed class HealthService(StreamEnds ends) : Health.HealthBase
         ServerCallContext context
     )
     {
-        using var end = ends.Begin(context);
+        using var end = streams.Begin(context);
         var isKnownService = request.Service.Length == 0;
         await responseStream.WriteAsync(
             new HealthCheckResponse

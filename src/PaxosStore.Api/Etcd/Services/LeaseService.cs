@@ -17,7 +17,7 @@ internal sealed class LeaseService(
     IKvStore store,
     ReplyHeaders headers,
     IOptions<EtcdApiOptions> options,
-    StreamEnds ends
+    StreamCancellation streams
 ) : Lease.LeaseBase
 {
     // The maximum number of renewals per command.
@@ -57,7 +57,7 @@ internal sealed class LeaseService(
     )
     {
         var (view, caller) = await context.Store().ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
-        GuardedStore.Demand(
+        GuardedStore.ThrowIfError(
             request.Keys ? view.CheckLease(caller, request.ID, Access.Read) : view.Auth.CheckUser(caller)
         );
         var reply = new LeaseTimeToLiveResponse { Header = headers.At(view), ID = request.ID };
@@ -81,13 +81,13 @@ internal sealed class LeaseService(
     public override async Task<LeaseLeasesResponse> LeaseLeases(LeaseLeasesRequest request, ServerCallContext context)
     {
         var (view, caller) = await context.Store().ReadAsync(ReadConsistency.Serializable, context.CancellationToken);
-        GuardedStore.Demand(view.Auth.CheckUser(caller));
+        GuardedStore.ThrowIfError(view.Auth.CheckUser(caller));
         if (view.Auth.Enabled && view.Auth.CheckAdmin(caller) != KvErrorCode.None)
         {
             // Listing a lease reveals information about its keys, so it requires read permission for them.
             foreach (var id in view.LeaseIds())
             {
-                GuardedStore.Demand(view.CheckLease(caller, id, Access.Read));
+                GuardedStore.ThrowIfError(view.CheckLease(caller, id, Access.Read));
             }
         }
 
@@ -106,7 +106,7 @@ internal sealed class LeaseService(
         ServerCallContext context
     )
     {
-        using var end = ends.Begin(context);
+        using var end = streams.Begin(context);
         var requested = Channel.CreateBounded<long>(
             new BoundedChannelOptions(KeepAliveBatch) { SingleReader = true, SingleWriter = true }
         );

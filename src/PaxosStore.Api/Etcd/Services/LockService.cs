@@ -13,12 +13,13 @@ namespace PaxosStore.Api.Etcd.Services;
 /// or its lease expires. To protect an external resource, the holder must use the key's create revision as a fencing
 /// token.
 /// </summary>
-internal sealed class LockService(ReplyHeaders headers, StreamEnds ends, TimeProvider time) : V3Lockpb.Lock.LockBase
+internal sealed class LockService(ReplyHeaders headers, StreamCancellation streams, TimeProvider time)
+    : V3Lockpb.Lock.LockBase
 {
     /// <inheritdoc/>
     public override async Task<LockResponse> Lock(LockRequest request, ServerCallContext context)
     {
-        using var end = ends.Begin(context);
+        using var end = streams.Begin(context);
         var call = new QueueCall(context.Store(), time, end.Token);
         return await call.RunAsync(request.Name.Memory, request.Lease, default, async (queue, entry) =>
         {

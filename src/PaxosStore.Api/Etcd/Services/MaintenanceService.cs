@@ -18,7 +18,7 @@ internal sealed class MaintenanceService(
     IStoreAdmin admin,
     ReplyHeaders headers,
     IOptions<EtcdApiOptions> options,
-    StreamEnds ends
+    StreamCancellation streams
 ) : Maintenance.MaintenanceBase
 {
     /// <summary>The version of etcd's data format. etcd reports it since 3.6.</summary>
@@ -81,7 +81,7 @@ internal sealed class MaintenanceService(
             var (view, caller) = await context
                 .Store()
                 .ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
-            GuardedStore.Demand(view.Auth.CheckUser(caller));
+            GuardedStore.ThrowIfError(view.Auth.CheckUser(caller));
             return Reply(headers.At(view), view.Alarms.Where(a => kind == AlarmKind.None || a.Kind == kind));
         }
 
@@ -146,7 +146,7 @@ internal sealed class MaintenanceService(
         ServerCallContext context
     )
     {
-        using var end = ends.Begin(context);
+        using var end = streams.Begin(context);
         using var backup = admin.OpenBackup();
         await SnapshotStream.SendAsync(backup, StorageVersion, responseStream, end.Token);
     }

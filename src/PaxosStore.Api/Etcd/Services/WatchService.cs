@@ -23,7 +23,7 @@ internal sealed class WatchService(
     IKvStore store,
     ReplyHeaders headers,
     IOptions<EtcdApiOptions> options,
-    StreamEnds ends,
+    StreamCancellation streams,
     GrpcMetrics metrics,
     TimeProvider time
 ) : IBoundService
@@ -50,7 +50,7 @@ internal sealed class WatchService(
         ServerCallContext context
     )
     {
-        using var end = ends.Begin(context);
+        using var end = streams.Begin(context);
         var sink = new FrameSink(writer, flush, FlushBytes);
         try
         {

@@ -1,0 +1,240 @@
+using System.Security.Cryptography;
+using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Api.Consul.Acl;
+
+/// <summary>
+/// <c>/v1/acl/token</c>: long-lived tokens. The store keeps only the digest of a secret, so it can return the secret
+/// only when it creates the token.
+/// </summary>
+internal sealed class AclTokenEndpoint(AclStore acl, TimeProvider time) : IConsulEndpoint
+{
+    // Consul shows this to a client that may not see the secret.
+    private const string HiddenSecret = "<hidden>";
+
+    public IEnumerable<ConsulRoute> Routes =>
+        [
+            new("PUT", "/v1/acl/bootstrap", BootstrapAsync),
+            new("PUT", "/v1/acl/token", CreateAsync),
+            new("GET", "/v1/acl/token/", call => acl.QueryAsync(call, Access.Read, view => Get(call, view))),
+            new("PUT", "/v1/acl/token/", call =>
+                call.Argument.Split('/') is [var accessor, "clone"] ? CloneAsync(call, accessor) : UpdateAsync(call)
+            ),
+            new("DELETE", "/v1/acl/token/", call => acl.DeleteAsync(call, isToken: true)),
+            new("GET", "/v1/acl/token/self", call => acl.QueryAsync(call, Access.None, view => GetSelf(call, view))),
+            new("GET", "/v1/acl/tokens", call => acl.QueryAsync(call, Access.Read, view => List(call, view))),
+        ];
+
+    private long NowUnixMs => time.GetUtcNow().ToUnixTimeMilliseconds();
+
+    private TokenInfo Get(ConsulCall call, KvView view)
+    {
+        if (call.Boolean("expanded"))
+        {
+            throw ConsulException.BadRequest("?expanded is not supported by PaxosStore: read the policies one by one");
+        }
+
+        return Describe(view, Find(view, call.Argument), HiddenSecret);
+    }
+
+    private static TokenInfo GetSelf(ConsulCall call, KvView view)
+    {
+        var token = new CatalogView(view).TokenOf(Tokens.Id(call.Token)) ?? throw AclStore.NotFound();
+        return Describe(view, token, call.Token);
+    }
+
+    private TokenInfo[] List(ConsulCall call, KvView view) =>
+        [
+            .. new CatalogView(view)
+                .Tokens.Where(token => !token.Record.HasExpired(NowUnixMs))
+                .Select(token => Describe(view, token, secret: ""))
+                .Where(token => call.Selects("policy", token.Policies.Select(policy => policy.ID)))
+                .Where(token => call.Selects("role", token.Roles.Select(role => role.ID)))
+                .Where(_ => call.Selects("authmethod", [])),
+        ];
+
+    /// <summary>
+    /// Consul gives the first token to anybody. Here it opens the data of all APIs, so the caller must be root.
+    /// </summary>
+    private async Task BootstrapAsync(ConsulCall call)
+    {
+        var (view, caller) = await acl.ReadAsync(call, Access.None);
+        var revision = new CatalogView(view).BootstrapRevision;
+        if (revision > 0)
+        {
+            throw ConsulException.Forbidden(
+                $"Permission denied: ACL bootstrap no longer allowed (reset index: {revision})"
+            );
+        }
+
+        if (view.Auth.CheckAdmin(caller) != KvErrorCode.None)
+        {
+            throw ConsulException.Forbidden(
+                "Permission denied: ACL bootstrap needs the store's root: set CONSUL_HTTP_AUTH=root:PASSWORD"
+            );
+        }
+
+        var body = await call.ReadOptionalJsonAsync<BootstrapRequest>();
+        var secret = UuidOrNew(body?.BootstrapSecret ?? "", "BootstrapSecret");
+        var token = NewToken(new TokenInfo { Description = "Bootstrap Token (Global Management)" }, secret) with
+        {
+            Policies = [AclPolicy.Management.Id],
+        };
+        await SaveAsync(call, new AclTokenCommand(AclTokenMode.Bootstrap, [], token), secret);
+    }
+
+    private async Task CreateAsync(ConsulCall call)
+    {
+        var (view, _) = await acl.ReadAsync(call, Access.Write);
+        var body = await call.ReadJsonAsync<TokenInfo>();
+        var secret = UuidOrNew(body.SecretID, "SecretID");
+        await SaveAsync(call, ToCommand(view, AclTokenMode.Create, NewToken(body, secret), body), secret);
+    }
+
+    private async Task UpdateAsync(ConsulCall call)
+    {
+        var (view, _) = await acl.ReadAsync(call, Access.Write);
+        var body = await call.ReadJsonAsync<TokenInfo>();
+        var token = new CatalogView(view).Token(call.Argument)?.Record
+            ?? throw ConsulException.ServerError($"Cannot find token \"{call.Argument}\"");
+        if (!ConsulNames.AreEqual(body.AccessorID.IfEmpty(token.Accessor), token.Accessor))
+        {
+            throw ConsulException.BadRequest("Bad request: Token Accessor ID in URL and payload do not match");
+        }
+
+        var hasSecret = body.SecretID is not ("" or HiddenSecret or "anonymous");
+        if (hasSecret && Tokens.Id(body.SecretID) != token.Digest)
+        {
+            throw ConsulException.ServerError("Changing a tokens SecretID is not permitted");
+        }
+
+        var expiry = GetExpiry(body);
+        if (expiry != 0 && expiry != token.ExpiresUnixMs)
+        {
+            throw ConsulException.ServerError($"Cannot change expiration time of {token.Accessor}");
+        }
+
+        await SaveAsync(call, ToCommand(view, AclTokenMode.Update, token, body), HiddenSecret);
+    }
+
+    private async Task CloneAsync(ConsulCall call, string accessor)
+    {
+        var (view, _) = await acl.ReadAsync(call, Access.Write);
+        var original = Find(view, accessor).Record;
+        var body = await call.ReadOptionalJsonAsync<TokenInfo>() ?? new TokenInfo();
+        var secret = ConsulIds.NewUuid();
+        var clone = original with
+        {
+            Accessor = ConsulIds.NewUuid(),
+            Digest = Tokens.Id(secret),
+            Description = body.Description.IfEmpty(original.Description),
+            CreatedUnixMs = NowUnixMs,
+        };
+        var roles = new AclLinks(view).StoreRolesOf(original);
+        await SaveAsync(call, new AclTokenCommand(AclTokenMode.Create, roles, clone), secret);
+    }
+
+    private async Task SaveAsync(ConsulCall call, AclTokenCommand command, string secret)
+    {
+        var errors = new Dictionary<KvErrorCode, string>
+        {
+            [KvErrorCode.UserExists] = "Invalid Token: AccessorID or SecretID is already in use",
+            [KvErrorCode.UserNotFound] = $"Cannot find token \"{command.Token.Accessor}\"",
+            [KvErrorCode.RoleNotFound] = $"No such ACL role with name \"{string.Join("\" or \"", command.Roles)}\"",
+            [KvErrorCode.InvalidAuthManagement] = "ACL bootstrap no longer allowed",
+        };
+        var view = await acl.ExecuteAsync(call, command, errors);
+        var reply = Describe(view, Find(view, command.Token.Accessor), secret);
+        await call.WriteJsonAsync(command.Mode == AclTokenMode.Bootstrap ? reply with { ID = secret } : reply);
+    }
+
+    private static AclTokenCommand ToCommand(KvView view, AclTokenMode mode, AclToken token, TokenInfo body)
+    {
+        var changed = token with
+        {
+            Description = body.Description,
+            Policies = new AclLinks(view).ResolvePolicies(body.Policies),
+        };
+        return new AclTokenCommand(mode, [.. body.Roles.Select(role => role.ID.IfEmpty(role.Name))], changed);
+    }
+
+    private AclToken NewToken(TokenInfo body, string secret) =>
+        new(
+            Accessor: UuidOrNew(body.AccessorID, "AccessorID").ToLowerInvariant(),
+            Digest: Tokens.Id(secret),
+            Description: body.Description,
+            Policies: [],
+            IsLocal: body.Local,
+            CreatedUnixMs: NowUnixMs,
+            ExpiresUnixMs: GetExpiry(body)
+        );
+
+    private Recorded<AclToken> Find(KvView view, string accessor) =>
+        new CatalogView(view).Token(accessor) is { } token && !token.Record.HasExpired(NowUnixMs)
+            ? token
+            : throw AclStore.NotFound();
+
+    /// <summary>Returns the expiry in Unix milliseconds, or 0 if the token never expires.</summary>
+    private long GetExpiry(TokenInfo body)
+    {
+        var now = NowUnixMs;
+        long expiry;
+        if (body.ExpirationTTL != TimeSpan.Zero)
+        {
+            expiry = now + (long)body.ExpirationTTL.TotalMilliseconds;
+        }
+        else if (body.ExpirationTime is { } date)
+        {
+            expiry = new DateTimeOffset(date.ToUniversalTime()).ToUnixTimeMilliseconds();
+        }
+        else
+        {
+            return 0;
+        }
+
+        if (expiry > DateTimeOffset.MaxValue.ToUnixTimeMilliseconds())
+        {
+            throw ConsulException.ServerError("ExpirationTime is too far in the future");
+        }
+
+        return expiry > now ? expiry : throw ConsulException.ServerError("ExpirationTime cannot be before CreateTime");
+    }
+
+    private static string UuidOrNew(string text, string field)
+    {
+        var id = text.IfEmpty(ConsulIds.NewUuid());
+        return ConsulIds.IsUuid(id)
+            ? id
+            : throw ConsulException.ServerError($"Invalid Token: {field} is not a valid UUID");
+    }
+
+    private static TokenInfo Describe(KvView view, Recorded<AclToken> recorded, string secret)
+    {
+        var token = recorded.Record;
+        var links = new AclLinks(view);
+        var info = new TokenInfo
+        {
+            AccessorID = token.Accessor,
+            Description = token.Description,
+            Policies = links.DescribePolicies(token.Policies),
+            Roles = [.. links.StoreRolesOf(token).Select(role => new AclLink { ID = role, Name = role })],
+            Local = token.IsLocal,
+            ExpirationTime = token.ExpiresUnixMs == 0 ? null : ToDate(token.ExpiresUnixMs),
+            CreateTime = ToDate(token.CreatedUnixMs),
+        };
+        return info with
+        {
+            SecretID = secret,
+            Hash = SHA256.HashData(ConsulJson.Serialize(info)),
+            CreateIndex = recorded.CreateRevision,
+            ModifyIndex = recorded.ModRevision,
+        };
+
+        static DateTime ToDate(long unixMs) => DateTimeOffset.FromUnixTimeMilliseconds(unixMs).UtcDateTime;
+    }
+}

@@ -1,0 +1,224 @@
+using System.Diagnostics.Metrics;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Api.Consul.Checks;
+
+/// <summary>
+/// Runs this server's share of the health checks. The server holds a lease while there are checks. When it dies or
+/// loses the quorum, the lease expires and the other servers take over its checks with their current status.
+/// </summary>
+internal sealed class CheckRunner(
+    IKvStore store,
+    CheckProbe probe,
+    TimeProvider time,
+    IMeterFactory meters,
+    ILogger<CheckRunner> logger
+) : BackgroundService
+{
+    private const int MaxConcurrentProbes = 1024;
+
+    // Rereading all checks takes at most a twentieth of the time, however often they change.
+    private const int RefreshDelayFactor = 20;
+
+    private static readonly TimeSpan TickInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan MaxRefreshDelay = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan LeaseTtl = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan RenewalInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan OutputInterval = TimeSpan.FromMinutes(5);
+
+    // A result that arrives this long after the probe's timeout comes from a paused process and is discarded.
+    private static readonly TimeSpan MaxResultDelay = TimeSpan.FromSeconds(2);
+
+    private readonly List<Task> _runningProbes = [];
+    private readonly Counter<long> _probes = meters
+        .CreateApiMeter()
+        .Counter("paxosstore_consul_probes_total", "Probes that this server has made.");
+    private readonly Counter<long> _overruled = meters
+        .CreateApiMeter()
+        .Counter(
+            "paxosstore_consul_probes_overruled_total",
+            "Probes that succeeded here while another server's failed."
+        );
+    private readonly long _startTimestamp = time.GetTimestamp();
+    private volatile Dictionary<(string Node, string Id), ScheduledCheck> _schedule = [];
+    private volatile int _runnerCount;
+    private volatile bool _hasChecks;
+    private long _scheduleRevision = -1;
+    private TimeSpan _refreshDueAt;
+
+    private TimeSpan Now => time.GetElapsedTime(_startTimestamp);
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        var meter = meters.CreateApiMeter();
+        meter.Gauge("paxosstore_consul_check_runners", "Live servers that run health checks.", () => _runnerCount);
+        meter.Gauge("paxosstore_consul_checks", "Health checks that this server runs.", () => _schedule.Count);
+        await Task.WhenAny(RenewLeaseAsync(stoppingToken), StartProbesAsync(stoppingToken)).Unwrap();
+    }
+
+    private async Task RenewLeaseAsync(CancellationToken stopping)
+    {
+        while (true)
+        {
+            // An idle store without checks must not write to its log.
+            if (!_hasChecks || store.Status.LeaderId == 0)
+            {
+                await Task.Delay(TickInterval, time, stopping);
+                continue;
+            }
+
+            try
+            {
+                var command = new RunnerAliveCommand(store.Status.MemberId, LeaseTtl) { Caller = Caller.Node };
+                await store.ExecuteAsync(command, stopping);
+            }
+            catch (KvException e)
+            {
+                logger.RunnerNotRenewed(e.Code);
+            }
+
+            await Task.Delay(RenewalInterval, time, stopping);
+        }
+    }
+
+    private async Task StartProbesAsync(CancellationToken stopping)
+    {
+        using var timer = new PeriodicTimer(TickInterval, time);
+        while (await timer.WaitForNextTickAsync(stopping))
+        {
+            if (!store.HasState || store.Status.LeaderId == 0)
+            {
+                continue;
+            }
+
+            RefreshSchedule();
+            _runningProbes.RemoveAll(task => task.IsCompleted);
+
+            // The most overdue check goes first, so that slow targets cannot starve the others.
+            var now = Now;
+            var due = _schedule.Values.Where(check => check.Probe.IsCompleted && check.DueAt <= now);
+            foreach (var check in due.OrderBy(check => check.DueAt).Take(MaxConcurrentProbes - _runningProbes.Count))
+            {
+                check.Probe = ProbeAsync(check, stopping);
+                _runningProbes.Add(check.Probe);
+            }
+        }
+    }
+
+    private void RefreshSchedule()
+    {
+        var catalog = new CatalogView(store.View);
+        var start = Now;
+        if (start < _refreshDueAt || catalog.CheckAssignmentRevision == _scheduleRevision)
+        {
+            return;
+        }
+
+        var member = store.Status.MemberId;
+        var runners = catalog.Runners.ToArray();
+        var self = Array.Find(runners, runner => runner.Member == member);
+        var checks = catalog.Checks.Select(check => check.Record).Where(IsProbed).ToList();
+        var schedule = new Dictionary<(string, string), ScheduledCheck>();
+        foreach (var check in checks)
+        {
+            var role = CheckAssignment.RoleOf(member, runners, check, catalog.SuspectedBy(check.Node, check.Id));
+            if (role != CheckRole.None)
+            {
+                var key = (check.Node, check.Id);
+                schedule[key] =
+                    _schedule.TryGetValue(key, out var existing) && existing.Matches(check, self, role)
+                        ? existing
+                        : new ScheduledCheck(check, self, role, start);
+            }
+        }
+
+        _schedule = schedule;
+        _runnerCount = runners.Length;
+        _hasChecks = checks.Count > 0;
+        _scheduleRevision = catalog.CheckAssignmentRevision;
+        _refreshDueAt = start + new TimeSpan(Math.Min((Now - start).Ticks * RefreshDelayFactor, MaxRefreshDelay.Ticks));
+    }
+
+    private static bool IsProbed(CatalogCheck check) =>
+        check.Kind is not (CheckKind.None or CheckKind.Ttl or CheckKind.Maintenance);
+
+    private async Task ProbeAsync(ScheduledCheck scheduled, CancellationToken stopping)
+    {
+        var check = scheduled.Check;
+        try
+        {
+            var catalog = new CatalogView(store.View);
+            var deadline = Now + CheckProbe.TimeoutOf(scheduled.Definition) + MaxResultDelay;
+            var current = catalog.Check(check.Node, check.Id);
+            if (current is null || !IsProbed(current.Record) || current.Record.Definition != check.Definition)
+            {
+                return;
+            }
+
+            var result =
+                check.Kind == CheckKind.Alias
+                    ? AliasProbe.Run(catalog, check, scheduled.Definition)
+                    : await probe.RunAsync(scheduled.Definition, catalog.Node(check.Node)!.Record.Address, stopping);
+            _probes.Add(1);
+            if (Now <= deadline && CreateReport(scheduled, current, result) is { } report)
+            {
+                scheduled.OutputDueAt = Now + OutputInterval;
+                await store.ExecuteAsync(report, stopping);
+            }
+        }
+        catch (KvException e)
+        {
+            // The next probe writes its result instead.
+            logger.CheckNotWritten(check.Id, check.Node, e.Code);
+        }
+        catch (Exception e) when (!stopping.IsCancellationRequested)
+        {
+            // One client's definition must not stop the other checks.
+            logger.CheckFailed(e, check.Id, check.Node);
+        }
+        finally
+        {
+            scheduled.DueAt = Now + scheduled.Interval;
+        }
+    }
+
+    /// <summary>Returns the command that records a result, or null if there is nothing to write.</summary>
+    private ProbeCommand? CreateReport(ScheduledCheck scheduled, Recorded<CatalogCheck> probed, ProbeResult observed)
+    {
+        var check = probed.Record;
+        var member = scheduled.Runner.Member;
+        var catalog = new CatalogView(store.View);
+        var suspectedBy = catalog.SuspectedBy(check.Node, check.Id);
+        var hasSameRole = CheckAssignment.RoleOf(member, catalog.Runners, check, suspectedBy) == scheduled.Role;
+        if (!hasSameRole || scheduled.Evaluator.Evaluate(check, observed) is not var (verdict, result))
+        {
+            return null;
+        }
+
+        var staysUp = observed.Status != CheckStatus.Critical && check.Status != CheckStatus.Critical;
+        if (verdict == ProbeVerdict.SecondOpinion && staysUp)
+        {
+            _overruled.Add(1);
+        }
+
+        var changesSuspicion = verdict switch
+        {
+            ProbeVerdict.Suspected => suspectedBy != member,
+            ProbeVerdict.Final => suspectedBy != 0,
+            _ => false,
+        };
+        var isOutputDue = result.Output != check.Output && (check.Output.Length == 0 || Now >= scheduled.OutputDueAt);
+        if (result.Status == check.Status && !changesSuspicion && !isOutputDue)
+        {
+            return null;
+        }
+
+        var status = new CheckStatusCommand(check.Node, check.Id, result.Status, result.Output, probed.ModRevision);
+        return new ProbeCommand(scheduled.Runner, verdict, status) { Caller = Caller.Node };
+    }
+}

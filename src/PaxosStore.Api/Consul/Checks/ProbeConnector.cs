@@ -1,0 +1,105 @@
+using System.Globalization;
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Cryptography.X509Certificates;
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Kv.Catalog;
+
+namespace PaxosStore.Api.Consul.Checks;
+
+/// <summary>Opens the connections of one probe, with the TLS settings of its check.</summary>
+internal sealed class ProbeConnector(IProbeTargetResolver resolver, CheckDefinition definition, string nodeAddress)
+{
+    /// <summary>Parses <c>host:port</c>. As in Go, an empty host is the local one.</summary>
+    internal static DnsEndPoint ParseTarget(string target)
+    {
+        var colon = target.LastIndexOf(':');
+        if (colon < 0 || !ushort.TryParse(target.AsSpan(colon + 1), CultureInfo.InvariantCulture, out var port))
+        {
+            throw new FormatException($"address {target}: missing port number in address");
+        }
+
+        return new DnsEndPoint(target[..colon].Trim('[', ']').IfEmpty("localhost"), port);
+    }
+
+    internal async Task<Socket> ConnectAsync(DnsEndPoint target, SocketType type, CancellationToken cancellation)
+    {
+        var addresses = await resolver.ResolveAsync(target, nodeAddress, cancellation);
+        var socket =
+            type == SocketType.Stream
+                ? new Socket(type, ProtocolType.Tcp) { NoDelay = true }
+                : new Socket(type, ProtocolType.Udp);
+        try
+        {
+            await socket.ConnectAsync(addresses, target.Port, cancellation);
+            return socket;
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    }
+
+    internal async ValueTask<Stream> OpenStreamAsync(DnsEndPoint target, bool useTls, CancellationToken cancellation)
+    {
+        var stream = new NetworkStream(await ConnectAsync(target, SocketType.Stream, cancellation), ownsSocket: true);
+        if (!useTls)
+        {
+            return stream;
+        }
+
+        var options = new SslClientAuthenticationOptions
+        {
+            TargetHost = definition.TLSServerName.IfEmpty(target.Host.Trim('[', ']')),
+            ApplicationProtocols = definition.Kind switch
+            {
+                CheckKind.Http => [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11],
+                CheckKind.Grpc or CheckKind.H2ping => [SslApplicationProtocol.Http2],
+                _ => null,
+            },
+
+            // A download of an issuer's certificate would bypass the resolver.
+            CertificateChainPolicy = new X509ChainPolicy
+            {
+                DisableCertificateDownloads = true,
+                RevocationMode = X509RevocationMode.NoCheck,
+            },
+#pragma warning disable CA5359 // The check asks to skip verification.
+            RemoteCertificateValidationCallback = definition.TLSSkipVerify ? (_, _, _, _) => true : null,
+#pragma warning restore CA5359
+        };
+        var tls = new SslStream(stream);
+        try
+        {
+            await tls.AuthenticateAsClientAsync(options, cancellation);
+            return tls;
+        }
+        catch
+        {
+            await tls.DisposeAsync();
+            throw;
+        }
+    }
+
+    /// <summary>Creates a handler whose connection attempts end with the probe.</summary>
+    internal SocketsHttpHandler CreateHandler(CancellationToken cancellation) =>
+        new()
+        {
+            UseProxy = false,
+            UseCookies = false,
+            AllowAutoRedirect = false,
+            ActivityHeadersPropagator = null,
+            AutomaticDecompression =
+                definition.Kind == CheckKind.Http ? DecompressionMethods.GZip : DecompressionMethods.None,
+
+            // The handler skips its own handshake when it gets an SslStream. That one would use the Host header as
+            // the server name.
+            ConnectCallback = (context, _) =>
+            {
+                var useTls = context.InitialRequestMessage.RequestUri!.Scheme == Uri.UriSchemeHttps;
+                return OpenStreamAsync(context.DnsEndPoint, useTls, cancellation);
+            },
+        };
+}

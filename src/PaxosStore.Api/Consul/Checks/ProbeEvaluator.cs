@@ -1,0 +1,49 @@
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Kv.Catalog;
+
+namespace PaxosStore.Api.Consul.Checks;
+
+/// <summary>Applies the thresholds of a check to one server's probe results. It has no clock and does no I/O.</summary>
+internal sealed class ProbeEvaluator(CheckRole role, CheckDefinition definition)
+{
+    // The secondary continues the primary's count, so one failure confirms the suspicion.
+    private long _failures = role == CheckRole.Secondary ? FailureThreshold(definition) - 1 : 0;
+    private long _successes;
+
+    /// <summary>Counts a result and returns what to report, or null while a threshold is not reached.</summary>
+    internal (ProbeVerdict Verdict, ProbeResult Result)? Evaluate(CatalogCheck check, ProbeResult result)
+    {
+        var hasFailed = result.Status == CheckStatus.Critical;
+        _failures = hasFailed ? _failures + 1 : 0;
+        _successes = hasFailed ? 0 : _successes + 1;
+
+        // A check without output has never been probed, and its first result counts at once.
+        var isFirstResult = check.Output.Length == 0;
+        var isBelowThreshold = hasFailed
+            ? _failures < FailureThreshold(definition)
+            : _successes < definition.SuccessBeforePassing;
+        if (isBelowThreshold && !isFirstResult)
+        {
+            return null;
+        }
+
+        if (hasFailed && role == CheckRole.Primary)
+        {
+            return (ProbeVerdict.Suspected, new ProbeResult(check.Status, check.Output));
+        }
+
+        var isOnlyWarning = hasFailed && !isFirstResult && _failures < definition.FailuresBeforeCritical;
+        if (isOnlyWarning && check.Status != CheckStatus.Critical)
+        {
+            result = result with { Status = CheckStatus.Warning };
+        }
+
+        return (role == CheckRole.Secondary ? ProbeVerdict.SecondOpinion : ProbeVerdict.Final, result);
+    }
+
+    /// <summary>The number of consecutive failures that changes the status.</summary>
+    private static long FailureThreshold(CheckDefinition definition) =>
+        definition.FailuresBeforeWarning > 0
+            ? definition.FailuresBeforeWarning
+            : Math.Max(definition.FailuresBeforeCritical, 1);
+}

@@ -1,0 +1,128 @@
+using ARSoft.Tools.Net;
+using ARSoft.Tools.Net.Dns;
+using PaxosStore.Api.Consul.State;
+using PaxosStore.Kv;
+
+namespace PaxosStore.Api.Consul.Dns;
+
+/// <summary>Answers DNS queries from this member's own state, so it needs no quorum.</summary>
+internal sealed class DnsResponder(IKvStore store, DnsRecursors recursors, ConsulOptions options, TimeProvider time)
+{
+    private const int MaxAliasDepth = 3;
+
+    // Each target costs a lookup. A client can resolve the remaining ones itself.
+    private const int MaxResolvedTargets = 16;
+
+    internal async Task<DnsMessage> RespondAsync(DnsMessage query, TransportProtocol protocol)
+    {
+        var response = query.CreateResponseInstance();
+        response.IsRecursionAllowed = recursors.IsEnabled;
+        if (!store.HasState)
+        {
+            // Resolvers try another server after SERVFAIL, and do not cache it as a missing name.
+            response.ReturnCode = ReturnCode.ServerFailure;
+            return response;
+        }
+
+        var question = query.Questions[0];
+        var catalog = new ConsulCatalog(CallerView.Anonymous(store.View), store.Status.Members, options.Datacenter);
+        var zone = new DnsZone(catalog, options);
+        if (zone.Contains(question.Name))
+        {
+            var records = DnsSizeLimit.Trim(await LookupAsync(zone, question, response), query, protocol);
+            response.IsAuthoritiveAnswer = true;
+            response.AnswerRecords.AddRange(records.Answers);
+            response.AdditionalRecords.AddRange(records.Additional);
+        }
+        else if (zone.LookupPointer(question.Name) is { } pointer)
+        {
+            response.IsAuthoritiveAnswer = true;
+            response.AnswerRecords.Add(pointer);
+        }
+        else
+        {
+            await ForwardAsync(question, response);
+        }
+
+        return response;
+    }
+
+    /// <summary>Returns the records of a name, and sets the response code and the authority section.</summary>
+    private async Task<ZoneRecords> LookupAsync(DnsZone zone, DnsQuestion question, DnsMessage response)
+    {
+        switch (question.RecordType)
+        {
+            case RecordType.Ns:
+                return zone.GetNameServers();
+            case RecordType.Soa:
+                var servers = zone.GetNameServers();
+                response.AuthorityRecords.AddRange(servers.Answers);
+                return servers with { Answers = [zone.GetSoa(time.GetUtcNow())] };
+            case RecordType.Axfr:
+                response.ReturnCode = ReturnCode.NotImplemented;
+                return new ZoneRecords([], []);
+        }
+
+        var records = zone.Lookup(question);
+        if (records is not { Answers.Count: > 0 })
+        {
+            response.ReturnCode = records is null ? ReturnCode.NxDomain : ReturnCode.NoError;
+            response.AuthorityRecords.Add(zone.GetSoa(time.GetUtcNow()));
+            return records ?? new ZoneRecords([], []);
+        }
+
+        if (records.Answers[0] is CNameRecord alias)
+        {
+            var type = question.RecordType == RecordType.Aaaa ? RecordType.Aaaa : RecordType.A;
+            records.Answers.InsertRange(1, await ResolveAsync(zone, alias.CanonicalName, type));
+        }
+
+        var known = records.Additional.OfType<AddressRecordBase>().Select(record => record.Name);
+        var targets = records.Answers.OfType<SrvRecord>().Select(server => server.Target).Except(known);
+        var addresses = await Task.WhenAll(
+            targets.Take(MaxResolvedTargets).Select(target => ResolveAsync(zone, target, RecordType.A))
+        );
+        records.Additional.AddRange(addresses.SelectMany(found => found));
+        return records;
+    }
+
+    /// <summary>Resolves a host name through the zone and the recursors, following aliases.</summary>
+    private async Task<List<DnsRecordBase>> ResolveAsync(DnsZone zone, DomainName host, RecordType type)
+    {
+        var records = new List<DnsRecordBase>();
+        for (var depth = 0; depth < MaxAliasDepth; depth++)
+        {
+            var question = new DnsQuestion(host, type, RecordClass.INet);
+            if (!zone.Contains(host))
+            {
+                var external = (await recursors.ResolveAsync(question))?.AnswerRecords ?? [];
+                return [.. records, .. external.Where(record => DnsRecords.Answers(record, type))];
+            }
+
+            var answers = zone.Lookup(question)?.Answers ?? [];
+            records.AddRange(answers);
+            if (answers is not [CNameRecord alias])
+            {
+                break;
+            }
+
+            host = alias.CanonicalName;
+        }
+
+        return records;
+    }
+
+    private async Task ForwardAsync(DnsQuestion question, DnsMessage response)
+    {
+        if (await recursors.ResolveAsync(question) is { } upstream)
+        {
+            response.ReturnCode = upstream.ReturnCode;
+            response.AnswerRecords.AddRange(upstream.AnswerRecords);
+            response.AuthorityRecords.AddRange(upstream.AuthorityRecords);
+            return;
+        }
+
+        var isReverse = question.Name.Labels is [.., var top] && ConsulNames.AreEqual(top, "arpa");
+        response.ReturnCode = recursors.IsEnabled || isReverse ? ReturnCode.ServerFailure : ReturnCode.Refused;
+    }
+}

@@ -1,0 +1,150 @@
+using System.Buffers.Binary;
+using System.Net;
+using System.Net.Sockets;
+using ARSoft.Tools.Net.Dns;
+
+namespace PaxosStore.Api.Consul.Dns;
+
+/// <summary>DNS over TCP. The library's own transport leaves finished connections open and has no limit.</summary>
+internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs) : IServerTransport
+{
+    private const int MaxConnections = 1000;
+    private const int AcceptRetryMs = 10;
+    private readonly TcpListener _listener = new(address);
+    private int _connections;
+
+    public ushort DefaultAllowedResponseSize => ushort.MaxValue;
+
+    public bool SupportsMultipleResponses => false;
+
+    public bool AllowTruncatedResponses => true;
+
+    public TransportProtocol TransportProtocol => TransportProtocol.Tcp;
+
+    public void Bind()
+    {
+        if (address.Address.Equals(IPAddress.IPv6Any))
+        {
+            _listener.Server.DualMode = true;
+        }
+
+        _listener.Start();
+    }
+
+    public void Close() => _listener.Stop();
+
+    public void Dispose() => _listener.Dispose();
+
+    public async Task<IServerConnection?> AcceptConnectionAsync(CancellationToken token = default)
+    {
+        try
+        {
+            var socket = await _listener.AcceptSocketAsync(token);
+            if (Volatile.Read(ref _connections) < MaxConnections)
+            {
+                var connection = new Connection(this, socket, timeoutMs);
+                Interlocked.Increment(ref _connections);
+                return connection;
+            }
+
+            socket.Dispose();
+        }
+        catch (Exception e)
+            when (e is SocketException or IOException or InvalidOperationException || token.IsCancellationRequested)
+        {
+            // The server calls again unless it is stopping. The pause keeps a lasting error from spinning.
+            await Task.Delay(AcceptRetryMs, CancellationToken.None);
+        }
+
+        return null;
+    }
+
+    private sealed class Connection(DnsTcpTransport transport, Socket socket, int timeoutMs) : IServerConnection
+    {
+        private readonly NetworkStream _stream = new(socket, ownsSocket: true);
+        private TaskCompletionSource? _answered;
+        private int _isClosed;
+
+        public IServerTransport Transport => transport;
+
+        public IPEndPoint RemoteEndPoint { get; } = (IPEndPoint)socket.RemoteEndPoint!;
+
+        public IPEndPoint LocalEndPoint { get; } = (IPEndPoint)socket.LocalEndPoint!;
+
+        public bool CanRead => Volatile.Read(ref _isClosed) == 0;
+
+        public Task<bool> InitializeAsync(CancellationToken token = default) => Task.FromResult(true);
+
+        public async Task<DnsReceivedRawPackage?> ReceiveAsync(CancellationToken token = default)
+        {
+            using var timeout = CancellationTokenSource.CreateLinkedTokenSource(token);
+            timeout.CancelAfter(timeoutMs);
+            DnsReceivedRawPackage? query = null;
+            try
+            {
+                // One query at a time, so that a client that does not read cannot pile up answers.
+                if (_answered is not null)
+                {
+                    await _answered.Task.WaitAsync(timeout.Token);
+                }
+
+                var bytes = new byte[sizeof(ushort)];
+                await _stream.ReadExactlyAsync(bytes, timeout.Token);
+                Array.Resize(ref bytes, sizeof(ushort) + BinaryPrimitives.ReadUInt16BigEndian(bytes));
+                var message = new ArraySegment<byte>(bytes).Slice(sizeof(ushort));
+                await _stream.ReadExactlyAsync(message, timeout.Token);
+
+                // The server sends no answer to what it cannot parse, so the connection must end here.
+                if (DnsMessage.Parse(message).OperationCode != OperationCode.Query)
+                {
+                    return null;
+                }
+
+                _answered = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+                query = new DnsReceivedRawPackage(bytes, RemoteEndPoint, LocalEndPoint);
+                return query;
+            }
+            catch (Exception e) when (IsDisconnect(e))
+            {
+                return null;
+            }
+            finally
+            {
+                if (query is null)
+                {
+                    Dispose();
+                }
+            }
+        }
+
+        public async Task<bool> SendAsync(DnsRawPackage package, CancellationToken token = default)
+        {
+            try
+            {
+                await _stream.WriteAsync(package.ToArraySegment(true), token);
+                return true;
+            }
+            catch (Exception e) when (IsDisconnect(e))
+            {
+                return false;
+            }
+            finally
+            {
+                _answered?.TrySetResult();
+            }
+        }
+
+        public void Dispose()
+        {
+            if (Interlocked.Exchange(ref _isClosed, 1) == 0)
+            {
+                Interlocked.Decrement(ref transport._connections);
+            }
+
+            _stream.Dispose();
+        }
+
+        private static bool IsDisconnect(Exception e) =>
+            e is IOException or OperationCanceledException or ObjectDisposedException;
+    }
+}

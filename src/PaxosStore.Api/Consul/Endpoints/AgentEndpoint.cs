@@ -1,0 +1,136 @@
+using Microsoft.AspNetCore.Http;
+using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Api.Consul.State;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+
+namespace PaxosStore.Api.Consul.Endpoints;
+
+/// <summary><c>/v1/agent/</c>: the client's own node and the members of the cluster. Reads need no quorum.</summary>
+internal sealed class AgentEndpoint(ConsulStore store, ClientNodes nodes, ConsulOptions options, TimeProvider time)
+    : IConsulEndpoint
+{
+    public IEnumerable<ConsulRoute> Routes =>
+        [
+            new("GET", "/v1/agent/self", GetSelfAsync),
+            new("GET", "/v1/agent/version", call => call.WriteJsonAsync(new AgentVersion(ConsulApi.Version))),
+            new("GET", "/v1/agent/members", ListMembersAsync),
+            new("GET", "/v1/agent/metrics", GetMetricsAsync),
+            new("PUT", "/v1/agent/force-leave/", ForceLeaveAsync) { AllowsGet = true },
+            // A client must not stop a server.
+            new("PUT", "/v1/agent/leave", _ =>
+                throw ConsulException.Forbidden("Endpoint is blocked by agent configuration")
+            ),
+        ];
+
+    private async Task GetSelfAsync(ConsulCall call)
+    {
+        var catalog = await store.ReadLocalCatalogAsync(call);
+        var node = nodes.Find(catalog, call);
+        catalog.Demand(AclResource.Agent, node.Name);
+        var self = new AgentSelf(
+            Config: new AgentConfig(options.Datacenter, node.Name, node.Id),
+            DebugConfig: new AgentDebugConfig(options),
+            Coord: Coordinate.Origin,
+            Member: Describe(node, GossipStatus.Alive),
+            Stats: GetStats(store.Status),
+            Meta: node.Meta
+        );
+        await call.WriteJsonAsync(self);
+    }
+
+    private async Task ListMembersAsync(ConsulCall call)
+    {
+        var catalog = await store.ReadLocalCatalogAsync(call);
+        var members = catalog
+            .Servers.Values.Select(server =>
+                Describe(server.Node.Record, server.IsUnreachable ? GossipStatus.Failed : GossipStatus.Alive)
+            )
+            .Where(member => catalog.CanRead(AclResource.Node, member.Name))
+            .Where(call.Filter<AgentMember>());
+        await call.WriteJsonAsync(members.ToArray());
+    }
+
+    private Task GetMetricsAsync(ConsulCall call)
+    {
+        if (call.Parameter("format") == "prometheus")
+        {
+            throw new ConsulException(
+                StatusCodes.Status415UnsupportedMediaType,
+                "Prometheus metrics are served at /metrics of the metrics URL"
+            );
+        }
+
+        return call.WriteJsonAsync(new AgentMetrics($"{time.GetUtcNow():yyyy-MM-dd HH:mm:ss} +0000 UTC"));
+    }
+
+    /// <summary>Removes the node of a dead host with its services and sessions, which releases its locks.</summary>
+    private async Task ForceLeaveAsync(ConsulCall call)
+    {
+        var name = call.RequireArgument("Missing node name");
+        var catalog = store.OpenCatalog(await store.ReadAsync(call, ReadConsistency.Linearizable));
+        catalog.Demand(AclResource.Operator, access: Access.Write);
+        if (catalog.Servers.ContainsKey(name))
+        {
+            throw ConsulException.ServerError(
+                $"Node '{name}' is a server: run paxosctl member remove first, or remove only its services "
+                    + "and sessions with /v1/catalog/deregister"
+            );
+        }
+
+        if (catalog.Records.Node(name) is null)
+        {
+            throw ConsulException.ServerError($"agent: No node found with name '{name}'");
+        }
+
+        await store.ExecuteAsync(call, new CatalogDeregisterCommand(name, ServiceId: "", CheckId: ""));
+        await call.WriteEmptyAsync();
+    }
+
+    private AgentMember Describe(CatalogNode node, GossipStatus status)
+    {
+        var tags = new Dictionary<string, string>
+        {
+            ["acls"] = store.View.Auth.Enabled ? "1" : "0",
+            ["build"] = ConsulApi.Version + ":",
+            ["dc"] = options.Datacenter,
+            ["id"] = node.Id,
+            ["port"] = $"{ServerEntries.Port}",
+            ["raft_vsn"] = "3",
+            ["role"] = "consul",
+            ["segment"] = "",
+            ["vsn"] = "2",
+            ["vsn_max"] = "3",
+            ["vsn_min"] = "2",
+        };
+        return new AgentMember(node.Name, node.Address, tags, (long)status);
+    }
+
+    /// <summary>Returns the sections that <c>consul info</c> prints.</summary>
+    private static Dictionary<string, Dictionary<string, string>> GetStats(StoreStatus status)
+    {
+        var isLeader = status.LeaderId == status.MemberId;
+        return new()
+        {
+            ["build"] = new() { ["version"] = ConsulApi.Version },
+            ["consul"] = new()
+            {
+                ["known_datacenters"] = "1",
+                ["leader"] = isLeader ? "true" : "false",
+                ["leader_addr"] = RaftServer.LeaderAddress(status),
+                ["server"] = "true",
+            },
+            ["raft"] = new()
+            {
+                ["applied_index"] = $"{status.AppliedSlot}",
+                ["commit_index"] = $"{status.ChosenSlot}",
+                ["last_contact"] = Durations.Format(status.TimeSinceLeaderContact),
+                ["num_peers"] = $"{status.Members.Count(member => member.Id != status.MemberId)}",
+                ["state"] = isLeader ? "Leader" : "Follower",
+                ["term"] = $"{status.Term}",
+            },
+        };
+    }
+}

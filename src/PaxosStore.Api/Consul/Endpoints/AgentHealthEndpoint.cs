@@ -1,0 +1,102 @@
+using System.Text;
+using Microsoft.AspNetCore.Http;
+using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.Json;
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Api.Consul.State;
+using PaxosStore.Kv.Catalog;
+
+namespace PaxosStore.Api.Consul.Endpoints;
+
+/// <summary><c>/v1/agent/health/service/</c>: the health of the client's services, as a status code.</summary>
+internal sealed class AgentHealthEndpoint(ClientNodes nodes) : IConsulEndpoint
+{
+    public IEnumerable<ConsulRoute> Routes =>
+        [
+            new("GET", "/v1/agent/health/service/id/", GetByIdAsync),
+            new("GET", "/v1/agent/health/service/name/", GetByNameAsync),
+        ];
+
+    private async Task GetByIdAsync(ConsulCall call)
+    {
+        if (call.Argument.Length == 0)
+        {
+            throw ConsulException.ServerError("Bad request: Missing serviceID");
+        }
+
+        var node = await nodes.OpenAsync(call);
+        if (node.FindService(call.Argument) is { } service)
+        {
+            var health = Describe(node, service);
+            await WriteAsync(call, health.AggregatedStatus, health);
+            return;
+        }
+
+        var reason = $"ServiceId {call.Argument} not found";
+        SetReason(call, reason);
+        if (PrefersText(call))
+        {
+            // Consul sends this one message as a JSON string.
+            await call.WriteJsonAsync(reason, StatusCodes.Status404NotFound);
+            return;
+        }
+
+        var missing = new AgentServiceHealth(AggregatedStatus.Critical, Service: null, Checks: null);
+        await call.WriteJsonAsync(missing, StatusCodes.Status404NotFound);
+    }
+
+    private async Task GetByNameAsync(ConsulCall call)
+    {
+        var name = call.Argument;
+        if (name.Length == 0)
+        {
+            throw ConsulException.ServerError("Bad request: Missing service Name");
+        }
+
+        var node = await nodes.OpenAsync(call);
+        var instances = node
+            .Services.Where(service => service.Name == name)
+            .Select(service => Describe(node, service))
+            .ToArray();
+        await WriteAsync(call, instances.Max(instance => (AggregatedStatus?)instance.AggregatedStatus), instances);
+    }
+
+    private static AgentServiceHealth Describe(ClientNode node, CatalogService service)
+    {
+        var checks = node
+            .Checks.Where(check => check.ServiceID.Length == 0 || ConsulNames.AreEqual(check.ServiceID, service.Id))
+            .ToArray();
+
+        // The checks of the node count even if the client may not read them.
+        var status = checks.Any(check => check.Type == CheckKind.Maintenance)
+            ? AggregatedStatus.Maintenance
+            : (AggregatedStatus)node.Catalog.Records.StatusOf(service);
+        return new AgentServiceHealth(
+            status,
+            new AgentService(service),
+            Array.ConvertAll(checks, check => new AgentHealthCheck(check))
+        );
+    }
+
+    private static Task WriteAsync<T>(ConsulCall call, AggregatedStatus? status, T body)
+    {
+        var code = status switch
+        {
+            null => StatusCodes.Status404NotFound,
+            AggregatedStatus.Passing => StatusCodes.Status200OK,
+            AggregatedStatus.Warning => StatusCodes.Status429TooManyRequests,
+            _ => StatusCodes.Status503ServiceUnavailable,
+        };
+        var reason = status is null ? $"ServiceName {call.Argument} Not Found" : EnumNames.Format(status);
+        SetReason(call, reason);
+        return PrefersText(call) ? call.WriteTextAsync(reason, "text/plain", code) : call.WriteJsonAsync(body, code);
+    }
+
+    // Kestrel rejects header values that are not ASCII.
+    private static void SetReason(ConsulCall call, string reason) =>
+        call.SetHeader("X-Consul-Reason", Encoding.ASCII.GetString(Encoding.ASCII.GetBytes(reason)));
+
+    private static bool PrefersText(ConsulCall call) =>
+        call.Parameter("format") == "text"
+        || call.Headers.Accept.ToString().StartsWith("text/plain", StringComparison.Ordinal);
+}

@@ -1,0 +1,74 @@
+using System.Security.Cryptography;
+using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Api.Consul.State;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Watch;
+
+namespace PaxosStore.Api.Consul.Endpoints;
+
+/// <summary><c>/v1/agent/service/</c>: the services of the client's own node.</summary>
+internal sealed class AgentServiceEndpoint(ConsulStore store, ClientNodes nodes) : IConsulEndpoint
+{
+    public IEnumerable<ConsulRoute> Routes =>
+        [
+            new("GET", "/v1/agent/services", ListAsync),
+            new("GET", "/v1/agent/service/", GetAsync),
+            new("PUT", "/v1/agent/service/register", RegisterAsync),
+            new("PUT", "/v1/agent/service/deregister/", DeregisterAsync) { AllowsGet = true },
+        ];
+
+    private async Task ListAsync(ConsulCall call)
+    {
+        var filter = call.Filter<AgentService>();
+        var node = await nodes.OpenAsync(call);
+        var services = node.Services.Select(service => new AgentService(service)).Where(filter);
+        await call.WriteJsonAsync(services.ToDictionary(service => service.ID));
+    }
+
+    /// <summary>Returns one service. If <c>?hash=</c> is its current hash, the request waits for a change.</summary>
+    private async Task GetAsync(ConsulCall call)
+    {
+        var node = await nodes.OpenAsync(call);
+        var service = Describe(node, call.Argument);
+        if (call.Parameter("hash") == service.ContentHash)
+        {
+            var watch = new WatchSpec(CatalogTopic.Instances(service.Service).Range, node.Catalog.Revision + 1);
+            if (await store.WaitForChangeAsync(call, watch, ConsulStore.GetWaitTime(call)))
+            {
+                service = Describe(await nodes.OpenAsync(call), call.Argument);
+            }
+        }
+
+        call.SetHeader("X-Consul-ContentHash", service.ContentHash);
+        await call.WriteJsonAsync(service);
+    }
+
+    private async Task RegisterAsync(ConsulCall call)
+    {
+        var body = await call.ReadJsonAsync<ServiceRegistration>();
+        var node = await nodes.OpenAsync(call);
+        var service = body.ToRecord(node.Name);
+        await node.RegisterAsync(service, [.. body.ToCheckRecords(service)], call.Boolean("replace-existing-checks"));
+        await call.WriteEmptyAsync();
+    }
+
+    private async Task DeregisterAsync(ConsulCall call)
+    {
+        if (call.Argument.Length == 0)
+        {
+            throw ConsulException.ServerError("ServiceID missing");
+        }
+
+        var node = await nodes.OpenAsync(call);
+        await node.RemoveServiceAsync(call.Argument);
+        await call.WriteEmptyAsync();
+    }
+
+    private static AgentService Describe(ClientNode node, string id)
+    {
+        var record = node.FindService(id) ?? throw ConsulException.NotFound($"unknown service ID: {id}");
+        var hash = SHA256.HashData(ConsulJson.Serialize(new AgentService(record)));
+        return new AgentService(record) { ContentHash = Convert.ToHexStringLower(hash.AsSpan(0, sizeof(long))) };
+    }
+}

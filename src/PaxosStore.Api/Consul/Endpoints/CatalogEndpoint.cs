@@ -1,0 +1,135 @@
+using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Api.Consul.State;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Api.Consul.Endpoints;
+
+/// <summary><c>/v1/catalog/</c>: registers and lists the nodes and services of any host.</summary>
+internal sealed class CatalogEndpoint(ConsulStore store, ClientNodes nodes, ConsulOptions options) : IConsulEndpoint
+{
+    public IEnumerable<ConsulRoute> Routes =>
+        [
+            new("PUT", "/v1/catalog/register", RegisterAsync),
+            new("PUT", "/v1/catalog/deregister", DeregisterAsync),
+            new("GET", "/v1/catalog/datacenters", call => call.WriteJsonAsync<string[]>([options.Datacenter])),
+            new("GET", "/v1/catalog/nodes", ListNodesAsync),
+            new("GET", "/v1/catalog/services", ListServicesAsync),
+            new("GET", "/v1/catalog/service/", ListInstancesAsync),
+            new("GET", "/v1/catalog/node/", GetNodeAsync),
+            new("GET", "/v1/catalog/node-services/", ListNodeServicesAsync),
+        ];
+
+    private async Task RegisterAsync(ConsulCall call)
+    {
+        var body = await call.ReadJsonAsync<CatalogRegistration>();
+        options.RequireLocalDatacenter(body.Datacenter);
+        try
+        {
+            await store.ExecuteAsync(call, body.ToCommand());
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.ServiceNotFound)
+        {
+            throw ConsulException.ServerError(
+                $"failed inserting check: Missing service registration on node \"{body.Node}\""
+            );
+        }
+
+        await call.WriteJsonAsync(true);
+    }
+
+    private async Task DeregisterAsync(ConsulCall call)
+    {
+        var body = await call.ReadJsonAsync<CatalogDeregistration>();
+        options.RequireLocalDatacenter(body.Datacenter);
+        if (body.Node.Length == 0)
+        {
+            throw ConsulException.ServerError("Must provide node");
+        }
+
+        // As in Consul, the service takes precedence if the request names both.
+        var checkId = body.ServiceID.Length > 0 ? "" : body.CheckID;
+        await store.ExecuteAsync(call, new CatalogDeregisterCommand(body.Node, body.ServiceID, checkId));
+        await call.WriteJsonAsync(true);
+    }
+
+    private Task ListNodesAsync(ConsulCall call)
+    {
+        var filter = call.Filter<NodeInfo>();
+        return store.QueryAsync(call, CatalogTopic.Nodes, catalog =>
+        {
+            var found = catalog
+                .Nodes.Select(catalog.Describe)
+                .Where(node => call.MatchesNodeMeta(node.Meta) && filter(node));
+            return nodes.OrderByDistance(catalog, call, found, node => node.Node);
+        });
+    }
+
+    /// <summary>Lists the service names, each with the tags of all its instances.</summary>
+    private Task ListServicesAsync(ConsulCall call)
+    {
+        var filter = call.Filter<ServiceInstance>();
+        var isFiltered = call.Has("node-meta") || call.Has("filter");
+        return store.QueryAsync(call, CatalogTopic.Services, catalog =>
+            catalog
+                .Services.Where(service => !isFiltered || IsSelected(catalog, catalog.Describe(service)))
+                .GroupBy(service => service.Record.Name, service => service.Record.Tags)
+                .OrderBy(group => group.Key, StringComparer.Ordinal)
+                .ToDictionary(group => group.Key, group => group.SelectMany(tags => tags).Distinct().ToArray())
+        );
+
+        // A filter must not reveal the data of a node that the caller may not read.
+        bool IsSelected(ConsulCatalog catalog, ServiceInstance instance) =>
+            catalog.CanRead(AclResource.Node, instance.Node)
+            && call.MatchesNodeMeta(instance.NodeMeta)
+            && filter(instance);
+    }
+
+    private Task ListInstancesAsync(ConsulCall call)
+    {
+        var service = call.RequireArgument("Missing service name");
+        var filter = call.Filter<ServiceInstance>();
+        return store.QueryAsync(call, CatalogTopic.Instances(service), catalog =>
+        {
+            var instances = catalog
+                .InstancesOf(service)
+                .Select(catalog.Describe)
+                .Where(instance => call.MatchesTags(instance.ServiceTags) && call.MatchesNodeMeta(instance.NodeMeta))
+                .Where(filter);
+            return nodes.OrderByDistance(catalog, call, instances, instance => instance.Node);
+        });
+    }
+
+    private Task GetNodeAsync(ConsulCall call)
+    {
+        var name = call.RequireArgument("Missing node name");
+        var filter = call.Filter<NodeService>();
+        return store.QueryAsync(call, CatalogTopic.Node(name), catalog =>
+        {
+            if (catalog.FindNode(name) is not { } node)
+            {
+                return null;
+            }
+
+            var services = catalog.ServicesOf(name).Select(NodeService.From).Where(filter);
+            return new NodeServiceMap(catalog.Describe(node), services.ToDictionary(service => service.ID));
+        });
+    }
+
+    private Task ListNodeServicesAsync(ConsulCall call)
+    {
+        var name = call.RequireArgument("Missing node name");
+        var filter = call.Filter<NodeService>();
+        return store.QueryAsync(call, CatalogTopic.Node(name), catalog =>
+        {
+            if (catalog.FindNode(name) is not { } node)
+            {
+                return new NodeServiceList(Node: null, Services: null);
+            }
+
+            var services = catalog.ServicesOf(name).Select(NodeService.From).ToList();
+            return new NodeServiceList(catalog.Describe(node), services.Count > 0 ? [.. services.Where(filter)] : null);
+        });
+    }
+}

@@ -1,0 +1,160 @@
+using System.Text;
+using Microsoft.AspNetCore.Http;
+using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Api.Consul.State;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Api.Consul.Endpoints;
+
+/// <summary><c>/v1/kv/</c>: keys and their locks.</summary>
+internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
+{
+    public IEnumerable<ConsulRoute> Routes =>
+        [new("GET", "/v1/kv/", GetAsync), new("PUT", "/v1/kv/", PutAsync), new("DELETE", "/v1/kv/", DeleteAsync)];
+
+    private static KeyRange AllKeys => KeyRange.Prefix(default);
+
+    private Task GetAsync(ConsulCall call)
+    {
+        if (call.Has("keys") || call.Has("recurse"))
+        {
+            return store.QueryAsync(call, state => List(call, state, call.ArgumentBytes));
+        }
+
+        var key = RequireKey(call);
+        return store.QueryAsync(call, state => Get(call, state, key));
+    }
+
+    private async Task PutAsync(ConsulCall call)
+    {
+        var flag = GetExclusiveFlag(call, "cas", "acquire", "release");
+        var set = new ConsulKvOp(ConsulVerb.Set, RequireKey(call))
+        {
+            Flags = GetNumber(call, "flags"),
+            Value = await call.ReadBodyAsync(),
+        };
+        var op = flag switch
+        {
+            "cas" => set with { Verb = ConsulVerb.Cas, Index = (long)GetNumber(call, flag) },
+            "acquire" => set with { Verb = ConsulVerb.Lock, Session = GetSession(call, flag) },
+            "release" => set with { Verb = ConsulVerb.Unlock, Session = GetSession(call, flag) },
+            _ => set,
+        };
+        await ExecuteAsync(call, op);
+    }
+
+    private Task DeleteAsync(ConsulCall call)
+    {
+        var op = GetExclusiveFlag(call, "cas", "recurse") switch
+        {
+            "recurse" => new ConsulKvOp(ConsulVerb.DeleteTree, call.ArgumentBytes),
+            "cas" => new ConsulKvOp(ConsulVerb.DeleteCas, RequireKey(call), Index: (long)GetNumber(call, "cas")),
+            _ => new ConsulKvOp(ConsulVerb.Delete, RequireKey(call)),
+        };
+        return ExecuteAsync(call, op);
+    }
+
+    private async Task ExecuteAsync(ConsulCall call, ConsulKvOp op)
+    {
+        var result = (ConsulTxnResult)await store.ExecuteAsync(call, new ConsulTxnCommand([op]));
+        switch (result.Failures)
+        {
+            case [{ Error: ConsulError.PermissionDenied }]:
+                throw ConsulException.Forbidden("Permission denied");
+            case [{ Error: ConsulError.InvalidSession }]:
+                throw ConsulException.ServerError($"invalid session \"{call.Parameter("acquire")}\"");
+        }
+
+        await call.WriteJsonAsync(result.Failures.IsEmpty);
+    }
+
+    private static BlockingResult Get(ConsulCall call, CallerView state, byte[] key)
+    {
+        var range = KeyRange.SingleKey(key);
+        GuardedStore.ThrowIfError(state.Check(range));
+        var entry = new CatalogView(state.View).Key(key);
+        var index = entry?.ModRevision ?? state.View.LastChange(AllKeys);
+        return new BlockingResult(index, range, () => WriteEntryAsync(call, entry));
+    }
+
+    private static Task WriteEntryAsync(ConsulCall call, ConsulEntry? entry)
+    {
+        if (entry is null)
+        {
+            return call.WriteEmptyAsync(StatusCodes.Status404NotFound);
+        }
+
+        if (!call.Has("raw"))
+        {
+            return call.WriteJsonAsync<KvPair[]>([new KvPair(entry)]);
+        }
+
+        call.SetHeader("X-Content-Type-Options", "nosniff");
+        call.SetHeader("Content-Security-Policy", "sandbox");
+        return call.WriteAsync(entry.Value ?? default, "text/plain");
+    }
+
+    private static BlockingResult List(ConsulCall call, CallerView state, byte[] prefix)
+    {
+        // A prefix that was never written reports the last change of any key.
+        var range = KeyRange.Prefix(prefix);
+        var lastChange = state.View.LastChange(range);
+        var index = lastChange > 0 ? lastChange : state.View.LastChange(AllKeys);
+        var entries = new CatalogView(state.View)
+            .Keys(prefix)
+            .Where(entry => state.Check(KeyRange.SingleKey(entry.Key)) == KvErrorCode.None)
+            .ToArray();
+        return new BlockingResult(index, range, () => WriteListAsync(call, entries, prefix.Length));
+    }
+
+    private static Task WriteListAsync(ConsulCall call, ConsulEntry[] entries, int prefixLength)
+    {
+        var isKeysOnly = call.Has("keys");
+        var allowsEmpty = isKeysOnly && prefixLength == 0;
+        if (entries.Length == 0 && !allowsEmpty)
+        {
+            return call.WriteEmptyAsync(StatusCodes.Status404NotFound);
+        }
+
+        if (!isKeysOnly)
+        {
+            return call.WriteJsonAsync(Array.ConvertAll(entries, entry => new KvPair(entry)));
+        }
+
+        // Consul accepts the misspelled parameter too.
+        var separator = Encoding.UTF8.GetBytes(call.Parameter("separator").IfEmpty(call.Parameter("seperator")));
+        return call.WriteJsonAsync(entries.Select(entry => CutAfterSeparator(entry.Key.Span)).Distinct().ToArray());
+
+        string CutAfterSeparator(ReadOnlySpan<byte> key)
+        {
+            var offset = separator.Length == 0 ? -1 : key[prefixLength..].IndexOf(separator);
+            return Encoding.UTF8.GetString(offset < 0 ? key : key[..(prefixLength + offset + separator.Length)]);
+        }
+    }
+
+    private static byte[] RequireKey(ConsulCall call) =>
+        call.ArgumentBytes is { Length: > 0 } key ? key : throw ConsulException.BadRequest("Missing key name");
+
+    private static long GetSession(ConsulCall call, string name) =>
+        call.Parameter(name) is { Length: > 0 } id
+            ? ConsulIds.ParseSession(id)
+            : throw ConsulException.ServerError("missing session");
+
+    private static ulong GetNumber(ConsulCall call, string name) =>
+        call.Number(name)
+        ?? throw ConsulException.ServerError($"strconv.ParseUint: parsing \"{call.Parameter(name)}\": invalid syntax");
+
+    /// <summary>Returns the one flag that is present, or null if none is.</summary>
+    private static string? GetExclusiveFlag(ConsulCall call, params string[] names)
+    {
+        if (names.Count(call.Has) > 1)
+        {
+            var parameters = call.RawQuery.Split('&').Order(StringComparer.Ordinal);
+            throw ConsulException.BadRequest("Conflicting flags: " + string.Join('&', parameters));
+        }
+
+        return Array.Find(names, call.Has);
+    }
+}

@@ -1,0 +1,69 @@
+using Microsoft.AspNetCore.Http;
+using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Api.Consul.State;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Api.Consul.Endpoints;
+
+/// <summary><c>/v1/status/</c> and <c>/v1/operator/</c>: the leader, the members and their health.</summary>
+internal sealed class OperatorEndpoint(ConsulStore store) : IConsulEndpoint
+{
+    public IEnumerable<ConsulRoute> Routes =>
+        [
+            new("GET", "/v1/status/leader", call => call.WriteJsonAsync(RaftServer.LeaderAddress(store.Status))),
+            new("GET", "/v1/status/peers", ListPeersAsync),
+            new("GET", "/v1/operator/raft/configuration", GetConfigurationAsync),
+            new("GET", "/v1/operator/autopilot/health", GetHealthAsync),
+        ];
+
+    private Task ListPeersAsync(ConsulCall call) =>
+        call.WriteJsonAsync(store.Status.Members.Select(RaftServer.AddressOf).ToArray());
+
+    private async Task GetConfigurationAsync(ConsulCall call)
+    {
+        var catalog = await store.ReadLocalCatalogAsync(call);
+        catalog.Demand(AclResource.Operator);
+        var status = store.Status;
+        var servers = status.Members.Select(member => new RaftServer(member, status));
+        await call.WriteJsonAsync(new RaftConfiguration([.. servers]));
+    }
+
+    /// <summary>
+    /// A healthy cluster has a quorum and no alarm, and all members are reachable and have disk space.
+    /// </summary>
+    private async Task GetHealthAsync(ConsulCall call)
+    {
+        var catalog = await store.ReadLocalCatalogAsync(call);
+        catalog.Demand(AclResource.Operator);
+        var hasQuorum = await HasQuorumAsync(call);
+        var acceptsWrites = hasQuorum && store.View.Alarms.Count == 0;
+        var status = store.Status;
+        var voters = status.Members.Where(member => !member.IsNonVoting).ToList();
+        var spareVoters = ((voters.Count - 1) / 2) - voters.Count(member => !member.IsHealthy);
+        var health = new ClusterHealth(
+            Healthy: acceptsWrites && status.Members.All(member => member.IsHealthy),
+            FailureTolerance: hasQuorum ? Math.Max(0, spareVoters) : 0,
+            Servers: [.. status.Members.Select(member => new ServerHealth(member, status, acceptsWrites))]
+        );
+        await call.WriteJsonAsync(
+            health,
+            health.Healthy ? StatusCodes.Status200OK : StatusCodes.Status429TooManyRequests
+        );
+    }
+
+    private async ValueTask<bool> HasQuorumAsync(ConsulCall call)
+    {
+        try
+        {
+            await store.ReadAsync(call, ReadConsistency.Linearizable);
+            return true;
+        }
+        catch (KvException e) when (e.Code is KvErrorCode.Timeout or KvErrorCode.NoLeader or KvErrorCode.LeaderChanged)
+        {
+            return false;
+        }
+    }
+}

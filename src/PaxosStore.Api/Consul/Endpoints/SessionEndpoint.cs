@@ -1,0 +1,123 @@
+using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Api.Consul.State;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Api.Consul.Endpoints;
+
+/// <summary><c>/v1/session/</c>: the sessions that hold locks.</summary>
+internal sealed class SessionEndpoint(ConsulStore store, ClientNodes nodes) : IConsulEndpoint
+{
+    public IEnumerable<ConsulRoute> Routes =>
+        [
+            new("PUT", "/v1/session/create", CreateAsync),
+            new("PUT", "/v1/session/destroy/", DestroyAsync),
+            new("PUT", "/v1/session/renew/", RenewAsync),
+            new("GET", "/v1/session/info/", GetAsync),
+            new("GET", "/v1/session/node/", ListByNodeAsync),
+            new("GET", "/v1/session/list", call => QueryAsync(call, records => records.Sessions)),
+        ];
+
+    private async Task CreateAsync(ConsulCall call)
+    {
+        var body = await call.ReadOptionalJsonAsync<SessionInfo>() ?? new SessionInfo();
+        var session = body.ToRecord() with { Node = await EnsureNodeAsync(call, body.Node) };
+        try
+        {
+            var result = (SessionResult)await store.ExecuteAsync(call, new SessionCreateCommand(session));
+            await call.WriteJsonAsync(new CreatedId(ConsulIds.FormatSession(result.Session.Id)));
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.NodeNotFound)
+        {
+            throw ConsulException.ServerError("Missing node registration");
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.CheckNotFound)
+        {
+            throw ConsulException.ServerError($"Missing check '{FindCheck(session, status: null)}' registration");
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.CheckCritical)
+        {
+            var check = FindCheck(session, CheckStatus.Critical);
+            throw ConsulException.ServerError($"Check '{check}' is in critical state");
+        }
+    }
+
+    private async Task RenewAsync(ConsulCall call)
+    {
+        var id = ConsulIds.ParseSession(call.Argument);
+        try
+        {
+            await store.ExecuteAsync(call, new SessionRenewCommand(id));
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.SessionNotFound)
+        {
+            throw ConsulException.NotFound($"Session id '{call.Argument}' not found");
+        }
+
+        await call.WriteJsonAsync(Array.ConvertAll(Find(new CatalogView(store.View), id), SessionInfo.From));
+    }
+
+    private async Task DestroyAsync(ConsulCall call)
+    {
+        await store.ExecuteAsync(call, new SessionDestroyCommand(ConsulIds.ParseSession(call.Argument)));
+        await call.WriteJsonAsync(true);
+    }
+
+    private Task GetAsync(ConsulCall call)
+    {
+        var id = ConsulIds.ParseSession(call.Argument);
+        return QueryAsync(call, records => Find(records, id));
+    }
+
+    private Task ListByNodeAsync(ConsulCall call)
+    {
+        var node = call.RequireArgument("Missing node name");
+        return QueryAsync(call, records =>
+            records.Sessions.Where(session => ConsulNames.AreEqual(session.Record.Node, node))
+        );
+    }
+
+    private Task QueryAsync(ConsulCall call, Func<CatalogView, IEnumerable<Recorded<CatalogSession>>> find)
+    {
+        return store.QueryAsync(call, CatalogTopic.Sessions, catalog =>
+            find(catalog.Records)
+                .Where(session => catalog.CanRead(AclResource.Session, session.Record.Node))
+                .Select(SessionInfo.From)
+                .ToArray()
+        );
+    }
+
+    /// <summary>Resolves the session's node, by default the client's, and stores it if it has no record yet.</summary>
+    private async ValueTask<string> EnsureNodeAsync(ConsulCall call, string name)
+    {
+        var catalog = await store.ReadLocalCatalogAsync(call);
+        var own = nodes.Find(catalog, call);
+        var node = ConsulNames.AreEqual(name.IfEmpty(own.Name), own.Name) ? own : catalog.FindAnyNode(name)?.Record;
+        if (node is not null && catalog.Records.Node(node.Name) is null)
+        {
+            var command = new CatalogRegisterCommand(
+                node,
+                KeepsNode: true,
+                Service: null,
+                Checks: [],
+                KeepsStatus: true,
+                ReplacesChecks: false
+            );
+            await store.ExecuteAsync(call, command);
+        }
+
+        return node?.Name ?? name;
+    }
+
+    /// <summary>Finds the check that made a creation fail. A null status selects a missing check.</summary>
+    private string? FindCheck(CatalogSession session, CheckStatus? status)
+    {
+        var records = new CatalogView(store.View);
+        var checks = session.NodeChecks.Concat(session.ServiceChecks).Where(id => id != CatalogCheck.NodeAlive);
+        return checks.FirstOrDefault(id => records.Check(session.Node, id)?.Record.Status == status);
+    }
+
+    private static Recorded<CatalogSession>[] Find(CatalogView records, long id) =>
+        records.Session(id) is { } session ? [session] : [];
+}

@@ -1,0 +1,122 @@
+using System.Formats.Tar;
+using System.IO.Compression;
+using System.Security.Cryptography;
+using System.Text;
+using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Api.Consul.State;
+using PaxosStore.Kv;
+
+namespace PaxosStore.Api.Consul.Endpoints;
+
+/// <summary>
+/// <c>/v1/snapshot</c>: the store's own backup in Consul's archive format, so that its CLI can save it.
+/// </summary>
+internal sealed class SnapshotEndpoint(IStoreAdmin admin, ConsulStore store) : IConsulEndpoint
+{
+    private const string MetadataFile = "meta.json";
+    private const string StateFile = "state.bin";
+
+    public IEnumerable<ConsulRoute> Routes =>
+        [new("GET", "/v1/snapshot", SaveAsync), new("PUT", "/v1/snapshot", RestoreAsync)];
+
+    private async Task SaveAsync(ConsulCall call)
+    {
+        var consistency = store.GetConsistency(call);
+        var (view, caller) = await store.ReadAsync(call, consistency);
+        GuardedStore.ThrowIfError(view.Auth.CheckAdmin(caller));
+        store.SetQueryHeaders(call, view.Revision, consistency);
+
+        using var backup = admin.OpenBackup();
+        using var state = new HashingStream(backup);
+        var metadata = ConsulJson.Serialize(
+            new SnapshotMetadata($"{view.Term}-{view.AppliedSlot}", Index: view.Revision, view.Term, backup.Length)
+        );
+        await using var gzip = new GZipStream(call.StartStream("application/x-gzip"), CompressionLevel.Fastest);
+        await using var tar = new TarWriter(gzip, TarEntryFormat.Ustar);
+        await tar.WriteEntryAsync(CreateEntry(MetadataFile, new MemoryStream(metadata)), call.Aborted);
+        await tar.WriteEntryAsync(CreateEntry(StateFile, state), call.Aborted);
+        var checksums = Encoding.UTF8.GetBytes(
+            $"{Convert.ToHexStringLower(SHA256.HashData(metadata))}  {MetadataFile}\n"
+                + $"{Convert.ToHexStringLower(state.Hash)}  {StateFile}\n"
+        );
+        await tar.WriteEntryAsync(CreateEntry("SHA256SUMS", new MemoryStream(checksums)), call.Aborted);
+    }
+
+    private static Task RestoreAsync(ConsulCall call) =>
+        throw ConsulException.ServerError(
+            $"A running cluster can't be restored. If PaxosStore saved the snapshot, extract {StateFile} and "
+                + "start a new cluster with paxosctl snapshot restore. If Consul saved it, restore it in Consul "
+                + "and move the keys with consul kv export and consul kv import"
+        );
+
+    private static UstarTarEntry CreateEntry(string name, Stream content) =>
+        new(TarEntryType.RegularFile, name)
+        {
+            DataStream = content,
+            Mode = UnixFileMode.UserRead | UnixFileMode.UserWrite,
+        };
+
+    /// <summary>Reads a backup and computes its hash.</summary>
+    private sealed class HashingStream(IStoreBackup backup) : Stream
+    {
+        private readonly IEnumerator<ReadOnlyMemory<byte>> _chunks = backup.Chunks().GetEnumerator();
+        private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        private ReadOnlyMemory<byte> _remaining;
+        private long _position;
+
+        public byte[] Hash => _hash.GetCurrentHash();
+
+        public override bool CanRead => true;
+
+        // TarWriter needs the length in advance, and asks only seekable streams for it.
+        public override bool CanSeek => true;
+
+        public override bool CanWrite => false;
+
+        public override long Length => backup.Length;
+
+        public override long Position
+        {
+            get => _position;
+            set => throw new NotSupportedException();
+        }
+
+        public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
+
+        public override int Read(Span<byte> buffer)
+        {
+            while (_remaining.IsEmpty)
+            {
+                if (!_chunks.MoveNext())
+                {
+                    return 0;
+                }
+
+                _remaining = _chunks.Current;
+            }
+
+            var chunk = _remaining[..Math.Min(buffer.Length, _remaining.Length)];
+            chunk.Span.CopyTo(buffer);
+            _hash.AppendData(chunk.Span);
+            _remaining = _remaining[chunk.Length..];
+            _position += chunk.Length;
+            return chunk.Length;
+        }
+
+        public override void Flush() { }
+
+        public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
+
+        public override void SetLength(long value) => throw new NotSupportedException();
+
+        public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
+
+        protected override void Dispose(bool disposing)
+        {
+            _chunks.Dispose();
+            _hash.Dispose();
+            base.Dispose(disposing);
+        }
+    }
+}

@@ -1,0 +1,105 @@
+using System.Collections.Immutable;
+using Microsoft.AspNetCore.Http;
+using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Api.Consul.State;
+using PaxosStore.Kv.Catalog;
+
+namespace PaxosStore.Api.Consul.Endpoints;
+
+/// <summary><c>/v1/txn</c>: atomic operations on keys, nodes, services and checks.</summary>
+internal sealed class TxnEndpoint(ConsulStore store, ConsulOptions options) : IConsulEndpoint
+{
+    private const int MaxOperations = 128;
+
+    public IEnumerable<ConsulRoute> Routes => [new("PUT", "/v1/txn", ExecuteAsync)];
+
+    private async Task ExecuteAsync(ConsulCall call)
+    {
+        var body = await call.ReadJsonAsync<TxnOperation[]>("Failed to parse body: ");
+        if (body.Length > MaxOperations)
+        {
+            throw ConsulException.TooLarge(
+                $"Transaction contains too many operations ({body.Length} > {MaxOperations})"
+            );
+        }
+
+        var isReadOnly = !body.Any(operation => operation.Content.IsWrite);
+        var (ops, errors) = Translate(body);
+        var reply = errors.Length > 0 ? new TxnReply(Results: null, errors) : await RunAsync(call, ops, isReadOnly);
+        var statusCode = reply.Errors is null ? StatusCodes.Status200OK : StatusCodes.Status409Conflict;
+        if (!isReadOnly)
+        {
+            await call.WriteJsonAsync(reply, statusCode);
+            return;
+        }
+
+        var status = store.Status;
+        var queryReply = new ReadOnlyTxnReply(reply.Results, reply.Errors)
+        {
+            KnownLeader = status.LeaderId != 0,
+            LastContact = (long)ConsulStore.GetStaleness(status, store.GetConsistency(call)).TotalNanoseconds,
+        };
+        await call.WriteJsonAsync(queryReply, statusCode);
+    }
+
+    private static (ImmutableArray<ConsulOp> Ops, TxnError[] Errors) Translate(TxnOperation[] body)
+    {
+        var ops = new List<ConsulOp>();
+        var errors = new List<TxnError>();
+        foreach (var (index, operation) in body.Index())
+        {
+            try
+            {
+                ops.Add(operation.Content.ToOp());
+            }
+            catch (ConsulException e) when (e.Status == StatusCodes.Status500InternalServerError)
+            {
+                // Consul reports errors after parsing as failed operations.
+                errors.Add(new TxnError(index, e.Message));
+            }
+        }
+
+        return ([.. ops], [.. errors]);
+    }
+
+    private async Task<TxnReply> RunAsync(ConsulCall call, ImmutableArray<ConsulOp> ops, bool isReadOnly)
+    {
+        var command = new CatalogTxnCommand(ops);
+        CatalogTxnResult result;
+        if (isReadOnly)
+        {
+            var state = await store.ReadAsync(call, store.GetConsistency(call));
+            result = command.Evaluate(state.View, state.Caller);
+        }
+        else
+        {
+            result = (CatalogTxnResult)await store.ExecuteAsync(call, command);
+        }
+
+        var errors = result.Failures.Select(failure => TxnError.From(ops[(int)failure.Op], failure)).ToArray();
+        return errors.Length > 0
+            ? new TxnReply(Results: null, errors)
+            : new TxnReply([.. result.Entries.Select(Describe)], Errors: null);
+    }
+
+    private TxnItem Describe(TxnEntry entry)
+    {
+        switch (entry)
+        {
+            case CatalogEntry(var created, var modified, CatalogNode node):
+                return new TxnItem(Node: NodeInfo.From(new(node, created, modified), options.Datacenter));
+            case CatalogEntry(var created, var modified, CatalogService service):
+                var described = NodeService.From(new(service, created, modified));
+                return new TxnItem(Service: described with { Tags = TagsOrNull(service) });
+            case CatalogEntry(var created, var modified, CatalogCheck check):
+                var owner = new CatalogView(store.View).Service(check.Node, check.ServiceId)?.Record;
+                return new TxnItem(Check: HealthCheck.From(new(check, created, modified), TagsOrNull(owner)));
+            default:
+                return new TxnItem(KV: new KvPair((ConsulEntry)entry));
+        }
+
+        static string[]? TagsOrNull(CatalogService? service) =>
+            service is { Tags.IsEmpty: false } ? [.. service.Tags] : null;
+    }
+}

@@ -1,0 +1,163 @@
+using System.Buffers;
+using System.Buffers.Text;
+using System.Globalization;
+using System.Net;
+using System.Text;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+using PaxosStore.Api.Consul.Filtering;
+using PaxosStore.Api.Consul.Json;
+using PaxosStore.Api.Consul.Model;
+
+namespace PaxosStore.Api.Consul.Http;
+
+/// <summary>One HTTP request and its response, read and written by Consul's rules.</summary>
+internal sealed partial class ConsulCall
+{
+    private const int MaxBodyBytes = 512 * 1024;
+    private const string DecodeError = "Request decode failed: ";
+
+    private readonly HttpContext _http;
+    private readonly ILookup<string, string> _parameters;
+
+    /// <exception cref="ConsulException">The target has an invalid percent escape.</exception>
+    internal ConsulCall(HttpContext http)
+    {
+        _http = http;
+        var target = http.Features.Get<IHttpRequestFeature>()!.RawTarget.Split('?', 2);
+        Path = RequestTarget.Unescape(target[0]);
+        RawQuery = target.Length > 1 ? target[1] : "";
+        _parameters = RequestTarget.ParseQuery(RawQuery);
+    }
+
+    internal string Method => _http.Request.Method;
+
+    /// <summary>The decoded path. Each character stands for one byte.</summary>
+    internal string Path { get; }
+
+    internal string RawQuery { get; }
+
+    /// <summary>The matched route, or null before routing.</summary>
+    internal ConsulRoute? Route { get; set; }
+
+    /// <summary>The part of the path after the route's prefix, such as a key or a service name.</summary>
+    internal byte[] ArgumentBytes => Encoding.Latin1.GetBytes(Path[Route!.Path.Length..]);
+
+    /// <inheritdoc cref="ArgumentBytes"/>
+    internal string Argument => Encoding.UTF8.GetString(ArgumentBytes);
+
+    internal IHeaderDictionary Headers => _http.Request.Headers;
+
+    internal IFeatureCollection Features => _http.Features;
+
+    internal IPAddress? RemoteAddress => _http.Connection.RemoteIpAddress;
+
+    internal CancellationToken Aborted => _http.RequestAborted;
+
+    /// <summary>The client's token, or an empty string.</summary>
+    internal string Token =>
+        Parameter("token").IfEmpty(Headers["X-Consul-Token"].ToString()).IfEmpty(Authorization("Bearer "));
+
+    /// <summary>An ACL token (a UUID), a user's token, a user's password, or else the anonymous token.</summary>
+    internal Credentials Credentials =>
+        Token switch
+        {
+            "" when BasicLogin() is { } login => new Credentials(Login: login),
+            "" or "anonymous" => new Credentials { Secret = "" },
+            var secret when ConsulIds.IsUuid(secret) => new Credentials { Secret = secret },
+            var token => new Credentials(token),
+        };
+
+    /// <summary>
+    /// Whether a web page may have caused the request. Over plain HTTP, a page can suppress all of these headers except
+    /// the user agent.
+    /// </summary>
+    internal bool IsFromBrowser =>
+        Headers.UserAgent.ToString().StartsWith("Mozilla/", StringComparison.Ordinal)
+        || Array.Exists(["Origin", "Referer", "Sec-Fetch-Site"], Headers.ContainsKey);
+
+    internal string RequireArgument(string missingMessage) =>
+        Argument is { Length: > 0 } argument ? argument : throw ConsulException.BadRequest(missingMessage);
+
+    /// <summary>Whether a parameter is present. Most of Consul's flags ignore their value.</summary>
+    internal bool Has(string name) => _parameters.Contains(name);
+
+    /// <summary>Returns the first value of a parameter, or an empty string.</summary>
+    internal string Parameter(string name) => _parameters[name].FirstOrDefault("");
+
+    internal IEnumerable<string> Parameters(string name) => _parameters[name];
+
+    /// <summary>Whether a parameter that narrows a list is missing or names one of the item's values.</summary>
+    internal bool Selects(string name, IEnumerable<string> values) =>
+        Parameter(name).Length == 0 || values.Contains(Parameter(name), StringComparer.OrdinalIgnoreCase);
+
+    /// <summary>Reads a Boolean parameter. Its name alone means true.</summary>
+    internal bool Boolean(string name) =>
+        Has(name)
+        && (
+            GoSyntax.ParseBool(Parameter(name).IfEmpty("true"))
+            ?? throw ConsulException.BadRequest($"Invalid value for ?{name}")
+        );
+
+    /// <summary>Reads a numeric parameter. Returns 0 if it is missing, and null if it is invalid.</summary>
+    internal ulong? Number(string name) =>
+        ulong.TryParse(Parameter(name).IfEmpty("0"), NumberStyles.None, CultureInfo.InvariantCulture, out var number)
+            ? number
+            : null;
+
+    /// <summary>Reads a duration parameter. Returns zero if it is missing, and null if it is invalid.</summary>
+    internal TimeSpan? Duration(string name) => Durations.Parse(Parameter(name).IfEmpty("0"));
+
+    /// <summary>Compiles <c>?filter=</c> for items of the given type.</summary>
+    internal Func<T, bool> Filter<T>() => FilterParser.Parse(Parameter("filter"), ConsulJson.Contract<T>());
+
+    internal async ValueTask<byte[]> ReadBodyAsync(int maxBytes = MaxBodyBytes)
+    {
+        CheckSize(_http.Request.ContentLength ?? 0);
+        using var body = new MemoryStream();
+        using var buffer = MemoryPool<byte>.Shared.Rent(16 * 1024);
+        int read;
+        while ((read = await _http.Request.Body.ReadAsync(buffer.Memory, Aborted)) > 0)
+        {
+            CheckSize(body.Length + read);
+            body.Write(buffer.Memory.Span[..read]);
+        }
+
+        return body.ToArray();
+
+        void CheckSize(long size)
+        {
+            if (size > maxBytes)
+            {
+                throw ConsulException.TooLarge($"Request body({size} bytes) too large, max size: {maxBytes} bytes.");
+            }
+        }
+    }
+
+    internal async ValueTask<T> ReadJsonAsync<T>(string errorPrefix = DecodeError)
+        where T : class =>
+        await ReadOptionalJsonAsync<T>(errorPrefix) ?? throw ConsulException.BadRequest(errorPrefix + "EOF");
+
+    /// <summary>Returns null if the body is empty or the JSON value null.</summary>
+    internal async ValueTask<T?> ReadOptionalJsonAsync<T>(string errorPrefix = DecodeError)
+        where T : class
+    {
+        var body = await ReadBodyAsync();
+        var json = body.AsSpan().Trim(" \t\r\n"u8);
+        var isEmpty = json.IsEmpty || json.SequenceEqual("null"u8);
+        return isEmpty ? null : RequestDecoder.Decode(json, ConsulJson.Contract<T>(), errorPrefix);
+    }
+
+    private string Authorization(string prefix)
+    {
+        var header = Headers.Authorization.ToString();
+        return header.StartsWith(prefix, StringComparison.Ordinal) ? header[prefix.Length..] : "";
+    }
+
+    private Login? BasicLogin()
+    {
+        var encoded = Authorization("Basic ");
+        var decoded = Base64.IsValid(encoded) ? Encoding.UTF8.GetString(Convert.FromBase64String(encoded)) : "";
+        return decoded.Split(':', 2) is [var user, var password] ? new Login(user, password) : null;
+    }
+}

@@ -1,0 +1,162 @@
+using System.Diagnostics;
+using System.Diagnostics.Metrics;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Api.Consul.Http;
+
+/// <summary>Dispatches requests to their routes and turns exceptions into Consul's error responses.</summary>
+internal sealed class ConsulRouter(
+    IEnumerable<IConsulEndpoint> endpoints,
+    ConsulOptions options,
+    IMeterFactory meters,
+    ILogger<ConsulRouter> logger
+)
+{
+    private const string PlainText = "text/plain; charset=utf-8";
+
+    // The first route for a path and a method wins.
+    private readonly ILookup<string, ConsulRoute> _routes = endpoints
+        .SelectMany(endpoint => endpoint.Routes)
+        .DistinctBy(route => (route.Path, route.Method))
+        .ToLookup(route => route.Path);
+
+    private readonly Counter<long> _requests = meters
+        .CreateApiMeter()
+        .CreateCounter<long>(
+            "paxosstore_consul_requests_total",
+            description: "Completed requests of the Consul API, by route and status."
+        );
+
+    internal async Task ServeAsync(HttpContext http)
+    {
+        using var activity = ApiDiagnostics.StartRequest("consul", "unknown route", http);
+        ConsulCall? call = null;
+        try
+        {
+            call = new ConsulCall(http);
+            await DispatchAsync(call);
+        }
+        catch (ConsulException e)
+        {
+            await WriteErrorAsync(http.Response, e);
+        }
+        catch (KvException e)
+        {
+            await WriteErrorAsync(http.Response, ConsulException.From(e));
+        }
+        catch (OperationCanceledException) when (http.RequestAborted.IsCancellationRequested)
+        {
+            // The client has disconnected.
+        }
+        catch (Exception e) when (e is ConnectionResetException || e.InnerException is ConnectionAbortedException)
+        {
+            // The client disconnected while it sent the body. RequestAborted reports that only later.
+            http.Abort();
+        }
+        catch (Exception e) when (e is not IOException)
+        {
+            logger.ConsulRequestFailed(e, http.Request.Method, call?.Path ?? "");
+            await WriteErrorAsync(http.Response, ConsulException.ServerError("internal error"));
+        }
+
+        // Counting only known routes keeps the number of labels bounded.
+        if (call?.Route is { } route)
+        {
+            var name = $"{route.Method} {route.Path}";
+            var status = http.Response.StatusCode;
+            _requests.Add(1, new("route", name), new("code", status));
+            activity?.DisplayName = name;
+            activity?.SetTag("http.response.status_code", status);
+            activity?.SetStatus(status >= 500 ? ActivityStatusCode.Error : ActivityStatusCode.Unset);
+        }
+    }
+
+    private Task DispatchAsync(ConsulCall call)
+    {
+        if (call.Path.Any(c => char.IsAscii(c) && char.IsControl(c)))
+        {
+            throw ConsulException.BadRequest("");
+        }
+
+        var cleanPath = RequestTarget.CleanPath(call.Path);
+        if (cleanPath != call.Path)
+        {
+            return call.RedirectAsync(cleanPath);
+        }
+
+        var routes = FindRoutes(call.Path) ?? throw ConsulException.NotFound("");
+        call.Route = routes.FirstOrDefault(route => route.Accepts(call));
+        if (call.Route is not null)
+        {
+            RequireLocalScope(call);
+            return call.Route.Handler(call);
+        }
+
+        call.SetHeader("Allow", "OPTIONS," + string.Join(',', routes.Select(route => route.Method)));
+        return call.Method == HttpMethods.Options
+            ? call.WriteEmptyAsync()
+            : call.WriteTextAsync(
+                $"method {call.Method} not allowed",
+                PlainText,
+                StatusCodes.Status405MethodNotAllowed
+            );
+    }
+
+    /// <summary>Finds the routes of the exact path, or else those of its longest prefix.</summary>
+    private IEnumerable<ConsulRoute>? FindRoutes(string path)
+    {
+        while (path.Length > 1)
+        {
+            if (_routes.Contains(path))
+            {
+                return _routes[path];
+            }
+
+            path = path[..(path.LastIndexOf('/', path.Length - 2) + 1)];
+        }
+
+        return null;
+    }
+
+    /// <summary>Rejects requests for other datacenters, namespaces, partitions and peers.</summary>
+    private void RequireLocalScope(ConsulCall call)
+    {
+        // An agent ignores the datacenter in requests about itself.
+        if (!call.Path.StartsWith("/v1/agent/", StringComparison.Ordinal))
+        {
+            options.RequireLocalDatacenter(call.Parameter("dc").IfEmpty(call.Parameter("datacenter")));
+        }
+
+        RequireDefault("ns", call.Headers["X-Consul-Namespace"], "Namespaces are a Consul Enterprise feature");
+        RequireDefault("partition", call.Headers["X-Consul-Partition"], "Partitions are a Consul Enterprise feature");
+        RequireDefault("sameness-group", header: null, "Sameness groups are a Consul Enterprise feature");
+        RequireDefault("peer", header: null, "Cluster peering is not supported by PaxosStore");
+
+        void RequireDefault(string parameter, string? header, string reason)
+        {
+            if (call.Parameter(parameter).IfEmpty(header ?? "") is not ("" or "default"))
+            {
+                throw ConsulException.BadRequest($"Bad request: Invalid query parameter: \"{parameter}\" - {reason}");
+            }
+        }
+    }
+
+    private static async Task WriteErrorAsync(HttpResponse response, ConsulException error)
+    {
+        if (response.HasStarted)
+        {
+            return;
+        }
+
+        response.Clear();
+        response.StatusCode = error.Status;
+        if (error.Message.Length > 0)
+        {
+            response.ContentType = PlainText;
+            await response.WriteAsync(error.Message);
+        }
+    }
+}

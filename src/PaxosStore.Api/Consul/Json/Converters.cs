@@ -1,0 +1,86 @@
+using System.Collections.Concurrent;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+
+namespace PaxosStore.Api.Consul.Json;
+
+/// <summary>Maps enum members to Consul's names: <c>GetTree</c> is "get-tree", and <c>None</c> is empty.</summary>
+internal static class EnumNames
+{
+    private static readonly ConcurrentDictionary<Enum, string> Names = new();
+
+    internal static string Format(Enum value) =>
+        Names.GetOrAdd(value, static key =>
+            key.ToString() == "None" ? "" : JsonNamingPolicy.KebabCaseLower.ConvertName(key.ToString())
+        );
+
+    /// <summary>Returns null if no member has the name.</summary>
+    internal static T? Parse<T>(string name)
+        where T : struct, Enum => Enum.GetValues<T>().Where(value => Format(value) == name).Cast<T?>().FirstOrDefault();
+}
+
+/// <summary>Converts an enum by its <see cref="EnumNames"/>.</summary>
+internal sealed class EnumNameConverter<T> : JsonConverter<T>
+    where T : struct, Enum
+{
+    public override T Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
+    {
+        var name = reader.GetString()!;
+        var expected = Enum.GetValues<T>().Select(value => $"'{EnumNames.Format(value)}'");
+        return EnumNames.Parse<T>(name)
+            ?? throw new FormatException($"'{name}' is not one of {string.Join(", ", expected)}");
+    }
+
+    public override void Write(Utf8JsonWriter writer, T value, JsonSerializerOptions options) =>
+        writer.WriteStringValue(EnumNames.Format(value));
+}
+
+/// <summary>Reads a Go duration such as "1m30s" or a number of nanoseconds, and writes the former.</summary>
+internal class DurationConverter : JsonConverter<TimeSpan>
+{
+    public override TimeSpan Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
+    {
+        if (reader.TokenType == JsonTokenType.Number)
+        {
+            return new TimeSpan(reader.GetInt64() / TimeSpan.NanosecondsPerTick);
+        }
+
+        var text = reader.GetString()!;
+        return Durations.Parse(text) ?? throw new FormatException($"time: invalid duration \"{text}\"");
+    }
+
+    public override void Write(Utf8JsonWriter writer, TimeSpan value, JsonSerializerOptions options) =>
+        writer.WriteStringValue(Durations.Format(value));
+}
+
+/// <summary>Converts a session's lock delay. Consul reads small numbers as seconds and writes nanoseconds.</summary>
+internal sealed class LockDelayConverter : DurationConverter
+{
+    private const int MinNanoseconds = 1000;
+
+    public override TimeSpan Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
+    {
+        if (reader.TokenType != JsonTokenType.Number)
+        {
+            return base.Read(ref reader, typeToConvert, options);
+        }
+
+        var number = Math.Max(reader.GetDouble(), 0);
+        return number < MinNanoseconds
+            ? TimeSpan.FromSeconds(number)
+            : new TimeSpan((long)(number / TimeSpan.NanosecondsPerTick));
+    }
+
+    public override void Write(Utf8JsonWriter writer, TimeSpan value, JsonSerializerOptions options) =>
+        writer.WriteNumberValue(value.Ticks * TimeSpan.NanosecondsPerTick);
+}
+
+/// <summary>Keeps a duration as the client wrote it. A number counts nanoseconds.</summary>
+internal sealed class DurationTextConverter : JsonConverter<string>
+{
+    public override string? Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+        reader.TokenType == JsonTokenType.Number ? $"{reader.GetDecimal()}ns" : reader.GetString();
+
+    public override void Write(Utf8JsonWriter writer, string value, JsonSerializerOptions options) =>
+        writer.WriteStringValue(value);
+}

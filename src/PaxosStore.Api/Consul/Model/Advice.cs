@@ -1,0 +1,9 @@
+namespace PaxosStore.Api.Consul.Model;
+
+/// <summary>The next steps that errors about unsupported fields suggest.</summary>
+internal static class Advice
+{
+    internal const string NoMesh = "there is no service mesh, so register the service without Kind, Proxy and Connect";
+    internal const string NoPeering = "there is only one datacenter, so remove the field";
+    internal const string OnePort = "register one service for each Address and Port";
+}

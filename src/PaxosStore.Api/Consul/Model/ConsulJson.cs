@@ -1,0 +1,96 @@
+using System.Collections;
+using System.Reflection;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+using PaxosStore.Api.Consul.Json;
+using PaxosStore.Kv.Catalog;
+
+namespace PaxosStore.Api.Consul.Model;
+
+/// <summary>
+/// The JSON contracts of the model. Properties have Consul's spelling and order. A request can set only the properties
+/// that have a setter; the generator would drop the default values of init-only properties.
+/// </summary>
+[JsonSourceGenerationOptions(GenerationMode = JsonSourceGenerationMode.Metadata)]
+[JsonSerializable(typeof(AgentMember[]))]
+[JsonSerializable(typeof(AgentMetrics))]
+[JsonSerializable(typeof(AgentSelf))]
+[JsonSerializable(typeof(AgentServiceHealth[]))]
+[JsonSerializable(typeof(AgentVersion))]
+[JsonSerializable(typeof(BootstrapRequest))]
+[JsonSerializable(typeof(CatalogDeregistration))]
+[JsonSerializable(typeof(CatalogRegistration))]
+[JsonSerializable(typeof(CheckUpdate))]
+[JsonSerializable(typeof(ClusterHealth))]
+[JsonSerializable(typeof(CreatedId))]
+[JsonSerializable(typeof(DatacenterCoordinates[]))]
+[JsonSerializable(typeof(Dictionary<string, AgentService>))]
+[JsonSerializable(typeof(Dictionary<string, HealthCheck>))]
+[JsonSerializable(typeof(Dictionary<string, string[]>))]
+[JsonSerializable(typeof(KvPair[]))]
+[JsonSerializable(typeof(NodeInfo[]))]
+[JsonSerializable(typeof(NodeServiceList))]
+[JsonSerializable(typeof(NodeServiceMap))]
+[JsonSerializable(typeof(NodeSummary[]))]
+[JsonSerializable(typeof(PolicyInfo))]
+[JsonSerializable(typeof(PolicyListItem[]))]
+[JsonSerializable(typeof(RaftConfiguration))]
+[JsonSerializable(typeof(ReadOnlyTxnReply))]
+[JsonSerializable(typeof(ServiceEntry[]))]
+[JsonSerializable(typeof(ServiceInstance[]))]
+[JsonSerializable(typeof(ServiceRegistration))]
+[JsonSerializable(typeof(ServiceSummary[]))]
+[JsonSerializable(typeof(SessionInfo[]))]
+[JsonSerializable(typeof(SnapshotMetadata))]
+[JsonSerializable(typeof(TokenInfo[]))]
+[JsonSerializable(typeof(TxnOperation[]))]
+[JsonSerializable(typeof(TxnReply))]
+[JsonSerializable(typeof(UserEvent[]))]
+internal sealed partial class ConsulJsonContext : JsonSerializerContext;
+
+/// <summary>Provides the contracts that replies, requests and filters share.</summary>
+internal static class ConsulJson
+{
+    private static readonly JsonSerializerOptions Options = CreateOptions();
+
+    internal static JsonTypeInfo<T> Contract<T>() => (JsonTypeInfo<T>)Options.GetTypeInfo(typeof(T));
+
+    internal static byte[] Serialize<T>(T value) => JsonSerializer.SerializeToUtf8Bytes(value, Contract<T>());
+
+    private static JsonSerializerOptions CreateOptions()
+    {
+        var options = new JsonSerializerOptions
+        {
+            TypeInfoResolver = ConsulJsonContext.Default.WithAddedModifier(ApplyOmitEmpty),
+            Converters =
+            {
+                new DurationConverter(),
+                new EnumNameConverter<CheckStatus>(),
+                new EnumNameConverter<CheckKind>(),
+                new EnumNameConverter<AggregatedStatus>(),
+            },
+        };
+        options.MakeReadOnly();
+        return options;
+    }
+
+    private static void ApplyOmitEmpty(JsonTypeInfo type)
+    {
+        foreach (var property in type.Properties)
+        {
+            if (IsMarked(type.Type) || IsMarked(property.AttributeProvider))
+            {
+                // As with a pointer in Go, only null is empty for a nullable value type.
+                var keepsZero = Nullable.GetUnderlyingType(property.PropertyType) is not null;
+                property.ShouldSerialize = (_, value) => keepsZero ? value is not null : !IsEmpty(value);
+            }
+        }
+
+        static bool IsMarked(ICustomAttributeProvider? member) =>
+            member?.IsDefined(typeof(OmitEmptyAttribute), inherit: false) == true;
+
+        static bool IsEmpty(object? value) =>
+            value is null or "" or false or 0L or TimeSpan { Ticks: 0 } or ICollection { Count: 0 };
+    }
+}

@@ -1,0 +1,82 @@
+using PaxosStore.Api.Consul.Json;
+using PaxosStore.Kv.Catalog;
+
+namespace PaxosStore.Api.Consul.Model;
+
+/// <summary>A health check with its current status.</summary>
+[IgnoredFields("Type", "Interval", "Timeout", "ExposedPort")]
+[UnsupportedFields(Advice.NoPeering, "PeerName")]
+internal record HealthCheck : Indexed
+{
+    public string Node { get; set; } = "";
+    public string CheckID { get; set; } = "";
+    public string Name { get; set; } = "";
+    public CheckStatus Status { get; set; } = CheckStatus.Critical;
+    public string Notes { get; set; } = "";
+    public string Output { get; set; } = "";
+    public string ServiceID { get; set; } = "";
+    public string ServiceName { get; set; } = "";
+    public IReadOnlyList<string>? ServiceTags { get; set; }
+    public CheckKind Type { get; internal init; }
+
+    [NotFilterable]
+    public CheckDefinition Definition { get; set; } = CheckDefinition.Empty;
+
+    internal static HealthCheck From(Recorded<CatalogCheck> recorded, IReadOnlyList<string>? serviceTags)
+    {
+        // Consul shows the definition only of checks that were registered through the catalog.
+        var check = recorded.Record;
+        var isExternal = check.Kind == CheckKind.None;
+        var definition = isExternal ? CheckDefinition.Parse(check.Definition) : CheckDefinition.Empty;
+        var isRunnable = definition.Interval != TimeSpan.Zero || definition.Kind == CheckKind.Alias;
+        return new HealthCheck
+        {
+            Node = check.Node,
+            CheckID = check.Id,
+            Name = check.Name,
+            Status = check.Status,
+            Notes = check.Notes,
+            Output = check.Output,
+            ServiceID = check.ServiceId,
+            ServiceName = check.ServiceName,
+            ServiceTags = serviceTags,
+            Type = isRunnable ? definition.Kind : check.Kind,
+            Definition = definition,
+            CreateIndex = recorded.CreateRevision,
+            ModifyIndex = recorded.ModRevision,
+        };
+    }
+
+    /// <summary>Converts a check that a client writes to the catalog. No server runs it.</summary>
+    internal CatalogCheck ToRecord(string node)
+    {
+        if (Node.Length > 0 && !ConsulNames.AreEqual(Node, node))
+        {
+            throw ConsulException.ServerError($"check node \"{Node}\" does not match node \"{node}\"");
+        }
+
+        var id = CheckID.IfEmpty(Name);
+        if (id.Length == 0)
+        {
+            throw ConsulException.ServerError(
+                $"failed inserting check: give it a CheckID or a Name, on node \"{node}\""
+            );
+        }
+
+        return new CatalogCheck(node, id, Name)
+        {
+            ServiceId = ServiceID,
+            Status = Status,
+            Notes = Notes,
+            Output = Output,
+            Definition = Definition.ToStored(),
+        };
+    }
+}
+
+/// <summary>The body of <c>/v1/agent/check/update/</c>.</summary>
+internal sealed record CheckUpdate
+{
+    public string Status { get; set; } = "";
+    public string Output { get; set; } = "";
+}

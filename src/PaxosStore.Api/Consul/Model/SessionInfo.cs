@@ -1,0 +1,93 @@
+using System.Text.Json.Serialization;
+using PaxosStore.Api.Consul.Json;
+using PaxosStore.Kv.Catalog;
+
+namespace PaxosStore.Api.Consul.Model;
+
+/// <summary>A session. Consul accepts unknown fields in this request.</summary>
+[IgnoredFields(IgnoredFieldsAttribute.Any)]
+internal sealed record SessionInfo : Indexed
+{
+    internal static readonly TimeSpan MinTtl = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan MaxTtl = TimeSpan.FromHours(24);
+    private static readonly TimeSpan MaxLockDelay = TimeSpan.FromSeconds(60);
+
+    public string ID { get; set; } = "";
+    public string Name { get; set; } = "";
+    public string Node { get; set; } = "";
+
+    [JsonConverter(typeof(LockDelayConverter))]
+    public TimeSpan LockDelay { get; set; } = TimeSpan.FromSeconds(15);
+    public string Behavior { get; set; } = "release";
+
+    [JsonConverter(typeof(DurationTextConverter))]
+    public string TTL { get; set; } = "";
+    public string[]? NodeChecks { get; set; }
+    public SessionServiceCheck[]? ServiceChecks { get; set; }
+
+    /// <summary>The older name of <see cref="NodeChecks"/>.</summary>
+    [OmitEmpty]
+    public string[]? Checks { get; set; }
+
+    internal static SessionInfo From(Recorded<CatalogSession> recorded)
+    {
+        var session = recorded.Record;
+        var serviceChecks = session.ServiceChecks.Select(id => new SessionServiceCheck { ID = id }).ToArray();
+        return new SessionInfo
+        {
+            ID = ConsulIds.FormatSession(session.Id),
+            Name = session.Name,
+            Node = session.Node,
+            LockDelay = session.LockDelay,
+            Behavior = session.DeletesKeys ? "delete" : "release",
+            TTL = session.Ttl,
+            NodeChecks = [.. session.NodeChecks],
+            ServiceChecks = serviceChecks.Length > 0 ? serviceChecks : null,
+            CreateIndex = recorded.CreateRevision,
+            ModifyIndex = recorded.ModRevision,
+        };
+    }
+
+    internal CatalogSession ToRecord()
+    {
+        if (Behavior is not ("release" or "delete"))
+        {
+            throw ConsulException.ServerError($"Invalid Behavior setting '{Behavior}'");
+        }
+
+        // As in Consul, a session lasts twice its TTL. Some clients halve their value to compensate.
+        var lifetime = 2 * ParseTtl();
+        var usesDefaultChecks = NodeChecks is null && Checks is null;
+        return new CatalogSession(
+            Id: 0,
+            Name: Name,
+            Node: Node,
+            LockDelay: new TimeSpan(Math.Clamp(LockDelay.Ticks, 0, MaxLockDelay.Ticks)),
+            DeletesKeys: Behavior == "delete",
+            Ttl: TTL,
+            Lifetime: lifetime,
+            NodeChecks: usesDefaultChecks ? [CatalogCheck.NodeAlive] : [.. (NodeChecks ?? []).Union(Checks ?? [])],
+            ServiceChecks: [.. (ServiceChecks ?? []).Select(check => check.ID)]
+        );
+    }
+
+    private TimeSpan ParseTtl()
+    {
+        var ttl = Durations.Parse(TTL.IfEmpty("0"))
+            ?? throw ConsulException.ServerError($"Session TTL '{TTL}' invalid: time: invalid duration \"{TTL}\"");
+        if (ttl != TimeSpan.Zero && (ttl < MinTtl || ttl > MaxTtl))
+        {
+            var nanoseconds = ttl.Ticks * TimeSpan.NanosecondsPerTick;
+            throw ConsulException.ServerError($"Invalid Session TTL '{nanoseconds}', must be between [10s=24h0m0s]");
+        }
+
+        return ttl;
+    }
+}
+
+/// <summary>A service check that ends a session when it turns critical.</summary>
+internal sealed record SessionServiceCheck
+{
+    public string ID { get; set; } = "";
+    public string Namespace { get; } = "";
+}

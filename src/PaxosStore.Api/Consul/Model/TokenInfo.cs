@@ -1,0 +1,52 @@
+using PaxosStore.Api.Consul.Json;
+
+namespace PaxosStore.Api.Consul.Model;
+
+/// <summary>An ACL token.</summary>
+[UnsupportedFields(
+    "give the token a policy",
+    "Rules",
+    "AuthMethod",
+    "TemplatedPolicies",
+    "ServiceIdentities",
+    "NodeIdentities"
+)]
+internal sealed record TokenInfo : Indexed
+{
+    /// <summary>Repeats the secret in the reply to a bootstrap, for legacy clients.</summary>
+    [OmitEmpty]
+    public string ID { get; set; } = "";
+    public string AccessorID { get; set; } = "";
+
+    [OmitEmpty]
+    public string SecretID { get; set; } = "";
+    public string Description { get; set; } = "";
+
+    [OmitEmpty]
+    public AclLink[] Policies { get; set; } = [];
+
+    [OmitEmpty]
+    public AclLink[] Roles { get; set; } = [];
+    public bool Local { get; set; }
+
+    [OmitEmpty]
+    public TimeSpan ExpirationTTL { get; set; }
+
+    [OmitEmpty]
+    public DateTime? ExpirationTime { get; set; }
+    public DateTime CreateTime { get; set; }
+    public byte[] Hash { get; set; } = [];
+}
+
+/// <summary>Refers to a policy or a role. A request gives the ID or the name.</summary>
+internal sealed record AclLink
+{
+    public string ID { get; set; } = "";
+    public string Name { get; set; } = "";
+}
+
+/// <summary>The optional body of <c>/v1/acl/bootstrap</c>.</summary>
+internal sealed record BootstrapRequest
+{
+    public string BootstrapSecret { get; set; } = "";
+}

@@ -1,0 +1,102 @@
+using System.Text;
+using PaxosStore.Api.Consul.Json;
+using PaxosStore.Kv.Catalog;
+
+namespace PaxosStore.Api.Consul.Model;
+
+/// <summary>One operation of a transaction. A client sets exactly one property.</summary>
+[UnsupportedFields("use /v1/session/destroy", "Session")]
+internal sealed record TxnOperation
+{
+    public KvOperation? KV { get; set; }
+    public NodeOperation? Node { get; set; }
+    public ServiceOperation? Service { get; set; }
+    public CheckOperation? Check { get; set; }
+
+    internal VerbOperation Content =>
+        KV
+        ?? Node
+        ?? Service
+        ?? (VerbOperation?)Check
+        ?? throw ConsulException.BadRequest(
+            "Failed to parse body: an operation on KV, Node, Service or Check is expected"
+        );
+}
+
+/// <summary>The common part of all operations.</summary>
+internal abstract record VerbOperation
+{
+    /// <summary>A string, because an unknown verb fails only its operation, not the decoding of the request.</summary>
+    public string Verb { get; set; } = "";
+
+    internal virtual bool IsWrite => KnownVerb != ConsulVerb.Get;
+
+    protected ConsulVerb? KnownVerb => EnumNames.Parse<ConsulVerb>(Verb);
+
+    internal abstract ConsulOp ToOp();
+
+    protected ConsulVerb ParseCatalogVerb(string kind) =>
+        KnownVerb is ConsulVerb.Set or ConsulVerb.Cas or ConsulVerb.Get or ConsulVerb.Delete or ConsulVerb.DeleteCas
+            ? KnownVerb.Value
+            : throw ConsulException.ServerError($"unknown {kind} verb \"{Verb}\"");
+}
+
+internal sealed record KvOperation : VerbOperation
+{
+    public string Key { get; set; } = "";
+    public byte[] Value { get; set; } = [];
+    public ulong Flags { get; set; }
+    public ulong Index { get; set; }
+    public string Session { get; set; } = "";
+
+    internal override bool IsWrite => KnownVerb is < ConsulVerb.Get or > ConsulVerb.CheckNotExists;
+
+    internal override ConsulOp ToOp()
+    {
+        var verb = KnownVerb ?? throw ConsulException.ServerError($"unknown KV verb \"{Verb}\"");
+        if (Key.Length == 0 && verb != ConsulVerb.DeleteTree)
+        {
+            throw ConsulException.ServerError("Must provide key");
+        }
+
+        if (Session.Length == 0 && verb is ConsulVerb.Lock or ConsulVerb.Unlock)
+        {
+            throw ConsulException.ServerError("missing session");
+        }
+
+        return new ConsulKvOp(verb, Encoding.UTF8.GetBytes(Key), Value)
+        {
+            Flags = Flags,
+            Index = (long)Index,
+            Session = Session.Length > 0 ? ConsulIds.ParseSession(Session) : 0,
+        };
+    }
+}
+
+internal sealed record NodeOperation : VerbOperation
+{
+    public NodeInfo Node { get; set; } = new();
+
+    internal override ConsulOp ToOp() => new CatalogOp(ParseCatalogVerb("Node"), Node.ModifyIndex, Node.ToRecord());
+}
+
+internal sealed record ServiceOperation : VerbOperation
+{
+    public string Node { get; set; } = "";
+    public NodeService Service { get; set; } = new();
+
+    internal override ConsulOp ToOp()
+    {
+        var verb = ParseCatalogVerb("Service");
+        var service = Service.ToRecord(Node, requiresName: verb is ConsulVerb.Set or ConsulVerb.Cas);
+        return new CatalogOp(verb, Service.ModifyIndex, service);
+    }
+}
+
+internal sealed record CheckOperation : VerbOperation
+{
+    public HealthCheck Check { get; set; } = new();
+
+    internal override ConsulOp ToOp() =>
+        new CatalogOp(ParseCatalogVerb("Check"), Check.ModifyIndex, Check.ToRecord(Check.Node));
+}

@@ -1,0 +1,80 @@
+using System.Text;
+using System.Text.Json.Serialization;
+using PaxosStore.Api.Consul.Json;
+using PaxosStore.Kv.Catalog;
+
+namespace PaxosStore.Api.Consul.Model;
+
+/// <summary>The reply to a transaction: either all results or all errors.</summary>
+internal record TxnReply(
+    [property: JsonPropertyOrder(-1)] TxnItem[]? Results,
+    [property: JsonPropertyOrder(-1)] TxnError[]? Errors
+);
+
+/// <summary>The reply to a read-only transaction, which adds the metadata of a query.</summary>
+internal sealed record ReadOnlyTxnReply(TxnItem[]? Results, TxnError[]? Errors) : TxnReply(Results, Errors)
+{
+    public long Index { get; }
+    public long LastContact { get; init; }
+    public bool KnownLeader { get; init; }
+    public string ConsistencyLevel { get; } = "";
+}
+
+/// <summary>One result of a transaction.</summary>
+[OmitEmpty]
+internal sealed record TxnItem(
+    KvPair? KV = null,
+    NodeInfo? Node = null,
+    NodeService? Service = null,
+    HealthCheck? Check = null
+);
+
+/// <summary>A failed operation. Clients compare the text with Consul's.</summary>
+internal sealed record TxnError(long OpIndex, string What)
+{
+    internal static TxnError From(ConsulOp op, ConsulFailure failure) =>
+        new(failure.Op, op is ConsulKvOp keyOp ? Describe(keyOp, failure) : Describe((CatalogOp)op, failure));
+
+    private static string Describe(CatalogOp op, ConsulFailure failure)
+    {
+        var action = op.Verb == ConsulVerb.Cas ? "set" : "delete";
+        var item = op.Item switch
+        {
+            CatalogService service => $"service \"{service.Id}\" on node \"{service.Node}\"",
+            CatalogCheck check => $"check \"{check.Id}\" on node \"{check.Node}\"",
+            var node => $"node \"{((CatalogNode)node).Name}\"",
+        };
+        return failure.Error switch
+        {
+            ConsulError.PermissionDenied => "Permission denied",
+            ConsulError.NodeMissing => "Missing node registration",
+            ConsulError.ServiceMissing => "Missing service registration",
+            ConsulError.StaleIndex => $"failed to {action} {item}, index is stale",
+            _ => $"{item} doesn't exist",
+        };
+    }
+
+    private static string Describe(ConsulKvOp op, ConsulFailure failure)
+    {
+        var key = $"key \"{Encoding.UTF8.GetString(op.Key.Span)}\"";
+        var session = ConsulIds.FormatSession(op.Session);
+        var holder = ConsulIds.FormatSession(failure.Found);
+        return (failure.Error, op.Verb) switch
+        {
+            (ConsulError.PermissionDenied, _) => "Permission denied",
+            (ConsulError.KeyMissing, ConsulVerb.CheckIndex) => $"failed to check index, {key} doesn't exist",
+            (ConsulError.KeyMissing, ConsulVerb.CheckSession) => $"failed to check session, {key} doesn't exist",
+            (ConsulError.KeyMissing, _) => $"{key} doesn't exist",
+            (ConsulError.KeyExists, _) => $"{key} exists",
+            (ConsulError.StaleIndex, ConsulVerb.CheckIndex) =>
+                $"failed index check for {key}, current modify index {failure.Found} != {op.Index}",
+            (ConsulError.StaleIndex, ConsulVerb.DeleteCas) => $"failed to delete {key}, index is stale",
+            (ConsulError.StaleIndex, _) => $"failed to set {key}, index is stale",
+            (ConsulError.OtherSession, _) =>
+                $"failed session check for {key}, current session \"{holder}\" != \"{session}\"",
+            (ConsulError.LockHeld, _) => $"failed to lock {key}, lock is already held",
+            (ConsulError.NotHolder, _) => $"failed to unlock {key}, lock isn't held, or is held by another session",
+            _ => $"invalid session \"{session}\"",
+        };
+    }
+}

@@ -1,0 +1,96 @@
+using System.Collections.Immutable;
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Api.Consul.State;
+
+/// <summary>A client's node, with the services and checks that an agent on it would manage.</summary>
+internal sealed class ClientNode(CatalogNode node, ConsulCatalog catalog, Func<KvCommand, ValueTask<KvResult>> execute)
+{
+    internal string Name => node.Name;
+
+    internal ConsulCatalog Catalog => catalog;
+
+    internal IEnumerable<CatalogService> Services =>
+        catalog.Records.ServicesOf(Name).Where(catalog.CanRead).Select(service => service.Record);
+
+    /// <summary>The checks of the node and its services. An agent shows them without indexes.</summary>
+    internal IEnumerable<HealthCheck> Checks =>
+        catalog
+            .Records.ChecksOf(Name)
+            .Where(catalog.CanRead)
+            .Select(check => catalog.Describe(check with { CreateRevision = 0, ModRevision = 0 }));
+
+    /// <exception cref="KvException">The client lacks the permission for the service.</exception>
+    internal CatalogService? FindService(string id, Access access = Access.Read)
+    {
+        var service = catalog.Records.Service(Name, id)?.Record;
+        if (service is not null)
+        {
+            catalog.Demand(AclResource.Service, service.Name, access);
+        }
+
+        return service;
+    }
+
+    internal CatalogCheck? FindCheck(string id) => catalog.Records.Check(Name, id)?.Record;
+
+    /// <summary>Registers a service and checks in one command, together with the node if it is new.</summary>
+    internal ValueTask<KvResult> RegisterAsync(
+        CatalogService? service,
+        ImmutableArray<CatalogCheck> checks,
+        bool replacesChecks = false
+    ) => execute(new CatalogRegisterCommand(node, KeepsNode: true, service, checks, KeepsStatus: true, replacesChecks));
+
+    /// <summary>Removes a service. Unlike in the catalog, write access to the node is not enough.</summary>
+    internal ValueTask<KvResult> RemoveServiceAsync(string id)
+    {
+        if (FindService(id, Access.Write) is null)
+        {
+            RejectIfOnOtherNode("service", id, other =>
+                catalog.Records.Service(other, id) is { } found && catalog.CanRead(found)
+            );
+        }
+
+        return execute(new CatalogDeregisterCommand(Name, ServiceId: id, CheckId: ""));
+    }
+
+    /// <summary>Removes a check. A service check needs write access to its service.</summary>
+    internal ValueTask<KvResult> RemoveCheckAsync(string id)
+    {
+        var check = FindCheck(id);
+        if (check is null)
+        {
+            RejectIfOnOtherNode("check", id, other =>
+                catalog.Records.Check(other, id) is { } found && catalog.CanRead(found)
+            );
+        }
+        else if (check.ServiceId.Length > 0)
+        {
+            catalog.Demand(AclResource.Service, check.ServiceName, Access.Write);
+        }
+
+        return execute(new CatalogDeregisterCommand(Name, ServiceId: "", CheckId: id));
+    }
+
+    /// <summary>Sets the status of a TTL check and restarts its timer.</summary>
+    internal ValueTask<KvResult> UpdateCheckAsync(string id, CheckStatus status, string output) =>
+        execute(new CheckStatusCommand(Name, id, status, output, Definition: 0));
+
+    /// <summary>
+    /// Removing an unknown ID succeeds, unless the client may have registered it from another address.
+    /// </summary>
+    private void RejectIfOnOtherNode(string kind, string id, Predicate<string> hasId)
+    {
+        if (catalog.Records.Nodes.Any(other => catalog.IsAgentNode(other.Record) && hasId(other.Record.Name)))
+        {
+            throw ConsulException.NotFound(
+                $"Unknown {kind} ID \"{id}\" on node \"{Name}\". Another host registered this ID: use "
+                    + "/v1/catalog/deregister, or start the servers with --consul-shared-node"
+            );
+        }
+    }
+}

@@ -1,0 +1,101 @@
+using System.Net;
+using Microsoft.AspNetCore.Http;
+using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Catalog;
+
+namespace PaxosStore.Api.Consul.State;
+
+/// <summary>
+/// Finds the node of a client by its address, because its host runs no agent. Services with the same ID on different
+/// hosts stay separate, and every server finds the same node.
+/// </summary>
+internal sealed class ClientNodes(ConsulOptions options, ConsulStore store)
+{
+    private const string SharedNodeName = "shared";
+
+    /// <summary>Reads the client's node from the latest state.</summary>
+    internal async ValueTask<ClientNode> OpenAsync(ConsulCall call)
+    {
+        var catalog = store.OpenCatalog(await store.ReadAsync(call, ReadConsistency.Linearizable));
+        return new ClientNode(Find(catalog, call), catalog, command => store.ExecuteAsync(call, command));
+    }
+
+    /// <summary>Finds the client's node, which may not be stored yet.</summary>
+    internal CatalogNode Find(ConsulCatalog catalog, ConsulCall call) => Find(catalog, GetClientAddress(call));
+
+    /// <summary>Prefers a server's node, then the oldest node with the address, then a new node.</summary>
+    internal CatalogNode Find(ConsulCatalog catalog, IPAddress client)
+    {
+        if (options.UseSharedNode)
+        {
+            return catalog.FindAnyNode(SharedNodeName)?.Record ?? CreateNode(SharedNodeName, options.Address);
+        }
+
+        var address = IPAddress.IsLoopback(Unmap(client)) ? options.Address : Unmap(client).ToString();
+        var node = catalog
+            .Servers.Values.Select(server => server.Node)
+            .FirstOrDefault(server => server.Record.Address == address);
+        if (node is null && address == options.Address)
+        {
+            node = catalog.FindAnyNode(options.NodeName);
+        }
+
+        node ??= catalog.Records.NodesAt(address).MinBy(known => known.CreateRevision);
+        return node?.Record ?? CreateNode("host-" + address.Replace('.', '-').Replace(':', '-'), address);
+    }
+
+    /// <summary>Applies <c>?near=</c>: items on that node come first. All other nodes count as equally far.</summary>
+    internal T[] OrderByDistance<T>(
+        ConsulCatalog catalog,
+        ConsulCall call,
+        IEnumerable<T> items,
+        Func<T, string> nodeOf
+    )
+    {
+        var near = call.Parameter("near");
+        if (near.Length == 0)
+        {
+            return [.. items];
+        }
+
+        var origin = near is "_agent" or "_ip" ? Find(catalog, call).Name : near;
+        return [.. items.OrderByDescending(item => ConsulNames.AreEqual(nodeOf(item), origin))];
+    }
+
+    /// <summary>
+    /// Follows <c>X-Forwarded-For</c> from the right while the hop is a trusted proxy. The client may have forged the
+    /// entries further left.
+    /// </summary>
+    private IPAddress GetClientAddress(ConsulCall call)
+    {
+        var address = Unmap(call.RemoteAddress ?? IPAddress.Loopback);
+        var hops = new Stack<string>(call.Headers.GetCommaSeparatedValues("X-Forwarded-For"));
+        while (options.TrustedProxies.Any(proxy => proxy.Contains(address)) && hops.TryPop(out var hop))
+        {
+            if (!IPEndPoint.TryParse(hop, out var forwarded))
+            {
+                throw ConsulException.BadRequest($"Invalid X-Forwarded-For: \"{hop}\" is not an IP address");
+            }
+
+            // A client that reaches the proxy over loopback runs on the proxy's host.
+            if (IPAddress.IsLoopback(Unmap(forwarded.Address)))
+            {
+                break;
+            }
+
+            address = Unmap(forwarded.Address);
+        }
+
+        return address;
+    }
+
+    private static IPAddress Unmap(IPAddress address) => address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address;
+
+    private static CatalogNode CreateNode(string name, string address) =>
+        new NodeInfo { Node = name, Address = address }.ToRecord() with
+        {
+            IsImplied = true,
+        };
+}

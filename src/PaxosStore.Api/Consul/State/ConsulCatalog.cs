@@ -1,0 +1,170 @@
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Api.Consul.State;
+
+/// <summary>
+/// The catalog as one caller sees it: the stored records, the entries of the servers, and the <c>serfHealth</c> checks.
+/// Lists omit what the caller may not read.
+/// </summary>
+internal sealed class ConsulCatalog(CallerView state, IEnumerable<MemberInfo> members, string datacenter)
+{
+    // A member that has never started has no name yet.
+    private readonly Dictionary<string, ServerEntries> _servers = members
+        .Where(member => member.Name.Length > 0)
+        .DistinctBy(member => member.Name, StringComparer.OrdinalIgnoreCase)
+        .ToDictionary(member => member.Name, member => new ServerEntries(member), StringComparer.OrdinalIgnoreCase);
+
+    /// <summary>The stored records, without access control.</summary>
+    internal CatalogView Records { get; } = new(state.View);
+
+    internal long Revision => state.View.Revision;
+
+    internal IReadOnlyDictionary<string, ServerEntries> Servers => _servers;
+
+    internal IEnumerable<Recorded<CatalogNode>> Nodes
+    {
+        get
+        {
+            var unstored = _servers
+                .Where(server => Records.Node(server.Key) is null)
+                .Select(server => server.Value.Node);
+            return Records
+                .Nodes.Select(WithServerData)
+                .Concat(unstored)
+                .Where(node => CanRead(AclResource.Node, node.Record.Name))
+                .OrderByName(node => node.Record.Name);
+        }
+    }
+
+    internal IEnumerable<Recorded<CatalogService>> Services => Records.Services.Concat(ServerServices).Where(CanRead);
+
+    private IEnumerable<Recorded<CatalogService>> ServerServices =>
+        _servers
+            .Where(server => Records.Service(server.Key, ServerEntries.ServiceName) is null)
+            .Select(server => server.Value.Service);
+
+    internal bool CanRead(AclResource resource, string name) =>
+        !state.View.Auth.Enabled || state.Check(AclRule.KeyOf(resource, name)) == KvErrorCode.None;
+
+    internal bool CanRead(Recorded<CatalogService> service) => CanRead(AclResource.Service, service.Record.Name);
+
+    internal bool CanRead(Recorded<CatalogCheck> check) =>
+        check.Record.ServiceId.Length > 0
+            ? CanRead(AclResource.Service, check.Record.ServiceName)
+            : CanRead(AclResource.Node, check.Record.Node);
+
+    /// <exception cref="KvException">The caller lacks the permission.</exception>
+    internal void Demand(AclResource resource, string name = "", Access access = Access.Read) =>
+        GuardedStore.ThrowIfError(state.View.Auth.Check(state.Caller, access, AclRule.KeyOf(resource, name)));
+
+    /// <summary>Returns null if the node does not exist or the caller may not read it.</summary>
+    internal Recorded<CatalogNode>? FindNode(string name) => CanRead(AclResource.Node, name) ? FindAnyNode(name) : null;
+
+    /// <summary>Finds a node without access control.</summary>
+    internal Recorded<CatalogNode>? FindAnyNode(string name) =>
+        Records.Node(name) is { } node ? WithServerData(node) : _servers.GetValueOrDefault(name)?.Node;
+
+    /// <summary>Whether the node would run an agent in Consul: it is a server's, or was created for a client.</summary>
+    internal bool IsAgentNode(CatalogNode node) => node.IsImplied || _servers.ContainsKey(node.Name);
+
+    internal IEnumerable<Recorded<CatalogService>> ServicesOf(string node)
+    {
+        var services = Records.ServicesOf(node);
+        if (_servers.ContainsKey(node))
+        {
+            var own = ServerServices.Where(service => ConsulNames.AreEqual(service.Record.Node, node));
+            services = services.Concat(own).OrderByName(service => service.Record.Id);
+        }
+
+        return services.Where(CanRead);
+    }
+
+    /// <summary>Returns the instances of a service, ordered by node.</summary>
+    internal IEnumerable<Recorded<CatalogService>> InstancesOf(string service)
+    {
+        if (!CanRead(AclResource.Service, service))
+        {
+            return [];
+        }
+
+        var instances = Records.Instances(service);
+        if (ConsulNames.AreEqual(service, ServerEntries.ServiceName))
+        {
+            instances = instances.Concat(ServerServices).OrderByName(instance => instance.Record.Node);
+        }
+
+        return instances.Where(instance => CanRead(AclResource.Node, instance.Record.Node));
+    }
+
+    /// <summary>Returns the instances of a service, each with the checks of its node followed by its own.</summary>
+    internal IEnumerable<ServiceEntry> HealthOf(string service)
+    {
+        foreach (
+            var instances in InstancesOf(service)
+                .GroupBy(instance => instance.Record.Node, StringComparer.OrdinalIgnoreCase)
+        )
+        {
+            var node = FindAnyNode(instances.Key)!;
+            var nodeInfo = Describe(node);
+            var nodeChecks = WithSerfHealth(node, Records.ChecksOf(instances.Key, "")).Select(Describe).ToList();
+            foreach (var instance in instances)
+            {
+                var checks = ChecksOf(instance.Record).Select(check => HealthCheck.From(check, instance.Record.Tags));
+                yield return new ServiceEntry(nodeInfo, NodeService.From(instance), [.. nodeChecks, .. checks]);
+            }
+        }
+    }
+
+    /// <summary>Returns the checks of a node and of its services.</summary>
+    internal IEnumerable<Recorded<CatalogCheck>> ChecksOf(Recorded<CatalogNode> node) =>
+        WithSerfHealth(node, Records.ChecksOf(node.Record.Name).Concat(ServerChecks(node.Record.Name)).Where(CanRead));
+
+    internal NodeInfo Describe(Recorded<CatalogNode> node) => NodeInfo.From(node, datacenter);
+
+    internal ServiceInstance Describe(Recorded<CatalogService> service) =>
+        new(Describe(FindAnyNode(service.Record.Node)!), NodeService.From(service));
+
+    internal HealthCheck Describe(Recorded<CatalogCheck> check)
+    {
+        var service =
+            check.Record.ServiceId.Length > 0 ? Records.Service(check.Record.Node, check.Record.ServiceId) : null;
+        return HealthCheck.From(check, service?.Record.Tags ?? []);
+    }
+
+    private IEnumerable<Recorded<CatalogCheck>> ChecksOf(CatalogService service)
+    {
+        var checks = Records.ChecksOf(service.Node, service.Id);
+        return service.Id == ServerEntries.ServiceName ? checks.Concat(ServerChecks(service.Node)) : checks;
+    }
+
+    private Recorded<CatalogCheck>[] ServerChecks(string node) =>
+        _servers.GetValueOrDefault(node) is { IsUnreachable: true } server ? [server.FailedCheck] : [];
+
+    private IEnumerable<Recorded<CatalogCheck>> WithSerfHealth(
+        Recorded<CatalogNode> node,
+        IEnumerable<Recorded<CatalogCheck>> checks
+    )
+    {
+        if (!IsAgentNode(node.Record) || Records.Check(node.Record.Name, CatalogCheck.NodeAlive) is not null)
+        {
+            return checks;
+        }
+
+        var alive = new CatalogCheck(node.Record.Name, CatalogCheck.NodeAlive, "Serf Health Status")
+        {
+            Status = CheckStatus.Passing,
+            Output = "Agent alive and reachable",
+        };
+        return checks
+            .Append(new(alive, node.CreateRevision, node.CreateRevision))
+            .OrderByName(check => check.Record.Id);
+    }
+
+    /// <summary>The membership overrides the stored record of a server's node.</summary>
+    private Recorded<CatalogNode> WithServerData(Recorded<CatalogNode> node) =>
+        _servers.TryGetValue(node.Record.Name, out var server) ? node with { Record = server.Node.Record } : node;
+}

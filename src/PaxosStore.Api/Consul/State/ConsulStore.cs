@@ -1,0 +1,173 @@
+using PaxosStore.Api.Consul.Http;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Watch;
+
+namespace PaxosStore.Api.Consul.State;
+
+/// <summary>The result of a query that can block.</summary>
+/// <param name="Index">The revision of the result's last change. The client passes it to wait for the next one.</param>
+/// <param name="WatchedKeys">The keys that the result depends on.</param>
+/// <param name="WriteAsync">Writes the response body.</param>
+internal readonly record struct BlockingResult(long Index, KeyRange WatchedKeys, Func<Task> WriteAsync);
+
+/// <summary>Accesses the store for a request, with its credentials, consistency mode and blocking parameters.</summary>
+internal sealed class ConsulStore(
+    IKvStore store,
+    GuardedStore guarded,
+    StreamCancellation streams,
+    ConsulOptions options
+)
+{
+    private const double MaxJitter = 1.0 / 16;
+    private static readonly TimeSpan DefaultWait = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan MaxWait = TimeSpan.FromMinutes(10);
+
+    internal StoreStatus Status => store.Status;
+
+    /// <summary>This member's latest state, without access control.</summary>
+    internal KvView View => store.View;
+
+    internal ValueTask<KvResult> ExecuteAsync(ConsulCall call, KvCommand command) =>
+        ForCaller(call).ExecuteAsync(command, call.Aborted);
+
+    internal ValueTask<CallerView> ReadAsync(ConsulCall call, ReadConsistency consistency) =>
+        ForCaller(call).ReadAsync(consistency, call.Aborted);
+
+    /// <summary>Reads this member's copy of the catalog, which needs no quorum.</summary>
+    internal async ValueTask<ConsulCatalog> ReadLocalCatalogAsync(ConsulCall call) =>
+        OpenCatalog(await ReadAsync(call, ReadConsistency.Serializable));
+
+    /// <exception cref="KvException">The caller is unknown.</exception>
+    internal ConsulCatalog OpenCatalog(CallerView state)
+    {
+        GuardedStore.ThrowIfError(state.View.Auth.CheckUser(state.Caller));
+        return new ConsulCatalog(state, store.Status.Members, options.Datacenter);
+    }
+
+    /// <summary>Answers a catalog query that blocks until <paramref name="topic"/> changes.</summary>
+    internal Task QueryAsync<T>(ConsulCall call, CatalogTopic topic, Func<ConsulCatalog, T> query)
+    {
+        var strongMode = call.Has("consistent") ? "consistent" : "leader";
+        var isStale = GetConsistency(call) == ReadConsistency.Serializable;
+        call.SetHeader("X-Consul-Effective-Consistency", isStale ? "stale" : strongMode);
+        return QueryAsync(call, state =>
+        {
+            var catalog = OpenCatalog(state);
+            var index = catalog.Records.LastChange(topic);
+            return new BlockingResult(index, topic.Range, () => call.WriteJsonAsync(query(catalog)));
+        });
+    }
+
+    /// <summary>
+    /// Answers a query at once, or when its result changes after <c>?index=</c>. The history of the watched keys
+    /// decides, so deletions count too.
+    /// </summary>
+    internal async Task QueryAsync(ConsulCall call, Func<CallerView, BlockingResult> query)
+    {
+        var index = call.Number("index") ?? throw ConsulException.BadRequest("Invalid index");
+        var wait = GetWaitTime(call);
+        var consistency = GetConsistency(call);
+        var state = await ReadAsync(call, consistency);
+
+        // The client has seen a newer state on another server, and its index must not decrease.
+        if (index > (ulong)state.View.Revision && store.Status.LeaderId != 0)
+        {
+            state = await ReadAsync(call, ReadConsistency.Linearizable);
+        }
+
+        var result = query(state);
+        if (index > 0)
+        {
+            // An unchanged result is watched from the current revision, because the index may have been compacted.
+            var lastSeen = (ulong)result.Index <= index ? state.View.Revision : (long)index;
+            var hasChanged = await WaitForChangeAsync(call, new WatchSpec(result.WatchedKeys, lastSeen + 1), wait);
+            var isTooStale = ExceedsMaxStale(call);
+            if (hasChanged || isTooStale)
+            {
+                var mode = isTooStale ? ReadConsistency.Linearizable : ReadConsistency.Serializable;
+                result = query(await ReadAsync(call, mode));
+            }
+        }
+
+        SetQueryHeaders(call, result.Index, consistency);
+        await result.WriteAsync();
+    }
+
+    /// <summary>Returns false if the time runs out before a watched key changes.</summary>
+    internal async ValueTask<bool> WaitForChangeAsync(ConsulCall call, WatchSpec watch, TimeSpan wait)
+    {
+        using var watcher = store.Watch(watch);
+        using var end = streams.Begin(requiresLeader: false, call.Aborted);
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(end.Token);
+        timeout.CancelAfter(wait);
+        try
+        {
+            await watcher.ReadAsync(maxBytes: 1, timeout.Token);
+            return true;
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.Compacted)
+        {
+            return true;
+        }
+        catch (OperationCanceledException) when (!call.Aborted.IsCancellationRequested)
+        {
+            return false;
+        }
+    }
+
+    internal void SetQueryHeaders(ConsulCall call, long index, ReadConsistency consistency)
+    {
+        var status = store.Status;
+        call.SetHeader("X-Consul-Index", $"{Math.Max(1, index)}");
+        call.SetHeader("X-Consul-KnownLeader", status.LeaderId != 0 ? "true" : "false");
+        call.SetHeader("X-Consul-LastContact", $"{(long)GetStaleness(status, consistency).TotalMilliseconds}");
+        if (call.Has("cached"))
+        {
+            call.SetHeader("X-Cache", "MISS");
+        }
+    }
+
+    /// <summary>
+    /// A linearizable read is current, unless the member lost its leader while the query was blocked.
+    /// </summary>
+    internal static TimeSpan GetStaleness(StoreStatus status, ReadConsistency consistency) =>
+        consistency == ReadConsistency.Linearizable && status.LeaderId != 0
+            ? TimeSpan.Zero
+            : status.TimeSinceLeaderContact;
+
+    internal ReadConsistency GetConsistency(ConsulCall call)
+    {
+        var allowsStale = call.Has("stale") || GetMaxStale(call) > TimeSpan.Zero;
+        if (call.Has("consistent") && (allowsStale || call.Has("cached")))
+        {
+            var other = allowsStale ? "stale" : "cached";
+            throw ConsulException.BadRequest($"Cannot specify ?{other} with ?consistent, conflicting semantics.");
+        }
+
+        return allowsStale && !ExceedsMaxStale(call) ? ReadConsistency.Serializable : ReadConsistency.Linearizable;
+    }
+
+    /// <summary>Reads <c>?wait=</c> and adds jitter, so that clients do not all return at the same time.</summary>
+    internal static TimeSpan GetWaitTime(ConsulCall call)
+    {
+        var requested = call.Duration("wait") ?? throw ConsulException.BadRequest("Invalid wait time");
+        var wait = requested > TimeSpan.Zero ? new TimeSpan(Math.Min(requested.Ticks, MaxWait.Ticks)) : DefaultWait;
+        return wait * (1 + (MaxJitter * Random.Shared.NextDouble()));
+    }
+
+    private static TimeSpan GetMaxStale(ConsulCall call) =>
+        call.Duration("max_stale")
+        ?? throw ConsulException.BadRequest($"Invalid max_stale value \"{call.Parameter("max_stale")}\"");
+
+    private bool ExceedsMaxStale(ConsulCall call)
+    {
+        var maxStale = GetMaxStale(call);
+        return maxStale > TimeSpan.Zero && store.Status.TimeSinceLeaderContact > maxStale;
+    }
+
+    private CallerStore ForCaller(ConsulCall call) =>
+        guarded.For(() => call.Credentials, isLong: false, call.Features, call.Aborted);
+}

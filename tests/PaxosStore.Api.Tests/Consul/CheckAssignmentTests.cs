@@ -1,0 +1,118 @@
+using System.Net;
+using PaxosStore.Api.Consul;
+using PaxosStore.Api.Consul.Checks;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Testing;
+
+namespace PaxosStore.Api.Tests.Consul;
+
+/// <summary>Who probes a check, what a result changes, and where a probe may go.</summary>
+public class CheckAssignmentTests
+{
+    private static readonly CatalogRunner[] Three = [new(1, 1), new(2, 1), new(3, 1)];
+    private static readonly CatalogCheck Passing = new("n", "c", Name: "")
+    {
+        Status = CheckStatus.Passing,
+        Output = "up",
+        Kind = CheckKind.Tcp,
+    };
+    private static readonly ProbeResult Up = new(CheckStatus.Passing, "up");
+    private static readonly ProbeResult Down = new(CheckStatus.Critical, "down");
+
+    [Fact]
+    public void Checks_spread_evenly_and_only_those_of_a_dead_server_move()
+    {
+        var checks = Enumerable.Range(0, 3000).Select(i => Passing with { Id = $"service:s{i}" }).ToList();
+
+        Assert.All(checks.CountBy(check => First(Three, check)), share => Assert.InRange(share.Value, 900, 1100));
+        Assert.All(checks, check =>
+            Assert.Equal(First(Three, check) == 1, First(Three[1..], check) != First(Three, check))
+        );
+    }
+
+    [Fact]
+    public void A_second_server_probes_only_while_the_first_one_suspects_a_failure()
+    {
+        Assert.Equal([CheckRole.None, CheckRole.Primary, CheckRole.Secondary], Roles(First(Three, Passing)));
+        Assert.Equal([CheckRole.None, CheckRole.None, CheckRole.Primary], Roles(suspectedBy: 0));
+        Assert.Equal([CheckRole.None, CheckRole.None, CheckRole.Primary], Roles(suspectedBy: 9));
+        Assert.Equal(CheckRole.Sole, CheckAssignment.RoleOf(1, Three[..1], Passing, 0));
+
+        static IEnumerable<CheckRole> Roles(ulong suspectedBy) =>
+            Three.Select(runner => CheckAssignment.RoleOf(runner.Member, Three, Passing, suspectedBy)).Order();
+    }
+
+    [Fact]
+    public void The_first_server_needs_the_full_threshold_and_then_only_suspects_a_failure()
+    {
+        var evaluator = Evaluator(CheckRole.Primary, successes: 1, failures: 2);
+
+        Assert.Null(evaluator.Evaluate(Passing, Down));
+        Assert.Equal((ProbeVerdict.Final, Up), evaluator.Evaluate(Passing, Up));
+        Assert.Null(evaluator.Evaluate(Passing, Down));
+        Assert.Equal((ProbeVerdict.Suspected, Up), evaluator.Evaluate(Passing, Down));
+    }
+
+    [Fact]
+    public void The_second_server_confirms_with_one_probe_unless_it_has_reached_the_service()
+    {
+        Assert.Equal((ProbeVerdict.SecondOpinion, Down), Evaluator(CheckRole.Secondary, 1, 3).Evaluate(Passing, Down));
+
+        var evaluator = Evaluator(CheckRole.Secondary, 1, 3);
+        Assert.Equal((ProbeVerdict.SecondOpinion, Up), evaluator.Evaluate(Passing, Up));
+        Assert.Null(evaluator.Evaluate(Passing, Down));
+    }
+
+    [Fact]
+    public void Only_a_new_check_takes_its_first_result_at_once()
+    {
+        var critical = Passing with { Status = CheckStatus.Critical };
+
+        Assert.Null(Evaluator(CheckRole.Sole, 3, 3).Evaluate(critical, Up));
+        Assert.Equal(
+            (ProbeVerdict.Final, Up),
+            Evaluator(CheckRole.Sole, 3, 3).Evaluate(critical with { Output = "" }, Up)
+        );
+    }
+
+    [Theory]
+    [InlineData("10.0.0.7:80", null, true)]
+    [InlineData("10.0.0.1:2380", null, false)]
+    [InlineData("169.254.169.254:80", "0.0.0.0/0", false)]
+    [InlineData("[::ffff:169.254.169.254]:80", null, false)]
+    [InlineData("[fd20:ce::254]:80", null, false)]
+    [InlineData("[fe80::1]:80", null, false)]
+    [InlineData("127.0.0.2:80", null, false)]
+    [InlineData("0.0.0.0:80", null, false)]
+    [InlineData("[::1]:80", null, false)]
+    [InlineData("10.0.0.7:80", "10.1.0.0/16", false)]
+    [InlineData("10.1.0.7:80", "10.1.0.0/16", true)]
+    public void The_guard_keeps_probes_out_of_the_servers_own_network(string target, string? network, bool isAllowed)
+    {
+        using var store = new InMemoryKvStore { Members = [new(1, "n1", ["http://10.0.0.1:2380"], [], false)] };
+        IPNetwork[] networks = network is null ? [] : [IPNetwork.Parse(network)];
+        var guard = new CheckGuard(store, new ConsulOptions("n1", "10.0.0.1") { CheckNetworks = networks });
+        var end = IPEndPoint.Parse(target);
+
+        Assert.Equal(isAllowed, guard.FindRefusal(end.Address, end.Port) is null);
+    }
+
+    [Fact]
+    public void A_check_warns_between_its_two_failure_thresholds()
+    {
+        var evaluator = new ProbeEvaluator(
+            CheckRole.Sole,
+            new() { FailuresBeforeWarning = 2, FailuresBeforeCritical = 4 }
+        );
+
+        var statuses = Enumerable.Range(0, 4).Select(_ => evaluator.Evaluate(Passing, Down)?.Result.Status).ToList();
+
+        Assert.Equal([null, CheckStatus.Warning, CheckStatus.Warning, CheckStatus.Critical], statuses);
+    }
+
+    private static ProbeEvaluator Evaluator(CheckRole role, int successes, int failures) =>
+        new(role, new() { SuccessBeforePassing = successes, FailuresBeforeCritical = failures });
+
+    private static ulong First(CatalogRunner[] runners, CatalogCheck check) =>
+        runners.Single(runner => CheckAssignment.RoleOf(runner.Member, runners, check, 0) == CheckRole.Primary).Member;
+}

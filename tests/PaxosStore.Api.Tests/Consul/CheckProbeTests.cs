@@ -1,0 +1,80 @@
+using PaxosStore.Testing;
+
+namespace PaxosStore.Api.Tests.Consul;
+
+/// <summary>Registers checks and lets the server run them against a real service.</summary>
+[Trait("Suite", "Long")]
+public class CheckProbeTests(CheckTarget target) : IClassFixture<CheckTarget>
+{
+    [Theory]
+    [InlineData("'HTTP':'http://u:p@127.0.0.2:$http/'", "passing .*Authorization=Basic dTpw;")]
+    [InlineData("'HTTP':'http://localhost:$http/'", "passing .*Host=localhost:")]
+    [InlineData("'HTTP':'http://0.0.0.0:$http/'", "passing")]
+    [InlineData("'HTTP':'http://:$http/','Body':'abcdef','OutputMaxSize':2", "passing .*Output: ef$")]
+    [InlineData("'HTTP':'https://localhost:$tls/'", "critical (?!.*NameMismatch).*UntrustedRoot")]
+    [InlineData("'HTTP':'https://[::1]:$tls/','TLSServerName':'a.test','TLSSkipVerify':true", "passing .*SNI=a.test;")]
+    [InlineData("'HTTP':'http://localhost:$http/redirect?to=/','DisableRedirects':true", "critical .*302")]
+    [InlineData("'HTTP':'http://localhost:$http/redirect?to=http://127.0.0.2:2380/'", "critical checks may not")]
+    [InlineData("'HTTP':'http://localhost:$http/redirect'", "critical stopped after 10")]
+    [InlineData("'HTTP':'https://localhost:$h1tls/','TLSSkipVerify':true", "passing .*SNI=localhost;")]
+    [InlineData("'TCP':':$http'", "passing")]
+    [InlineData("'TCP':'localhost:$http','TCPUseTLS':true,'TLSSkipVerify':true,'Timeout':'1s'", "critical")]
+    [InlineData("'TCP':'[::]:$tls','TCPUseTLS':true,'TLSSkipVerify':true", "passing TCP.TLS")]
+    [InlineData("'UDP':'localhost:$udp','Timeout':'2s'", "passing")]
+    [InlineData("'UDP':'localhost:$closed'", "critical")]
+    [InlineData("'H2PING':'localhost:$tls','TLSSkipVerify':true", "passing")]
+    [InlineData("'H2PING':'localhost:$h2c','H2PingUseTLS':false", "passing")]
+    [InlineData("'H2PING':'localhost:$http','H2PingUseTLS':false", "critical")]
+    [InlineData("'GRPC':':$h2c/web'", "passing")]
+    [InlineData("'GRPC':'localhost:$tls','GRPCUseTLS':true,'TLSSkipVerify':true", "passing")]
+    [InlineData("'AliasService':'none'", "critical Service none could not be found")]
+    public async Task A_check_takes_every_form_of_target(string fields, string expected)
+    {
+        await using var host = await StartAsync();
+
+        Assert.Matches("^" + expected, await RunAsync(host.Address, fields));
+    }
+
+    [SkippableFact]
+    public async Task An_HTTP_check_sends_what_Consul_sends()
+    {
+        Skip.IfNot(RealConsul.Missing() is null, RealConsul.Missing());
+        await using var real = await RealConsul.StartAsync();
+        await using var host = await StartAsync();
+        string[] checks =
+        [
+            "'HTTP':'http://u:p%40@127.0.0.2:$http/'",
+            "'HTTP':'http://u:p@127.0.0.2:$http/redirect?to=/','Method':'POST','Body':'b'",
+            "'HTTP':'http://127.0.0.2:$http/','Method':'PUT','Body':'b','Header':{'Content-Type':['a/b']}",
+            "'HTTP':'https://127.0.0.2:$tls/','TLSSkipVerify':true,'Header':{'Host':['h'],'User-Agent':['me']}",
+        ];
+
+        var theirs = await Task.WhenAll(checks.Select(check => RunAsync(real.Address, check)));
+        var ours = await Task.WhenAll(checks.Select(check => RunAsync(host.Address, check)));
+
+        Assert.Equal(string.Join('\n', theirs), string.Join('\n', ours));
+    }
+
+    private static Task<ConsulHost> StartAsync() =>
+        ConsulHost.StartAsync(options => options with { Address = CheckTarget.Address }, runsChecks: true);
+
+    /// <summary>Returns the status and the output of the first probe.</summary>
+    private async Task<string> RunAsync(Uri server, string fields)
+    {
+        var client = new ConsulClient(server);
+        var id = Guid.NewGuid().ToString();
+        var body = $"{{'Name':'{id}','Interval':'1s',{target.Fill(fields)}}}".Replace('\'', '"');
+        await client.OkAsync("PUT agent/check/register " + body);
+        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
+        while (true)
+        {
+            var check = (await client.OkAsync("GET agent/checks")).Json[id]!;
+            if ($"{check["Output"]}".Length > 0)
+            {
+                return $"{check["Status"]} {check["Output"]}";
+            }
+
+            await Task.Delay(50, timeout.Token);
+        }
+    }
+}

@@ -1,0 +1,131 @@
+using System.Net;
+using PaxosStore.Kv;
+
+namespace PaxosStore.Api.Tests.Consul;
+
+/// <summary>Clients on several hosts, with and without proxies.</summary>
+public class ClientNodeTests : ConsulTestBase
+{
+    private const string RegisterWeb = Register + """{"Name":"web"}""";
+
+    private ConsulClient A => Client.From("10.0.0.7");
+
+    private ConsulClient B => Client.From("10.0.0.8");
+
+    [Fact]
+    public async Task Hosts_that_register_the_same_id_stay_apart()
+    {
+        await A.OkAsync(RegisterWeb);
+        await B.OkAsync(RegisterWeb);
+        Assert.Equal(["10.0.0.7", "10.0.0.8"], await InstancesAsync("Address"));
+
+        // A later node with the same address does not take over the client.
+        await Client.OkAsync("""PUT catalog/register {"Node":"aaa","Address":"10.0.0.7"}""");
+        await A.OkAsync("GET agent/service/web");
+        await Client.OkAsync("""PUT catalog/deregister {"Node":"aaa"}""");
+
+        // A node that was created for a client is removed with its last service.
+        await A.OkAsync("PUT agent/service/deregister/web");
+        Assert.Equal(["host-10-0-0-8", "n1"], (await Client.OkAsync("GET catalog/nodes")).Column("Node"));
+        await B.OkAsync("GET agent/service/web");
+    }
+
+    [Theory]
+    [InlineData("10.9.0.1", "10.0.0.7", "10.0.0.7")]
+    [InlineData("::ffff:10.9.0.1", "[fd00::7]:4711", "fd00::7")]
+    [InlineData("10.9.0.1", "10.6.6.6, 10.0.0.7, 10.9.0.2", "10.0.0.7")]
+    [InlineData("10.9.0.1", "127.0.0.1", "10.9.0.1")]
+    [InlineData("10.0.0.8", "10.0.0.7", "10.0.0.8")]
+    public async Task Only_a_trusted_proxy_can_name_the_client(string source, string forwardedFor, string expected)
+    {
+        await ConfigureAsync(options => options with { TrustedProxies = [IPNetwork.Parse("10.9.0.0/24")] });
+
+        await Client.From(source).WithHeader("X-Forwarded-For", forwardedFor).OkAsync(RegisterWeb);
+
+        Assert.Equal([expected], await InstancesAsync("Address"));
+    }
+
+    [Fact]
+    public async Task With_a_shared_node_any_client_replaces_and_removes_a_registration()
+    {
+        await ConfigureAsync(options => options with { UseSharedNode = true });
+
+        await A.OkAsync(Register + """{"Name":"web","Address":"a"}""");
+        await B.OkAsync("GET agent/service/web");
+        await B.OkAsync(Register + """{"Name":"web","Address":"b"}""");
+        Assert.Equal(["b"], await InstancesAsync("ServiceAddress"));
+
+        await A.OkAsync("PUT agent/service/deregister/web");
+        Assert.Empty(await InstancesAsync("ServiceAddress"));
+    }
+
+    [Fact]
+    public async Task Deregistering_what_another_host_registered_fails()
+    {
+        await A.OkAsync(Register + """{"Name":"web","Check":{"TTL":"1h"}}""");
+
+        await B.FailsAsync("PUT agent/service/deregister/web", 404, "--consul-shared-node");
+        await B.FailsAsync("PUT agent/check/deregister/service:web", 404, "--consul-shared-node");
+        await B.OkAsync("PUT agent/service/deregister/unknown");
+    }
+
+    [Fact]
+    public async Task The_agent_describes_the_callers_node()
+    {
+        var member = (await B.OkAsync("GET agent/self")).Json["Member"]!;
+
+        Assert.Equal("host-10-0-0-8 10.0.0.8", $"{member["Name"]} {member["Addr"]}");
+        await B.OkAsync("""PUT session/create {"Node":"host-10-0-0-8"}""");
+    }
+
+    [Theory]
+    [InlineData("health/service/web?near=_agent", "Node", "Node")]
+    [InlineData("catalog/service/web?near=host-10-0-0-8", "Node")]
+    [InlineData("catalog/nodes?near=_agent", "Node")]
+    [InlineData("health/state/any?near=_agent", "Node")]
+    public async Task Near_lists_that_node_first(string path, params string[] field)
+    {
+        await A.OkAsync(RegisterWeb);
+        await B.OkAsync(RegisterWeb);
+
+        Assert.Equal("host-10-0-0-8", (await B.OkAsync("GET " + path)).Column(field)[0]);
+    }
+
+    [Fact]
+    public async Task Force_leave_removes_a_host_and_releases_its_locks()
+    {
+        await B.OkAsync(RegisterWeb);
+        var session = (await B.OkAsync("PUT session/create")).Json["ID"];
+        Assert.Equal("true", (await B.OkAsync($"PUT kv/lock?acquire={session}")).Body);
+
+        await A.OkAsync("PUT agent/force-leave/host-10-0-0-8?prune=1");
+
+        Assert.Equal([""], (await A.OkAsync("GET kv/lock")).Column("Session"));
+        Assert.Empty(await InstancesAsync("Node"));
+        await A.FailsAsync("PUT agent/force-leave/host-10-0-0-8", 500, "No node found");
+        await A.FailsAsync("PUT agent/force-leave/n1", 500, "paxosctl member remove");
+    }
+
+    [Fact]
+    public async Task An_external_node_has_no_serf_check()
+    {
+        await Client.OkAsync("""PUT catalog/register {"Node":"ext","Address":"10.0.0.9"}""");
+        await A.OkAsync(RegisterWeb);
+
+        Assert.Equal(["host-10-0-0-7", "n1"], (await Client.OkAsync("GET health/state/any")).Column("Node"));
+    }
+
+    [Fact]
+    public async Task A_dead_server_leaves_the_service_consul_but_the_services_of_its_host_stay()
+    {
+        var dead = new MemberInfo(2, "n2", ["http://10.0.0.7:2380"], [], IsNonVoting: false) { IsUnreachable = true };
+        Host.Store.Members = [.. Host.Store.Members, dead];
+        await A.OkAsync(RegisterWeb);
+
+        Assert.Equal(["n1"], (await Client.OkAsync("GET health/service/consul?passing")).Column("Node", "Node"));
+        Assert.Equal(["n2"], (await Client.OkAsync("GET health/service/web?passing")).Column("Node", "Node"));
+    }
+
+    private async Task<string[]> InstancesAsync(string field) =>
+        (await Client.OkAsync("GET catalog/service/web")).Column(field);
+}

@@ -1,0 +1,151 @@
+using System.Text;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Api.Tests.Consul;
+
+/// <summary>Every field and parameter works, is harmless, or is rejected by name.</summary>
+public class ConsulRequestTests : ConsulTestBase
+{
+    [Theory]
+    [InlineData("""{"Name":"t","Adress":"B","Chek":{"TTL":"5s"}}""", "unknown field \"Adress\"")]
+    [InlineData("""{"Name":"t","Check":{"TTL":"5s","Note":"n"}}""", "unknown field \"Note\"")]
+    [InlineData("""{"Name":"t","Connect":{"SidecarService":{}}}""", "Connect is not supported")]
+    [InlineData("""{"Name":"t","Kind":"mesh-gateway"}""", "\"Kind\" is not supported")]
+    [InlineData("""{"Name":"t","SocketPath":"/s"}""", "\"SocketPath\" is not supported")]
+    [InlineData("""{"Name":"t","Check":{"OSService":"s","Interval":"1s"}}""", "\"OSService\" is not supported")]
+    [InlineData("""{"Name":"t","Namespace":"other"}""", "\"Namespace\" is a Consul Enterprise feature")]
+    [InlineData("""{"Name":"t","Port":"80"}""", "Port has the wrong type")]
+    [InlineData("""{"Name":"t","Check":{"TTL":"5"}}""", "invalid duration \"5\"")]
+    [InlineData("""{"Name":"t","Checks":[null]}""", "null is not allowed")]
+    public async Task A_field_that_would_have_no_effect_is_rejected_by_name(string body, string error)
+    {
+        await Client.FailsAsync(Register + body, 400, error);
+
+        Assert.Equal("{}", (await Client.OkAsync("GET agent/services")).Body);
+    }
+
+    [Theory]
+    [InlineData("""{"Name":"t","Check":null,"Checks":null,"Connect":{},"Proxy":{"Expose":{}},"Future":0}""")]
+    [InlineData("""{"name":"t","enable_tag_override":true,"Namespace":"default","Locality":{"Zone":"a"}} x""")]
+    [InlineData("""{"Name":"other","Name":"t","Check":{"TTL":null},"Meta":{"k":"1","k":"2"}}""")]
+    public async Task Empty_and_harmless_fields_are_accepted(string body)
+    {
+        await Client.OkAsync(Register + body);
+
+        await Client.OkAsync("GET agent/service/t");
+    }
+
+    [Fact]
+    public async Task A_reply_can_be_sent_back_as_a_request()
+    {
+        await Client.OkAsync(Register + """{"Name":"t","Address":"10.0.0.1","Tags":["a"],"Check":{"TTL":"1h"}}""");
+        var entry = (await Client.OkAsync("GET health/service/t")).Json[0]!;
+
+        await Client.OkAsync($$$"""PUT txn [{"Node":{"Verb":"cas","Node":{{{entry["Node"]}}} }}]""");
+        await Client.OkAsync(
+            $$$"""PUT txn [{"Service":{"Verb":"cas","Node":"n1","Service":{{{entry["Service"]}}} }}]"""
+        );
+        await Client.OkAsync($$$"""PUT txn [{"Check":{"Verb":"cas","Check":{{{entry["Checks"]![1]}}} }}]""");
+    }
+
+    [Theory]
+    [InlineData("{\"Name\":\"\u00FF\"}")]
+    [InlineData("{\"Name\":\"t\",\"Meta\":{\"\u00FF\":\"\"}}")]
+    [InlineData("""{"Name":"\ud800"}""")]
+    public async Task Invalid_UTF8_in_JSON_is_a_bad_request(string body) =>
+        Assert.Equal(400, (await Client.SendAsync(Register + body, Encoding.Latin1)).Status);
+
+    [Theory]
+    [InlineData("-1", 0)]
+    [InlineData("-9223372036854775808", 0)]
+    [InlineData("\"-5s\"", 0)]
+    [InlineData("5", 5)]
+    [InlineData("1e300", 60)]
+    public async Task A_negative_or_huge_lock_delay_is_clamped(string delay, long seconds)
+    {
+        await Client.OkAsync($$"""PUT session/create {"LockDelay":{{delay}}}""");
+
+        Assert.Equal([$"{seconds * 1_000_000_000}"], (await Client.OkAsync("GET session/list")).Column("LockDelay"));
+    }
+
+    [Fact]
+    public async Task A_path_may_contain_any_UTF8()
+    {
+        await Client.OkAsync("PUT kv/€ 1");
+
+        Assert.Equal(["€"], (await Client.OkAsync("GET kv//€")).Column("Key"));
+        await Client.FailsAsync("GET agent/health/service/name/é?format=text", 404, "é Not Found");
+    }
+
+    [Theory]
+    [InlineData("GET agent/host", 500, "/metrics")]
+    [InlineData("GET agent/monitor", 500, "log")]
+    [InlineData("PUT agent/reload", 500, "consul services register")]
+    [InlineData("PUT agent/join/10.0.0.1", 500, "paxosctl member add")]
+    [InlineData("PUT coordinate/update {}", 500, "distances")]
+    [InlineData("GET operator/autopilot/configuration", 500, "autopilot")]
+    [InlineData("DELETE operator/raft/peer?id=1", 500, "paxosctl member")]
+    [InlineData("PUT snapshot x", 500, "consul kv export")]
+    [InlineData("GET health/service/t?peer=other", 400, "\"peer\"")]
+    [InlineData("GET catalog/nodes?partition=other", 400, "\"partition\"")]
+    [InlineData("GET catalog/nodes?max_stale=soon", 400, "max_stale")]
+    [InlineData("""PUT txn [{"KV":{"Verb":"lock","Key":"k"}}]""", 409, "missing session")]
+    public Task An_unsupported_request_gets_an_explanation(string request, int status, string text) =>
+        Client.FailsAsync(request, status, text);
+
+    [Theory]
+    [InlineData("agent/self", "\"applied_index\"")]
+    [InlineData("agent/self", "\"GRPCPort\":-1")]
+    [InlineData("agent/version", "1.8.7")]
+    [InlineData("agent/metrics", "\"Gauges\":[]")]
+    [InlineData("agent/members?filter=Status==4", "[]")]
+    [InlineData("catalog/services?filter=ServiceName!=consul", "{}")]
+    [InlineData("coordinate/datacenters", "\"Height\":0.00001")]
+    [InlineData("coordinate/node/n1", "\"Node\":\"n1\"")]
+    [InlineData("connect/intentions", "[]")]
+    [InlineData("internal/ui/services", "\"ChecksPassing\":1")]
+    [InlineData("internal/ui/nodes", "serfHealth")]
+    [InlineData("internal/ui/node/n1", "serfHealth")]
+    [InlineData("operator/autopilot/health", "\"LastContact\":\"0s\"")]
+    [InlineData("operator/raft/configuration", "\"Leader\":true")]
+    [InlineData("status/peers", "[\"127.0.0.1:2380\"]")]
+    public async Task A_report_has_the_fields_that_clients_read(string path, string text) =>
+        Assert.Contains(text, (await Client.OkAsync("GET " + path)).Body, StringComparison.Ordinal);
+
+    [Theory]
+    [InlineData("snapshot", "X-Consul-KnownLeader", "true")]
+    [InlineData("catalog/services?cached", "X-Cache", "MISS")]
+    public async Task A_response_has_Consuls_headers(string path, string header, string value) =>
+        Assert.Equal(value, (await Client.OkAsync("GET " + path)).Headers[header]);
+
+    [Fact]
+    public async Task The_datacenter_is_an_option()
+    {
+        await ConfigureAsync(options => options with { Datacenter = "prod" });
+
+        Assert.Equal(["prod"], (await Client.OkAsync("GET catalog/nodes?dc=prod")).Column("Datacenter"));
+        await Client.FailsAsync("GET catalog/nodes?dc=dc1", 500, "No path to datacenter");
+    }
+
+    [Fact]
+    public async Task A_member_without_a_leader_reports_its_staleness_and_honors_max_stale()
+    {
+        Host.Store.LeaderId = 0;
+        Host.Store.TimeSinceLeaderContact = TimeSpan.FromSeconds(20);
+        Host.Store.Fault = new KvException(KvErrorCode.NoLeader);
+
+        Assert.Equal("20000", (await Client.OkAsync("GET catalog/services?stale")).Headers["X-Consul-LastContact"]);
+        await Client.OkAsync("GET catalog/services?max_stale=21s");
+        await Client.FailsAsync("GET catalog/services?max_stale=2s", 500, "No cluster leader");
+    }
+
+    [Fact]
+    public async Task The_output_of_a_TTL_check_is_cut_to_its_maximum_size()
+    {
+        await Client.OkAsync("""PUT agent/check/register {"Name":"c","TTL":"1h","OutputMaxSize":2}""");
+        await Client.OkAsync("PUT agent/check/pass/c?note=hello");
+
+        var checks = await Client.OkAsync("GET agent/checks");
+        Assert.Equal("he ... (captured 2 of 5 bytes)", $"{checks.Json["c"]!["Output"]}");
+    }
+}
