@@ -62,9 +62,9 @@ public class ReadBackPropertyTests
         return restored;
     }
 
-    private static void RunHistory(int seed, List<Type> accepted)
+    internal static void RunHistory(int seed, List<Type> accepted, List<LogBatch>? log = null)
     {
-        var machine = new StateMachineHarness();
+        var machine = new StateMachineHarness(log);
         var generator = new CommandGenerator(new Random(seed), machine);
         if (!generator.OneIn(5))
         {

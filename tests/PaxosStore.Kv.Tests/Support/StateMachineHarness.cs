@@ -12,10 +12,16 @@ namespace PaxosStore.Kv.Tests;
 internal sealed class StateMachineHarness
 {
     public const ulong Client = 7;
+    private readonly List<LogBatch>? _log;
     private long _slot;
     private long _number;
 
-    public StateMachineHarness() => Apply(CommandCodec.Encode(Client, 0, 0, new OpenClientSessionCommand()));
+    /// <param name="log">Receives every applied batch.</param>
+    public StateMachineHarness(List<LogBatch>? log = null)
+    {
+        _log = log;
+        Apply(CommandCodec.Encode(Client, 0, 0, new OpenClientSessionCommand()));
+    }
 
     private StateMachineHarness(StateMachineHarness other, KvStateMachine state)
     {
@@ -67,8 +73,12 @@ internal sealed class StateMachineHarness
         return Apply([.. retries]);
     }
 
-    public IReadOnlyList<AppliedCommand> Apply(params ReadOnlyMemory<byte>[] commands) =>
-        State.Apply(new LogBatch(++_slot, 1, Time, ClockOffsetMs + _slot, commands));
+    public IReadOnlyList<AppliedCommand> Apply(params ReadOnlyMemory<byte>[] commands)
+    {
+        var batch = new LogBatch(++_slot, 1, Time, ClockOffsetMs + _slot, commands);
+        _log?.Add(batch);
+        return State.Apply(batch);
+    }
 
     public void Tick(double seconds)
     {

@@ -11,7 +11,7 @@ internal sealed class ConnectionLimit(ILogger<ConnectionLimit> logger)
 {
     // The runtime keeps its assemblies open.
     private const int RuntimeFiles = 512;
-    private const int MaxReservedFiles = 2_048;
+    private const int MaxReservedFiles = 4_096;
     private const int MinConnections = 64;
 
     private int _count;
@@ -24,6 +24,9 @@ internal sealed class ConnectionLimit(ILogger<ConnectionLimit> logger)
         MaxOpenFiles is { } files
             ? Math.Max(MinConnections, files - RuntimeFiles - Math.Min(files / 4, MaxReservedFiles))
             : int.MaxValue;
+
+    /// <summary>Gets the limit for DNS connections, and separately for probes. Both use the reserved files.</summary>
+    public static int MaxAuxiliarySockets { get; } = Math.Clamp((MaxOpenFiles ?? int.MaxValue) / 16, 16, 1_024);
 
     /// <summary>Returns a listener that closes new connections while the limit is reached.</summary>
     public IConnectionListener Apply(IConnectionListener listener) => new LimitedListener(listener, this);

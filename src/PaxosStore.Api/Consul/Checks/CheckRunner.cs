@@ -20,7 +20,7 @@ internal sealed class CheckRunner(
     ILogger<CheckRunner> logger
 ) : BackgroundService
 {
-    private const int MaxConcurrentProbes = 1024;
+    private static readonly int MaxConcurrentProbes = ConnectionLimit.MaxAuxiliarySockets;
 
     // Rereading all checks takes at most a twentieth of the time, however often they change.
     private const int RefreshDelayFactor = 20;

@@ -8,7 +8,7 @@ namespace PaxosStore.Api.Consul.Dns;
 /// <summary>DNS over TCP. The library's own transport leaves finished connections open and has no limit.</summary>
 internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs) : IServerTransport
 {
-    private const int MaxConnections = 1000;
+    private static readonly int MaxConnections = ConnectionLimit.MaxAuxiliarySockets;
     private const int AcceptRetryMs = 10;
     private readonly TcpListener _listener = new(address);
     private int _connections;
