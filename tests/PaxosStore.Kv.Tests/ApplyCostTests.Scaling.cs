@@ -96,6 +96,8 @@ public partial class ApplyCostTests
             return new AclPolicyCommand(new AclPolicy("p", "p", "", "", rules), IsNew: true);
         },
         ["policy"] = After(AddTokens, new AclPolicyCommand(new AclPolicy("p", "p", "", "", []), IsNew: true)),
+        ["ACL role"] = After(AddTokens, new AclRoleCommand(new AclRole("l", "l", "", ["p"], []), IsNew: true)),
+        ["delete ACL role"] = After(AddTokens, new AclRoleDeleteCommand("l")),
         ["token"] = After(AddTokens, Token(-1)),
         ["delete token"] = After(AddTokens, new AclDeleteCommand(IsToken: true, "t0")),
         ["expired tokens"] = After(
@@ -152,6 +154,8 @@ public partial class ApplyCostTests
         typeof(PublishMemberCommand),
         typeof(PublishSettingsCommand),
         typeof(RegisterClientCommand),
+        typeof(QueryDeleteCommand),
+        typeof(QueryPutCommand),
         typeof(RunnerAliveCommand),
         typeof(SessionRenewCommand),
         typeof(ZnodeConnectCommand),
@@ -237,7 +241,11 @@ public partial class ApplyCostTests
         new(new CatalogSession(0, "", "n", default, false, "", default, [], Many(n, i => $"s{i}")));
 
     private static AclTokenCommand Token(int i) =>
-        new(AclTokenMode.Create, ["r"], new AclToken($"t{i}", $"d{i}", "", ["p"], false, 0, 1_050))
+        new(
+            AclTokenMode.Create,
+            ["r"],
+            new AclToken($"t{i}", $"d{i}", "", ["p"], false, 0, 1_050) { Grants = [new(AclGrantKind.Role, "l")] }
+        )
         {
             Caller = Caller.Node,
         };

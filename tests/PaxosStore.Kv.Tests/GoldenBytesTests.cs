@@ -158,6 +158,21 @@ public class GoldenBytesTests
             "2401010172016101680164010170010608",
             new AclTokenCommand(AclTokenMode.Update, ["r"], new("a", "h", "d", ["p"], true, 3, 4))
         ),
+        (
+            "240100016101680164000206080101" + "0177",
+            new AclTokenCommand(
+                AclTokenMode.Update,
+                [],
+                new("a", "h", "d", [], false, 3, 4) { Grants = [new(AclGrantKind.ServiceIdentity, "w")] }
+            )
+        ),
+        (
+            "460169016E01640101700102017801",
+            new AclRoleCommand(new("i", "n", "d", ["p"], [new(AclGrantKind.NodeIdentity, "x")]), IsNew: true)
+        ),
+        ("470169", new AclRoleDeleteCommand("i")),
+        ("480169016E010A016400", new QueryPutCommand(new("i", "n", IsTemplate: true, 5, "d"), IsNew: false)),
+        ("490169", new QueryDeleteCommand("i")),
         ("25010161", new AclDeleteCommand(true, "a")),
         ("1A0A0178016E06010331357308010161010162", new SessionCreateCommand(Session)),
         ("1B0A", new SessionRenewCommand(5)),

@@ -25,6 +25,7 @@ public class ReadBackPropertyTests
         [typeof(AuthCommand), typeof(AuthCommand), typeof(AclCommand)],
         [typeof(CatalogCommand), typeof(CatalogRegisterCommand), typeof(CatalogTxnCommand)],
         [typeof(CatalogCommand), typeof(SessionCreateCommand), typeof(SessionRenewCommand), typeof(ConsulTxnCommand)],
+        [typeof(QueryPutCommand), typeof(QueryPutCommand), typeof(QueryDeleteCommand), typeof(SessionCreateCommand)],
         [typeof(ZnodeWriteCommand)],
         [typeof(RegisterClientCommand), typeof(NumberedWriteCommand), typeof(NumberedWriteCommand)],
     ];

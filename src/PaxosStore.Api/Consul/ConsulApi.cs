@@ -6,6 +6,7 @@ using PaxosStore.Api.Consul.Checks;
 using PaxosStore.Api.Consul.Dns;
 using PaxosStore.Api.Consul.Endpoints;
 using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.Queries;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv;
 
@@ -28,6 +29,7 @@ public static class ConsulApi
             .AddSingleton<ConsulRouter>()
             .AddSingleton<ClientNodes>()
             .AddSingleton<AclStore>()
+            .AddSingleton<QueryExecutor>()
             .AddSingleton<DnsRecursors>()
             .AddSingleton<DnsResponder>()
             .AddSingleton<IConsulEndpoint, KvEndpoint>()
@@ -45,6 +47,8 @@ public static class ConsulApi
             .AddSingleton<IConsulEndpoint, CoordinateEndpoint>()
             .AddSingleton<IConsulEndpoint, AclPolicyEndpoint>()
             .AddSingleton<IConsulEndpoint, AclTokenEndpoint>()
+            .AddSingleton<IConsulEndpoint, AclRoleEndpoint>()
+            .AddSingleton<IConsulEndpoint, QueryEndpoint>()
             .AddSingleton<IConsulEndpoint, UiEndpoint>()
             .AddSingleton<IConsulEndpoint, SnapshotEndpoint>()
             .AddSingleton<IConsulEndpoint, UnsupportedEndpoint>();

@@ -43,6 +43,12 @@ public sealed record AclPolicyCommand(AclPolicy Policy, bool IsNew) : AclCommand
     internal const byte Tag = 35;
 
     /// <inheritdoc/>
+    public override int RequiredLevel() =>
+        Policy.Rules.Any(rule => rule.Resource == AclResource.Query)
+            ? FeatureLevel.ConsulRolesAndQueries
+            : FeatureLevel.Initial;
+
+    /// <inheritdoc/>
     public override long AddedBytes() => base.AddedBytes() + Policy.Source.Length;
 
     internal static AclPolicyCommand Read(ref ByteReader reader) => new(AclPolicy.Read(ref reader), reader.Flag());
@@ -96,6 +102,10 @@ public sealed record AclTokenCommand(AclTokenMode Mode, ImmutableArray<string> R
 {
     internal const byte Tag = 36;
 
+    /// <inheritdoc/>
+    public override int RequiredLevel() =>
+        Token.Grants.IsEmpty ? FeatureLevel.Initial : FeatureLevel.ConsulRolesAndQueries;
+
     internal static AclTokenCommand Read(ref ByteReader reader) =>
         new(reader.Enum<AclTokenMode>(), reader.Texts(), AclToken.Read(ref reader));
 
@@ -130,7 +140,14 @@ public sealed record AclTokenCommand(AclTokenMode Mode, ImmutableArray<string> R
         }
 
         acl.Put(
-            existing is null ? Token : existing with { Description = Token.Description, Policies = Token.Policies },
+            existing is null
+                ? Token
+                : existing with
+                {
+                    Description = Token.Description,
+                    Policies = Token.Policies,
+                    Grants = Token.Grants,
+                },
             Roles
         );
         return KvErrorCode.None;

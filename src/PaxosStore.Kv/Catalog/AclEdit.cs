@@ -38,12 +38,16 @@ internal sealed class AclEdit
 
     public IEnumerable<AclPolicy> Policies => _edit.All(CatalogKeys.Of(CatalogKeys.Policies), AclPolicy.Read);
 
+    public IEnumerable<AclRole> Roles => _edit.All(CatalogKeys.Of(CatalogKeys.Roles), AclRole.Read);
+
     private IEnumerable<AclToken> Tokens => _edit.All(CatalogKeys.Of(CatalogKeys.Tokens), AclToken.Read);
 
     private ImmutableArray<AclRule> Defaults =>
         Policies.FirstOrDefault(policy => policy.Name == AclPolicy.DefaultName)?.Rules ?? [];
 
     public AclPolicy? Policy(string id) => _edit.Find(CatalogKeys.Of(CatalogKeys.Policies, id), AclPolicy.Read);
+
+    public AclRole? Role(string id) => _edit.Find(CatalogKeys.Of(CatalogKeys.Roles, id), AclRole.Read);
 
     public AclToken? Token(string accessor) => _edit.Find(CatalogKeys.Of(CatalogKeys.Tokens, accessor), AclToken.Read);
 
@@ -74,7 +78,9 @@ internal sealed class AclEdit
 
         var defaults = Defaults;
         foreach (
-            var token in Tokens.Where(token => HasRole(token.User) && (affectsAllTokens || token.Policies.Contains(id)))
+            var token in Tokens.Where(token =>
+                HasRole(token.User) && (affectsAllTokens || PoliciesOf(token).Contains(id))
+            )
         )
         {
             // A policy can always be deleted, because that shrinks the roles.
@@ -87,12 +93,50 @@ internal sealed class AclEdit
         }
     }
 
+    /// <summary>Writes an ACL role, or deletes it if null, and updates the tokens that have it.</summary>
+    public void SetRole(string id, AclRole? role)
+    {
+        var changesManagement = IsManagement(Role(id)) != IsManagement(role);
+        if (role is null)
+        {
+            _edit.Keys.Delete(CatalogKeys.Of(CatalogKeys.Roles, id));
+        }
+        else
+        {
+            _edit.Write(CatalogKeys.Of(CatalogKeys.Roles, id), role.Write);
+        }
+
+        var defaults = Defaults;
+        foreach (var token in Tokens.Where(token => token.RoleIds().Contains(id)))
+        {
+            // Like a policy, a role can always be deleted.
+            if (role is not null && !_edit.TryContinue())
+            {
+                return;
+            }
+
+            if (HasRole(token.User))
+            {
+                WriteRole(token, defaults);
+            }
+
+            if (changesManagement && _users.TryGetValue(token.User, out var user))
+            {
+                var isRoot = PoliciesOf(token).Contains(AclPolicy.Management.Id);
+                var roles = isRoot ? user.Roles.Add(AuthState.Root) : user.Roles.Remove(AuthState.Root);
+                _users = _users.SetItem(user.Name, user with { Roles = roles });
+            }
+        }
+
+        static bool IsManagement(AclRole? role) => role?.Policies.Contains(AclPolicy.Management.Id) == true;
+    }
+
     public void Put(AclToken token, ImmutableArray<string> roles)
     {
         _edit.Write(CatalogKeys.Of(CatalogKeys.Tokens, token.Accessor), token.Write);
         _edit.Keys.Put(CatalogKeys.Of(CatalogKeys.Secrets, token.Digest, token.Accessor), default);
         var all = AuthState.NoNames.Union(roles).Add(token.User);
-        if (token.Policies.Contains(AclPolicy.Management.Id))
+        if (PoliciesOf(token).Contains(AclPolicy.Management.Id))
         {
             all = all.Add(AuthState.Root);
         }
@@ -140,12 +184,21 @@ internal sealed class AclEdit
         _edit.State.Auth = _edit.State.Auth.Changed(_users, _roles, _signedIn);
     }
 
+    private IEnumerable<AclRole> RolesOf(AclToken token) => token.RoleIds().Select(Role).OfType<AclRole>();
+
+    private IEnumerable<string> PoliciesOf(AclToken token) =>
+        token.Policies.Union(RolesOf(token).SelectMany(role => role.Policies));
+
     /// <summary>
     /// Merges all policies of a token into one role, because one policy may deny what another allows.
     /// </summary>
     private void WriteRole(AclToken token, ImmutableArray<AclRule> defaults)
     {
-        var rules = token.Policies.Distinct().SelectMany(id => Policy(id)?.Rules ?? []).ToList();
+        var identities = token.Grants.Union(RolesOf(token).SelectMany(role => role.Identities));
+        var rules = PoliciesOf(token)
+            .SelectMany(id => Policy(id)?.Rules ?? [])
+            .Concat(identities.SelectMany(identity => identity.Rules))
+            .ToList();
 
         // The size of the old role is credited, so the budget limits only the growth.
         var budget = _edit.State.Budget;

@@ -75,27 +75,45 @@ public sealed record AclToken(
     /// <summary>Gets the name of the token's user and role.</summary>
     public string User => "consul-" + Accessor;
 
+    /// <summary>Gets the token's ACL roles and identities.</summary>
+    public ImmutableArray<AclGrant> Grants { get; init; } = [];
+
+    /// <summary>Returns the IDs of the token's ACL roles, which may have been deleted.</summary>
+    public IEnumerable<string> RoleIds() =>
+        Grants.Where(grant => grant.Kind == AclGrantKind.Role).Select(grant => grant.Name).Distinct();
+
     /// <summary>Returns whether the token has expired at the given time.</summary>
     public bool HasExpired(long unixMs) => ExpiresUnixMs != 0 && ExpiresUnixMs <= unixMs;
 
-    internal static AclToken Read(ref ByteReader reader) =>
-        new(
-            Accessor: reader.Text(),
-            Digest: reader.Text(),
-            Description: reader.Text(),
-            Policies: reader.Texts(),
-            IsLocal: reader.Flag(),
-            CreatedUnixMs: reader.Signed(),
-            ExpiresUnixMs: reader.Signed()
-        );
+    internal static AclToken Read(ref ByteReader reader)
+    {
+        var token = Anonymous with
+        {
+            Accessor = reader.Text(),
+            Digest = reader.Text(),
+            Description = reader.Text(),
+            Policies = reader.Texts(),
+        };
+        var flags = reader.Flags(2);
+        var hasGrants = (flags & 2) != 0;
+        token = token with
+        {
+            IsLocal = (flags & 1) != 0,
+            CreatedUnixMs = reader.Signed(),
+            ExpiresUnixMs = reader.Signed(),
+            Grants = hasGrants ? reader.List(AclGrant.Read) : [],
+        };
+        return hasGrants && token.Grants.IsEmpty ? throw ByteReader.Malformed("list of grants is empty") : token;
+    }
 
-    internal void Write(ByteWriter writer) =>
-        writer
-            .Text(Accessor)
-            .Text(Digest)
-            .Text(Description)
-            .Texts(Policies)
-            .Flag(IsLocal)
-            .Signed(CreatedUnixMs)
-            .Signed(ExpiresUnixMs);
+    // A token without grants keeps the encoding of the first feature level.
+    internal void Write(ByteWriter writer)
+    {
+        writer.Text(Accessor).Text(Digest).Text(Description).Texts(Policies);
+        writer.Flags(IsLocal, !Grants.IsEmpty).Signed(CreatedUnixMs).Signed(ExpiresUnixMs);
+        if (!Grants.IsEmpty)
+        {
+            writer.List(Grants, AclGrant.Write);
+        }
+    }
 }

@@ -34,6 +34,9 @@ public enum AclResource : byte
 
     /// <summary>Tokens and policies. This resource is unnamed.</summary>
     Acl = 7,
+
+    /// <summary>Prepared queries, by name.</summary>
+    Query = 8,
 }
 
 /// <summary>A rule of a policy.</summary>

@@ -79,6 +79,8 @@ internal sealed class CatalogEdit
     public CatalogCheck? Check(string node, string id) =>
         Find(CatalogKeys.Of(CatalogKeys.Checks, node, id), CatalogCheck.Read);
 
+    public PreparedQuery? Query(string id) => Find(CatalogKeys.Of(CatalogKeys.Queries, id), PreparedQuery.Read);
+
     public CatalogSession? Session(long id) => Find(CatalogKeys.Session(id), CatalogSession.Read);
 
     /// <summary>Writes all staged changes.</summary>
@@ -160,6 +162,13 @@ internal sealed class CatalogEdit
 
             Rename(check with { ServiceName = service.Name });
         }
+    }
+
+    public void Remove(PreparedQuery query)
+    {
+        Keys.Delete(query.Key);
+        Keys.Delete(query.NameKey);
+        Mark(CatalogTopic.Queries);
     }
 
     public void RemoveNode(string name)
@@ -358,8 +367,15 @@ internal sealed class CatalogEdit
     /// <summary>Invalidates a session. Its locks cannot be acquired until its lock delay has elapsed.</summary>
     public void End(CatalogSession session)
     {
-        var held = Keys.AttachedTo(session.Id)
+        var attached = Keys.AttachedTo(session.Id)
             .Concat(State.Store.Leases.Table.GetValueOrDefault(session.Id)?.Keys ?? [])
+            .ToArray();
+        foreach (var key in attached.Where(key => key is [(byte)KeySpace.Catalog, CatalogKeys.Queries, ..]))
+        {
+            Remove(Find(key, PreparedQuery.Read)!);
+        }
+
+        var held = attached
             .Where(key => key[0] == (byte)KeySpace.User && Keys.Find(key)?.Lease == session.Id)
             .ToArray();
         var delay = held.Length > 0 && session.LockDelay > TimeSpan.Zero ? NewLease() : 0;

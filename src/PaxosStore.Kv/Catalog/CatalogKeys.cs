@@ -56,6 +56,18 @@ internal static class CatalogKeys
     /// <summary>A single marker key that exists once the bootstrap token has been created.</summary>
     public const byte Bootstrap = (byte)'o';
 
+    /// <summary>ACL roles by ID.</summary>
+    public const byte Roles = (byte)'l';
+
+    /// <summary>Prepared queries by ID. A query with a session is attached to the session's lease.</summary>
+    public const byte Queries = (byte)'u';
+
+    /// <summary>An index of the prepared queries that are not templates, by name and ID.</summary>
+    public const byte QueryNames = (byte)'w';
+
+    /// <summary>An index of the query templates, by name and ID.</summary>
+    public const byte QueryTemplates = (byte)'x';
+
     /// <summary>
     /// Change markers, keyed by topic. Every change updates them, so a blocking query watches only one key.
     /// </summary>

@@ -39,6 +39,8 @@ internal sealed class CatalogRights(CatalogEdit edit, Authorizer caller)
 
     public bool ChangeCheck(string node, string id) => edit.Check(node, id) is not { } check || Owns(check);
 
+    public bool ChangeQuery(string id) => edit.Query(id) is not { } query || Write(AclResource.Query, query.Name);
+
     public bool ChangeSession(long id) =>
         edit.Session(id) is not { } session || Write(AclResource.Session, session.Node);
 

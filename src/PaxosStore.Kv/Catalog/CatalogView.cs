@@ -37,6 +37,12 @@ public sealed class CatalogView(KvView view)
     /// <summary>All ACL tokens by accessor, expired ones included.</summary>
     public IEnumerable<Recorded<AclToken>> Tokens => All(CatalogKeys.Of(CatalogKeys.Tokens), AclToken.Read);
 
+    /// <summary>Gets all ACL roles, ordered by ID.</summary>
+    public IEnumerable<Recorded<AclRole>> Roles => All(CatalogKeys.Of(CatalogKeys.Roles), AclRole.Read);
+
+    /// <summary>Gets all prepared queries, ordered by ID.</summary>
+    public IEnumerable<Recorded<PreparedQuery>> Queries => All(CatalogKeys.Of(CatalogKeys.Queries), PreparedQuery.Read);
+
     /// <summary>Revision at which the bootstrap token was made, or 0.</summary>
     public long BootstrapRevision => view.Find(CatalogKeys.Of(CatalogKeys.Bootstrap))?.CreateRevision ?? 0;
 
@@ -69,6 +75,35 @@ public sealed class CatalogView(KvView view)
     /// <summary>Returns the ACL policy with the given name, or null.</summary>
     public Recorded<AclPolicy>? PolicyNamed(string name) =>
         Policies.FirstOrDefault(policy => CatalogEdit.IsSame(policy.Record.Name, name));
+
+    /// <summary>Returns an ACL role, or null.</summary>
+    public Recorded<AclRole>? Role(string id) => Find(CatalogKeys.Of(CatalogKeys.Roles, id), AclRole.Read);
+
+    /// <summary>Returns the ACL role with the given name, or null.</summary>
+    public Recorded<AclRole>? RoleNamed(string name) =>
+        Roles.FirstOrDefault(role => CatalogEdit.IsSame(role.Record.Name, name));
+
+    /// <summary>Returns a prepared query, or null.</summary>
+    public Recorded<PreparedQuery>? Query(string id) =>
+        Find(CatalogKeys.Of(CatalogKeys.Queries, id), PreparedQuery.Read);
+
+    /// <summary>Returns the query with the given name, else the template with its longest prefix, else null.</summary>
+    public Recorded<PreparedQuery>? QueryNamed(string name)
+    {
+        ArgumentNullException.ThrowIfNull(name);
+        var query = name.Length > 0 ? FindByIndex(CatalogKeys.Of(CatalogKeys.QueryNames, name)) : null;
+        for (var length = name.Length; query is null && length >= 0; length--)
+        {
+            query = FindByIndex(CatalogKeys.Of(CatalogKeys.QueryTemplates, name[..length]));
+        }
+
+        return query;
+
+        Recorded<PreparedQuery>? FindByIndex(byte[] prefix) =>
+            view.Under(prefix) is [var entry]
+                ? Find(CatalogKeys.FromIndexKey(entry.Key, prefix, CatalogKeys.Queries), PreparedQuery.Read)
+                : null;
+    }
 
     /// <summary>An ACL token, or null.</summary>
     public Recorded<AclToken>? Token(string accessor) =>
@@ -222,6 +257,9 @@ public readonly struct CatalogTopic
 
     /// <summary>Changes to ACL tokens and policies.</summary>
     public static CatalogTopic Acl { get; } = new("acl");
+
+    /// <summary>Prepared queries.</summary>
+    public static CatalogTopic Queries { get; } = new("queries");
 
     /// <summary>A topic that never changes, for unsupported features.</summary>
     public static CatalogTopic Nothing { get; } = new("nothing");

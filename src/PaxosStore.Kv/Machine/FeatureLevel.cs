@@ -15,6 +15,9 @@ public static class FeatureLevel
     /// <summary>Adds <see cref="RegisterClientCommand"/> and the numbered writes of registered clients.</summary>
     public const int NumberedWrites = 3;
 
+    /// <summary>Adds Consul's ACL roles, identities and prepared queries. It shares the level above.</summary>
+    public const int ConsulRolesAndQueries = 3;
+
     /// <summary>The highest level that this version understands.</summary>
     public const int Latest = NumberedWrites;
 }

@@ -141,6 +141,12 @@ public enum KvErrorCode
     /// <summary>The check is critical.</summary>
     CheckCritical = 83,
 
+    /// <summary>The prepared query does not exist.</summary>
+    QueryNotFound = 90,
+
+    /// <summary>Another prepared query has the same name.</summary>
+    QueryExists = 91,
+
     /// <summary>There is no such session.</summary>
     SessionNotFound = 84,
 

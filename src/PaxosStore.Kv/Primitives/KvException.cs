@@ -73,6 +73,8 @@ public sealed class KvException : Exception
             KvErrorCode.NodeNotFound => "The node does not exist.",
             KvErrorCode.ServiceNotFound => "The service does not exist on the node.",
             KvErrorCode.CheckNotFound => "The check does not exist on the node.",
+            KvErrorCode.QueryNotFound => "The prepared query does not exist.",
+            KvErrorCode.QueryExists => "Another prepared query has the same name.",
             KvErrorCode.CheckCritical => "The check is critical.",
             KvErrorCode.SessionNotFound => "The session does not exist.",
             KvErrorCode.Overloaded => "The member is overloaded. Retry later.",

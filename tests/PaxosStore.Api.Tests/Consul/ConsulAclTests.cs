@@ -26,8 +26,14 @@ public class ConsulAclTests
         """key_prefix "a" { policy = "write" } key "a/b" { policy = "read" } operator = "read" # a comment""",
         """service "web" { policy = "write" } event_prefix "" { policy = "write" }""",
         """{"service_prefix":{"":{"policy":"write"},"d":{"policy":"deny"}},"node":[{"x":[{"policy":"read"}]}]}""",
-        """node_prefix "" { policy = "write" } session "x" { policy = "write" } agent_prefix "" { policy = "read" } acl = "read" """,
-        """session_prefix "" { policy = "write" } key_prefix "" { policy = "write" } service "db" { policy = "read" } node "x" { policy = "read" }""",
+        """
+            node_prefix "" { policy = "write" } session "x" { policy = "write" }
+            agent_prefix "" { policy = "read" } acl = "read"
+            """,
+        """
+            session_prefix "" { policy = "write" } key_prefix "" { policy = "write" }
+            service "db" { policy = "read" } node "x" { policy = "read" }
+            """,
     ];
 
     private static readonly string[] Data =
@@ -37,8 +43,14 @@ public class ConsulAclTests
         "PUT kv/a/secret 1",
         "PUT kv/z 1",
         """PUT session/create {"Checks":[]}""",
-        """PUT catalog/register {"Node":"x","Address":"10.0.0.1","Service":{"Service":"web"},"Check":{"Name":"cw","ServiceID":"web"}}""",
-        """PUT catalog/register {"Node":"x","Address":"10.0.0.1","Service":{"Service":"db"},"Check":{"Name":"cd","ServiceID":"db"}}""",
+        """
+            PUT catalog/register {"Node":"x","Address":"10.0.0.1","Service":{"Service":"web"},
+            "Check":{"Name":"cw","ServiceID":"web"}}
+            """,
+        """
+            PUT catalog/register {"Node":"x","Address":"10.0.0.1","Service":{"Service":"db"},
+            "Check":{"Name":"cd","ServiceID":"db"}}
+            """,
         """PUT agent/service/register {"Name":"db","Check":{"TTL":"1h"}}""",
         """PUT session/create {"Node":"x","Checks":[]}""",
     ];
@@ -121,9 +133,12 @@ public class ConsulAclTests
         }
 
         static int Count(string body) =>
-            body is ['[', ..] ? JsonNode.Parse(body)!.AsArray().Count
-            : body is ['{', ..] ? JsonNode.Parse(body)!.AsObject().Count
-            : -1;
+            body switch
+            {
+                ['[', ..] => JsonNode.Parse(body)!.AsArray().Count,
+                ['{', ..] => JsonNode.Parse(body)!.AsObject().Count,
+                _ => -1,
+            };
     }
 
     [Fact]
@@ -222,10 +237,15 @@ public class ConsulAclTests
     private static string Policy(string name, string rules) =>
         "PUT acl/policy " + JsonSerializer.Serialize(new { name, rules });
 
-    private static async Task<ConsulHost> StartAsync(params KvCommand[] more)
+    internal static async Task<ConsulHost> StartAsync(params KvCommand[] more)
     {
         var host = await ConsulHost.StartAsync();
-        var token = new AclToken(Guid.Empty.ToString(), Tokens.Id(Root), "", [AclPolicy.Management.Id], false, 0, 0);
+        var token = AclToken.Anonymous with
+        {
+            Accessor = Guid.Empty.ToString(),
+            Digest = Tokens.Id(Root),
+            Policies = [AclPolicy.Management.Id],
+        };
         KvCommand[] commands =
         [
             new UserAddCommand("root", null),

@@ -155,6 +155,7 @@ internal sealed class CommandGenerator
                 MinModRevision = NextNumber(),
             },
             Permission grant => grant with { Range = grant.Range with { Space = Pick(Enum.GetValues<KeySpace>()) } },
+            AclToken token => token with { Grants = NextArray<AclGrant>(null) },
             UserAddCommand user when OneIn(3) => user with { PasswordHash = null },
             CatalogRegisterCommand register when OneIn(3) => register with { Service = null },
             _ when IsExtreme() => value,

@@ -1,4 +1,6 @@
 using System.Collections.Immutable;
+using System.Security.Cryptography;
+using System.Text.RegularExpressions;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Catalog;
@@ -6,36 +8,118 @@ using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Api.Consul.Acl;
 
-/// <summary>Converts between the links in requests and replies and the IDs in stored records.</summary>
-internal sealed class AclLinks(KvView view)
+/// <summary>Converts the policies, roles and identities of tokens and roles to and from their stored form.</summary>
+internal sealed partial class AclLinks(KvView view, string datacenter)
 {
     private readonly CatalogView _records = new(view);
 
     internal ImmutableArray<string> ResolvePolicies(AclLink[] links) =>
         [.. links.Select(link => FindPolicy(link)?.Record.Id ?? throw Missing("policy", link)).Distinct()];
 
-    /// <summary>Leaves out the policies that have been deleted.</summary>
-    internal AclLink[] DescribePolicies(IEnumerable<string> ids) =>
+    /// <summary>A link names an ACL role, or else a role of the store, whose ID is its name.</summary>
+    internal (AclGrant[] Grants, ImmutableArray<string> StoreRoles) ResolveRoles(AclLink[] links)
+    {
+        var grants = new List<AclGrant>();
+        var storeRoles = new List<string>();
+        foreach (var link in links.Distinct())
+        {
+            var name = link.ID.IfEmpty(link.Name);
+            if (FindRole(link) is { } role)
+            {
+                grants.Add(new AclGrant(AclGrantKind.Role, role.Record.Id));
+            }
+            else if (name == AuthState.Root || view.Auth.Roles.ContainsKey(name))
+            {
+                storeRoles.Add(name);
+            }
+            else
+            {
+                throw Missing("role", link);
+            }
+        }
+
+        return ([.. grants.Distinct()], [.. storeRoles]);
+    }
+
+    internal ImmutableArray<AclGrant> ResolveIdentities(AclGrantee body)
+    {
+        var services = body.ServiceIdentities.Select(identity =>
+            ToGrant(AclGrantKind.ServiceIdentity, identity.ServiceName, identity.Datacenters)
+        );
+        var nodes = body.NodeIdentities.Select(identity =>
+            ToGrant(AclGrantKind.NodeIdentity, identity.NodeName, [identity.Datacenter])
+        );
+        return [.. services.Union(nodes)];
+    }
+
+    /// <summary>Adds the policies that still exist, the identities and the hash to a reply.</summary>
+    internal T Describe<T>(T reply, ImmutableArray<string> policyIds, ImmutableArray<AclGrant> grants)
+        where T : AclGrantee
+    {
+        var policies = policyIds.Select(id => _records.Policy(id)?.Record).OfType<AclPolicy>();
+        var names = grants.ToLookup(grant => grant.Kind, grant => grant.Name);
+        reply.Policies = [.. policies.Select(policy => new AclLink { ID = policy.Id, Name = policy.Name })];
+        reply.ServiceIdentities =
         [
-            .. ids.Select(id => _records.Policy(id)?.Record)
-                .OfType<AclPolicy>()
-                .Select(policy => new AclLink { ID = policy.Id, Name = policy.Name }),
+            .. names[AclGrantKind.ServiceIdentity].Select(name => new ServiceIdentity { ServiceName = name }),
+        ];
+        reply.NodeIdentities =
+        [
+            .. names[AclGrantKind.NodeIdentity]
+                .Select(name => new NodeIdentity { NodeName = name, Datacenter = datacenter }),
+        ];
+        reply.Hash = SHA256.HashData(ConsulJson.Serialize(reply));
+        return reply;
+    }
+
+    internal AclLink[] DescribeRoles(AclToken token) =>
+        [
+            .. RolesOf(token).Select(role => new AclLink { ID = role.Id, Name = role.Name }),
+            .. StoreRolesOf(token).Select(name => new AclLink { ID = name, Name = name }),
         ];
 
     /// <summary>Returns the store roles of the token's user, except those that stand for its policies.</summary>
     internal ImmutableArray<string> StoreRolesOf(AclToken token)
     {
         var roles = view.Auth.Users.GetValueOrDefault(token.User)?.Roles ?? [];
-        var isManagement = token.Policies.Contains(AclPolicy.Management.Id);
+        var policies = token.Policies.Concat(RolesOf(token).SelectMany(role => role.Policies));
+        var isManagement = policies.Contains(AclPolicy.Management.Id);
         return [.. roles.Where(role => role != token.User && !(isManagement && role == AuthState.Root))];
     }
 
+    private IEnumerable<AclRole> RolesOf(AclToken token) =>
+        token.RoleIds().Select(id => _records.Role(id)?.Record).OfType<AclRole>();
+
     private Recorded<AclPolicy>? FindPolicy(AclLink link) =>
         link.ID.Length > 0 ? _records.Policy(link.ID) : _records.PolicyNamed(link.Name);
+
+    private Recorded<AclRole>? FindRole(AclLink link) =>
+        link.ID.Length > 0 ? _records.Role(link.ID) : _records.RoleNamed(link.Name);
+
+    private AclGrant ToGrant(AclGrantKind kind, string name, string[] datacenters)
+    {
+        var identity = $"{(kind == AclGrantKind.ServiceIdentity ? "Service" : "Node")} identity \"{name}\"";
+        if (!IdentityName().IsMatch(name))
+        {
+            throw ConsulException.ServerError(
+                $"{identity} has an invalid name. Only lowercase alphanumeric characters, '-' and '_' are allowed"
+            );
+        }
+
+        if (datacenters.Length > 0 && !datacenters.Contains(datacenter))
+        {
+            throw ConsulException.ServerError($"{identity} must name the only datacenter, {datacenter}");
+        }
+
+        return new AclGrant(kind, name);
+    }
 
     private static ConsulException Missing(string kind, AclLink link)
     {
         var key = link.ID.Length > 0 ? $"ID \"{link.ID}\"" : $"name \"{link.Name}\"";
         return ConsulException.ServerError($"No such ACL {kind} with {key}");
     }
+
+    [GeneratedRegex(@"^[a-z0-9]([a-z0-9_-]{0,254}[a-z0-9])?\z")]
+    private static partial Regex IdentityName();
 }

@@ -97,7 +97,7 @@ internal sealed partial class AclRuleParser
 
         // These rules guard features that the store lacks.
         var isUnused = path is ["keyring" or "mesh" or "peering"] or ["service" or "service_prefix", _, "intentions"];
-        if (isUnused || (kind == "query" && path is [_, _, "policy"]))
+        if (isUnused)
         {
             return;
         }

@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Auth;
@@ -12,11 +11,8 @@ namespace PaxosStore.Api.Consul.Acl;
 /// <c>/v1/acl/token</c>: long-lived tokens. The store keeps only the digest of a secret, so it can return the secret
 /// only when it creates the token.
 /// </summary>
-internal sealed class AclTokenEndpoint(AclStore acl, TimeProvider time) : IConsulEndpoint
+internal sealed class AclTokenEndpoint(AclStore acl, ConsulOptions options, TimeProvider time) : IConsulEndpoint
 {
-    // Consul shows this to a client that may not see the secret.
-    private const string HiddenSecret = "<hidden>";
-
     public IEnumerable<ConsulRoute> Routes =>
         [
             new("PUT", "/v1/acl/bootstrap", BootstrapAsync),
@@ -39,10 +35,10 @@ internal sealed class AclTokenEndpoint(AclStore acl, TimeProvider time) : IConsu
             throw ConsulException.BadRequest("?expanded is not supported by PaxosStore: read the policies one by one");
         }
 
-        return Describe(view, Find(view, call.Argument), HiddenSecret);
+        return Describe(view, Find(view, call.Argument), TokenInfo.HiddenSecret);
     }
 
-    private static TokenInfo GetSelf(ConsulCall call, KvView view)
+    private TokenInfo GetSelf(ConsulCall call, KvView view)
     {
         var token = new CatalogView(view).TokenOf(Tokens.Id(call.Token)) ?? throw AclStore.NotFound();
         return Describe(view, token, call.Token);
@@ -55,6 +51,7 @@ internal sealed class AclTokenEndpoint(AclStore acl, TimeProvider time) : IConsu
                 .Select(token => Describe(view, token, secret: ""))
                 .Where(token => call.Selects("policy", token.Policies.Select(policy => policy.ID)))
                 .Where(token => call.Selects("role", token.Roles.Select(role => role.ID)))
+                .Where(token => call.Selects("servicename", token.ServiceIdentities.Select(id => id.ServiceName)))
                 .Where(_ => call.Selects("authmethod", [])),
         ];
 
@@ -107,7 +104,7 @@ internal sealed class AclTokenEndpoint(AclStore acl, TimeProvider time) : IConsu
             throw ConsulException.BadRequest("Bad request: Token Accessor ID in URL and payload do not match");
         }
 
-        var hasSecret = body.SecretID is not ("" or HiddenSecret or "anonymous");
+        var hasSecret = body.SecretID is not ("" or TokenInfo.HiddenSecret or "anonymous");
         if (hasSecret && Tokens.Id(body.SecretID) != token.Digest)
         {
             throw ConsulException.ServerError("Changing a tokens SecretID is not permitted");
@@ -119,7 +116,7 @@ internal sealed class AclTokenEndpoint(AclStore acl, TimeProvider time) : IConsu
             throw ConsulException.ServerError($"Cannot change expiration time of {token.Accessor}");
         }
 
-        await SaveAsync(call, ToCommand(view, AclTokenMode.Update, token, body), HiddenSecret);
+        await SaveAsync(call, ToCommand(view, AclTokenMode.Update, token, body), TokenInfo.HiddenSecret);
     }
 
     private async Task CloneAsync(ConsulCall call, string accessor)
@@ -135,7 +132,7 @@ internal sealed class AclTokenEndpoint(AclStore acl, TimeProvider time) : IConsu
             Description = body.Description.IfEmpty(original.Description),
             CreatedUnixMs = NowUnixMs,
         };
-        var roles = new AclLinks(view).StoreRolesOf(original);
+        var roles = new AclLinks(view, options.Datacenter).StoreRolesOf(original);
         await SaveAsync(call, new AclTokenCommand(AclTokenMode.Create, roles, clone), secret);
     }
 
@@ -153,14 +150,17 @@ internal sealed class AclTokenEndpoint(AclStore acl, TimeProvider time) : IConsu
         await call.WriteJsonAsync(command.Mode == AclTokenMode.Bootstrap ? reply with { ID = secret } : reply);
     }
 
-    private static AclTokenCommand ToCommand(KvView view, AclTokenMode mode, AclToken token, TokenInfo body)
+    private AclTokenCommand ToCommand(KvView view, AclTokenMode mode, AclToken token, TokenInfo body)
     {
+        var links = new AclLinks(view, options.Datacenter);
+        var (roles, storeRoles) = links.ResolveRoles(body.Roles);
         var changed = token with
         {
             Description = body.Description,
-            Policies = new AclLinks(view).ResolvePolicies(body.Policies),
+            Policies = links.ResolvePolicies(body.Policies),
+            Grants = [.. roles, .. links.ResolveIdentities(body)],
         };
-        return new AclTokenCommand(mode, [.. body.Roles.Select(role => role.ID.IfEmpty(role.Name))], changed);
+        return new AclTokenCommand(mode, storeRoles, changed);
     }
 
     private AclToken NewToken(TokenInfo body, string secret) =>
@@ -213,24 +213,22 @@ internal sealed class AclTokenEndpoint(AclStore acl, TimeProvider time) : IConsu
             : throw ConsulException.ServerError($"Invalid Token: {field} is not a valid UUID");
     }
 
-    private static TokenInfo Describe(KvView view, Recorded<AclToken> recorded, string secret)
+    private TokenInfo Describe(KvView view, Recorded<AclToken> recorded, string secret)
     {
         var token = recorded.Record;
-        var links = new AclLinks(view);
+        var links = new AclLinks(view, options.Datacenter);
         var info = new TokenInfo
         {
             AccessorID = token.Accessor,
             Description = token.Description,
-            Policies = links.DescribePolicies(token.Policies),
-            Roles = [.. links.StoreRolesOf(token).Select(role => new AclLink { ID = role, Name = role })],
+            Roles = links.DescribeRoles(token),
             Local = token.IsLocal,
             ExpirationTime = token.ExpiresUnixMs == 0 ? null : ToDate(token.ExpiresUnixMs),
             CreateTime = ToDate(token.CreatedUnixMs),
         };
-        return info with
+        return links.Describe(info, token.Policies, token.Grants) with
         {
             SecretID = secret,
-            Hash = SHA256.HashData(ConsulJson.Serialize(info)),
             CreateIndex = recorded.CreateRevision,
             ModifyIndex = recorded.ModRevision,
         };

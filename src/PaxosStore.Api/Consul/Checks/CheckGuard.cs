@@ -20,15 +20,15 @@ internal interface IProbeTargetResolver
 internal sealed class CheckGuard(IKvStore store, ConsulOptions options) : IProbeTargetResolver
 {
     // Clouds serve the credentials of their machines here.
-    private static readonly IPNetwork[] CloudMetadata = Parse(
+    private static readonly IPNetwork[] CloudMetadata = Parse([
         "169.254.0.0/16",
         "fe80::/10",
         "fd00:ec2::/32",
         "fd20:ce::254/128",
         "fd00:c1::a9fe:a9fe/128",
         "100.100.100.200/32",
-        "168.63.129.16/32"
-    );
+        "168.63.129.16/32",
+    ]);
     private static readonly IPNetwork[] LocalHost = Parse("127.0.0.0/8", "0.0.0.0/8", "::/127");
 
     public async Task<IPAddress[]> ResolveAsync(DnsEndPoint target, string nodeAddress, CancellationToken cancellation)

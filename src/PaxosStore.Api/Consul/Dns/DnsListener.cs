@@ -3,6 +3,7 @@ using ARSoft.Tools.Net.Dns;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Formats;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Dns;
 
@@ -56,7 +57,15 @@ internal sealed class DnsListener(
 
         try
         {
-            received.Response = await responder.RespondAsync(query, received.TransportProtocol);
+            received.Response = await responder.RespondAsync(
+                query,
+                received.TransportProtocol,
+                received.RemoteEndpoint.Address
+            );
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.AuthFailed)
+        {
+            // The token of a prepared query is no longer valid. Consul answers SERVFAIL too.
         }
         catch (Exception e)
         {

@@ -11,7 +11,7 @@ namespace PaxosStore.Api.Consul.Dns;
 internal static class DnsRecords
 {
     private const int MaxLabelLength = 63;
-    private const int MaxNameLength = 253;
+    internal const int MaxNameLength = 253;
     private const int MaxTextLength = 255;
 
     /// <summary>Returns null if the text is not a valid host name.</summary>

@@ -1,19 +1,27 @@
+using System.Net;
 using ARSoft.Tools.Net;
 using ARSoft.Tools.Net.Dns;
+using PaxosStore.Api.Consul.Queries;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Consul.Dns;
 
 /// <summary>Answers DNS queries from this member's own state, so it needs no quorum.</summary>
-internal sealed class DnsResponder(IKvStore store, DnsRecursors recursors, ConsulOptions options, TimeProvider time)
+internal sealed class DnsResponder(
+    IKvStore store,
+    DnsRecursors recursors,
+    QueryExecutor queries,
+    ConsulOptions options,
+    TimeProvider time
+)
 {
     private const int MaxAliasDepth = 3;
 
     // Each target costs a lookup. A client can resolve the remaining ones itself.
     private const int MaxResolvedTargets = 16;
 
-    internal async Task<DnsMessage> RespondAsync(DnsMessage query, TransportProtocol protocol)
+    internal async Task<DnsMessage> RespondAsync(DnsMessage query, TransportProtocol protocol, IPAddress client)
     {
         var response = query.CreateResponseInstance();
         response.IsRecursionAllowed = recursors.IsEnabled;
@@ -26,7 +34,7 @@ internal sealed class DnsResponder(IKvStore store, DnsRecursors recursors, Consu
 
         var question = query.Questions[0];
         var catalog = new ConsulCatalog(CallerView.Anonymous(store.View), store.Status.Members, options.Datacenter);
-        var zone = new DnsZone(catalog, options);
+        var zone = new DnsZone(catalog, options, prepared => queries.Execute(catalog, prepared, client));
         if (zone.Contains(question.Name))
         {
             var records = DnsSizeLimit.Trim(await LookupAsync(zone, question, response), query, protocol);

@@ -1,6 +1,7 @@
 using ARSoft.Tools.Net;
 using ARSoft.Tools.Net.Dns;
 using PaxosStore.Api.Consul.Model;
+using PaxosStore.Api.Consul.Queries;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv.Catalog;
 
@@ -12,7 +13,8 @@ internal sealed record ZoneRecords(List<DnsRecordBase> Answers, List<DnsRecordBa
 /// <summary>Looks up the names of services, nodes and addresses in the catalog. It does not follow aliases.</summary>
 /// <param name="catalog">The catalog as the anonymous token sees it, because DNS has no credentials.</param>
 /// <param name="options">The domain, the datacenter and the TTLs.</param>
-internal sealed class DnsZone(ConsulCatalog catalog, ConsulOptions options)
+/// <param name="runQuery">Runs a prepared query for the client.</param>
+internal sealed class DnsZone(ConsulCatalog catalog, ConsulOptions options, Func<QueryInfo, QueryResult> runQuery)
 {
     private const int MaxNameServers = 3;
 
@@ -92,6 +94,8 @@ internal sealed class DnsZone(ConsulCatalog catalog, ConsulOptions options)
             [['_', .. var name], ['_', .. var tag], "service"] => LookupService(question, name, tag),
             [.. var tag, var name, "service"] => LookupService(question, name, string.Join('.', tag)),
             [_, .., "node"] => LookupNode(question, string.Join('.', labels[..^1])),
+            [['_', .. var name], ['_', ..], "query"] => LookupQuery(question, name),
+            [_, .., "query"] => LookupQuery(question, string.Join('.', labels[..^1])),
             [var digits, "addr"] => LookupAddress(question, digits),
             _ => null,
         };
@@ -101,6 +105,17 @@ internal sealed class DnsZone(ConsulCatalog catalog, ConsulOptions options)
     {
         var instances = HealthyInstances(name).Where(entry => tag.Length == 0 || entry.Service.HasTag(tag));
         return DescribeInstances(question, [.. instances], _serviceTtl);
+    }
+
+    private ZoneRecords? LookupQuery(DnsQuestion question, string name)
+    {
+        if (name.Length > DnsRecords.MaxNameLength || QueryExecutor.Resolve(catalog.Records, name) is not { } query)
+        {
+            return null;
+        }
+
+        var ttl = query.DNS.Duration ?? options.ServiceTtl;
+        return DescribeInstances(question, runQuery(query).Nodes, (int)ttl.TotalSeconds);
     }
 
     private ZoneRecords? DescribeInstances(DnsQuestion question, ServiceEntry[] instances, int ttl)

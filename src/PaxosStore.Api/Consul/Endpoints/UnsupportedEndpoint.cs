@@ -19,7 +19,6 @@ internal sealed class UnsupportedEndpoint(ConsulStore store, AclStore acl) : ICo
         "/v1/catalog/gateway-services/",
         "/v1/health/connect/",
         "/v1/health/ingress/",
-        "/v1/query",
     ];
 
     private static readonly (string Message, string[] Paths)[] Refusals =
@@ -30,7 +29,6 @@ internal sealed class UnsupportedEndpoint(ConsulStore store, AclStore acl) : ICo
             ["connect/", "connect/intentions", "agent/connect/", "discovery-chain/"]
         ),
         ("Configuration entries are not supported by PaxosStore", ["config", "config/"]),
-        ("Prepared queries are not supported by PaxosStore: use /v1/health/service/", ["query", "query/"]),
         ("PaxosStore has no keyring: encrypt the traffic between members with TLS", ["operator/keyring"]),
         ("WAN federation is not supported by PaxosStore", ["operator/area", "operator/area/"]),
         ("PaxosStore has no autopilot: manage the servers with paxosctl member", ["operator/autopilot/"]),
@@ -65,8 +63,8 @@ internal sealed class UnsupportedEndpoint(ConsulStore store, AclStore acl) : ICo
     {
         await acl.ReadAsync(call, Access.None);
         throw ConsulException.ServerError(
-            "ACL roles, auth methods, replication and legacy ACLs are not supported by PaxosStore: use "
-                + "tokens and policies"
+            "Auth methods, binding rules, templated policies, replication and legacy ACLs are not supported "
+                + "by PaxosStore: use tokens, policies and roles"
         );
     }
 }

@@ -3,16 +3,12 @@ using PaxosStore.Api.Consul.Json;
 namespace PaxosStore.Api.Consul.Model;
 
 /// <summary>An ACL token.</summary>
-[UnsupportedFields(
-    "give the token a policy",
-    "Rules",
-    "AuthMethod",
-    "TemplatedPolicies",
-    "ServiceIdentities",
-    "NodeIdentities"
-)]
-internal sealed record TokenInfo : Indexed
+[UnsupportedFields("give the token a policy", "Rules", "AuthMethod")]
+internal sealed record TokenInfo : AclGrantee
 {
+    /// <summary>What Consul shows to a client that may not see a secret.</summary>
+    internal const string HiddenSecret = "<hidden>";
+
     /// <summary>Repeats the secret in the reply to a bootstrap, for legacy clients.</summary>
     [OmitEmpty]
     public string ID { get; set; } = "";
@@ -20,10 +16,6 @@ internal sealed record TokenInfo : Indexed
 
     [OmitEmpty]
     public string SecretID { get; set; } = "";
-    public string Description { get; set; } = "";
-
-    [OmitEmpty]
-    public AclLink[] Policies { get; set; } = [];
 
     [OmitEmpty]
     public AclLink[] Roles { get; set; } = [];
@@ -35,7 +27,6 @@ internal sealed record TokenInfo : Indexed
     [OmitEmpty]
     public DateTime? ExpirationTime { get; set; }
     public DateTime CreateTime { get; set; }
-    public byte[] Hash { get; set; } = [];
 }
 
 /// <summary>Refers to a policy or a role. A request gives the ID or the name.</summary>

@@ -60,15 +60,19 @@ internal sealed class ClientNodes(ConsulOptions options, ConsulStore store)
             return [.. items];
         }
 
-        var origin = near is "_agent" or "_ip" ? Find(catalog, call).Name : near;
+        var origin = ResolveNear(catalog, near, GetClientAddress(call));
         return [.. items.OrderByDescending(item => ConsulNames.AreEqual(nodeOf(item), origin))];
     }
+
+    /// <summary>Returns the node that a <c>near</c> value names.</summary>
+    internal string ResolveNear(ConsulCatalog catalog, string near, IPAddress client) =>
+        near is "_agent" or "_ip" ? Find(catalog, client).Name : near;
 
     /// <summary>
     /// Follows <c>X-Forwarded-For</c> from the right while the hop is a trusted proxy. The client may have forged the
     /// entries further left.
     /// </summary>
-    private IPAddress GetClientAddress(ConsulCall call)
+    internal IPAddress GetClientAddress(ConsulCall call)
     {
         var address = Unmap(call.RemoteAddress ?? IPAddress.Loopback);
         var hops = new Stack<string>(call.Headers.GetCommaSeparatedValues("X-Forwarded-For"));

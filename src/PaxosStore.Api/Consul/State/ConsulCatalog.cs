@@ -21,6 +21,9 @@ internal sealed class ConsulCatalog(CallerView state, IEnumerable<MemberInfo> me
     /// <summary>The stored records, without access control.</summary>
     internal CatalogView Records { get; } = new(state.View);
 
+    internal bool CanManageAcls =>
+        state.View.Auth.Check(state.Caller, Access.Write, AclRule.KeyOf(AclResource.Acl, "")) == KvErrorCode.None;
+
     internal long Revision => state.View.Revision;
 
     internal IReadOnlyDictionary<string, ServerEntries> Servers => _servers;
@@ -46,6 +49,24 @@ internal sealed class ConsulCatalog(CallerView state, IEnumerable<MemberInfo> me
         _servers
             .Where(server => Records.Service(server.Key, ServerEntries.ServiceName) is null)
             .Select(server => server.Value.Service);
+
+    /// <summary>Returns the same catalog as another ACL token sees it.</summary>
+    /// <exception cref="KvException">The token has been deleted or has expired.</exception>
+    internal ConsulCatalog ForToken(string digest, DateTimeOffset now)
+    {
+        if (!state.View.Auth.Enabled)
+        {
+            return this;
+        }
+
+        if (Records.TokenOf(digest)?.Record is not { } token || token.HasExpired(now.ToUnixTimeMilliseconds()))
+        {
+            throw new KvException(KvErrorCode.AuthFailed);
+        }
+
+        var caller = new Caller(token.User, state.View.Auth.Revision);
+        return new ConsulCatalog(new CallerView(state.View, caller), members, datacenter);
+    }
 
     internal bool CanRead(AclResource resource, string name) =>
         !state.View.Auth.Enabled || state.Check(AclRule.KeyOf(resource, name)) == KvErrorCode.None;
