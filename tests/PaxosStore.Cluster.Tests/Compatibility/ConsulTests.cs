@@ -183,6 +183,32 @@ public sealed partial class ConsulTests
         });
     }
 
+    [SkippableFact]
+    public async Task A_member_that_lost_its_leader_reports_how_stale_it_is()
+    {
+        await using var cluster = await StartAsync("consul-stale", out var addresses);
+        await cluster.RunAsync(async () =>
+        {
+            var survivor = (await cluster.LeaderAsync(MaxWait) + 1) % 3;
+            using var client = Client(addresses[survivor]);
+            await UntilAsync("the follower has heard from the leader", async () => await LastContactAsync() < 500);
+
+            cluster.Nodes[(survivor + 1) % 3].Kill();
+            cluster.Nodes[(survivor + 2) % 3].Kill();
+            await UntilAsync("the last contact is two seconds old", async () => await LastContactAsync() > 2000);
+
+            using var bounded = await client.GetAsync(new Uri("/v1/catalog/services?max_stale=2s", UriKind.Relative));
+            Assert.Equal("No cluster leader", await bounded.Content.ReadAsStringAsync());
+
+            async Task<long> LastContactAsync()
+            {
+                using var response = await client.GetAsync(new Uri("/v1/catalog/services?stale", UriKind.Relative));
+                var header = response.Headers.GetValues("X-Consul-LastContact").Single();
+                return long.Parse(header, CultureInfo.InvariantCulture);
+            }
+        });
+    }
+
     /// <param name="purpose">Purpose of the cluster.</param>
     /// <param name="addresses">Where each node serves Consul's API.</param>
     /// <param name="dns">Port of the first node for DNS; 0 = none.</param>
