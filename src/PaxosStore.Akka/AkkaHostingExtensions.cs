@@ -26,7 +26,7 @@ public static class AkkaHostingExtensions
         params string[] endpoints
     )
     {
-        Set(builder, "akka.paxos-store.endpoints", endpoints.Length > 0 ? endpoints : null);
+        SetIfNotNull(builder, "akka.paxos-store.endpoints", endpoints.Length > 0 ? endpoints : null);
         return builder
             .AddHocon(PaxosStoreExtension.DefaultConfig, HoconAddMode.Append)
             .WithActors(
@@ -47,7 +47,7 @@ public static class AkkaHostingExtensions
 
     /// <summary>Sets the timing of all leases that use <see cref="PaxosLeaseOption"/>.</summary>
     /// <param name="builder">The builder.</param>
-    /// <param name="timeToLive">How long others wait after a holder has crashed. The default is 30 seconds.</param>
+    /// <param name="timeToLive">How long a crashed holder keeps the lease. The default is 30 seconds.</param>
     /// <param name="operationTimeout">The time limit for acquiring and releasing. The default is 15 seconds.</param>
     public static AkkaConfigurationBuilder WithPaxosLease(
         this AkkaConfigurationBuilder builder,
@@ -55,8 +55,8 @@ public static class AkkaHostingExtensions
         TimeSpan? operationTimeout = null
     )
     {
-        Set(builder, $"{PaxosLease.ConfigPath}.heartbeat-timeout", Duration(timeToLive));
-        Set(builder, $"{PaxosLease.ConfigPath}.lease-operation-timeout", Duration(operationTimeout));
+        SetIfNotNull(builder, $"{PaxosLease.ConfigPath}.heartbeat-timeout", ToHoconDuration(timeToLive));
+        SetIfNotNull(builder, $"{PaxosLease.ConfigPath}.lease-operation-timeout", ToHoconDuration(operationTimeout));
         return builder.WithPaxosStore();
     }
 
@@ -68,18 +68,18 @@ public static class AkkaHostingExtensions
     {
         var options = new PaxosDiscoveryOptions();
         configure?.Invoke(options);
-        Set(builder, "akka.discovery.method", PaxosDiscovery.Method);
-        Set(builder, $"{PaxosDiscovery.ConfigPath}.register", options.Register);
-        Set(builder, $"{PaxosDiscovery.ConfigPath}.service-name", options.ServiceName);
-        Set(builder, $"{PaxosDiscovery.ConfigPath}.public-hostname", options.HostName);
-        Set(builder, $"{PaxosDiscovery.ConfigPath}.public-port", options.Port);
-        Set(builder, $"{PaxosDiscovery.ConfigPath}.time-to-live", Duration(options.TimeToLive));
+        SetIfNotNull(builder, "akka.discovery.method", PaxosDiscovery.Method);
+        SetIfNotNull(builder, $"{PaxosDiscovery.ConfigPath}.register", options.Register);
+        SetIfNotNull(builder, $"{PaxosDiscovery.ConfigPath}.service-name", options.ServiceName);
+        SetIfNotNull(builder, $"{PaxosDiscovery.ConfigPath}.public-hostname", options.HostName);
+        SetIfNotNull(builder, $"{PaxosDiscovery.ConfigPath}.public-port", options.Port);
+        SetIfNotNull(builder, $"{PaxosDiscovery.ConfigPath}.time-to-live", ToHoconDuration(options.TimeToLive));
         return builder
             .WithPaxosStore()
             .WithActors((system, _) => Discovery.Get(system).LoadServiceDiscovery(PaxosDiscovery.Method));
     }
 
-    private static void Set(AkkaConfigurationBuilder builder, string path, object? value)
+    private static void SetIfNotNull(AkkaConfigurationBuilder builder, string path, object? value)
     {
         if (value is not null)
         {
@@ -88,7 +88,7 @@ public static class AkkaHostingExtensions
         }
     }
 
-    private static string? Duration(TimeSpan? value, [CallerArgumentExpression(nameof(value))] string? name = null)
+    private static string? ToHoconDuration(TimeSpan? value, [CallerArgumentExpression(nameof(value))] string? name = null)
     {
         if (value is not { } duration)
         {

@@ -19,14 +19,14 @@ internal sealed class LeaseClaim(string name, StoreLease lease)
 
     public void Grant() => _isGranted = true;
 
-    /// <summary>Stops holding and renewing, without reporting a loss.</summary>
+    /// <summary>Gives up the claim and stops renewing its lease, without calling the lease-lost callback.</summary>
     public void Withdraw()
     {
         _isGranted = false;
         lease.Abandon();
     }
 
-    /// <summary>Replaces the callback. It runs at once if the claim is already lost.</summary>
+    /// <summary>Replaces the lease-lost callback. The callback runs immediately if the claim is already lost.</summary>
     public void OnLost(Action<Exception> callback)
     {
         lock (_gate)

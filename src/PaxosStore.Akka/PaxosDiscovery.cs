@@ -75,7 +75,7 @@ public sealed class PaxosDiscovery : ServiceDiscovery
         var running = KeepRegisteredAsync(registration, options, stopping.Token);
         system.RegisterOnTermination(stopping.Cancel);
 
-        // A late phase, so that an unreachable store does not keep the shards of a downed node running.
+        // Deregister in a late phase, so that waiting for an unreachable store does not delay stopping the shards.
         CoordinatedShutdown
             .Get(system)
             .AddTask(CoordinatedShutdown.PhaseBeforeActorSystemTerminate, "paxos-discovery", async () =>

@@ -6,8 +6,8 @@ using PaxosStore.Client;
 namespace PaxosStore.AkkaNet;
 
 /// <summary>
-/// A lease for the split-brain resolver, singletons and shards. The store decides when it expires, and the holder gives
-/// it up before that. <see cref="Acquire()"/> and <see cref="Release"/> take effect in the order of their calls.
+/// A lease for the split-brain resolver, singletons and shards. A holder that cannot renew the lease gives it up before
+/// the store expires it. <see cref="Acquire()"/> and <see cref="Release"/> take effect in call order.
 /// </summary>
 public sealed class PaxosLease : Lease
 {
@@ -40,7 +40,7 @@ public sealed class PaxosLease : Lease
     /// </summary>
     public long FencingToken => Volatile.Read(ref _fencingToken);
 
-    /// <summary>A transaction condition that holds as long as the latest acquisition lasts.</summary>
+    /// <summary>A transaction condition that is true until the latest acquisition is released or expires.</summary>
     /// <exception cref="InvalidOperationException">The lease was never acquired.</exception>
     public Condition Guard =>
         FencingToken > 0
@@ -86,13 +86,13 @@ public sealed class PaxosLease : Lease
     public override Task<bool> Acquire(Action<Exception>? leaseLostCallback) =>
         Enqueue("acquire", AcquireAsync, leaseLostCallback);
 
-    /// <summary>Releases the lease. Returns true once this instance certainly does not hold it.</summary>
-    /// <exception cref="LeaseException">The store did not confirm it. The lease expires by itself.</exception>
+    /// <summary>Releases the lease. Returns true when this instance is guaranteed not to hold it.</summary>
+    /// <exception cref="LeaseException">The store did not confirm the release. The lease will expire.</exception>
     public override Task<bool> Release() => Enqueue("release", ReleaseAsync, onLost: null);
 
     private PaxosStoreExtension Connect()
     {
-        // Shards and singletons do not wait for their Release.
+        // Shards and singletons do not await Release, so delay shutdown until the last operation has finished.
         CoordinatedShutdown
             .Get(_system)
             .AddTask(CoordinatedShutdown.PhaseBeforeActorSystemTerminate, "paxos-lease", async () =>
@@ -101,7 +101,7 @@ public sealed class PaxosLease : Lease
                 return Done.Instance;
             });
 
-        // The lease is left to expire: a release could let the losing side of a partition survive too.
+        // Let the lease expire. If it were released, the losing side of a partition could acquire it and survive too.
         _system.WhenTerminated.ContinueWith(_ => _claim?.Withdraw(), TaskScheduler.Default);
         return PaxosStoreExtension.Get(_system);
     }
@@ -110,7 +110,7 @@ public sealed class PaxosLease : Lease
     {
         var finished = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var previous = Interlocked.Exchange(ref _lastOperation, finished.Task);
-        var operation = RunAsync(previous, verb, attempt);
+        var operation = RunWithRetriesAsync(previous, verb, attempt);
         operation.ContinueWith(Finish, TaskScheduler.Default);
         return operation;
 
@@ -132,11 +132,11 @@ public sealed class PaxosLease : Lease
     }
 
     // The split-brain resolver downs its own side on any exception, so transient errors are retried here.
-    private async Task<bool> RunAsync(Task previous, string verb, Func<CancellationToken, Task<bool>> attempt)
+    private async Task<bool> RunWithRetriesAsync(Task previous, string verb, Func<CancellationToken, Task<bool>> attempt)
     {
         using var timeout = new CancellationTokenSource(Settings.TimeoutSettings.OperationTimeout);
         await previous.ConfigureAwait(false);
-        var failure = $"Could not {verb} the lease '{Settings.LeaseName}'";
+        var errorPrefix = $"Could not {verb} the lease '{Settings.LeaseName}'";
         while (true)
         {
             try
@@ -146,7 +146,7 @@ public sealed class PaxosLease : Lease
             catch (Exception e) when (timeout.IsCancellationRequested)
             {
                 throw new LeaseTimeoutException(
-                    $"{failure} within lease-operation-timeout. Check that the store is reachable and has a quorum.",
+                    $"{errorPrefix} within lease-operation-timeout. Check that the store is reachable and has a quorum.",
                     e
                 );
             }
@@ -156,7 +156,7 @@ public sealed class PaxosLease : Lease
             }
             catch (Exception e)
             {
-                throw new LeaseException($"{failure}: {e.Message}", e);
+                throw new LeaseException($"{errorPrefix}: {e.Message}", e);
             }
         }
     }
@@ -180,7 +180,8 @@ public sealed class PaxosLease : Lease
         return true;
     }
 
-    // The owner's name grants nothing: a restarted node has the same name as its former process.
+    // An existing key is never reused, even if the owner name matches: it may belong to another process at this
+    // address.
     private async Task<bool> TryCreateKeyAsync(LeaseClaim claim, CancellationToken cancellationToken)
     {
         try

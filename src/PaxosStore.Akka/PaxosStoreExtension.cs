@@ -50,7 +50,7 @@ public sealed class PaxosStoreExtension : IExtension
 
     /// <summary>
     /// Creates a source that emits each change once and in order, with backpressure. It resumes after an outage, and
-    /// fails with <see cref="StoreError.Compacted"/> if compaction overtakes it.
+    /// fails with <see cref="StoreError.Compacted"/> if compaction removes changes that it has not emitted.
     /// </summary>
     /// <param name="range">The keys.</param>
     /// <param name="fromRevision">The first revision to emit; 0 for the changes after the watch has started.</param>

@@ -1,8 +1,8 @@
 namespace PaxosStore.Client;
 
 /// <summary>
-/// A condition of a <see cref="Transaction"/>. The numbers of a missing key are 0, and every comparison of its value is
-/// false.
+/// A condition of a <see cref="Transaction"/>. If the key does not exist, its version, revisions and lease ID compare
+/// as 0, and every comparison of its value is false.
 /// </summary>
 /// <param name="Range">The keys that must all meet the condition.</param>
 /// <param name="Target">The field to compare.</param>

@@ -3,7 +3,7 @@ using System.Runtime.CompilerServices;
 namespace PaxosStore.Client;
 
 /// <summary>Self-renewing leases, locks and elections.</summary>
-/// <remarks>A lock or election owns all keys below <c>name/</c>. Keep other keys and locks out of there.</remarks>
+/// <remarks>A lock or election owns the prefix <c>name/</c>. Do not use it for other keys or locks.</remarks>
 public static class CoordinationExtensions
 {
     /// <summary>Creates a lease that renews itself until it is disposed.</summary>
@@ -33,7 +33,7 @@ public static class CoordinationExtensions
     ) => StoreLock.AcquireAsync(store, name, value: default, wait: false, options, cancellationToken);
 
     /// <summary>
-    /// Waits until the caller leads an election. Observers see the value. Dispose the result to resign.
+    /// Waits until the caller is elected leader, and publishes the value to observers. Dispose the result to resign.
     /// </summary>
     /// <inheritdoc cref="LockAsync" path="/exception"/>
     public static async Task<StoreLock> CampaignAsync(
@@ -60,12 +60,12 @@ public static class CoordinationExtensions
         CancellationToken cancellationToken = default
     )
     {
-        var result = await store.RangeAsync(FindLeader(name), cancellationToken).ConfigureAwait(false);
+        var result = await store.RangeAsync(CreateLeaderQuery(name), cancellationToken).ConfigureAwait(false);
         return result.Entries.SingleOrDefault();
     }
 
     /// <summary>
-    /// Reports the current leader, and then the latest one after each change. Null means that there is none.
+    /// Yields the current leader, and then the latest leader after each change. Yields null if there is no leader.
     /// </summary>
     public static async IAsyncEnumerable<Entry?> ObserveLeaderAsync(
         this IPaxosStoreClient store,
@@ -73,14 +73,14 @@ public static class CoordinationExtensions
         [EnumeratorCancellation] CancellationToken cancellationToken = default
     )
     {
-        var find = FindLeader(name);
+        var leaderQuery = CreateLeaderQuery(name);
         var result = await ReadAsync().ConfigureAwait(false);
         while (true)
         {
             var leader = result.Entries.SingleOrDefault();
             yield return leader;
 
-            var range = leader is null ? find.Range : new KeyRange(leader.Key);
+            var range = leader is null ? leaderQuery.Range : new KeyRange(leader.Key);
             while (result.Entries.SingleOrDefault() == leader)
             {
                 await store.WaitForChangeAsync(range, result.Revision, cancellationToken).ConfigureAwait(false);
@@ -88,9 +88,9 @@ public static class CoordinationExtensions
             }
         }
 
-        Task<RangeResult> ReadAsync() => store.RangeAsync(find, cancellationToken);
+        Task<RangeResult> ReadAsync() => store.RangeAsync(leaderQuery, cancellationToken);
     }
 
-    private static RangeOperation FindLeader(string name) =>
+    private static RangeOperation CreateLeaderQuery(string name) =>
         new(StoreLock.Contenders(name)) { SortBy = SortBy.CreateRevision, Limit = 1 };
 }

@@ -14,6 +14,6 @@ public sealed record Entry(Bytes Key, Bytes Value)
     /// <summary>The number of puts since the key was created, starting at 1.</summary>
     public long Version { get; init; }
 
-    /// <summary>The lease whose end deletes the key; 0 for none.</summary>
+    /// <summary>The lease that the key is attached to; 0 for none.</summary>
     public long LeaseId { get; init; }
 }

@@ -2,7 +2,7 @@ namespace PaxosStore.Client;
 
 /// <summary>One key or a range of keys, in byte order. A string converts to the range of that one key.</summary>
 /// <param name="Start">The first key.</param>
-/// <param name="End">The key after the last one. Empty selects only the first key; one zero byte means no end.</param>
+/// <param name="End">The exclusive end. Empty selects only the first key; a single zero byte means unbounded.</param>
 public readonly record struct KeyRange(Bytes Start, Bytes End = default)
 {
     private static readonly Bytes Zero = new byte[] { 0 };

@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 
 namespace PaxosStore.Client;
 
-/// <summary>Short forms for reading, writing and watching keys.</summary>
+/// <summary>Convenience methods for reading, writing and watching keys.</summary>
 public static class KeyValueExtensions
 {
     private const int PageSize = 500;
@@ -50,7 +50,7 @@ public static class KeyValueExtensions
         CancellationToken cancellationToken = default
     ) => store.PutAsync(new PutOperation(key, value), cancellationToken);
 
-    /// <summary>Sets the value of a key that lives as long as a lease.</summary>
+    /// <summary>Sets a key and attaches it to a lease. The key is deleted when the lease ends.</summary>
     public static Task<PutResult> PutAsync(
         this IPaxosStoreClient store,
         Bytes key,
@@ -75,8 +75,8 @@ public static class KeyValueExtensions
     ) => store.DeleteAsync(new DeleteOperation(range), cancellationToken);
 
     /// <summary>
-    /// Sets a key if its <see cref="Entry.ModRevision"/> is the expected one. Revision 0 expects that the key does not
-    /// exist.
+    /// Sets a key if its <see cref="Entry.ModRevision"/> equals the expected revision. Pass 0 to set the key only if it
+    /// does not exist.
     /// </summary>
     public static async Task<CompareAndSetResult> CompareAndSetAsync(
         this IPaxosStoreClient store,
@@ -86,7 +86,8 @@ public static class KeyValueExtensions
         CancellationToken cancellationToken = default
     )
     {
-        // The reply to a success omits the value, so that the store can remember the reply for a retry.
+        // On success, read the key without its value, to keep the reply small enough for the store to cache for
+        // retries.
         var transaction = Transaction
             .If(Condition.ModRevision(key, expectedRevision))
             .Then(Operation.Put(key, value), new RangeOperation(key) { KeysOnly = true })
@@ -102,8 +103,7 @@ public static class KeyValueExtensions
     }
 
     /// <summary>
-    /// Lists a range of any size in key order. All pages are read at one revision: the given one, or else the current
-    /// one.
+    /// Lists a range of any size in key order. All pages are read at the same revision, by default the current one.
     /// </summary>
     public static async IAsyncEnumerable<Entry> ListAsync(
         this IPaxosStoreClient store,
@@ -133,8 +133,8 @@ public static class KeyValueExtensions
     }
 
     /// <summary>
-    /// Reports each change of a key or range once and in order, from the given revision or else from the start of the
-    /// enumeration.
+    /// Yields each change once, in order, starting at <c>fromRevision</c>. If that is 0, yields only changes made after
+    /// enumeration begins.
     /// </summary>
     /// <exception cref="PaxosStoreException">
     /// <see cref="StoreError.Compacted"/> if compaction removed changes before the watch reported them.

@@ -68,7 +68,7 @@ public enum SortBy
 /// <param name="Value">The value.</param>
 public sealed record PutOperation(Bytes Key, Bytes Value) : Operation
 {
-    /// <summary>The lease whose end deletes the key; 0 for none.</summary>
+    /// <summary>The lease to attach the key to; 0 for none. The key is deleted when the lease ends.</summary>
     public long LeaseId { get; init; }
 
     /// <summary>Whether to return the replaced entry.</summary>

@@ -1,6 +1,6 @@
 namespace PaxosStore.Client;
 
-/// <summary>Lets long-running work outlast an unavailable store.</summary>
+/// <summary>Helpers that keep long-running operations going while the store is unavailable.</summary>
 internal static class Outages
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);

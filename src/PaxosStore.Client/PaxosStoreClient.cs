@@ -114,7 +114,7 @@ public sealed class PaxosStoreClient : IPaxosStoreClient, IDisposable
     {
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(timeToLive, TimeSpan.Zero);
 
-        // A repeated grant can leave a spare lease behind. It has no keys and expires.
+        // A retry can create a second lease. That is harmless: the unused lease has no keys and expires.
         var request = new Wire.LeaseGrantRequest { TTL = (long)Math.Ceiling(timeToLive.TotalSeconds) };
         var reply = await _connection
             .CallAsync(
@@ -141,7 +141,7 @@ public sealed class PaxosStoreClient : IPaxosStoreClient, IDisposable
                 )
                 .ConfigureAwait(false);
 
-            // Servers count a stream that is reset as a failed call.
+            // Close the stream gracefully, because servers count a reset stream as a failed call.
             await call.RequestStream.CompleteAsync().ConfigureAwait(false);
             await call.ResponseStream.MoveNext(options.CancellationToken).ConfigureAwait(false);
             return reply.TTL > 0;

@@ -30,8 +30,8 @@ public sealed class PaxosStoreClientOptions
     public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(15);
 
     /// <summary>
-    /// How long the client waits for a silent member before it tries the next, if the request is safe to repeat. The
-    /// time doubles after each timeout. The default is 2 seconds.
+    /// How long the client waits for a response before it tries the next member. Applies only to requests that are safe
+    /// to retry, and doubles after each timeout. The default is 2 seconds.
     /// </summary>
     public TimeSpan AttemptTimeout { get; set; } = TimeSpan.FromSeconds(2);
 

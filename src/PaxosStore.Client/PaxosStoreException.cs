@@ -12,7 +12,7 @@ public sealed class PaxosStoreException(
     Exception? innerException = null
 ) : Exception(message, innerException)
 {
-    private const string UnknownAdvice = "The write may have been applied; check before you repeat it.";
+    private const string UnknownOutcomeAdvice = "The write may have been applied; check before you repeat it.";
 
     /// <summary>The reason.</summary>
     public StoreError Error { get; } = error;
@@ -20,13 +20,13 @@ public sealed class PaxosStoreException(
     /// <summary>Whether the request may have changed the store.</summary>
     public Outcome Outcome { get; } = outcome;
 
-    /// <summary>The oldest revision that is still available, if compaction overtook a watch; otherwise 0.</summary>
+    /// <summary>The oldest available revision, if a watch failed because of compaction; otherwise 0.</summary>
     public long CompactRevision { get; init; }
 
     /// <inheritdoc/>
     public override string Message =>
-        Outcome == Outcome.Unknown && !base.Message.EndsWith(UnknownAdvice, StringComparison.Ordinal)
-            ? $"{base.Message} {UnknownAdvice}"
+        Outcome == Outcome.Unknown && !base.Message.EndsWith(UnknownOutcomeAdvice, StringComparison.Ordinal)
+            ? $"{base.Message} {UnknownOutcomeAdvice}"
             : base.Message;
 }
 

@@ -1,11 +1,11 @@
 namespace PaxosStore.Client;
 
-/// <summary>A lease that renews itself until it is disposed or lost. A lost lease stays lost.</summary>
+/// <summary>A lease that renews itself until it is disposed or lost. A lost lease cannot be recovered.</summary>
 public sealed class StoreLease : IAsyncDisposable
 {
     // Fractions of the time to live, counted from the moment when the last confirmed renewal was sent.
-    private const double RenewAfter = 0.25;
-    private const double GiveUpAfter = 0.85;
+    private const double RenewAtFraction = 0.25;
+    private const double GiveUpAtFraction = 0.85;
 
     private static readonly TimeSpan MaxTimeToLive = TimeSpan.FromDays(30);
     private static readonly TimeSpan DisposeTimeout = TimeSpan.FromSeconds(5);
@@ -13,7 +13,7 @@ public sealed class StoreLease : IAsyncDisposable
     private readonly IPaxosStoreClient _store;
     private readonly TimeProvider _time;
     private readonly CancellationTokenSource _lost;
-    private readonly Task _renewing;
+    private readonly Task _renewalTask;
     private readonly object _gate = new();
     private long _renewedAt;
     private volatile bool _isReleased;
@@ -26,7 +26,7 @@ public sealed class StoreLease : IAsyncDisposable
         _lost = new CancellationTokenSource(Timeout.InfiniteTimeSpan, time);
         Id = grant.Id;
         TimeToLive = grant.TimeToLive;
-        _renewing = RenewAsync(requestedAt);
+        _renewalTask = RenewAsync(requestedAt);
     }
 
     /// <summary>The ID to attach keys to.</summary>
@@ -36,13 +36,13 @@ public sealed class StoreLease : IAsyncDisposable
     public TimeSpan TimeToLive { get; }
 
     /// <summary>
-    /// Canceled before the store can expire the lease, when a renewal finds it revoked, and on disposal.
+    /// A token that is canceled when the lease is about to expire, is found to be revoked, or is disposed.
     /// </summary>
     public CancellationToken Lost => _lost.Token;
 
     /// <summary>
-    /// Whether the lease is still held. This reads the clock, so it is right after a pause of the process even before
-    /// <see cref="Lost"/> is canceled.
+    /// Whether the lease is still held. This property checks the clock, so it is accurate after a process pause, even
+    /// if <see cref="Lost"/> has not been canceled yet.
     /// </summary>
     public bool IsHeld
     {
@@ -50,7 +50,7 @@ public sealed class StoreLease : IAsyncDisposable
         {
             lock (_gate)
             {
-                return !_lost.IsCancellationRequested && TimeUntil(GiveUpAfter) > TimeSpan.Zero;
+                return !_lost.IsCancellationRequested && TimeUntil(GiveUpAtFraction) > TimeSpan.Zero;
             }
         }
     }
@@ -59,11 +59,11 @@ public sealed class StoreLease : IAsyncDisposable
     public Exception? Failure { get; private set; }
 
     /// <summary>Cancels <see cref="Lost"/>, then ends the lease and deletes its keys.</summary>
-    /// <exception cref="PaxosStoreException">The store did not confirm it. The lease expires by itself.</exception>
+    /// <exception cref="PaxosStoreException">The store did not confirm the revocation. The lease will expire.</exception>
     public async Task RevokeAsync(CancellationToken cancellationToken = default)
     {
         await _lost.CancelAsync().ConfigureAwait(false);
-        await _renewing.ConfigureAwait(false);
+        await _renewalTask.ConfigureAwait(false);
         await _store.RevokeLeaseAsync(Id, cancellationToken).ConfigureAwait(false);
         _isReleased = true;
     }
@@ -109,13 +109,14 @@ public sealed class StoreLease : IAsyncDisposable
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(options.TimeToLive, TimeSpan.Zero);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(options.TimeToLive, MaxTimeToLive);
         var time = options.TimeProvider;
-        for (var isFirst = true; ; isFirst = false)
+        for (var isFirstAttempt = true; ; isFirstAttempt = false)
         {
             var requestedAt = time.GetTimestamp();
             var grant = await store.GrantLeaseAsync(options.TimeToLive, cancellationToken).ConfigureAwait(false);
 
-            // A grant that waited for an election has used up much of its time, so it is left to expire.
-            if (!isFirst || time.GetElapsedTime(requestedAt) < grant.TimeToLive / 2)
+            // A slow grant, for example during an election, uses up much of the time to live. If the first grant took
+            // half of that time, let the lease expire and request another.
+            if (!isFirstAttempt || time.GetElapsedTime(requestedAt) < grant.TimeToLive / 2)
             {
                 return new StoreLease(store, grant, requestedAt, time);
             }
@@ -150,7 +151,7 @@ public sealed class StoreLease : IAsyncDisposable
             var exists = true;
             while (exists && TryExtend(sentAt))
             {
-                await Task.Delay(TimeUntil(RenewAfter), _time, Lost).ConfigureAwait(false);
+                await Task.Delay(TimeUntil(RenewAtFraction), _time, Lost).ConfigureAwait(false);
                 exists = await Outages.RetryAsync(SendAsync, Lost).ConfigureAwait(false);
             }
 
@@ -173,7 +174,7 @@ public sealed class StoreLease : IAsyncDisposable
             _renewedAt = sentAt;
         }
 
-        _lost.CancelAfter(TimeUntil(GiveUpAfter));
+        _lost.CancelAfter(TimeUntil(GiveUpAtFraction));
         return true;
     }
 

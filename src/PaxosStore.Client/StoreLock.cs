@@ -1,6 +1,6 @@
 namespace PaxosStore.Client;
 
-/// <summary>A held lock, or the leadership of an election. Disposing it lets the next waiter in.</summary>
+/// <summary>A held lock, or the leadership of an election. Disposing it releases the lock to the next waiter.</summary>
 /// <remarks>
 /// Each contender puts the key <c>name/lease ID in hex</c>, and the oldest key wins, as in <c>etcdctl lock</c> and
 /// <c>etcdctl elect</c>.
@@ -9,7 +9,7 @@ public sealed class StoreLock : IAsyncDisposable
 {
     private readonly IPaxosStoreClient _store;
     private readonly string _name;
-    private Task _monitoring = Task.CompletedTask;
+    private Task _deletionMonitor = Task.CompletedTask;
 
     private StoreLock(IPaxosStoreClient store, string name, StoreLease lease)
     {
@@ -22,16 +22,20 @@ public sealed class StoreLock : IAsyncDisposable
     /// <summary>The holder's key.</summary>
     public string Key { get; }
 
-    /// <summary>The lease of the key. Other keys that are attached to it end with the lock.</summary>
+    /// <summary>
+    /// The lease of the holder's key. Other keys attached to this lease are deleted when the lock is released.
+    /// </summary>
     public StoreLease Lease { get; }
 
     /// <summary>
-    /// A number that is greater for each later holder. A resource that rejects tokens below the greatest one it has
-    /// seen is safe from a holder that was paused.
+    /// A number that increases with each new holder. To block writes from a former holder, the protected resource
+    /// should reject any token lower than the highest it has seen.
     /// </summary>
     public long FencingToken { get; private set; }
 
-    /// <summary>Canceled before the lease can expire, when somebody has deleted the key, and on disposal.</summary>
+    /// <summary>
+    /// A token that is canceled when the lease is about to expire, the key is deleted, or the lock is disposed.
+    /// </summary>
     public CancellationToken Lost => Lease.Lost;
 
     /// <inheritdoc cref="StoreLease.IsHeld"/>
@@ -48,7 +52,7 @@ public sealed class StoreLock : IAsyncDisposable
         var result = await _store.CommitAsync(transaction, cancellationToken).ConfigureAwait(false);
         if (!result.Succeeded)
         {
-            throw LostError();
+            throw CreateLockLostException();
         }
     }
 
@@ -56,7 +60,7 @@ public sealed class StoreLock : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await Lease.DisposeAsync().ConfigureAwait(false);
-        await _monitoring.ConfigureAwait(false);
+        await _deletionMonitor.ConfigureAwait(false);
     }
 
     internal static KeyRange Contenders(string name)
@@ -108,11 +112,11 @@ public sealed class StoreLock : IAsyncDisposable
             .Else(Operation.Get(Key));
         var result = await CommitAsync(create, cancellationToken).ConfigureAwait(false);
         FencingToken = result.Results[0] is RangeResult existing ? existing.Entries[0].CreateRevision : result.Revision;
-        _monitoring = Lease.HoldWhileAsync(() => WaitForDeletionAsync(result.Revision));
+        _deletionMonitor = Lease.HoldWhileAsync(() => WaitForDeletionAsync(result.Revision));
     }
 
     // Each waiter watches only its predecessor, so a release wakes one waiter.
-    private async Task<bool> ReachFrontAsync(bool wait, CancellationToken cancellationToken)
+    private async Task<bool> TryReachQueueHeadAsync(bool wait, CancellationToken cancellationToken)
     {
         var findPredecessor = new RangeOperation(Contenders(_name))
         {
@@ -128,7 +132,7 @@ public sealed class StoreLock : IAsyncDisposable
             var result = await CommitAsync(check, cancellationToken).ConfigureAwait(false);
             if (!result.Succeeded || !IsHeld)
             {
-                throw LostError();
+                throw CreateLockLostException();
             }
 
             if (result.Results[0] is not RangeResult { Entries: [var predecessor] })
@@ -147,7 +151,7 @@ public sealed class StoreLock : IAsyncDisposable
 
     private async Task WaitForDeletionAsync(long revision)
     {
-        // etcd may answer a transaction of conditions alone from a stale member. The read makes it linearizable.
+        // etcd may evaluate a transaction that has no operations on stale data. Adding a read makes it linearizable.
         var check = Transaction.If(StillHeld).Then(new RangeOperation(Key) { CountOnly = true });
         while (true)
         {
@@ -162,10 +166,10 @@ public sealed class StoreLock : IAsyncDisposable
         }
     }
 
-    private Task<TransactionResult> CommitAsync(Transaction idempotent, CancellationToken cancellationToken) =>
-        Outages.RetryAsync(() => _store.CommitAsync(idempotent, cancellationToken), cancellationToken);
+    private Task<TransactionResult> CommitAsync(Transaction idempotentTransaction, CancellationToken cancellationToken) =>
+        Outages.RetryAsync(() => _store.CommitAsync(idempotentTransaction, cancellationToken), cancellationToken);
 
-    private PaxosStoreException LostError() =>
+    private PaxosStoreException CreateLockLostException() =>
         new(
             StoreError.LeaseNotFound,
             Outcome.DidNotHappen,

@@ -11,7 +11,9 @@ public sealed record WatchRequest(KeyRange Range)
     public bool ReturnPrevious { get; init; }
 }
 
-/// <summary>The changes of zero or more whole revisions.</summary>
+/// <summary>
+/// A batch of changes, which may be empty. The changes of one revision are never split across batches.
+/// </summary>
 /// <param name="Revision">The watch has reported all changes up to and including this revision.</param>
 /// <param name="Events">The changes, in order.</param>
 public sealed record WatchBatch(long Revision, IReadOnlyList<WatchEvent> Events);

@@ -22,8 +22,8 @@ internal static class ApiApplication
     internal static WebApplication Build(PaxosNode node, NodeSettings settings, ILoggerFactory hostLoggers)
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        builder.Logging.SetMinimumLevel(LogLevel.Warning).AddProvider(new HostLoggers(hostLoggers));
-        builder.Services.AddSingleton<IHostLifetime>(new NoSignals());
+        builder.Logging.SetMinimumLevel(LogLevel.Warning).AddProvider(new HostLoggerProvider(hostLoggers));
+        builder.Services.AddSingleton<IHostLifetime>(new NoOpHostLifetime());
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = ShutdownTimeout);
         builder.Services.AddSingleton(node.Store);
         builder.Services.AddSingleton(node.Admin);
@@ -50,7 +50,7 @@ internal static class ApiApplication
         }
     }
 
-    private sealed class HostLoggers(ILoggerFactory loggers) : ILoggerProvider
+    private sealed class HostLoggerProvider(ILoggerFactory loggers) : ILoggerProvider
     {
         public ILogger CreateLogger(string categoryName) => loggers.CreateLogger(categoryName);
 
@@ -58,7 +58,7 @@ internal static class ApiApplication
     }
 
     /// <summary>Leaves Ctrl+C and SIGTERM to the host.</summary>
-    private sealed class NoSignals : IHostLifetime
+    private sealed class NoOpHostLifetime : IHostLifetime
     {
         public Task WaitForStartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 

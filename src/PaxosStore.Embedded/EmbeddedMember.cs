@@ -28,7 +28,7 @@ public sealed class EmbeddedMember : IAsyncDisposable, IDisposable
     }
 
     /// <summary>
-    /// Completes when the member has first reached a majority. The host's start does not wait for this.
+    /// Completes when the member first connects to a majority of the cluster. Host startup does not wait for this task.
     /// </summary>
     public Task Ready => _node.Ready;
 

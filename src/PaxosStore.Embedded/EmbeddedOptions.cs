@@ -15,8 +15,8 @@ public sealed class EmbeddedOptions
     public IDictionary<string, string> Members { get; } = new Dictionary<string, string>();
 
     /// <summary>
-    /// The address that accepts other members; null for this member's entry in <see cref="Members"/>. Set it if that
-    /// entry has a host name.
+    /// The URL to listen on for other members. Defaults to this member's entry in <see cref="Members"/>. Required if
+    /// that entry has a host name instead of an IP address.
     /// </summary>
     public string? ListenPeerUrl { get; set; }
 

@@ -34,7 +34,7 @@ internal static class MemberSettings
         Read(NodeOptions.AdvertisePeerUrls, peerUrl, nameof(options.Members));
         foreach (var (name, text) in options.Settings)
         {
-            Read(Find(name), text, $"Settings:{name}");
+            Read(FindOption(name), text, $"Settings:{name}");
         }
 
         var settings = NodeSettings.From(values) with { Retention = new Retention(options.HistoryRetention) };
@@ -62,9 +62,9 @@ internal static class MemberSettings
         }
     }
 
-    private static ConfigOption Find(string name)
+    private static ConfigOption FindOption(string name)
     {
-        // The names of environment variables can't contain dashes.
+        // Accept underscores, because the names of environment variables can't contain dashes.
         var flag = name.Replace('_', '-');
         if (
             NodeOptions.All.FirstOrDefault(option => option.Name.Equals(flag, StringComparison.OrdinalIgnoreCase)) is
@@ -74,7 +74,7 @@ internal static class MemberSettings
             return found;
         }
 
-        var known = string.Join(", ", NodeOptions.All.Select(option => option.Name));
-        throw new NodeStartupException($"Settings:{name} is unknown. Use one of: {known}.");
+        var knownNames = string.Join(", ", NodeOptions.All.Select(option => option.Name));
+        throw new NodeStartupException($"Settings:{name} is unknown. Use one of: {knownNames}.");
     }
 }

@@ -27,8 +27,8 @@ public abstract class LeaderService(IPaxosStoreClient store, string election, IL
     protected virtual LeaseOptions LeaseOptions => new();
 
     /// <summary>
-    /// Does the leader's work. If it returns, this instance stays the leader. If it throws, the instance resigns and
-    /// the host handles the exception, unless the store was only unavailable.
+    /// Runs the leader's work. If this method returns, the instance stays the leader. If it throws, the instance
+    /// resigns. After an outage or a lost lease the instance campaigns again; the host handles other exceptions.
     /// </summary>
     /// <param name="leadership">The leadership, with its fencing token.</param>
     /// <param name="cancellationToken">Canceled when the leadership is lost or the host stops.</param>

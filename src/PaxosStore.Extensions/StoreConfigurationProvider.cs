@@ -14,7 +14,7 @@ internal sealed record StoreConfigurationSource(
     public IConfigurationProvider Build(IConfigurationBuilder builder) => new StoreConfigurationProvider(this);
 }
 
-/// <summary>Mirrors a prefix. It publishes whole revisions, so the keys of one transaction change together.</summary>
+/// <summary>Loads and watches the keys under a prefix. Keys changed by one transaction are updated together.</summary>
 internal sealed class StoreConfigurationProvider(StoreConfigurationSource source) : ConfigurationProvider, IDisposable
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
@@ -22,13 +22,14 @@ internal sealed class StoreConfigurationProvider(StoreConfigurationSource source
     private readonly KeyRange _range = KeyRange.Prefix(source.Prefix);
     private readonly CancellationTokenSource _disposed = new();
 
-    // Store keys are case-sensitive and configuration keys are not. The order decides which of two spellings wins.
+    // Store keys are case-sensitive and configuration keys are not. If two keys differ only in case, the last one in
+    // ordinal order wins.
     private readonly SortedDictionary<string, string> _values = new(StringComparer.Ordinal);
-    private Task? _following;
+    private Task? _watchTask;
 
     public override void Load()
     {
-        if (_following is not null)
+        if (_watchTask is not null)
         {
             return;
         }
@@ -41,15 +42,15 @@ internal sealed class StoreConfigurationProvider(StoreConfigurationSource source
         }
         catch (PaxosStoreException e) when (source.IsOptional && e.Error == StoreError.Unavailable)
         {
-            Report(e);
+            ReportError(e);
         }
 
-        _following = Task.Run(() => FollowAsync(revision));
+        _watchTask = Task.Run(() => WatchWithRetriesAsync(revision));
     }
 
     public void Dispose() => _disposed.Cancel();
 
-    private async Task FollowAsync(long? revision)
+    private async Task WatchWithRetriesAsync(long? revision)
     {
         while (!_disposed.IsCancellationRequested)
         {
@@ -63,7 +64,7 @@ internal sealed class StoreConfigurationProvider(StoreConfigurationSource source
             }
             catch (Exception e)
             {
-                Report(e);
+                ReportError(e);
                 if (e is ObjectDisposedException)
                 {
                     return;
@@ -127,12 +128,12 @@ internal sealed class StoreConfigurationProvider(StoreConfigurationSource source
         }
         catch (AggregateException e)
         {
-            // A listener rejected a value. The next change may correct it.
-            Report(e);
+            // A change listener threw, for example on an invalid value. Keep watching, since a later change may fix it.
+            ReportError(e);
         }
     }
 
-    private void Report(Exception error)
+    private void ReportError(Exception error)
     {
         if (source.OnError is { } onError)
         {

@@ -12,7 +12,7 @@ using AkkaCluster = Akka.Cluster.Cluster;
 
 namespace PaxosStore.AkkaNet.Tests;
 
-/// <summary>An application adds PaxosStore and changes nothing else.</summary>
+/// <summary>Tests that an application can add PaxosStore without changing its other Akka settings.</summary>
 public sealed class ApplicationTests : StoreTestKit
 {
     [Theory]
@@ -21,28 +21,28 @@ public sealed class ApplicationTests : StoreTestKit
     [InlineData(true)]
     public async Task One_line_adds_the_store_to_a_cluster_with_its_own_serializers_and_default_downing(bool isStrict)
     {
-        using var first = await StartHostAsync(akka => Shop(akka, isStrict).WithPaxosStore(Server.Endpoint));
-        using var second = await StartHostAsync(akka => Shop(akka, isStrict).WithPaxosStore(Server.Endpoint));
-        var near = first.Services.GetRequiredService<ActorSystem>();
-        var far = second.Services.GetRequiredService<ActorSystem>();
-        var address = AkkaCluster.Get(far).SelfAddress;
-        await AkkaCluster.Get(far).JoinAsync(address).WaitAsync(MaxWait);
-        await AkkaCluster.Get(near).JoinAsync(address).WaitAsync(MaxWait);
+        using var first = await StartHostAsync(akka => ConfigureShop(akka, isStrict).WithPaxosStore(Server.Endpoint));
+        using var second = await StartHostAsync(akka => ConfigureShop(akka, isStrict).WithPaxosStore(Server.Endpoint));
+        var localSystem = first.Services.GetRequiredService<ActorSystem>();
+        var remoteSystem = second.Services.GetRequiredService<ActorSystem>();
+        var address = AkkaCluster.Get(remoteSystem).SelfAddress;
+        await AkkaCluster.Get(remoteSystem).JoinAsync(address).WaitAsync(MaxWait);
+        await AkkaCluster.Get(localSystem).JoinAsync(address).WaitAsync(MaxWait);
 
-        var orders = CreateTestProbe(far);
-        object own = isStrict ? new Invoice("7") : new Order("7");
-        near.ActorSelection(orders.Ref.Path.ToStringWithAddress(address)).Tell(own);
-        await orders.ExpectMsgAsync(own, MaxWait);
+        var orders = CreateTestProbe(remoteSystem);
+        object applicationMessage = isStrict ? new Invoice("7") : new Order("7");
+        localSystem.ActorSelection(orders.Ref.Path.ToStringWithAddress(address)).Tell(applicationMessage);
+        await orders.ExpectMsgAsync(applicationMessage, MaxWait);
 
         var path = second.Services.GetRequiredService<IRequiredActor<PaxosStoreFacade>>().ActorRef.Path;
-        var facade = await near.ActorSelection(path.ToStringWithAddress(address)).ResolveOne(MaxWait);
-        await AssertRequestsTravelAsync(facade);
-        await AssertChangesTravelAsync(near, facade);
+        var facade = await localSystem.ActorSelection(path.ToStringWithAddress(address)).ResolveOne(MaxWait);
+        await AssertRemoteRequestsWorkAsync(facade);
+        await AssertRemoteSubscriptionWorksAsync(localSystem, facade);
         await Task.WhenAll(first.StopAsync(), second.StopAsync());
     }
 
     [Fact]
-    public async Task The_line_adds_only_settings_of_its_own()
+    public async Task WithPaxosStore_adds_only_its_own_settings()
     {
         using var without = await StartHostAsync(_ => { });
         using var with = await StartHostAsync(akka => akka.WithPaxosStore(Server.Endpoint));
@@ -62,7 +62,7 @@ public sealed class ApplicationTests : StoreTestKit
     }
 
     [Fact]
-    public void Without_any_client_the_error_names_the_next_step()
+    public void Without_a_client_the_error_names_the_missing_setting()
     {
         var error = Assert.Throws<ConfigurationException>(() => PaxosStoreExtension.Get(Sys));
         Assert.Contains("akka.paxos-store.endpoints", error.Message);
@@ -111,7 +111,7 @@ public sealed class ApplicationTests : StoreTestKit
         Assert.Equal(Operation.Put("a", "b"), Assert.Single(txn.Transaction.OnSuccess));
     }
 
-    private static AkkaConfigurationBuilder Shop(AkkaConfigurationBuilder akka, bool isStrict) =>
+    private static AkkaConfigurationBuilder ConfigureShop(AkkaConfigurationBuilder akka, bool isStrict) =>
         akka.WithRemoting("127.0.0.1", 0)
             .WithClustering()
             .WithCustomSerializer("invoices", [typeof(Invoice)], system => new InvoiceSerializer(system))
@@ -144,7 +144,7 @@ public sealed class ApplicationTests : StoreTestKit
                 : [$"{path} = {value}"];
     }
 
-    private async Task AssertRequestsTravelAsync(IActorRef facade)
+    private async Task AssertRemoteRequestsWorkAsync(IActorRef facade)
     {
         Bytes binary = new byte[] { 0, 0xFF, 0x80 };
         var put = await facade.AskAsync(new Put("a", binary));
@@ -163,7 +163,7 @@ public sealed class ApplicationTests : StoreTestKit
         Assert.Contains("maximum-frame-size", error.Message);
     }
 
-    private async Task AssertChangesTravelAsync(ActorSystem system, IActorRef facade)
+    private async Task AssertRemoteSubscriptionWorksAsync(ActorSystem system, IActorRef facade)
     {
         var probe = CreateTestProbe(system);
         probe.Send(facade, new Subscribe("job") { CorrelationId = "tag" });

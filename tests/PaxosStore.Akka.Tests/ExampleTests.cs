@@ -16,7 +16,7 @@ public sealed class ExampleTests : StoreTestKit
 {
     private const string Guide = "docs/dotnet/akka.md";
 
-    // This class hides System.Console, which the tests of this process share.
+    // The prelude declares its own Console class to capture output, because all tests share System.Console.
     private const string Prelude = """
         global using System;
         global using System.Threading.Tasks;

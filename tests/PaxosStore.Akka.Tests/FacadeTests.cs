@@ -38,25 +38,25 @@ public sealed class FacadeTests : StoreTestKit
         Assert.All(replies, reply => Assert.Equal(winner.Current, reply.Current));
     }
 
-    // Distributed Data reports a timeout for a write that it does not roll back.
+    // A write that times out is not rolled back (as in Akka's Distributed Data), so its outcome must be Unknown.
     [Fact]
     public async Task A_timed_out_write_is_unknown_and_a_rejected_one_did_not_happen()
     {
         var facade = StartFacade("akka.paxos-store.max-pending-requests = 1");
         Link.Cut();
 
-        var late = await Assert.ThrowsAsync<PaxosStoreException>(() =>
+        var timedOut = await Assert.ThrowsAsync<PaxosStoreException>(() =>
             facade.AskAsync(new Put("a", "1"), TimeSpan.FromMilliseconds(50))
         );
         var rejected = await Assert.ThrowsAsync<PaxosStoreException>(() => facade.AskAsync(new Put("b", "1")));
 
-        Assert.Equal(Outcome.Unknown, late.Outcome);
+        Assert.Equal(Outcome.Unknown, timedOut.Outcome);
         Assert.Equal(Outcome.DidNotHappen, rejected.Outcome);
         Assert.Contains("max-pending-requests", rejected.Message);
     }
 
     [Fact]
-    public async Task A_bad_request_fails_alone()
+    public async Task An_invalid_request_does_not_affect_later_requests()
     {
         var facade = StartFacade("akka.paxos-store.max-pending-requests = 1");
         var error = await Assert.ThrowsAsync<PaxosStoreException>(() => facade.AskAsync(new Put("", "1")));

@@ -3,10 +3,10 @@ using PaxosStore.AkkaNet.Tests.Support;
 
 namespace PaxosStore.AkkaNet.Tests;
 
-/// <summary>Akka's lease contract, and the faults that other implementations have had.</summary>
+/// <summary>Tests Akka's lease contract, including bugs reported in other implementations.</summary>
 public sealed class LeaseTests : StoreTestKit
 {
-    private const string ShortLife = $"{PaxosLease.ConfigPath}.heartbeat-timeout = 4s";
+    private const string ShortHeartbeatTimeoutConfig = $"{PaxosLease.ConfigPath}.heartbeat-timeout = 4s";
 
     [Fact]
     public async Task One_owner_holds_the_lease_and_the_next_gets_a_greater_token()
@@ -115,7 +115,7 @@ public sealed class LeaseTests : StoreTestKit
     [Fact]
     public async Task A_duplicate_holder_is_told_of_its_loss_and_fenced_out()
     {
-        var old = LeaseOf(StartSystem(ShortLife));
+        var old = LeaseOf(StartSystem(ShortHeartbeatTimeoutConfig));
         var next = LeaseOf(StartSystem(client: Store), owner: "other");
         var lost = new TaskCompletionSource<Exception>(TaskCreationOptions.RunContinuationsAsynchronously);
         Assert.True(await old.Acquire(lost.SetResult));
@@ -151,7 +151,7 @@ public sealed class LeaseTests : StoreTestKit
     }
 
     [Fact]
-    public async Task A_silent_store_ends_an_acquire_with_a_timeout()
+    public async Task Acquire_times_out_if_the_store_does_not_respond()
     {
         var lease = LeaseOf(StartSystem($"{PaxosLease.ConfigPath}.lease-operation-timeout = 100ms"));
         Link.Cut();
@@ -162,7 +162,7 @@ public sealed class LeaseTests : StoreTestKit
     [Fact]
     public async Task The_lease_of_a_terminated_system_expires_although_its_client_lives_on()
     {
-        var system = StartSystem(ShortLife);
+        var system = StartSystem(ShortHeartbeatTimeoutConfig);
         Assert.True(await LeaseOf(system).Acquire());
         await system.Terminate();
         await EventuallyAsync(LeaseOf(StartSystem()).Acquire);

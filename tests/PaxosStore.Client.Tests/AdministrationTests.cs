@@ -10,11 +10,11 @@ public class AdministrationTests
     {
         await using var server = await StartStoreAsync();
         using var client = new PaxosStoreClient(server.Endpoint);
-        var moved = FreeUrl();
+        var newPeerUrl = FreeUrl();
         var added = await client.Members.AddAsync(FreeUrl(), isVoting: false);
         await FailsAsync(StoreError.FailedPrecondition, client.Members.PromoteAsync(added.Id));
-        await client.Members.UpdateAsync(added.Id, moved);
-        Assert.Equal([moved], (await client.Members.ListAsync()).Single(member => !member.IsVoting).PeerUrls);
+        await client.Members.UpdateAsync(added.Id, newPeerUrl);
+        Assert.Equal([newPeerUrl], (await client.Members.ListAsync()).Single(member => !member.IsVoting).PeerUrls);
         await client.Members.RemoveAsync(added.Id);
 
         var status = await client.Maintenance.GetStatusAsync();
@@ -22,7 +22,7 @@ public class AdministrationTests
     }
 
     [Fact]
-    public async Task A_snapshot_arrives_whole()
+    public async Task A_saved_snapshot_has_a_valid_checksum()
     {
         await using var server = await StartStoreAsync();
         using var client = new PaxosStoreClient(server.Endpoint);
@@ -49,7 +49,7 @@ public class AdministrationTests
     }
 
     [Fact]
-    public async Task Missing_or_wrong_credentials_get_nothing()
+    public async Task Missing_or_wrong_credentials_are_rejected()
     {
         await using var server = await StartStoreAsync(options => options.User = "");
         using var root = SignIn(server.Endpoint, "root");
@@ -92,7 +92,7 @@ public class AdministrationTests
     }
 
     [Fact]
-    public void Invalid_options_are_rejected_at_once()
+    public void The_constructor_rejects_invalid_options()
     {
         PaxosStoreClientOptions[] invalid =
         [

@@ -1,6 +1,6 @@
 namespace PaxosStore.Client.Tests;
 
-/// <summary>What every implementation of <see cref="IPaxosStoreClient"/> does alike.</summary>
+/// <summary>Tests the behavior that all implementations of <see cref="IPaxosStoreClient"/> share.</summary>
 public abstract class ContractTests : IAsyncLifetime
 {
     private readonly List<PaxosStoreClient> _clients = [];
@@ -98,7 +98,7 @@ public abstract class ContractTests : IAsyncLifetime
     }
 
     [SkippableFact]
-    public async Task Bad_requests_did_not_happen()
+    public async Task Invalid_requests_fail_without_changing_the_store()
     {
         var store = await StartAsync();
         Operation[][] invalid =
@@ -152,7 +152,7 @@ public abstract class ContractTests : IAsyncLifetime
     }
 
     [SkippableFact]
-    public async Task A_lease_takes_its_keys_with_it()
+    public async Task Disposing_a_lease_deletes_its_keys()
     {
         var store = await StartAsync();
         var lease = await store.CreateLeaseAsync();
@@ -206,7 +206,7 @@ public abstract class ContractTests : IAsyncLifetime
     }
 
     [SkippableFact]
-    public async Task A_deposed_leader_finds_out_and_observers_follow()
+    public async Task A_deposed_leader_is_notified_and_observers_see_the_new_leader()
     {
         var store = await StartAsync();
         await using var leaders = store

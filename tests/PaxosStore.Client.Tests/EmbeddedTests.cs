@@ -70,7 +70,7 @@ public sealed class EmbeddedTests : IDisposable
     {
         var peer = $"ListenPeerUrl={FreeUrl()}";
         var builder = Configure("a", peer);
-        builder.Services.Insert(0, ServiceDescriptor.Singleton<IHostedService, Journaling>());
+        builder.Services.Insert(0, ServiceDescriptor.Singleton<IHostedService, LifecycleRecorder>());
         using (var first = builder.Build())
         {
             await first.StartAsync();
@@ -138,7 +138,7 @@ public sealed class EmbeddedTests : IDisposable
         return builder;
     }
 
-    private sealed class Journaling(IPaxosStoreClient store) : IHostedService
+    private sealed class LifecycleRecorder(IPaxosStoreClient store) : IHostedService
     {
         public Task StartAsync(CancellationToken cancellationToken) =>
             store.PutAsync("service", "started", cancellationToken);

@@ -50,7 +50,7 @@ public class LeaseTests
     }
 
     [Fact]
-    public async Task A_paused_holder_knows_before_any_timer_fires()
+    public async Task IsHeld_is_false_after_a_long_pause_even_before_a_timer_fires()
     {
         await using var lease = await CreateAsync(new StalledTimers(_time));
         Advance(100);

@@ -16,7 +16,7 @@ public class RetryTests
     }
 
     [Fact]
-    public async Task A_forgotten_result_is_unknown()
+    public async Task The_outcome_is_unknown_if_a_lost_reply_was_too_large_to_cache()
     {
         await using var server = await StartStoreAsync();
         await FailsAsync(
@@ -51,7 +51,7 @@ public class RetryTests
     }
 
     [Fact]
-    public async Task An_overloaded_member_does_not_deny_a_write_that_may_have_happened()
+    public async Task An_overload_error_preserves_an_unknown_outcome()
     {
         await using var api = await ApiHost.StartAsync();
         using var client = new PaxosStoreClient(api.Endpoint);
@@ -69,7 +69,7 @@ public class RetryTests
     }
 
     [Fact]
-    public async Task A_request_passes_dead_and_leaderless_members_in_one_span()
+    public async Task Failover_from_dead_and_leaderless_members_is_traced_as_one_span()
     {
         await using var leaderless = await ApiHost.StartAsync();
         await using var healthy = await ApiHost.StartAsync();
@@ -94,7 +94,7 @@ public class RetryTests
     }
 
     [Fact]
-    public async Task A_write_leaves_a_silent_member()
+    public async Task A_write_fails_over_from_an_unresponsive_member()
     {
         await using var server = await StartStoreAsync();
         using var link = new FaultyLink(

@@ -486,7 +486,7 @@ public class AdmissionTests
         for (var seed = 0; seed < 40000; seed++)
         {
             var cluster = new ChangingCluster(new Random(seed), Self, rules);
-            foreach (var joinedVersion in Enumerable.Range(cluster.Joined, cluster.Chosen - cluster.Joined + 1))
+            foreach (var joinedVersion in Enumerable.Range(cluster.JoinChangeIndex, cluster.ChosenChangeCount - cluster.JoinChangeIndex + 1))
             {
                 asked++;
                 if (!cluster.Admits(joinedVersion))
@@ -498,7 +498,7 @@ public class AdmissionTests
                 {
                     return (
                         admitted,
-                        $"seed {seed}: admitted anew, told of configuration {joinedVersion} of {cluster.Chosen}",
+                        $"seed {seed}: admitted anew, told of configuration {joinedVersion} of {cluster.ChosenChangeCount}",
                         asked
                     );
                 }

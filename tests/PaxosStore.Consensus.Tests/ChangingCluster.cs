@@ -2,20 +2,20 @@ namespace PaxosStore.Consensus.Tests;
 
 /// <summary>
 /// The acceptors of a cluster whose members have changed one at a time. Change i is in slot 2i, governs from the next
-/// slot on, and was accepted by a quorum of configuration i − 1. Each acceptor knows some of the changes to be chosen,
-/// and has accepted others without knowing it. Fewer than a quorum may have accepted the last change.
+/// slot on, and was accepted by a quorum of configuration i − 1. Each acceptor knows that some changes were chosen. It
+/// has accepted others but does not know whether they were chosen. The last change might not have reached a quorum.
 /// </summary>
 internal sealed class ChangingCluster
 {
-    private static readonly Ballot Leader = new(1, new NodeId(2));
+    private static readonly Ballot LeaderBallot = new(1, new NodeId(2));
     private readonly List<Configuration> _configurations;
     private readonly Dictionary<NodeId, Acceptor> _acceptors = [];
-    private readonly NodeId _stranger;
+    private readonly NodeId _nodeUnderTest;
     private readonly SafetyRules _rules;
 
-    public ChangingCluster(Random random, NodeId stranger, SafetyRules rules)
+    public ChangingCluster(Random random, NodeId nodeUnderTest, SafetyRules rules)
     {
-        _stranger = stranger;
+        _nodeUnderTest = nodeUnderTest;
         _rules = rules;
         _configurations =
         [
@@ -26,39 +26,39 @@ internal sealed class ChangingCluster
             ),
         ];
         var length = random.Next(1, 6);
-        Joined = random.Next(1, length + 1);
+        JoinChangeIndex = random.Next(1, length + 1);
         for (var i = 1; i <= length; i++)
         {
-            _configurations.Add(_configurations[^1].With(Change(random, i == Joined), change: 0));
+            _configurations.Add(_configurations[^1].With(Change(random, i == JoinChangeIndex), change: 0));
         }
 
         // The last change may or may not be chosen.
-        Chosen = length - random.Next(2);
-        if (Chosen < Joined)
+        ChosenChangeCount = length - random.Next(2);
+        if (ChosenChangeCount < JoinChangeIndex)
         {
-            Chosen = length;
+            ChosenChangeCount = length;
         }
 
         Build(random, length);
     }
 
     /// <summary>Gets the index of the change that added the node under test as a candidate.</summary>
-    public int Joined { get; }
+    public int JoinChangeIndex { get; }
 
     /// <summary>Gets the number of changes that a quorum has accepted.</summary>
-    public int Chosen { get; }
+    public int ChosenChangeCount { get; }
 
     /// <summary>Gets whether the node under test has ever been a voter.</summary>
-    public bool HadVote => _configurations.Take(Chosen + 1).Any(c => c.IsVoter(_stranger));
+    public bool HadVote => _configurations.Take(ChosenChangeCount + 1).Any(c => c.IsVoter(_nodeUnderTest));
 
     /// <summary>
-    /// Returns whether the members admit the node under test with a new journal, if it knows the changes up to
-    /// <paramref name="joinedVersion"/> and all members answer.
+    /// Starts the node under test at <paramref name="joinedVersion"/> with an empty journal, and returns whether it is
+    /// admitted. All members answer.
     /// </summary>
     public bool Admits(int joinedVersion)
     {
         var self = new Acceptor(
-            _stranger,
+            _nodeUnderTest,
             BaseAt(joinedVersion),
             new PaxosOptions(),
             incarnation: 99,
@@ -76,7 +76,7 @@ internal sealed class ChangingCluster
         Outgoing[] hellos = [.. effects.Now];
         foreach (var hello in hellos)
         {
-            Outgoing[] answers = [.. _acceptors[hello.To].Step(_stranger, hello.Message, TimeSpan.Zero).AfterDurable];
+            Outgoing[] answers = [.. _acceptors[hello.To].Step(_nodeUnderTest, hello.Message, TimeSpan.Zero).AfterDurable];
             foreach (var answer in answers)
             {
                 var welcomeEffects = self.Step(hello.To, answer.Message, TimeSpan.Zero);
@@ -100,19 +100,19 @@ internal sealed class ChangingCluster
         var members = _configurations[^1].Members;
         if (joins)
         {
-            return [.. members, new Member(_stranger, MemberKind.Candidate)];
+            return [.. members, new Member(_nodeUnderTest, MemberKind.Candidate)];
         }
 
-        var others = members.Where(m => m.Id != _stranger).ToList();
-        var candidate = members.FirstOrDefault(m => m.Id == _stranger && m.Kind == MemberKind.Candidate);
-        var leaves = others.Count == 0 ? default : others[random.Next(others.Count)].Id;
+        var others = members.Where(m => m.Id != _nodeUnderTest).ToList();
+        var candidate = members.FirstOrDefault(m => m.Id == _nodeUnderTest && m.Kind == MemberKind.Candidate);
+        var nodeToRemove = others.Count == 0 ? default : others[random.Next(others.Count)].Id;
         return random.Next(4) switch
         {
             0 when candidate is not null => [.. others, candidate with { Kind = MemberKind.Voter }],
             1 or 0 => [.. members, new Member(new NodeId((ulong)(10 + _configurations.Count)), MemberKind.Voter)],
-            _ when others.Count > 1 || members.Any(m => m.Id == _stranger && m.Kind == MemberKind.Voter) =>
+            _ when others.Count > 1 || members.Any(m => m.Id == _nodeUnderTest && m.Kind == MemberKind.Voter) =>
             [
-                .. members.Where(m => m.Id != leaves),
+                .. members.Where(m => m.Id != nodeToRemove),
             ],
             _ => members.Select(m => m with { Address = "moved" }),
         };
@@ -120,15 +120,15 @@ internal sealed class ChangingCluster
 
     private void Build(Random random, int length)
     {
-        var nodes = _configurations.SelectMany(c => c.Nodes).Where(n => n != _stranger).Distinct().ToArray();
+        var nodes = _configurations.SelectMany(c => c.Nodes).Where(n => n != _nodeUnderTest).Distinct().ToArray();
         var accepted = nodes.ToDictionary(n => n, _ => new HashSet<int>());
         for (var i = 1; i <= length; i++)
         {
             var voters = _configurations[i - 1].Voters;
             var quorum = voters
                 .OrderBy(_ => random.Next())
-                .Take(i <= Chosen ? voters.Length / 2 + 1 : random.Next(voters.Length / 2 + 1));
-            foreach (var voter in quorum.Where(v => v != _stranger))
+                .Take(i <= ChosenChangeCount ? voters.Length / 2 + 1 : random.Next(voters.Length / 2 + 1));
+            foreach (var voter in quorum.Where(v => v != _nodeUnderTest))
             {
                 accepted[voter].Add(i);
             }
@@ -138,10 +138,10 @@ internal sealed class ChangingCluster
         {
             // A node that was added later knows the configuration that added it.
             var first = _configurations.FindIndex(c => c.Nodes.Contains(node));
-            var knows = first >= Chosen ? Chosen : random.Next(first, Chosen + 1);
+            var lastKnownChange = first >= ChosenChangeCount ? ChosenChangeCount : random.Next(first, ChosenChangeCount + 1);
             var acceptor = new Acceptor(
                 node,
-                BaseAt(knows),
+                BaseAt(lastKnownChange),
                 new PaxosOptions(),
                 incarnation: node.Value,
                 hasLostRecords: false,
@@ -151,7 +151,7 @@ internal sealed class ChangingCluster
             );
             acceptor.Recover([
                 new AdmittedRecord(),
-                .. accepted[node].Where(i => i > knows).Select(i => new AcceptRecord(SlotOf(i), Leader, ValueOf(i))),
+                .. accepted[node].Where(i => i > lastKnownChange).Select(i => new AcceptRecord(SlotOf(i), LeaderBallot, ValueOf(i))),
             ]);
             _acceptors[node] = acceptor;
         }

@@ -10,9 +10,9 @@ public class ConfigurationHistoryTests
 {
     private const int Slots = 12;
     private static readonly NodeId Self = new(1);
-    private static readonly Ballot Mine = new(9, Self);
+    private static readonly Ballot OwnBallot = new(9, Self);
 
-    private static Configuration Version(long version, int alpha) =>
+    private static Configuration SingleVoterConfiguration(long version, int alpha) =>
         new(version, alpha, [new Member(Self, MemberKind.Voter)]);
 
     [Fact]
@@ -26,11 +26,11 @@ public class ConfigurationHistoryTests
                 {
                     for (var version = 1; version <= 2; version++)
                     {
-                        var history = new ConfigurationHistory(LogBase.Initial(Version(0, alpha)).Configurations);
-                        Assert.True(history.Add(new Slot(first), Version(1, alpha), SafetyRules.Paxos));
+                        var history = new ConfigurationHistory(LogBase.Initial(SingleVoterConfiguration(0, alpha)).Configurations);
+                        Assert.True(history.Add(new Slot(first), SingleVoterConfiguration(1, alpha), SafetyRules.Paxos));
                         Assert.Equal(
                             version == 2,
-                            history.Add(new Slot(second), Version(version, alpha), SafetyRules.Paxos)
+                            history.Add(new Slot(second), SingleVoterConfiguration(version, alpha), SafetyRules.Paxos)
                         );
                         for (var slot = 1; slot <= Slots + 4; slot++)
                         {
@@ -50,15 +50,15 @@ public class ConfigurationHistoryTests
     {
         for (var before = 1; before <= Slots; before++)
         {
-            var history = new ConfigurationHistory(LogBase.Initial(Version(0, 2)).Configurations);
-            history.Add(new Slot(3), Version(1, 2), SafetyRules.Paxos);
-            history.Add(new Slot(6), Version(2, 2), SafetyRules.Paxos);
-            var known = Enumerable.Range(before, Slots).Select(s => history.At(new Slot(s)).Version).ToArray();
+            var history = new ConfigurationHistory(LogBase.Initial(SingleVoterConfiguration(0, 2)).Configurations);
+            history.Add(new Slot(3), SingleVoterConfiguration(1, 2), SafetyRules.Paxos);
+            history.Add(new Slot(6), SingleVoterConfiguration(2, 2), SafetyRules.Paxos);
+            var expectedVersions = Enumerable.Range(before, Slots).Select(s => history.At(new Slot(s)).Version).ToArray();
 
-            var forgot = history.RemoveBefore(new Slot(before));
+            var removedAny = history.RemoveBefore(new Slot(before));
 
-            Assert.Equal(before >= 5, forgot);
-            Assert.Equal(known, Enumerable.Range(before, Slots).Select(s => history.At(new Slot(s)).Version));
+            Assert.Equal(before >= 5, removedAny);
+            Assert.Equal(expectedVersions, Enumerable.Range(before, Slots).Select(s => history.At(new Slot(s)).Version));
         }
     }
 
@@ -79,14 +79,14 @@ public class ConfigurationHistoryTests
                             leads,
                             Prepare(
                                 self,
-                                [new(new Slot(1), Of(0, old)), new(new Slot(3), Of(1, next))],
+                                [new(new Slot(1), ConfigurationWithVoters(0, old)), new(new Slot(3), ConfigurationWithVoters(1, next))],
                                 promised,
                                 reported: null
                             )
                         );
                         Assert.Equal(
                             leads,
-                            Prepare(self, [new(new Slot(1), Of(0, old))], promised, reported: Of(1, next))
+                            Prepare(self, [new(new Slot(1), ConfigurationWithVoters(0, old))], promised, reported: ConfigurationWithVoters(1, next))
                         );
                     }
                 }
@@ -97,11 +97,11 @@ public class ConfigurationHistoryTests
     [Fact]
     public void There_is_no_quorum_while_the_voters_of_the_next_slots_are_unknown()
     {
-        Assert.False(Prepare(self: 0, [new(new Slot(2), Of(5, 0b0111))], 0b0111, reported: null));
-        Assert.True(Prepare(self: 0, [new(new Slot(1), Of(5, 0b0111))], 0b0111, reported: null));
+        Assert.False(Prepare(self: 0, [new(new Slot(2), ConfigurationWithVoters(5, 0b0111))], 0b0111, reported: null));
+        Assert.True(Prepare(self: 0, [new(new Slot(1), ConfigurationWithVoters(5, 0b0111))], 0b0111, reported: null));
     }
 
-    private static Configuration Of(long version, int voters) =>
+    private static Configuration ConfigurationWithVoters(long version, int voters) =>
         new(version, 2, Nodes(voters).Select(n => new Member(n, MemberKind.Voter)));
 
     private static IEnumerable<NodeId> Nodes(int set) =>
@@ -111,8 +111,8 @@ public class ConfigurationHistoryTests
         int.PopCount(voters & promised) * 2 > int.PopCount(voters);
 
     /// <summary>
-    /// Returns whether this node's phase 1 is complete after these nodes have promised, one of which reports a change
-    /// in slot 1.
+    /// Returns whether <c>self</c> completes phase 1 with promises from <c>promised</c>. The last promise carries
+    /// <c>reported</c>, if set, in slot 1.
     /// </summary>
     private static bool Prepare(int self, ImmutableArray<Governing> governing, int promised, Configuration? reported)
     {
@@ -130,7 +130,7 @@ public class ConfigurationHistoryTests
                             new Value(1, TimeSpan.Zero, 0, [], reported)
                         ),
                     ];
-            preparation.Add(node, new Promise(Mine, Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, votes, governing));
+            preparation.Add(node, new Promise(OwnBallot, Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, votes, governing));
         }
 
         return preparation.HasQuorum && preparation.MayLead;

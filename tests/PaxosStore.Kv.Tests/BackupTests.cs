@@ -181,10 +181,10 @@ public class BackupTests
     public void An_etcd_database_with_a_revision_bump_can_be_imported()
     {
         var key = new ByteWriter(64);
-        Protobuf.Bytes(key, 1, Bytes.Of("k").Span);
+        Protobuf.WriteBytesField(key, 1, Bytes.Of("k").Span);
         foreach (var (field, number) in ((int, long)[])[(2, 2), (3, 2), (4, 1)])
         {
-            Protobuf.Number(key, field, number);
+            Protobuf.WriteVarintField(key, field, number);
         }
 
         var image = new BoltImage([

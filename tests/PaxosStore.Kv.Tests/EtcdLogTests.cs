@@ -58,10 +58,10 @@ public class EtcdLogTests
     private static byte[] Request(params (int Field, string Text)[] fields) =>
         Message(writer =>
         {
-            Protobuf.Number(writer, 1, 7);
+            Protobuf.WriteVarintField(writer, 1, 7);
             foreach (var (field, text) in fields)
             {
-                Protobuf.Message(writer, field, Bytes.Of(text).Span);
+                Protobuf.WriteMessageField(writer, field, Bytes.Of(text).Span);
             }
         });
 
@@ -96,11 +96,11 @@ public class EtcdLogTests
     {
         var content = Message(writer =>
         {
-            Protobuf.Number(writer, kind == Snapshot ? 1 : 3, index);
-            Protobuf.Number(writer, 2, 1);
+            Protobuf.WriteVarintField(writer, kind == Snapshot ? 1 : 3, index);
+            Protobuf.WriteVarintField(writer, 2, 1);
             if (request is not null)
             {
-                Protobuf.Bytes(writer, 4, request);
+                Protobuf.WriteBytesField(writer, 4, request);
             }
         });
         return [.. Frame(4, 0, []), .. Frame(kind, Crc32C.Compute(content, 0), content)];
@@ -110,9 +110,9 @@ public class EtcdLogTests
     {
         var record = Message(writer =>
         {
-            Protobuf.Number(writer, 1, kind);
-            Protobuf.Number(writer, 2, checksum);
-            Protobuf.Bytes(writer, 3, content);
+            Protobuf.WriteVarintField(writer, 1, kind);
+            Protobuf.WriteVarintField(writer, 2, checksum);
+            Protobuf.WriteBytesField(writer, 3, content);
         });
         var padding = (8 - (record.Length % 8)) % 8;
         var frame = new byte[8 + record.Length + padding];

@@ -30,13 +30,13 @@ public class ReadBackTests
     public void Duplicate_etcd_permissions_are_merged_on_import(int first, int second, Access expected)
     {
         var role = new ByteWriter(64);
-        Protobuf.Bytes(role, 1, "app"u8);
+        Protobuf.WriteBytesField(role, 1, "app"u8);
         foreach (var type in (int[])[first, second])
         {
             var permission = new ByteWriter(64);
-            Protobuf.Number(permission, 1, type);
-            Protobuf.Bytes(permission, 2, "/app"u8);
-            Protobuf.Message(role, 2, permission.Written);
+            Protobuf.WriteVarintField(permission, 1, type);
+            Protobuf.WriteBytesField(permission, 2, "/app"u8);
+            Protobuf.WriteMessageField(role, 2, permission.Written);
         }
 
         var image = new BoltImage([
@@ -57,7 +57,7 @@ public class ReadBackTests
     {
         byte[] name = [(byte)'a', 0xff];
         var record = new ByteWriter(64);
-        Protobuf.Bytes(record, field, name);
+        Protobuf.WriteBytesField(record, field, name);
         var names = new BoltBucket(bucket, [new BoltEntry(name, record.WrittenMemory)]);
 
         AssertImportRefuses("61FF", new BoltImage([new BoltBucket(EtcdBuckets.Keys, []), names]));
@@ -72,7 +72,7 @@ public class ReadBackTests
         id[0] = highestByte;
         id[^1] = EtcdBuckets.TombstoneMark;
         var record = new ByteWriter(64);
-        Protobuf.Bytes(record, 1, "key"u8);
+        Protobuf.WriteBytesField(record, 1, "key"u8);
         var keys = new BoltBucket(EtcdBuckets.Keys, [new BoltEntry(id, record.WrittenMemory)]);
 
         AssertImportRefuses("not positive", new BoltImage([keys]));

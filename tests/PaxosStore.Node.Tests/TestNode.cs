@@ -8,7 +8,7 @@ namespace PaxosStore.Node.Tests;
 /// <summary>Creates the settings and context of a single-node cluster for actor tests.</summary>
 internal static class TestNode
 {
-    public static NodeSettings Settings(string more = "") =>
+    public static NodeSettings Settings(string extraHocon = "") =>
         NodeSettings.FromConfig(
             ConfigurationFactory.ParseString(
                 $$"""
@@ -16,16 +16,16 @@ internal static class TestNode
                   name = "solo"
                   heartbeat-interval = 20ms
                   election-timeout = 100ms
-                  {{more}}
+                  {{extraHocon}}
                 }
                 """
             )
         );
 
-    public static NodeContext Context(string more = "") => new(Settings(more), TimeProvider.System);
+    public static NodeContext Context(string extraHocon = "") => new(Settings(extraHocon), TimeProvider.System);
 
     /// <summary>Creates a message from the node to one of its own roles.</summary>
-    public static PeerMessage From(NodeContext node, Message message) => new(node.ClusterId, node.Self, message);
+    public static PeerMessage MessageToSelf(NodeContext node, Message message) => new(node.ClusterId, node.Self, message);
 
     public static Value Value(params byte[][] commands) =>
         new(1, TimeSpan.FromSeconds(1), 1_000, [.. commands.Select(c => (ReadOnlyMemory<byte>)c)]);

@@ -83,7 +83,10 @@ public sealed class EtcdClient : IDisposable
     /// <summary>Gets the gRPC health service client.</summary>
     public Health.HealthClient Health { get; }
 
-    /// <summary>Client IDs for numbered writes. etcd does not have this service.</summary>
+    /// <summary>
+    /// Gets the client of the Retry service, which issues client IDs for deduplicating writes. etcd does not have this
+    /// service.
+    /// </summary>
     public Paxosstorepb.Retry.RetryClient Retry { get; }
 
     /// <inheritdoc/>

@@ -27,7 +27,7 @@ public sealed class RealEtcd : IAsyncDisposable
     /// Returns the reason why tests that need a real etcd cannot run here, or null if they can. With
     /// <c>PAXOSSTORE_REQUIRE_ALL=1</c> a missing etcd fails the tests.
     /// </summary>
-    public static string? Missing()
+    public static string? GetSkipReason()
     {
         if (Find("etcd") is not null)
         {

@@ -10,10 +10,10 @@ internal sealed class FacadeActor : ReceiveActor
     private readonly IPaxosStoreClient _store;
     private readonly FacadeSettings _settings;
 
-    // The first request of each queue is running.
+    // One queue per sender. The request at the head of each queue is in progress.
     private readonly Dictionary<IActorRef, Queue<StoreRequest>> _queues = [];
     private readonly Dictionary<SubscriptionKey, IActorRef> _subscriptions = [];
-    private int _pending;
+    private int _pendingRequestCount;
 
     public FacadeActor(IPaxosStoreClient store, FacadeSettings settings)
     {
@@ -26,12 +26,12 @@ internal sealed class FacadeActor : ReceiveActor
         Receive<SubscriptionEnded>(message => EndSubscription(message.Key));
     }
 
-    // A restarted subscription would repeat or skip changes.
+    // Stop a failed subscription actor, because a restart would repeat or skip changes.
     protected override SupervisorStrategy SupervisorStrategy() => Akka.Actor.SupervisorStrategy.StoppingStrategy;
 
     private void OnRequest(StoreRequest request)
     {
-        if (_pending >= _settings.MaxPendingRequests)
+        if (_pendingRequestCount >= _settings.MaxPendingRequests)
         {
             Reject(request, "max-pending-requests");
             return;
@@ -45,14 +45,14 @@ internal sealed class FacadeActor : ReceiveActor
         }
 
         queue.Enqueue(request);
-        _pending++;
+        _pendingRequestCount++;
     }
 
     private void OnCompleted(Completed completed)
     {
         var queue = _queues[completed.Requester];
         var request = queue.Dequeue();
-        _pending--;
+        _pendingRequestCount--;
         completed.Requester.Tell(completed.Reply with { CorrelationId = request.CorrelationId });
         if (queue.TryPeek(out var next))
         {

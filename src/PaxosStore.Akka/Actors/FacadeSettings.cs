@@ -21,7 +21,9 @@ internal sealed class FacadeSettings(Config config)
 
     public TimeSpan AckTimeout { get; } = config.GetTimeSpan("akka.paxos-store.ack-timeout");
 
-    /// <summary>Rejects a reply that Akka.Remote would drop without telling its receiver.</summary>
+    /// <summary>
+    /// Throws if a reply exceeds the frame size, because Akka.Remote would drop it without notifying the receiver.
+    /// </summary>
     public void ThrowIfTooLarge(StoreMessage reply, IActorRef receiver, Outcome outcome)
     {
         var isRemote = receiver.Path.Address.HasGlobalScope;

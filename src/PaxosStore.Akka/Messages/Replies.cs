@@ -36,7 +36,7 @@ public sealed record TxnReply(bool Succeeded, IReadOnlyList<OperationResult> Res
 /// <param name="Error">The reason.</param>
 /// <param name="Outcome">Whether the request may have changed the store.</param>
 /// <param name="Message">The description.</param>
-/// <param name="CompactRevision">The oldest available revision, if compaction overtook a subscription.</param>
+/// <param name="CompactRevision">The oldest available revision, if compaction ended a subscription.</param>
 public sealed record RequestFailed(StoreError Error, Outcome Outcome, string Message, long CompactRevision = 0)
     : StoreMessage
 {

@@ -7,7 +7,9 @@ public abstract record StoreRequest : StoreMessage
 {
     private protected StoreRequest() { }
 
-    /// <summary>What the sender can conclude if it gets no result.</summary>
+    /// <summary>
+    /// The outcome to report if no result arrives: a read changed nothing, but a write may have been applied.
+    /// </summary>
     internal Outcome OutcomeWithoutResult => this is Get ? Outcome.DidNotHappen : Outcome.Unknown;
 
     internal abstract Task<StoreMessage> RunAsync(IPaxosStoreClient store);
@@ -35,7 +37,7 @@ public sealed record Get(Bytes Key) : StoreRequest<GetReply>
 /// <summary>Sets the value of a key.</summary>
 /// <param name="Key">The key.</param>
 /// <param name="Value">The value.</param>
-/// <param name="LeaseId">The lease whose end deletes the key; 0 for none.</param>
+/// <param name="LeaseId">The lease to attach the key to; 0 for none.</param>
 public sealed record Put(Bytes Key, Bytes Value, long LeaseId = 0) : StoreRequest<PutReply>
 {
     internal override async Task<StoreMessage> RunAsync(IPaxosStoreClient store)

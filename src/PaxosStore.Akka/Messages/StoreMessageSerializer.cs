@@ -9,8 +9,8 @@ using PaxosStore.Client;
 namespace PaxosStore.AkkaNet.Messages;
 
 /// <summary>
-/// Serializes the facade's messages as JSON, whatever serializers the application uses. The names in it are those of
-/// the public API, so they are as stable as that API.
+/// Serializes the facade's messages as JSON, independently of the application's serializers. The JSON uses public type
+/// and property names, so the format is as stable as the public API.
 /// </summary>
 internal sealed class StoreMessageSerializer(ExtendedActorSystem system) : SerializerWithStringManifest(system)
 {

@@ -11,7 +11,7 @@ namespace PaxosStore.AkkaNet.Messages;
 /// <param name="FromRevision">The first revision to report; 0 for the changes from now on.</param>
 public sealed record Subscribe(KeyRange Range, long FromRevision = 0) : StoreMessage;
 
-/// <summary>A subscription has started. The sender of this message stops when the subscription ends.</summary>
+/// <summary>Confirms a subscription. The actor that sends this message stops when the subscription ends.</summary>
 /// <param name="Range">The keys.</param>
 /// <param name="Revision">The subscription reports the changes after this revision.</param>
 public sealed record Subscribed(KeyRange Range, long Revision) : StoreMessage;

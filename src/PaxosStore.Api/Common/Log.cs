@@ -26,7 +26,7 @@ internal static partial class Log
     [LoggerMessage(
         EventId = 2011,
         Level = LogLevel.Warning,
-        Message = "closing new client connections, because {Count} are open; raise the limit of open files "
+        Message = "rejecting new client connections: {Count} connections are already open; raise the open file limit "
             + "(ulimit -n, or LimitNOFILE in systemd)"
     )]
     internal static partial void ConnectionLimitReached(this ILogger logger, int count);

@@ -16,7 +16,9 @@ internal sealed class ConsulException(int status, string message) : Exception(me
 
     internal static ConsulException TooLarge(string message) => new(StatusCodes.Status413PayloadTooLarge, message);
 
-    /// <summary>An error after parsing. Consul treats it as a server error even if the client caused it.</summary>
+    /// <summary>
+    /// Creates a 500 response. Consul uses it for errors found after parsing, even if the client caused them.
+    /// </summary>
     internal static ConsulException ServerError(string message) =>
         new(StatusCodes.Status500InternalServerError, message);
 

@@ -3,7 +3,7 @@ namespace PaxosStore.Api.Consul;
 /// <summary>Rules for names in the catalog, which are case-insensitive.</summary>
 internal static class ConsulNames
 {
-    // Every check repeats the names of its node and its service.
+    // Limit the length, because every check stores a copy of its node and service names.
     private const int MaxLength = 1024;
 
     internal static bool AreEqual(string name, string other) =>

@@ -30,7 +30,7 @@ internal static class CommandTable
         new(
             "initial-cluster",
             "MEMBERS",
-            "New members as name=http://host:port,...; used in the printed start commands."
+            "Members of the new cluster (name=http://host:port,...), used to print their start commands."
         ),
         new("i-accept-data-loss", null, "Skip the confirmation prompt."),
         new("learner", null, "Keep the new member non-voting until 'member promote'."),
@@ -105,7 +105,7 @@ internal static class CommandTable
                 + "znode. --user is a digest identity for both servers. On FROM it needs the READ and ADMIN "
                 + "permissions, which ZooKeeper's super user always has.",
         },
-        new("log list", [], "List a stopped node's log entries after its snapshot.", LogCommands.ListAsync)
+        new("log list", [], "List the log entries since the last snapshot. The node must be stopped.", LogCommands.ListAsync)
         {
             Options = ["data-dir", "slot"],
             Online = false,

@@ -4,7 +4,7 @@ using PaxosStore.Client.Transport;
 
 namespace PaxosStore.Client.Administration;
 
-/// <summary>What a role may do with a range of keys.</summary>
+/// <summary>The access that a role has to a range of keys.</summary>
 public enum KeyAccess
 {
     /// <summary>Read and watch.</summary>
@@ -13,7 +13,7 @@ public enum KeyAccess
     /// <summary>Put and delete.</summary>
     Write,
 
-    /// <summary>Both.</summary>
+    /// <summary>Read, watch, put and delete.</summary>
     ReadWrite,
 }
 
@@ -134,7 +134,7 @@ public sealed class AuthClient
             cancellationToken
         );
 
-    /// <summary>Gives a role to a user.</summary>
+    /// <summary>Grants a role to a user.</summary>
     public Task GrantRoleAsync(string user, string role, CancellationToken cancellationToken = default) =>
         _connection.CallAsync(
             CallKind.Write,
@@ -143,7 +143,7 @@ public sealed class AuthClient
             cancellationToken
         );
 
-    /// <summary>Takes a role from a user.</summary>
+    /// <summary>Revokes a role from a user.</summary>
     public Task RevokeRoleAsync(string user, string role, CancellationToken cancellationToken = default) =>
         _connection.CallAsync(
             CallKind.Write,
@@ -175,7 +175,7 @@ public sealed class AuthClient
             cancellationToken
         );
 
-    /// <summary>Takes a permission from a role. The range must be the granted one.</summary>
+    /// <summary>Revokes a permission from a role. The range must exactly match the range that was granted.</summary>
     public Task RevokePermissionAsync(string role, KeyRange range, CancellationToken cancellationToken = default) =>
         _connection.CallAsync(
             CallKind.Write,

@@ -40,7 +40,7 @@ public sealed class MaintenanceClient
     }
 
     /// <summary>
-    /// Returns the answering member's checksum of the keys up to a revision; 0 means the current one.
+    /// Returns a checksum of the connected member's keys up to a revision. Pass 0 for the current revision.
     /// </summary>
     public async Task<KeyHash> HashAsync(long revision = 0, CancellationToken cancellationToken = default)
     {

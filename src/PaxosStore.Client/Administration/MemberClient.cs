@@ -24,7 +24,7 @@ public sealed class MemberClient
 
     internal MemberClient(Connection connection) => _connection = connection;
 
-    /// <summary>Lists the members. A serializable list needs no quorum, but can be stale.</summary>
+    /// <summary>Lists the members. A serializable read needs no quorum, but its result can be stale.</summary>
     public async Task<IReadOnlyList<ClusterMember>> ListAsync(
         bool serializable = false,
         CancellationToken cancellationToken = default
@@ -61,7 +61,7 @@ public sealed class MemberClient
         return ToMember(reply.Member);
     }
 
-    /// <summary>Gives a vote to a non-voting member that has caught up.</summary>
+    /// <summary>Promotes a non-voting member to a voter. The member must have caught up with the leader.</summary>
     public Task PromoteAsync(ulong memberId, CancellationToken cancellationToken = default) =>
         _connection.CallAsync(
             CallKind.Write,

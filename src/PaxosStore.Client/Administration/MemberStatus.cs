@@ -1,6 +1,6 @@
 namespace PaxosStore.Client.Administration;
 
-/// <summary>What one member reports about itself.</summary>
+/// <summary>The status of one member.</summary>
 public sealed record MemberStatus
 {
     /// <summary>The cluster's ID.</summary>

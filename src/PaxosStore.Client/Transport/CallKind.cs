@@ -1,17 +1,17 @@
 namespace PaxosStore.Client.Transport;
 
-/// <summary>Decides whether a call is repeated after an attempt whose outcome is unknown.</summary>
+/// <summary>Determines whether a call is retried after an attempt whose outcome is unknown.</summary>
 internal enum CallKind
 {
-    /// <summary>Changes nothing, and is repeated.</summary>
+    /// <summary>A read. Always retried.</summary>
     Read,
 
-    /// <summary>Does no harm when it is applied twice, and is repeated.</summary>
+    /// <summary>A write that is safe to apply twice. Always retried.</summary>
     Idempotent,
 
-    /// <summary>Is repeated only if the store recognizes repeats by their request number.</summary>
+    /// <summary>A write that is retried only if the store can deduplicate it by its sequence number.</summary>
     NumberedWrite,
 
-    /// <summary>Is not repeated.</summary>
+    /// <summary>A write that is not retried if it may have been applied.</summary>
     Write,
 }

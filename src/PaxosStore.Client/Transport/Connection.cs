@@ -51,7 +51,9 @@ internal sealed class Connection : IDisposable
 
     internal void ThrowIfDisposed() => ObjectDisposedException.ThrowIf(_isDisposed, typeof(PaxosStoreClient));
 
-    /// <summary>Moves to the next endpoint, unless another request has already left the failed one.</summary>
+    /// <summary>
+    /// Switches to the next endpoint, unless another request has already switched away from the failed one.
+    /// </summary>
     internal void FailOver(Endpoint failed)
     {
         var next = _endpoints[(Array.IndexOf(_endpoints, failed) + 1) % _endpoints.Length];
@@ -76,7 +78,7 @@ internal sealed class Connection : IDisposable
         );
     }
 
-    /// <summary>Runs any call with retries, in one span.</summary>
+    /// <summary>Runs a call with retries. One tracing span covers all attempts.</summary>
     internal async Task<T> RunAsync<T>(
         string name,
         CallKind kind,

@@ -2,7 +2,7 @@ using Grpc.Core;
 
 namespace PaxosStore.Client.Transport;
 
-/// <summary>The meaning of one failed attempt. etcd's errors are told apart by their text.</summary>
+/// <summary>Classifies the error of a failed attempt. etcd's errors are identified by their message text.</summary>
 internal sealed class Failure(RpcException cause, Uri address)
 {
     private string Text => cause.Status.Detail.Replace("etcdserver: ", "", StringComparison.Ordinal);
@@ -12,12 +12,13 @@ internal sealed class Failure(RpcException cause, Uri address)
         Text is "invalid auth token" or "revision of auth store is old" or "user name is empty";
 
     /// <summary>Whether the store no longer knows the client's ID or the result of the request.</summary>
-    internal bool IsForgotten => Text == "request is no longer remembered";
+    internal bool IsDeduplicationStateLost => Text == "request is no longer remembered";
 
     /// <summary>
-    /// Whether only applying the request can produce the error, so that it is the request's one result.
+    /// Whether the error comes from executing the request. All attempts of a deduplicated write share one result, so
+    /// such an error proves that no earlier attempt succeeded.
     /// </summary>
-    internal bool IsResult => Error is StoreError.LeaseNotFound or StoreError.Compacted or StoreError.FutureRevision;
+    internal bool IsExecutionError => Error is StoreError.LeaseNotFound or StoreError.Compacted or StoreError.FutureRevision;
 
     internal StoreError Error =>
         Text switch
@@ -32,12 +33,12 @@ internal sealed class Failure(RpcException cause, Uri address)
             "context deadline exceeded" or "raft proposal dropped" => StoreError.Unavailable,
             _ when NeedsNewToken || Text.Contains("authentication failed", StringComparison.Ordinal) =>
                 StoreError.Unauthenticated,
-            _ when WasTurnedAway || cause.Status.DebugException is not null => StoreError.Unavailable,
+            _ when WasRejected || cause.Status.DebugException is not null => StoreError.Unavailable,
             _ => FromStatusCode(cause.StatusCode),
         };
 
-    private bool WasTurnedAway =>
-        IsForgotten
+    private bool WasRejected =>
+        IsDeduplicationStateLost
         || Text
             is "no leader"
                 or "not capable"
@@ -74,7 +75,7 @@ internal sealed class Failure(RpcException cause, Uri address)
     internal bool IsAmbiguous(bool isPaxosStore) =>
         Error switch
         {
-            StoreError.Unavailable => !WasTurnedAway && !WasNotSent,
+            StoreError.Unavailable => !WasRejected && !WasNotSent,
             StoreError.ServerError => true,
 
             // etcd can apply the write that exceeds its quota and still report the error.

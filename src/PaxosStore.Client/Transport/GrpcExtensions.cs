@@ -2,7 +2,7 @@ using Grpc.Core;
 
 namespace PaxosStore.Client.Transport;
 
-/// <summary>Steps that several calls share.</summary>
+/// <summary>Helpers for gRPC headers and streams.</summary>
 internal static class GrpcExtensions
 {
     /// <summary>Makes a member without a leader refuse or end the call, so that the client can try another.</summary>
@@ -22,7 +22,7 @@ internal static class GrpcExtensions
         return await call.ResponseStream.ReadAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Reads a reply that must come.</summary>
+    /// <summary>Reads the next reply, and throws if the stream has ended.</summary>
     internal static async Task<T> ReadAsync<T>(
         this IAsyncStreamReader<T> replies,
         CancellationToken cancellationToken

@@ -31,7 +31,8 @@ internal static class HttpSetup
             EnableMultipleHttp2Connections = true,
             ConnectTimeout = TimeSpan.FromSeconds(5),
 
-            // Pings detect a silent member under a watch. etcd drops clients that ping often or while idle.
+            // Pings detect an unresponsive member during a watch. Send them sparingly, because etcd disconnects clients
+            // that ping too often or without an active call.
             KeepAlivePingDelay = TimeSpan.FromSeconds(10),
             KeepAlivePingTimeout = TimeSpan.FromSeconds(5),
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
@@ -88,7 +89,7 @@ internal static class HttpSetup
         var chain = new X509Certificate2Collection();
         chain.ImportFromPemFile(file);
 
-        // The TLS stack of Windows can't use a key that was loaded from PEM.
+        // Convert to PKCS #12, because TLS on Windows can't use a key that was loaded from PEM.
         using var pem = X509Certificate2.CreateFromPemFile(file, keyFile);
 #if NET9_0_OR_GREATER
         var certificate = X509CertificateLoader.LoadPkcs12(pem.Export(X509ContentType.Pkcs12), password: null);

@@ -4,7 +4,7 @@ using Paxosstorepb;
 
 namespace PaxosStore.Client.Transport;
 
-/// <summary>The token and the client ID by which all members know this client.</summary>
+/// <summary>Caches the client's authentication token and client ID, which are valid on all members.</summary>
 internal sealed class Identity
 {
     private readonly AuthenticateRequest? _login;
@@ -24,11 +24,13 @@ internal sealed class Identity
 
     internal bool HasPassword => _login is not null;
 
-    /// <summary>Returns null without a user, and an empty token while authentication is disabled.</summary>
+    /// <summary>
+    /// Gets the token. Returns null if no user is configured, or an empty string if authentication is disabled.
+    /// </summary>
     internal ValueTask<string?> GetTokenAsync(Endpoint member, CallOptions options) =>
         HasPassword ? _token.GetAsync(() => SignInAsync(member, options), options.CancellationToken) : default;
 
-    /// <summary>Returns null if the store does not recognize repeated writes.</summary>
+    /// <summary>Gets the client's registration, or null if the store cannot deduplicate writes.</summary>
     internal ValueTask<Registration?> GetRegistrationAsync(Endpoint member, CallOptions options) =>
         _isEtcd ? default : _registration.GetAsync(() => RegisterAsync(member, options), options.CancellationToken);
 
@@ -51,7 +53,7 @@ internal sealed class Identity
 
     private async Task<Registration?> RegisterAsync(Endpoint member, CallOptions options)
     {
-        // Another request found out while this one waited for its turn.
+        // Another request may have detected etcd while this request waited for the lock.
         if (_isEtcd)
         {
             return null;
@@ -69,7 +71,7 @@ internal sealed class Identity
         }
         catch (RpcException e) when (e.Status.Detail == "etcdserver: not capable")
         {
-            // The cluster has not reached the feature level yet.
+            // The cluster's feature level does not support deduplication yet.
             return null;
         }
     }

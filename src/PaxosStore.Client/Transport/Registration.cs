@@ -2,37 +2,38 @@ using System.Globalization;
 
 namespace PaxosStore.Client.Transport;
 
-/// <summary>A client ID that the store has issued, with the numbers of the requests that await their reply.</summary>
+/// <summary>A client ID issued by the store, and the sequence numbers of the client's pending requests.</summary>
 internal sealed class Registration(long clientId)
 {
     private readonly SortedSet<long> _pending = [];
-    private long _lastNumber;
+    private long _lastSequenceNumber;
 
-    internal long Begin()
+    internal long BeginRequest()
     {
         lock (_pending)
         {
-            _pending.Add(++_lastNumber);
-            return _lastNumber;
+            _pending.Add(++_lastSequenceNumber);
+            return _lastSequenceNumber;
         }
     }
 
     /// <summary>
-    /// Returns the metadata of a request. The store may forget all results below the lowest pending number.
+    /// Formats the deduplication header. It includes the lowest pending sequence number, so that the store can discard
+    /// the cached results of earlier requests.
     /// </summary>
-    internal string Header(long number)
+    internal string FormatHeader(long sequenceNumber)
     {
         lock (_pending)
         {
-            return string.Create(CultureInfo.InvariantCulture, $"{clientId}/{number}/{_pending.Min}");
+            return string.Create(CultureInfo.InvariantCulture, $"{clientId}/{sequenceNumber}/{_pending.Min}");
         }
     }
 
-    internal void End(long number)
+    internal void EndRequest(long sequenceNumber)
     {
         lock (_pending)
         {
-            _pending.Remove(number);
+            _pending.Remove(sequenceNumber);
         }
     }
 }

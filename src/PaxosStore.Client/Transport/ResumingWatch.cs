@@ -5,8 +5,8 @@ using Wire = Etcdserverpb;
 namespace PaxosStore.Client.Transport;
 
 /// <summary>
-/// A watch that reopens its stream after the last revision it reported. Each watch has its own stream, so HTTP/2 flow
-/// control bounds what a slow consumer buffers.
+/// A watch that reconnects after a failure and resumes after the last revision it reported. Each watch has its own
+/// stream, so HTTP/2 flow control limits the data buffered for a slow consumer.
 /// </summary>
 internal sealed class ResumingWatch(Connection connection, WatchRequest request) : IDisposable
 {
@@ -42,8 +42,8 @@ internal sealed class ResumingWatch(Connection connection, WatchRequest request)
         if (reply.CompactRevision > 0)
         {
             var message =
-                $"Compaction to revision {reply.CompactRevision} overtook the watch. "
-                + "Read the keys again and watch from that read's revision.";
+                $"Compaction to revision {reply.CompactRevision} removed changes that the watch has not reported. "
+                + "Read the keys again and watch from the result's Revision + 1.";
             throw new PaxosStoreException(StoreError.Compacted, Outcome.DidNotHappen, message)
             {
                 CompactRevision = reply.CompactRevision,
@@ -82,7 +82,10 @@ internal sealed class ResumingWatch(Connection connection, WatchRequest request)
         return new WatchBatch(_nextRevision - 1, []);
     }
 
-    /// <summary>Returns null if the stream broke. If the cause is permanent, reopening reports it.</summary>
+    /// <summary>
+    /// Reads the next batch, or returns null if the stream failed. A permanent error is thrown when the caller reopens
+    /// the stream.
+    /// </summary>
     private async Task<WatchBatch?> TryReadAsync(CancellationToken cancellationToken)
     {
         Wire.WatchResponse reply;

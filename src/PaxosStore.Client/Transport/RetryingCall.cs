@@ -3,7 +3,7 @@ using Grpc.Core;
 
 namespace PaxosStore.Client.Transport;
 
-/// <summary>One request with all its attempts. It repeats an attempt only if that can't apply a write twice.</summary>
+/// <summary>Runs one request. Retries only when there is no risk of applying a write twice.</summary>
 internal sealed class RetryingCall<T>(
     Connection connection,
     string name,
@@ -17,26 +17,26 @@ internal sealed class RetryingCall<T>(
 
     private TimeSpan _attemptTimeout = connection.AttemptTimeout;
     private string? _token;
-    private int _signIns;
+    private int _signInCount;
     private Registration? _registration;
-    private long _number;
+    private long _sequenceNumber;
 
     // Whether the current attempt got past signing in and registering.
     private bool _wasSent;
 
-    // Covers all attempts: a later refusal says nothing about an earlier attempt.
+    // The outcome across all attempts. Even if a retry is rejected, an earlier attempt may have been applied.
     private Outcome _outcome = Outcome.DidNotHappen;
 
-    private bool IsRepeatable => kind is CallKind.Read or CallKind.Idempotent || _registration is not null;
+    private bool IsSafeToRetry => kind is CallKind.Read or CallKind.Idempotent || _registration is not null;
 
-    public void Dispose() => _registration?.End(_number);
+    public void Dispose() => _registration?.EndRequest(_sequenceNumber);
 
     internal async Task<T> RunAsync(Activity? activity, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         deadline.CancelAfter(connection.RequestTimeout);
-        Failure? reported = null;
+        Failure? failureToReport = null;
         for (var attempt = 1; ; attempt++)
         {
             connection.ThrowIfDisposed();
@@ -60,25 +60,25 @@ internal sealed class RetryingCall<T>(
                 connection.FailOver(member);
             }
 
-            // An attempt that the deadline cut short explains less than the one before it.
-            if (reported is null || !deadline.IsCancellationRequested)
+            // If the deadline canceled this attempt, report the previous error, which is more useful.
+            if (failureToReport is null || !deadline.IsCancellationRequested)
             {
-                reported = failure;
+                failureToReport = failure;
             }
 
             RecordOutcome(failure);
-            var retries = PrepareRetry(failure);
-            if (retries)
+            var shouldRetry = PrepareRetry(failure);
+            if (shouldRetry)
             {
                 await Task.Delay(Backoff(attempt), deadline.Token)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
             cancellationToken.ThrowIfCancellationRequested();
-            if (!retries || deadline.IsCancellationRequested)
+            if (!shouldRetry || deadline.IsCancellationRequested)
             {
                 connection.ThrowIfDisposed();
-                throw reported.ToException(name, _outcome);
+                throw failureToReport.ToException(name, _outcome);
             }
         }
     }
@@ -98,7 +98,7 @@ internal sealed class RetryingCall<T>(
         {
             var headers = await CreateHeadersAsync(member, timeout.Token).ConfigureAwait(false);
             _wasSent = true;
-            var options = new CallOptions(headers, cancellationToken: IsRepeatable ? timeout.Token : deadline);
+            var options = new CallOptions(headers, cancellationToken: IsSafeToRetry ? timeout.Token : deadline);
             return await send(member, options).ConfigureAwait(false);
         }
         catch (OperationCanceledException e)
@@ -132,12 +132,12 @@ internal sealed class RetryingCall<T>(
         if (kind == CallKind.NumberedWrite && _registration is null)
         {
             _registration = await connection.Identity.GetRegistrationAsync(member, options).ConfigureAwait(false);
-            _number = _registration?.Begin() ?? 0;
+            _sequenceNumber = _registration?.BeginRequest() ?? 0;
         }
 
         if (_registration is not null)
         {
-            headers.Add("paxosstore-request", _registration.Header(_number));
+            headers.Add("paxosstore-request", _registration.FormatHeader(_sequenceNumber));
         }
 
         return headers;
@@ -150,12 +150,12 @@ internal sealed class RetryingCall<T>(
             return;
         }
 
-        var isNumbered = _registration is not null;
-        if (failure.IsAmbiguous(isPaxosStore: isNumbered))
+        var isDeduplicated = _registration is not null;
+        if (failure.IsAmbiguous(isPaxosStore: isDeduplicated))
         {
             _outcome = Outcome.Unknown;
         }
-        else if (isNumbered && failure.IsResult)
+        else if (isDeduplicated && failure.IsExecutionError)
         {
             _outcome = Outcome.DidNotHappen;
         }
@@ -166,17 +166,17 @@ internal sealed class RetryingCall<T>(
         if (failure.NeedsNewToken)
         {
             connection.Identity.Invalidate(_token);
-            return connection.Identity.HasPassword && ++_signIns <= MaxSignIns;
+            return connection.Identity.HasPassword && ++_signInCount <= MaxSignIns;
         }
 
-        if (failure.IsForgotten)
+        if (failure.IsDeduplicationStateLost)
         {
-            // Without its number, the write continues only if no attempt can have been applied.
+            // The server can no longer deduplicate this write, so retry only if it was definitely not applied.
             connection.Identity.Invalidate(_registration);
-            _registration?.End(_number);
+            _registration?.EndRequest(_sequenceNumber);
             _registration = null;
         }
 
-        return failure.Error == StoreError.Unavailable && (IsRepeatable || _outcome == Outcome.DidNotHappen);
+        return failure.Error == StoreError.Unavailable && (IsSafeToRetry || _outcome == Outcome.DidNotHappen);
     }
 }

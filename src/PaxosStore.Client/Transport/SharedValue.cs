@@ -7,25 +7,25 @@ namespace PaxosStore.Client.Transport;
 internal sealed class SharedValue<T>
     where T : class
 {
-    private readonly SemaphoreSlim _fetching = new(1);
+    private readonly SemaphoreSlim _fetchLock = new(1);
     private T? _value;
 
     /// <summary>Returns the value. If the fetch returns null, the next request fetches again.</summary>
     internal async ValueTask<T?> GetAsync(Func<Task<T?>> fetch, CancellationToken cancellationToken)
     {
-        if (Volatile.Read(ref _value) is { } known)
+        if (Volatile.Read(ref _value) is { } cached)
         {
-            return known;
+            return cached;
         }
 
-        await _fetching.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _fetchLock.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
         {
             return _value ??= await fetch().ConfigureAwait(false);
         }
         finally
         {
-            _fetching.Release();
+            _fetchLock.Release();
         }
     }
 

@@ -3,7 +3,9 @@ using Wire = Etcdserverpb;
 
 namespace PaxosStore.Client.Transport;
 
-/// <summary>Translates requests to etcd's messages. The public enums have etcd's numbers.</summary>
+/// <summary>
+/// Translates requests to etcd's messages. The public enums use etcd's numeric values, so a cast converts them.
+/// </summary>
 internal static class ToWire
 {
     internal static ByteString Wrap(Bytes bytes) => UnsafeByteOperations.UnsafeWrap(bytes.Memory);

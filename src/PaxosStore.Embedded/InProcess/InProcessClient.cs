@@ -31,17 +31,17 @@ internal sealed class InProcessClient(
     private readonly EtcdApiOptions _limits = api.Value;
     private readonly CancellationToken _stopped = lifetime.ApplicationStopping;
 
-    // An empty name would stand for the node itself, which may do everything.
+    // Treat an empty user name as no user. The store would take it for the node itself and grant full access.
     private readonly Credentials _credentials = new(CertifiedUser: options.User is "" ? null : options.User);
 
     public async Task<Client.RangeResult> RangeAsync(RangeOperation operation, CancellationToken cancellationToken) =>
-        (Client.RangeResult)await RunAloneAsync("Range", operation, cancellationToken).ConfigureAwait(false);
+        (Client.RangeResult)await RunSingleOperationAsync("Range", operation, cancellationToken).ConfigureAwait(false);
 
     public async Task<Client.PutResult> PutAsync(PutOperation operation, CancellationToken cancellationToken) =>
-        (Client.PutResult)await RunAloneAsync("Put", operation, cancellationToken).ConfigureAwait(false);
+        (Client.PutResult)await RunSingleOperationAsync("Put", operation, cancellationToken).ConfigureAwait(false);
 
     public async Task<DeleteResult> DeleteAsync(DeleteOperation operation, CancellationToken cancellationToken) =>
-        (DeleteResult)await RunAloneAsync("DeleteRange", operation, cancellationToken).ConfigureAwait(false);
+        (DeleteResult)await RunSingleOperationAsync("DeleteRange", operation, cancellationToken).ConfigureAwait(false);
 
     public async Task<TransactionResult> CommitAsync(Transaction transaction, CancellationToken cancellationToken)
     {
@@ -95,24 +95,24 @@ internal sealed class InProcessClient(
     {
         RequestLimits.Check(request);
         var spec = new WatchSpec(ToStore.Range(request.Range), request.FromRevision) { Progress = true };
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopped);
+        using var watchCancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopped);
         using var watcher = await RunAsync("Watch", OpenAsync, cancellationToken).ConfigureAwait(false);
         yield return new Client.WatchBatch(watcher.DeliveredThrough, []);
         while (true)
         {
-            yield return await RunAsync(span: null, ReadAsync, cancellationToken).ConfigureAwait(false);
+            yield return await RunAsync(spanName: null, ReadAsync, cancellationToken).ConfigureAwait(false);
         }
 
         async Task<IKvWatcher> OpenAsync(CallerStore store)
         {
-            var seen = await store.ReadAsync(ReadConsistency.Serializable, end.Token);
-            GuardedStore.ThrowIfError(seen.Check(spec.Range));
+            var callerView = await store.ReadAsync(ReadConsistency.Serializable, watchCancellation.Token);
+            GuardedStore.ThrowIfError(callerView.Check(spec.Range));
             return store.Watch(spec);
         }
 
         async Task<Client.WatchBatch> ReadAsync(CallerStore store)
         {
-            var batch = await watcher.ReadAsync(WatchBatchBytes, end.Token);
+            var batch = await watcher.ReadAsync(WatchBatchBytes, watchCancellation.Token);
             if (batch.Auth is { } auth)
             {
                 GuardedStore.ThrowIfError(await store.CheckReadAsync(auth, spec.Range));
@@ -142,8 +142,8 @@ internal sealed class InProcessClient(
         return (result, view.Revision);
     }
 
-    private async Task<OperationResult> RunAloneAsync(
-        string span,
+    private async Task<OperationResult> RunSingleOperationAsync(
+        string spanName,
         Operation operation,
         CancellationToken cancellationToken
     )
@@ -151,7 +151,7 @@ internal sealed class InProcessClient(
         RequestLimits.Check(Transaction.Of(operation), _limits);
         var op = ToStore.Operation(operation);
         var (result, revision) = await RunAsync(
-                span,
+                spanName,
                 store => EvaluateAsync(store, op, [operation], cancellationToken),
                 cancellationToken
             )
@@ -159,21 +159,22 @@ internal sealed class InProcessClient(
         return FromStore.Result(result, revision);
     }
 
-    private Task<KvResult> ExecuteAsync(string span, KvCommand command, CancellationToken cancellationToken) =>
-        RunAsync(span, store => store.ExecuteAsync(command, cancellationToken).AsTask(), cancellationToken);
+    private Task<KvResult> ExecuteAsync(string spanName, KvCommand command, CancellationToken cancellationToken) =>
+        RunAsync(spanName, store => store.ExecuteAsync(command, cancellationToken).AsTask(), cancellationToken);
 
     private async Task<T> RunAsync<T>(
-        string? span,
+        string? spanName,
         Func<CallerStore, Task<T>> request,
         CancellationToken cancellationToken
     )
     {
         ObjectDisposedException.ThrowIf(_stopped.IsCancellationRequested, typeof(EmbeddedMember));
-        using var activity = span is null ? null : Tracing.StartActivity(span);
+        using var activity = spanName is null ? null : Tracing.StartActivity(spanName);
         var store = guarded.For(() => _credentials, isLong: true, connection: null, cancellationToken);
         try
         {
-            // The member's code must not continue on the caller's scheduler, which can be an actor's.
+            // Use the thread pool, so that store code never runs on the caller's scheduler, which may belong to an
+            // actor.
             return await Task.Run(() => request(store), cancellationToken).ConfigureAwait(false);
         }
         catch (KvException e)

@@ -15,8 +15,8 @@ internal static class RequestLimits
         );
 
         var bytes =
-            transaction.Conditions.Sum(CheckedSize)
-            + transaction.OnSuccess.Concat(transaction.OnFailure).Sum(CheckedSize);
+            transaction.Conditions.Sum(ValidateAndGetSize)
+            + transaction.OnSuccess.Concat(transaction.OnFailure).Sum(ValidateAndGetSize);
         Require(bytes <= limits.MaxRequestBytes, $"The request exceeds {limits.MaxRequestBytes} bytes. Split it.");
         CheckOverlaps(transaction.OnSuccess);
         CheckOverlaps(transaction.OnFailure);
@@ -39,25 +39,25 @@ internal static class RequestLimits
         return Math.Max(seconds, limits.MinLeaseTtlSeconds);
     }
 
-    private static long CheckedSize(Condition condition)
+    private static long ValidateAndGetSize(Condition condition)
     {
         Require(Enum.IsDefined(condition.Target) && Enum.IsDefined(condition.Operator), "The comparison is undefined.");
-        return CheckedSize(condition.Range) + condition.Operand.Length;
+        return ValidateAndGetSize(condition.Range) + condition.Operand.Length;
     }
 
-    private static long CheckedSize(Operation operation)
+    private static long ValidateAndGetSize(Operation operation)
     {
         Require(operation is not RangeOperation read || Enum.IsDefined(read.SortBy), "The sort order is undefined.");
         return operation switch
         {
-            RangeOperation range => CheckedSize(range.Range),
-            PutOperation put => CheckedSize(put.Key) + put.Value.Length,
-            DeleteOperation delete => CheckedSize(delete.Range),
+            RangeOperation range => ValidateAndGetSize(range.Range),
+            PutOperation put => ValidateAndGetSize(put.Key) + put.Value.Length,
+            DeleteOperation delete => ValidateAndGetSize(delete.Range),
             _ => throw new ArgumentException("A step must be a get, a put or a delete.", nameof(operation)),
         };
     }
 
-    private static long CheckedSize(KeyRange range)
+    private static long ValidateAndGetSize(KeyRange range)
     {
         Require(range.Start.Length > 0, "The key must not be empty.");
         return (long)range.Start.Length + range.End.Length;

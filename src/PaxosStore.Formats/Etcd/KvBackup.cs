@@ -93,16 +93,16 @@ public sealed class KvBackup : IStoreBackup
             }
 
             writer.Clear();
-            Protobuf.Bytes(writer, 1, userKeys ? version.Name.Span : version.Key);
+            Protobuf.WriteBytesField(writer, 1, userKeys ? version.Name.Span : version.Key);
             if (!version.IsTombstone)
             {
-                Protobuf.Number(writer, 2, version.CreateRevision);
-                Protobuf.Number(writer, 3, version.ModRevision);
-                Protobuf.Number(writer, 4, version.Version);
-                Protobuf.Number(writer, 6, version.Lease);
-                Protobuf.Number(writer, Flags, (long)(version.Attributes?.Flags ?? 0));
-                Protobuf.Number(writer, LockIndex, version.Attributes?.LockIndex ?? 0);
-                Protobuf.BytesHead(writer, 5, version.Value.Length);
+                Protobuf.WriteVarintField(writer, 2, version.CreateRevision);
+                Protobuf.WriteVarintField(writer, 3, version.ModRevision);
+                Protobuf.WriteVarintField(writer, 4, version.Version);
+                Protobuf.WriteVarintField(writer, 6, version.Lease);
+                Protobuf.WriteVarintField(writer, Flags, (long)(version.Attributes?.Flags ?? 0));
+                Protobuf.WriteVarintField(writer, LockIndex, version.Attributes?.LockIndex ?? 0);
+                Protobuf.WriteBytesFieldHeader(writer, 5, version.Value.Length);
             }
 
             yield return new BoltEntry(
@@ -140,9 +140,9 @@ public sealed class KvBackup : IStoreBackup
             EtcdBuckets.Number(lease.Id),
             Message(writer =>
             {
-                Protobuf.Number(writer, 1, lease.Id);
-                Protobuf.Number(writer, 2, lease.TtlSeconds);
-                Protobuf.Number(writer, Ending, (long)lease.Ending);
+                Protobuf.WriteVarintField(writer, 1, lease.Id);
+                Protobuf.WriteVarintField(writer, 2, lease.TtlSeconds);
+                Protobuf.WriteVarintField(writer, Ending, (long)lease.Ending);
             })
         );
 
@@ -151,17 +151,17 @@ public sealed class KvBackup : IStoreBackup
             Name(user.Name),
             Message(writer =>
             {
-                Protobuf.Bytes(writer, 1, Name(user.Name));
-                Protobuf.Bytes(writer, 2, Name(user.PasswordHash ?? ""));
+                Protobuf.WriteBytesField(writer, 1, Name(user.Name));
+                Protobuf.WriteBytesField(writer, 2, Name(user.PasswordHash ?? ""));
                 foreach (var role in Sorted(user.Roles))
                 {
-                    Protobuf.Message(writer, 3, role);
+                    Protobuf.WriteMessageField(writer, 3, role);
                 }
 
-                Protobuf.Message(
+                Protobuf.WriteMessageField(
                     writer,
                     4,
-                    Message(options => Protobuf.Number(options, 1, user.PasswordHash is null ? 1 : 0))
+                    Message(options => Protobuf.WriteVarintField(options, 1, user.PasswordHash is null ? 1 : 0))
                 );
             })
         );
@@ -171,16 +171,16 @@ public sealed class KvBackup : IStoreBackup
             Name(role.Name),
             Message(writer =>
             {
-                Protobuf.Bytes(writer, 1, Name(role.Name));
+                Protobuf.WriteBytesField(writer, 1, Name(role.Name));
                 foreach (var permission in role.Permissions)
                 {
                     // etcd ignores fields that it does not know.
-                    Protobuf.Message(
+                    Protobuf.WriteMessageField(
                         writer,
                         permission.Range.Space == KeySpace.User ? 2 : OtherPermission,
                         Message(inner =>
                         {
-                            Protobuf.Number(
+                            Protobuf.WriteVarintField(
                                 inner,
                                 1,
                                 permission.Access switch
@@ -190,13 +190,13 @@ public sealed class KvBackup : IStoreBackup
                                     _ => 2,
                                 }
                             );
-                            Protobuf.Bytes(inner, 2, permission.Range.Start.Span);
+                            Protobuf.WriteBytesField(inner, 2, permission.Range.Start.Span);
                             if (permission.Range.End is { } end)
                             {
-                                Protobuf.Bytes(inner, 3, end.IsEmpty ? [0] : end.Span);
+                                Protobuf.WriteBytesField(inner, 3, end.IsEmpty ? [0] : end.Span);
                             }
 
-                            Protobuf.Number(inner, 4, (long)permission.Range.Space);
+                            Protobuf.WriteVarintField(inner, 4, (long)permission.Range.Space);
                         })
                     );
                 }

@@ -9,11 +9,11 @@ internal static class Protobuf
 {
     private const int Varint = 0;
     private const int Fixed64 = 1;
-    private const int Length = 2;
+    private const int LengthDelimited = 2;
     private const int Fixed32 = 5;
 
     /// <summary>Writes a varint field unless it is 0.</summary>
-    public static void Number(ByteWriter writer, int field, long value)
+    public static void WriteVarintField(ByteWriter writer, int field, long value)
     {
         if (value == 0)
         {
@@ -25,32 +25,32 @@ internal static class Protobuf
     }
 
     /// <summary>Writes a bytes field unless it is empty.</summary>
-    public static void Bytes(ByteWriter writer, int field, ReadOnlySpan<byte> value)
+    public static void WriteBytesField(ByteWriter writer, int field, ReadOnlySpan<byte> value)
     {
         if (!value.IsEmpty)
         {
-            Message(writer, field, value);
+            WriteMessageField(writer, field, value);
         }
     }
 
     /// <summary>Writes a message or an element of a list, even an empty one.</summary>
-    public static void Message(ByteWriter writer, int field, ReadOnlySpan<byte> value)
+    public static void WriteMessageField(ByteWriter writer, int field, ReadOnlySpan<byte> value)
     {
-        writer.Unsigned((ulong)((field << 3) | Length));
+        writer.Unsigned((ulong)((field << 3) | LengthDelimited));
         writer.Bytes(value);
     }
 
     /// <summary>
     /// Writes the tag and length of a bytes field. The caller must append <paramref name="length"/> bytes.
     /// </summary>
-    public static void BytesHead(ByteWriter writer, int field, int length)
+    public static void WriteBytesFieldHeader(ByteWriter writer, int field, int length)
     {
         if (length == 0)
         {
             return;
         }
 
-        writer.Unsigned((ulong)((field << 3) | Length));
+        writer.Unsigned((ulong)((field << 3) | LengthDelimited));
         writer.Unsigned((uint)length);
     }
 
@@ -70,7 +70,7 @@ internal static class Protobuf
                 case Varint:
                     yield return (field, (long)TakeVarint(ref rest), default);
                     break;
-                case Length:
+                case LengthDelimited:
                     var length = TakeVarint(ref rest);
                     if (length > (ulong)rest.Length)
                     {

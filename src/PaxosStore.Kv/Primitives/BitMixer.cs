@@ -3,7 +3,7 @@ namespace PaxosStore.Kv.Primitives;
 /// <summary>A 64-bit integer hash that gives the same result in every process.</summary>
 public static class BitMixer
 {
-    /// <summary>The golden ratio as a 64-bit fraction: an increment that visits every value.</summary>
+    /// <summary>2^64 divided by the golden ratio. Adding it repeatedly cycles through all ulong values.</summary>
     internal const ulong GoldenRatio = 0x9E3779B97F4A7C15;
 
     /// <summary>Hashes a value (Stafford's Mix13). Lease IDs depend on the result, so it must never change.</summary>

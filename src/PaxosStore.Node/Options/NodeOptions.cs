@@ -111,8 +111,9 @@ public static class NodeOptions
         Cluster,
         "initial-advertise-peer-urls",
         "URL",
-        "URL at which peers reach this node. It must match this node's entry in --initial-cluster. If that "
-            + "entry exists, it is the default. The URL is part of the node's identity, so do not change it later.",
+        "URL at which peers reach this node. It must match this node's entry in --initial-cluster. Defaults to "
+            + "this node's URL in --initial-cluster, if there is one. "
+            + "The URL is part of the node's identity, so do not change it later.",
         listens: false
     );
 
@@ -249,7 +250,7 @@ public static class NodeOptions
         Storage,
         "snapshot-count",
         "N",
-        "Number of log entries between snapshots. Snapshots are less frequent if the data is much larger "
+        "Number of log entries between snapshots. The node waits for more entries if the stored data is much larger "
             + "than the log. A lower value shortens restarts. A higher value lets members catch up from the log "
             + "after a longer outage."
     );

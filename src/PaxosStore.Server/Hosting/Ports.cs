@@ -14,13 +14,13 @@ internal static class Ports
     /// <summary>Whether a listener on the first address also gets connections to the second.</summary>
     internal static bool Covers(Uri first, Uri second)
     {
-        var all = Address(first);
-        var one = Address(second);
+        var listenAddress = Address(first);
+        var targetAddress = Address(second);
         return first.Port == second.Port
             && (
-                all.Equals(one)
-                || all.Equals(IPAddress.IPv6Any)
-                || (all.Equals(IPAddress.Any) && one.AddressFamily == AddressFamily.InterNetwork)
+                listenAddress.Equals(targetAddress)
+                || listenAddress.Equals(IPAddress.IPv6Any)
+                || (listenAddress.Equals(IPAddress.Any) && targetAddress.AddressFamily == AddressFamily.InterNetwork)
             );
     }
 
@@ -61,7 +61,7 @@ internal static class Ports
             SocketError.AddressNotAvailable =>
                 $"{url.Authority} is not an address of this machine: set a local address with {flag}",
             SocketError.AccessDenied =>
-                $"port {url.Port} may only be used by privileged programs: choose one above 1023 with {flag}",
+                $"port {url.Port} may only be used by privileged programs: choose targetAddress above 1023 with {flag}",
             _ => $"can't listen on {url.Authority} ({message}): choose another address with {flag}",
         };
 }

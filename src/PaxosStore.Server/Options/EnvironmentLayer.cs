@@ -11,7 +11,7 @@ internal static class EnvironmentLayer
     {
         ["ETCD_UNSUPPORTED_ARCH"] = "",
         ["ETCD_ROOT_PASSWORD"] =
-            "environment variable ETCD_ROOT_PASSWORD sets no password: anyone who can reach this node can "
+            "environment variable ETCD_ROOT_PASSWORD is ignored: anyone who can reach this node can "
             + "read and write until you run 'etcdctl user add root', 'etcdctl user grant-role root root' and "
             + "'etcdctl auth enable'",
     };
@@ -23,7 +23,7 @@ internal static class EnvironmentLayer
         var unknown = new List<string>();
         var nearMisses = new List<string>();
 
-        // In this order PAXOSSTORE_ variables come last and win.
+        // Sort by name so that PAXOSSTORE_ variables override ETCD_ variables.
         foreach (var (variable, text) in environment.OrderBy(pair => pair.Key, StringComparer.Ordinal))
         {
             var prefix = variable.StartsWith(EtcdPrefix, StringComparison.Ordinal) ? EtcdPrefix : OwnPrefix;
@@ -59,7 +59,7 @@ internal static class EnvironmentLayer
 
         if (unknown.Count > 0)
         {
-            notices.Add($"{Variables(unknown)} no effect: PaxosStore has no such option");
+            notices.Add($"{FormatMessagePrefix(unknown)} no effect: PaxosStore has no such option");
         }
 
         notices.AddRange(nearMisses);
@@ -67,7 +67,7 @@ internal static class EnvironmentLayer
     }
 
     /// <summary>Formats the start of a message: "environment variable X has" or its plural.</summary>
-    internal static string Variables(IReadOnlyCollection<string> names) =>
+    internal static string FormatMessagePrefix(IReadOnlyCollection<string> names) =>
         names.Count == 1
             ? $"environment variable {names.First()} has"
             : $"environment variables {string.Join(", ", names)} have";

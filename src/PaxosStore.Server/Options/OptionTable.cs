@@ -311,7 +311,8 @@ internal static class OptionTable
         "LENGTH",
         "Amount of key history to keep. In periodic mode, give a number of hours (8) or a duration (30m). In "
             + "revision mode, give a number of revisions. The store keeps less when it nears its quota. 0 disables "
-            + "automatic compaction; use 0 for Kubernetes, which runs its own. With the Consul or ZooKeeper API "
+            + "automatic compaction. Use 0 with Kubernetes, which compacts the store itself. "
+            + "With the Consul or ZooKeeper API "
             + "enabled, the default is 5m, because their clients never compact."
     ) with
     {

@@ -8,7 +8,7 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.AkkaNet.Tests.Scenarios;
 
-/// <summary>Three application nodes that are their own store. No member has a client port.</summary>
+/// <summary>Tests three application nodes that each embed a store member. No member has a client port.</summary>
 [Trait("Suite", "Long")]
 public sealed class EmbeddedScenario(ITestOutputHelper output) : ShopScenario(output)
 {
@@ -32,7 +32,7 @@ public sealed class EmbeddedScenario(ITestOutputHelper output) : ShopScenario(ou
         var survivors = Nodes.Except([victim]).ToArray();
         var before = await victim.Facade.AskAsync(new Put("key", "before"));
 
-        // Neither the application nor its member hands anything over.
+        // Simulate a crash, so that neither the application nor its member can hand over its work.
         await PartitionAsync([victim], survivors);
         victim.Pause.Begin();
         await MemberOf(victim).System.Terminate();
@@ -54,7 +54,7 @@ public sealed class EmbeddedScenario(ITestOutputHelper output) : ShopScenario(ou
 
     private static PaxosNode MemberOf(ShopNode node) => NodeField(node.Services.GetRequiredService<EmbeddedMember>());
 
-    // The public API can only stop a member gracefully.
+    // Accesses the private node to crash it, because the public API only stops a member gracefully.
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_node")]
     private static extern ref PaxosNode NodeField(EmbeddedMember member);
 

@@ -1,6 +1,8 @@
 namespace PaxosStore.AkkaNet.Tests.Scenarios;
 
-/// <summary>A resource outside the store. It decides by tokens alone, and records whose writes it accepted.</summary>
+/// <summary>
+/// Simulates an external resource that rejects stale fencing tokens and records the holders it accepted.
+/// </summary>
 internal sealed class FencedResource
 {
     private readonly Lock _gate = new();
@@ -38,7 +40,8 @@ internal sealed class FencedResource
     }
 
     /// <summary>
-    /// Fails if two actors shared a token, which is the only way for an old holder to follow a new one.
+    /// Asserts that all accepted tokens are distinct. Lower tokens are rejected, so an old holder could write after a
+    /// new one only if both had the same token.
     /// </summary>
     public void AssertNoOldHolderAfterANewOne() => Assert.Distinct(Accepted.Select(holder => holder.Token));
 }

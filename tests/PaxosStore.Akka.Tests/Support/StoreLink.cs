@@ -2,16 +2,16 @@ using System.Runtime.CompilerServices;
 
 namespace PaxosStore.AkkaNet.Tests.Support;
 
-/// <summary>The way from an application to the store, with faults.</summary>
+/// <summary>Wraps a client to inject faults between an application and the store.</summary>
 public sealed class StoreLink(IPaxosStoreClient store) : IPaxosStoreClient
 {
     private int _openWatches;
 
     /// <summary>Runs before each request, with the name of the method.</summary>
-    public Func<string, CancellationToken, Task> Before { get; set; } = Pass;
+    public Func<string, CancellationToken, Task> Before { get; set; } = NoFault;
 
     /// <summary>Runs after the store has applied a request.</summary>
-    public Func<string, CancellationToken, Task> After { get; set; } = Pass;
+    public Func<string, CancellationToken, Task> After { get; set; } = NoFault;
 
     public int OpenWatches => Volatile.Read(ref _openWatches);
 
@@ -20,8 +20,8 @@ public sealed class StoreLink(IPaxosStoreClient store) : IPaxosStoreClient
 
     public void Heal()
     {
-        Before = Pass;
-        After = Pass;
+        Before = NoFault;
+        After = NoFault;
     }
 
     public Task<RangeResult> RangeAsync(RangeOperation operation, CancellationToken cancellationToken = default) =>
@@ -70,7 +70,7 @@ public sealed class StoreLink(IPaxosStoreClient store) : IPaxosStoreClient
         }
     }
 
-    private static Task Pass(string method, CancellationToken cancellationToken) => Task.CompletedTask;
+    private static Task NoFault(string method, CancellationToken cancellationToken) => Task.CompletedTask;
 
     private async Task<T> SendAsync<T>(
         Func<Task<T>> send,

@@ -23,7 +23,7 @@ public abstract class StoreTestKit() : TestKit(TestConfig), IAsyncLifetime
 
     protected PaxosStoreClient Store { get; private set; } = null!;
 
-    /// <summary>The link of the systems that <see cref="StartSystem"/> starts by default.</summary>
+    /// <summary>The default client of the actor systems that <see cref="StartSystem"/> creates.</summary>
     protected StoreLink Link { get; private set; } = null!;
 
     public async Task InitializeAsync()
@@ -34,7 +34,7 @@ public abstract class StoreTestKit() : TestKit(TestConfig), IAsyncLifetime
         );
         Link = new StoreLink(Store);
 
-        // The first request is slow, and must not count against a short lease.
+        // Warm up the connection, so that a slow first request cannot make a short lease expire.
         await Store.PutAsync("warm-up", "");
     }
 

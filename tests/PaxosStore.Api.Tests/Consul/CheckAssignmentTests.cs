@@ -6,10 +6,10 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Consul;
 
-/// <summary>Who probes a check, what a result changes, and where a probe may go.</summary>
+/// <summary>Tests the assignment of checks to servers, status thresholds and allowed probe addresses.</summary>
 public class CheckAssignmentTests
 {
-    private static readonly CatalogRunner[] Three = [new(1, 1), new(2, 1), new(3, 1)];
+    private static readonly CatalogRunner[] ThreeRunners = [new(1, 1), new(2, 1), new(3, 1)];
     private static readonly CatalogCheck Passing = new("n", "c", Name: "")
     {
         Status = CheckStatus.Passing,
@@ -24,26 +24,26 @@ public class CheckAssignmentTests
     {
         var checks = Enumerable.Range(0, 3000).Select(i => Passing with { Id = $"service:s{i}" }).ToList();
 
-        Assert.All(checks.CountBy(check => First(Three, check)), share => Assert.InRange(share.Value, 900, 1100));
+        Assert.All(checks.CountBy(check => PrimaryOf(ThreeRunners, check)), share => Assert.InRange(share.Value, 900, 1100));
         Assert.All(checks, check =>
-            Assert.Equal(First(Three, check) == 1, First(Three[1..], check) != First(Three, check))
+            Assert.Equal(PrimaryOf(ThreeRunners, check) == 1, PrimaryOf(ThreeRunners[1..], check) != PrimaryOf(ThreeRunners, check))
         );
     }
 
     [Fact]
     public void A_second_server_probes_only_while_the_first_one_suspects_a_failure()
     {
-        Assert.Equal([CheckRole.None, CheckRole.Primary, CheckRole.Secondary], Roles(First(Three, Passing)));
+        Assert.Equal([CheckRole.None, CheckRole.Primary, CheckRole.Secondary], Roles(PrimaryOf(ThreeRunners, Passing)));
         Assert.Equal([CheckRole.None, CheckRole.None, CheckRole.Primary], Roles(suspectedBy: 0));
         Assert.Equal([CheckRole.None, CheckRole.None, CheckRole.Primary], Roles(suspectedBy: 9));
-        Assert.Equal(CheckRole.Sole, CheckAssignment.RoleOf(1, Three[..1], Passing, 0));
+        Assert.Equal(CheckRole.Sole, CheckAssignment.RoleOf(1, ThreeRunners[..1], Passing, 0));
 
         static IEnumerable<CheckRole> Roles(ulong suspectedBy) =>
-            Three.Select(runner => CheckAssignment.RoleOf(runner.Member, Three, Passing, suspectedBy)).Order();
+            ThreeRunners.Select(runner => CheckAssignment.RoleOf(runner.Member, ThreeRunners, Passing, suspectedBy)).Order();
     }
 
     [Fact]
-    public void The_first_server_needs_the_full_threshold_and_then_only_suspects_a_failure()
+    public void The_primary_reports_Suspected_at_the_failure_threshold()
     {
         var evaluator = Evaluator(CheckRole.Primary, successes: 1, failures: 2);
 
@@ -54,7 +54,7 @@ public class CheckAssignmentTests
     }
 
     [Fact]
-    public void The_second_server_confirms_with_one_probe_unless_it_has_reached_the_service()
+    public void The_secondary_confirms_a_failure_immediately_unless_an_earlier_probe_succeeded()
     {
         Assert.Equal((ProbeVerdict.SecondOpinion, Down), Evaluator(CheckRole.Secondary, 1, 3).Evaluate(Passing, Down));
 
@@ -64,7 +64,7 @@ public class CheckAssignmentTests
     }
 
     [Fact]
-    public void Only_a_new_check_takes_its_first_result_at_once()
+    public void Only_a_new_check_skips_the_success_threshold()
     {
         var critical = Passing with { Status = CheckStatus.Critical };
 
@@ -87,14 +87,14 @@ public class CheckAssignmentTests
     [InlineData("[::1]:80", null, false)]
     [InlineData("10.0.0.7:80", "10.1.0.0/16", false)]
     [InlineData("10.1.0.7:80", "10.1.0.0/16", true)]
-    public void The_guard_keeps_probes_out_of_the_servers_own_network(string target, string? network, bool isAllowed)
+    public void The_guard_blocks_local_addresses_peer_ports_and_unlisted_networks(string target, string? network, bool isAllowed)
     {
         using var store = new InMemoryKvStore { Members = [new(1, "n1", ["http://10.0.0.1:2380"], [], false)] };
         IPNetwork[] networks = network is null ? [] : [IPNetwork.Parse(network)];
         var guard = new CheckGuard(store, new ConsulOptions("n1", "10.0.0.1") { CheckNetworks = networks });
-        var end = IPEndPoint.Parse(target);
+        var endpoint = IPEndPoint.Parse(target);
 
-        Assert.Equal(isAllowed, guard.FindRefusal(end.Address, end.Port) is null);
+        Assert.Equal(isAllowed, guard.GetBlockReason(endpoint.Address, endpoint.Port) is null);
     }
 
     [Fact]
@@ -113,6 +113,6 @@ public class CheckAssignmentTests
     private static ProbeEvaluator Evaluator(CheckRole role, int successes, int failures) =>
         new(role, new() { SuccessBeforePassing = successes, FailuresBeforeCritical = failures });
 
-    private static ulong First(CatalogRunner[] runners, CatalogCheck check) =>
+    private static ulong PrimaryOf(CatalogRunner[] runners, CatalogCheck check) =>
         runners.Single(runner => CheckAssignment.RoleOf(runner.Member, runners, check, 0) == CheckRole.Primary).Member;
 }

@@ -38,7 +38,7 @@ public class CheckProbeTests(CheckTarget target) : IClassFixture<CheckTarget>
     [SkippableFact]
     public async Task An_HTTP_check_sends_what_Consul_sends()
     {
-        Skip.IfNot(RealConsul.Missing() is null, RealConsul.Missing());
+        Skip.IfNot(RealConsul.GetSkipReason() is null, RealConsul.GetSkipReason());
         await using var real = await RealConsul.StartAsync();
         await using var host = await StartAsync();
         string[] checks =

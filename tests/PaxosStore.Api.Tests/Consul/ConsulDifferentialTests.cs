@@ -12,7 +12,7 @@ public class ConsulDifferentialTests
     [SkippableFact]
     public async Task Random_requests_are_answered_as_by_consul()
     {
-        Skip.IfNot(RealConsul.Missing() is null, RealConsul.Missing());
+        Skip.IfNot(RealConsul.GetSkipReason() is null, RealConsul.GetSkipReason());
         var wanted = int.Parse(
             Environment.GetEnvironmentVariable("PAXOSSTORE_CONSUL_REQUESTS") ?? "3000",
             CultureInfo.InvariantCulture

@@ -3,7 +3,9 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Tests.Consul;
 
-/// <summary>Every field and parameter works, is harmless, or is rejected by name.</summary>
+/// <summary>
+/// Tests that each field and parameter is supported, safely ignored, or rejected with an error that names it.
+/// </summary>
 public class ConsulRequestTests : ConsulTestBase
 {
     [Theory]
@@ -17,7 +19,7 @@ public class ConsulRequestTests : ConsulTestBase
     [InlineData("""{"Name":"t","Port":"80"}""", "Port has the wrong type")]
     [InlineData("""{"Name":"t","Check":{"TTL":"5"}}""", "invalid duration \"5\"")]
     [InlineData("""{"Name":"t","Checks":[null]}""", "null is not allowed")]
-    public async Task A_field_that_would_have_no_effect_is_rejected_by_name(string body, string error)
+    public async Task An_unsupported_or_invalid_field_is_rejected_with_a_specific_error(string body, string error)
     {
         await Client.FailsAsync(Register + body, 400, error);
 
@@ -109,7 +111,7 @@ public class ConsulRequestTests : ConsulTestBase
     [InlineData("operator/autopilot/health", "\"LastContact\":\"0s\"")]
     [InlineData("operator/raft/configuration", "\"Leader\":true")]
     [InlineData("status/peers", "[\"127.0.0.1:2380\"]")]
-    public async Task A_report_has_the_fields_that_clients_read(string path, string text) =>
+    public async Task Status_endpoints_return_the_fields_that_clients_read(string path, string text) =>
         Assert.Contains(text, (await Client.OkAsync("GET " + path)).Body, StringComparison.Ordinal);
 
     [Theory]
@@ -119,7 +121,7 @@ public class ConsulRequestTests : ConsulTestBase
         Assert.Equal(value, (await Client.OkAsync("GET " + path)).Headers[header]);
 
     [Fact]
-    public async Task The_datacenter_is_an_option()
+    public async Task The_datacenter_name_is_configurable()
     {
         await ConfigureAsync(options => options with { Datacenter = "prod" });
 

@@ -225,7 +225,7 @@ public sealed class RealConsulScenarioTests : ConsulScenarios, IAsyncLifetime
 
     protected override async Task StartAsync()
     {
-        Skip.IfNot(RealConsul.Missing() is null, RealConsul.Missing());
+        Skip.IfNot(RealConsul.GetSkipReason() is null, RealConsul.GetSkipReason());
         _consul = await RealConsul.StartAsync(withAcls: true);
         Root = new ConsulClient(_consul.Address).WithToken(RealConsul.ManagementToken);
         DnsEndPoint = _consul.DnsEndPoint;

@@ -14,7 +14,7 @@ public class EtcdDifferentialTests(ITestOutputHelper output)
     [InlineData(20260104, 800, true)]
     public async Task Responses_to_random_operations_match_etcd(int seed, int operations, bool overJson)
     {
-        var missing = RealEtcd.Missing();
+        var missing = RealEtcd.GetSkipReason();
         Skip.If(missing is not null, missing);
         await using var etcd = await RealEtcd.StartAsync();
         await using var api = await ApiHost.StartAsync();
@@ -34,7 +34,7 @@ public class EtcdDifferentialTests(ITestOutputHelper output)
     [InlineData(true)]
     public async Task The_comparison_detects_a_deliberate_difference(bool overJson)
     {
-        var missing = RealEtcd.Missing();
+        var missing = RealEtcd.GetSkipReason();
         Skip.If(missing is not null, missing);
         await using var etcd = await RealEtcd.StartAsync();
         await using var api = await ApiHost.StartAsync(o => o.MaxTxnOps = 2);
@@ -51,7 +51,7 @@ public class EtcdDifferentialTests(ITestOutputHelper output)
     [InlineData(true)]
     public async Task The_report_identifies_the_request_at_which_etcd_became_unreachable(bool overJson)
     {
-        var missing = RealEtcd.Missing();
+        var missing = RealEtcd.GetSkipReason();
         Skip.If(missing is not null, missing);
         var etcd = await RealEtcd.StartAsync();
         await using var api = await ApiHost.StartAsync();

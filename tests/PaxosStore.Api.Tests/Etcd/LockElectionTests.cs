@@ -179,7 +179,7 @@ public sealed class LockElectionTests : IAsyncLifetime
             return;
         }
 
-        var missing = RealEtcd.Missing();
+        var missing = RealEtcd.GetSkipReason();
         Skip.If(missing is not null, missing);
         await using var etcd = await RealEtcd.StartAsync();
         using var client = new EtcdClient(etcd.Endpoint);

@@ -15,7 +15,7 @@ public sealed class ZooKeeperDifferentialTests(ITestOutputHelper output) : ZooKe
     [SkippableFact]
     public async Task Responses_to_random_requests_match_ZooKeeper()
     {
-        Skip.IfNot(RealZooKeeper.Missing() is null, RealZooKeeper.Missing());
+        Skip.IfNot(RealZooKeeper.GetSkipReason() is null, RealZooKeeper.GetSkipReason());
         var requestCount = int.Parse(Environment.GetEnvironmentVariable("PAXOSSTORE_ZOOKEEPER_REQUESTS") ?? "5000");
         var seed = int.Parse(Environment.GetEnvironmentVariable("PAXOSSTORE_ZOOKEEPER_SEED") ?? "1");
         var super = ZkAcl.Digest(ZooKeeperRun.Super).Id;
@@ -61,7 +61,7 @@ public sealed class ZooKeeperDifferentialTests(ITestOutputHelper output) : ZooKe
     [SkippableFact]
     public async Task An_idle_session_expires_as_in_ZooKeeper()
     {
-        Skip.IfNot(RealZooKeeper.Missing() is null, RealZooKeeper.Missing());
+        Skip.IfNot(RealZooKeeper.GetSkipReason() is null, RealZooKeeper.GetSkipReason());
         await using var real = await RealZooKeeper.StartAsync();
         var traces = await Task.WhenAll(ExpireAsync(real.Port), ExpireAsync(Host.Port));
         Assert.Equal(traces[0], traces[1]);

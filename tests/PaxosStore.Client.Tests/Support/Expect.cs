@@ -2,7 +2,7 @@ using PaxosStore.Client.Administration;
 using PaxosStore.Embedded;
 using PaxosStore.Testing;
 
-// The examples redirect the console, and the tracing test listens to the whole process.
+// Run tests serially: the examples redirect the console, and the tracing test listens to the whole process.
 [assembly: CollectionBehavior(DisableTestParallelization = true)]
 
 namespace PaxosStore.Client.Tests.Support;
@@ -87,7 +87,7 @@ internal static class Expect
 
     internal static Task<RealEtcd> StartEtcdAsync()
     {
-        Skip.If(RealEtcd.Missing() is not null, RealEtcd.Missing());
+        Skip.If(RealEtcd.GetSkipReason() is not null, RealEtcd.GetSkipReason());
         return RealEtcd.StartAsync("--heartbeat-interval=10", "--election-timeout=100");
     }
 }

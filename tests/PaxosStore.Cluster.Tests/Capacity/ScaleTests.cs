@@ -87,9 +87,9 @@ public class ScaleTests(ITestOutputHelper output)
             await leases.GrantAsync(count);
             var granted = clock.Elapsed;
             clock.Restart();
-            var kept = await leases.KeepAsync(TimeSpan.FromSeconds(5), TimeSpan.Zero);
+            var kept = await leases.KeepAliveAsync(TimeSpan.FromSeconds(5), TimeSpan.Zero);
             var rate = kept / clock.Elapsed.TotalSeconds;
-            await leases.KeepAsync(TimeSpan.FromSeconds(ttl * 1.25), TimeSpan.FromSeconds(ttl / 3.0));
+            await leases.KeepAliveAsync(TimeSpan.FromSeconds(ttl * 1.25), TimeSpan.FromSeconds(ttl / 3.0));
             Assert.Equal(count, await leases.CountAsync());
             Report(
                 $"{count} leases",

@@ -44,7 +44,7 @@ public sealed partial class ConsulTests
     [SkippableFact]
     public async Task Consuls_command_line_prints_what_it_prints_with_consul()
     {
-        Skip.IfNot(RealConsul.Missing() is null, RealConsul.Missing());
+        Skip.IfNot(RealConsul.GetSkipReason() is null, RealConsul.GetSkipReason());
         await using var real = await RealConsul.StartAsync();
         await using var cluster = await StartAsync("consul-cli", out var addresses);
         await cluster.RunAsync(async () =>

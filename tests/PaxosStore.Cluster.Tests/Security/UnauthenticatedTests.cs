@@ -71,7 +71,7 @@ public sealed class UnauthenticatedTests
             }
 
             idle.ForEach(connection => connection.Dispose());
-            Assert.Contains("raise the limit of open files", cluster.Nodes[0].LogSinceStart, StringComparison.Ordinal);
+            Assert.Contains("raise the open file limit", cluster.Nodes[0].LogSinceStart, StringComparison.Ordinal);
         });
     }
 

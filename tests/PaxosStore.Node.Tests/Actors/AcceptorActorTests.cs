@@ -77,8 +77,8 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         var acceptor = Start();
         var disk = new TaskCompletionSource();
         _journal.Gate = disk.Task;
-        acceptor.Tell(TestNode.From(_node, new Prepare(Ballot, Slot.Zero)));
-        acceptor.Tell(TestNode.From(_node, new Prepare(new Ballot(1, Ballot.Node), Slot.Zero)));
+        acceptor.Tell(TestNode.MessageToSelf(_node, new Prepare(Ballot, Slot.Zero)));
+        acceptor.Tell(TestNode.MessageToSelf(_node, new Prepare(new Ballot(1, Ballot.Node), Slot.Zero)));
         Assert.Equal(Ballot, Message<PrepareRejected>(_proposer).Promised);
 
         disk.SetResult();
@@ -115,7 +115,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     {
         var acceptor = Start();
         acceptor.Tell(Accept(1));
-        acceptor.Tell(TestNode.From(_node, new Prepare(new Ballot(9, Ballot.Node), Slot.Zero)));
+        acceptor.Tell(TestNode.MessageToSelf(_node, new Prepare(new Ballot(9, Ballot.Node), Slot.Zero)));
         Message<Accepted>(_proposer);
         Message<Promise>(_proposer);
         Watch(acceptor);
@@ -165,7 +165,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         acceptor.Tell(
             new PeerMessage(_node.ClusterId, new NodeId(99), new Installed(InitialBase with { Through = new Slot(9) }))
         );
-        acceptor.Tell(TestNode.From(_node, new Prepare(new Ballot(3, Ballot.Node), Slot.Zero)));
+        acceptor.Tell(TestNode.MessageToSelf(_node, new Prepare(new Ballot(3, Ballot.Node), Slot.Zero)));
         var promise = Message<Promise>(_proposer);
         Assert.Equal((3, Slot.Zero), (promise.Ballot.Round, promise.Chosen));
     }
@@ -199,7 +199,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         var disk = new TaskCompletionSource();
         _journal.Gate = disk.Task;
         acceptor.Tell(new StartAcceptor(Replica([])));
-        acceptor.Tell(TestNode.From(_node, new Confirm(Ballot, 7, Slot.Zero, TimeSpan.Zero)));
+        acceptor.Tell(TestNode.MessageToSelf(_node, new Confirm(Ballot, 7, Slot.Zero, TimeSpan.Zero)));
         Message<LeaderSeen>(_proposer);
         Assert.True(store.Status.LacksVote);
 
@@ -223,10 +223,10 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
 
         for (var i = 0; i < 1_000; i++)
         {
-            acceptor.Tell(TestNode.From(_node, new Prepare(Ballot, Slot.Zero)));
+            acceptor.Tell(TestNode.MessageToSelf(_node, new Prepare(Ballot, Slot.Zero)));
         }
 
-        acceptor.Tell(TestNode.From(_node, new Confirm(Ballot, 7, Slot.Zero, TimeSpan.Zero)));
+        acceptor.Tell(TestNode.MessageToSelf(_node, new Confirm(Ballot, 7, Slot.Zero, TimeSpan.Zero)));
         Assert.Equal(7, Message<Confirmed>(_proposer).Number);
         var taken = 0;
         while (_learner.HasMessages)
@@ -298,7 +298,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     private PeerMessage Accept(int slot) => Accept(slot, [(byte)slot]);
 
     private PeerMessage Accept(int slot, byte[] command) =>
-        TestNode.From(_node, new Accept(Ballot, new Slot(slot), [TestNode.Value(command)], Slot.Zero));
+        TestNode.MessageToSelf(_node, new Accept(Ballot, new Slot(slot), [TestNode.Value(command)], Slot.Zero));
 
     private static T Message<T>(TestProbe probe)
         where T : Message => (T)((PeerMessage)probe.FishForMessage(m => m is PeerMessage { Message: T })).Message;

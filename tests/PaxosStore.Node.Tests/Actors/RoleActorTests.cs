@@ -40,7 +40,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         node.Register(Role.Acceptor, acceptor);
         var learner = Learner(facade);
         var open = CommandCodec.Encode(7, 1, 1, new OpenClientSessionCommand());
-        learner.Tell(TestNode.From(node, new Entries(new Slot(1), [TestNode.Value(open)], new Slot(1))));
+        learner.Tell(TestNode.MessageToSelf(node, new Entries(new Slot(1), [TestNode.Value(open)], new Slot(1))));
 
         var applied = facade.ExpectMsg<AppliedBatch>();
         Assert.Equal(1, applied.View.AppliedSlot);
@@ -75,12 +75,12 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         var acceptor = CreateTestProbe();
         var (proposer, ballot) = Lead(node, acceptor, CreateTestProbe());
         ReadOnlyMemory<byte> command = new byte[] { 1 };
-        proposer.Tell(TestNode.From(node, new Accepted(ballot, new Slot(1), 1)));
-        proposer.Tell(TestNode.From(node, new Propose(1, [command, command])));
+        proposer.Tell(TestNode.MessageToSelf(node, new Accepted(ballot, new Slot(1), 1)));
+        proposer.Tell(TestNode.MessageToSelf(node, new Propose(1, [command, command])));
         ExpectBatch(acceptor, new Slot(2), 2);
 
-        proposer.Tell(TestNode.From(node, new Propose(2, [command])));
-        proposer.Tell(TestNode.From(node, new Accepted(ballot, new Slot(2), 1)));
+        proposer.Tell(TestNode.MessageToSelf(node, new Propose(2, [command])));
+        proposer.Tell(TestNode.MessageToSelf(node, new Accepted(ballot, new Slot(2), 1)));
         ExpectBatch(acceptor, new Slot(3), 1);
     }
 
@@ -100,7 +100,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         node.Register(Role.Proposer, proposer);
         var prepare = (Prepare)acceptor.ExpectMsg<PeerMessage>().Message;
         proposer.Tell(
-            TestNode.From(
+            TestNode.MessageToSelf(
                 node,
                 new Promise(prepare.Ballot, Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, [], node.Governing)
             )
@@ -116,7 +116,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     {
         var (reason, supervisor) = await StartNodeAsync();
         Sys.ActorSelection(supervisor.Path / "acceptor")
-            .Tell(TestNode.From(_node, new Learned(new Slot(1_000_000), [])));
+            .Tell(TestNode.MessageToSelf(_node, new Learned(new Slot(1_000_000), [])));
         Assert.Contains(
             "a protocol invariant was violated",
             await reason.WaitAsync(TimeSpan.FromSeconds(10)),
@@ -134,7 +134,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
             [.. Enumerable.Range(0, 1_000).Select(_ => TestNode.Value([255, 254]))],
             far + 999
         );
-        Sys.ActorSelection(supervisor.Path / "learner").Tell(TestNode.From(_node, garbage));
+        Sys.ActorSelection(supervisor.Path / "learner").Tell(TestNode.MessageToSelf(_node, garbage));
         Assert.Contains(
             "paxosctl log export",
             await reason.WaitAsync(TimeSpan.FromSeconds(10)),

@@ -29,20 +29,20 @@ public sealed class PeerHandshakeTests : IDisposable
     [InlineData(false)]
     public async Task A_node_reconnects_after_an_untrusted_certificate_or_an_aborted_handshake(bool sendsCertificate)
     {
-        using var end = new CancellationTokenSource(Limit);
+        using var timeout = new CancellationTokenSource(Limit);
         using var peer = new TcpListener(IPAddress.Loopback, 0);
         peer.Start();
         await using var node = PaxosNode.Start(Settings(), new RecordingLogger());
-        await node.Ready.WaitAsync(end.Token);
-        await node.Admin.AddMemberAsync($"https://{peer.LocalEndpoint}", true, end.Token);
+        await node.Ready.WaitAsync(timeout.Token);
+        await node.Admin.AddMemberAsync($"https://{peer.LocalEndpoint}", true, timeout.Token);
 
         // Repeated connection attempts show that the node is still running.
         for (var call = 0; call < 3; call++)
         {
-            await AnswerAsync(peer, sendsCertificate, end.Token);
+            await AnswerAsync(peer, sendsCertificate, timeout.Token);
         }
 
-        await node.Store.ExecuteAsync(Commands.Put("key", "1"), end.Token);
+        await node.Store.ExecuteAsync(Commands.Put("key", "1"), timeout.Token);
         Assert.False(node.Failed.IsCompleted);
     }
 
@@ -54,9 +54,9 @@ public sealed class PeerHandshakeTests : IDisposable
         Assert.Contains("ended", await node.Failed.WaitAsync(Limit), StringComparison.Ordinal);
     }
 
-    private async Task AnswerAsync(TcpListener peer, bool sendsCertificate, CancellationToken end)
+    private async Task AnswerAsync(TcpListener peer, bool sendsCertificate, CancellationToken timeout)
     {
-        using var caller = await peer.AcceptTcpClientAsync(end);
+        using var caller = await peer.AcceptTcpClientAsync(timeout);
         if (!sendsCertificate)
         {
             return;
@@ -72,9 +72,9 @@ public sealed class PeerHandshakeTests : IDisposable
                     ServerCertificate = certificate,
                     EnabledSslProtocols = SslProtocols.Tls12,
                 },
-                end
+                timeout
             );
-            if (await stream.ReadAsync(new byte[1], end) == 0)
+            if (await stream.ReadAsync(new byte[1], timeout) == 0)
             {
                 throw new IOException("hung up");
             }

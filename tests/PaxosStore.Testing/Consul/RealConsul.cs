@@ -30,7 +30,7 @@ public sealed class RealConsul : IAsyncDisposable
     /// Why tests that need one can't run here; null when they can. With <c>PAXOSSTORE_REQUIRE_ALL=1</c> a missing
     /// Consul is a failure instead.
     /// </summary>
-    public static string? Missing()
+    public static string? GetSkipReason()
     {
         if (RealEtcd.Find("consul") is not null)
         {

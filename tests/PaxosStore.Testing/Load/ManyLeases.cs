@@ -37,13 +37,13 @@ internal sealed class ManyLeases(NodeProcess node, int ttl) : IDisposable
         );
 
     /// <summary>
-    /// Renews all leases round after round, each round lasting at least <paramref name="pace"/>. Fails if a lease has
+    /// Renews all leases round after round, each round lasting at least <paramref name="minRoundDuration"/>. Fails if a lease has
     /// expired. Returns the number of renewals.
     /// </summary>
-    public async Task<long> KeepAsync(TimeSpan duration, TimeSpan pace) =>
+    public async Task<long> KeepAliveAsync(TimeSpan duration, TimeSpan minRoundDuration) =>
         (
             await Task.WhenAll(
-                Enumerable.Range(0, Streams).Select(stream => Task.Run(() => KeepStreamAsync(stream, duration, pace)))
+                Enumerable.Range(0, Streams).Select(stream => Task.Run(() => KeepAliveOnStreamAsync(stream, duration, minRoundDuration)))
             )
         ).Sum();
 
@@ -53,14 +53,14 @@ internal sealed class ManyLeases(NodeProcess node, int ttl) : IDisposable
 
     public void Dispose() => Array.ForEach(_clients, c => c.Dispose());
 
-    private async Task<long> KeepStreamAsync(int stream, TimeSpan duration, TimeSpan pace)
+    private async Task<long> KeepAliveOnStreamAsync(int stream, TimeSpan duration, TimeSpan minRoundDuration)
     {
         var own = _leases.Where((_, i) => i % Streams == stream).ToArray();
         using var call = _clients[stream % _clients.Length].Lease.LeaseKeepAlive();
         var kept = 0L;
         for (var stopwatch = Stopwatch.StartNew(); stopwatch.Elapsed < duration; )
         {
-            var round = Task.Delay(pace);
+            var round = Task.Delay(minRoundDuration);
             var reading = ReadAsync(call, own.Length);
             foreach (var lease in own)
             {

@@ -34,7 +34,7 @@ public sealed class RealZooKeeper : IAsyncDisposable
     /// Returns the reason why ZooKeeper cannot run here, or null if it can. With <c>PAXOSSTORE_REQUIRE_ALL=1</c>,
     /// throws instead of returning a reason.
     /// </summary>
-    public static string? Missing()
+    public static string? GetSkipReason()
     {
         if (RealEtcd.Find("java") is not null && File.Exists(Jar))
         {

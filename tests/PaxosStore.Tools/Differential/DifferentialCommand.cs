@@ -14,7 +14,7 @@ internal static class DifferentialCommand
             return 0;
         }
 
-        if (RealEtcd.Missing() is { } missing)
+        if (RealEtcd.GetSkipReason() is { } missing)
         {
             await Console.Error.WriteLineAsync($"differential: {missing} scripts/install-test-tools.sh installs one.");
             return 2;

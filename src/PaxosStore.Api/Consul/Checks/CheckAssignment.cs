@@ -8,13 +8,17 @@ internal enum CheckRole
 {
     None,
 
-    /// <summary>Decides alone, because no other server runs checks or the check needs no network.</summary>
+    /// <summary>
+    /// Sets the status without confirmation, because no other server runs checks or the check needs no network.
+    /// </summary>
     Sole,
 
-    /// <summary>Probes, but only suspects a failure: its own broken link would look like a dead service.</summary>
+    /// <summary>
+    /// Probes the service. Reports a failure only as suspected, because the fault may be in this server's network link.
+    /// </summary>
     Primary,
 
-    /// <summary>Probes while the primary suspects a failure, and decides.</summary>
+    /// <summary>Probes the service while the primary suspects a failure, and sets the status.</summary>
     Secondary,
 }
 
@@ -46,7 +50,9 @@ internal static class CheckAssignment
         };
     }
 
-    /// <summary>FNV-1a. All servers must agree, and <see cref="string.GetHashCode()"/> differs by process.</summary>
+    /// <summary>
+    /// Computes an FNV-1a hash. Unlike <see cref="string.GetHashCode()"/>, it is the same on all servers.
+    /// </summary>
     private static ulong StableHash(string text) =>
         text.Aggregate(0xCBF29CE484222325, (hash, c) => unchecked((hash ^ c) * 0x100000001B3));
 }

@@ -19,7 +19,7 @@ internal interface IProbeTargetResolver
 /// </summary>
 internal sealed class CheckGuard(IKvStore store, ConsulOptions options) : IProbeTargetResolver
 {
-    // Clouds serve the credentials of their machines here.
+    // Cloud metadata services expose the machine's credentials at these addresses.
     private static readonly IPNetwork[] CloudMetadata = Parse([
         "169.254.0.0/16",
         "fe80::/10",
@@ -33,7 +33,7 @@ internal sealed class CheckGuard(IKvStore store, ConsulOptions options) : IProbe
 
     public async Task<IPAddress[]> ResolveAsync(DnsEndPoint target, string nodeAddress, CancellationToken cancellation)
     {
-        // The client wrote the check for an agent on its own host.
+        // A loopback target refers to the client's host, where a Consul agent would have run the check.
         var isLocal =
             ConsulNames.AreEqual(target.Host.TrimEnd('.'), "localhost")
             || (IPAddress.TryParse(target.Host, out var named) && Contains(LocalHost, named));
@@ -43,23 +43,23 @@ internal sealed class CheckGuard(IKvStore store, ConsulOptions options) : IProbe
             : await System.Net.Dns.GetHostAddressesAsync(host, cancellation);
 
         // The rules apply after name resolution, so that a name cannot bypass them.
-        var byRefusal = addresses.ToLookup(address => FindRefusal(address, target.Port));
-        return byRefusal.Contains(null)
-            ? [.. byRefusal[null]]
+        var byBlockReason = addresses.ToLookup(address => GetBlockReason(address, target.Port));
+        return byBlockReason.Contains(null)
+            ? [.. byBlockReason[null]]
             : throw new IOException(
-                $"checks may not connect to {host}:{target.Port}: {byRefusal.FirstOrDefault()?.Key}"
+                $"checks may not connect to {host}:{target.Port}: {byBlockReason.FirstOrDefault()?.Key}"
             );
     }
 
     /// <summary>Returns why a probe may not connect, or null if it may.</summary>
-    internal string? FindRefusal(IPAddress address, int port)
+    internal string? GetBlockReason(IPAddress address, int port)
     {
         if (Contains(CloudMetadata, address))
         {
             return "the address is link-local or serves a cloud's metadata";
         }
 
-        // The port is refused on every host, because a member has more addresses than it advertises.
+        // Block peer ports on every host, because a member may have addresses that it does not advertise.
         var peers = store.Status.Members.SelectMany(member => member.PeerUrls).Select(url => new Uri(url)).ToList();
         if (peers.Exists(peer => peer.Port == port))
         {

@@ -93,7 +93,7 @@ internal sealed class CheckProbe(IProbeTargetResolver resolver, ConsulOptions op
         }
         catch (OperationCanceledException)
         {
-            // As in Consul, silence passes. Only an ICMP error shows that nobody listens.
+            // As in Consul, the check passes if no reply arrives. Only an ICMP error shows that the port is closed.
         }
 
         return new ProbeResult(CheckStatus.Passing, $"UDP connect {definition.UDP}: Success");

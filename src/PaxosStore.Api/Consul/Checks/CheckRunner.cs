@@ -22,7 +22,8 @@ internal sealed class CheckRunner(
 {
     private const int MaxConcurrentProbes = 1024;
 
-    // Rereading all checks takes at most a twentieth of the time, however often they change.
+    // The interval between reloads of the checks, as a multiple of a reload's duration. This keeps frequent changes
+    // from using much CPU time.
     private const int RefreshDelayFactor = 20;
 
     private static readonly TimeSpan TickInterval = TimeSpan.FromMilliseconds(100);
@@ -65,7 +66,7 @@ internal sealed class CheckRunner(
     {
         while (true)
         {
-            // An idle store without checks must not write to its log.
+            // Hold no lease while there are no checks, so that an idle store does not write to its log.
             if (!_hasChecks || store.Status.LeaderId == 0)
             {
                 await Task.Delay(TickInterval, time, stopping);
@@ -173,12 +174,12 @@ internal sealed class CheckRunner(
         }
         catch (KvException e)
         {
-            // The next probe writes its result instead.
+            // No retry is needed, because the next probe writes a newer result.
             logger.CheckNotWritten(check.Id, check.Node, e.Code);
         }
         catch (Exception e) when (!stopping.IsCancellationRequested)
         {
-            // One client's definition must not stop the other checks.
+            // An error in one check must not stop the other checks.
             logger.CheckFailed(e, check.Id, check.Node);
         }
         finally

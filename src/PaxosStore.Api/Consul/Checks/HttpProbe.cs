@@ -21,7 +21,7 @@ internal sealed partial class HttpProbe(ProbeConnector connector, CheckDefinitio
         var keepsMethod = true;
         Uri? referrer = null;
 
-        // The handler's own redirects would drop the credentials and refuse to leave HTTPS.
+        // Follow redirects manually. The handler would drop the credentials and refuse redirects from HTTPS to HTTP.
         for (var sent = 0; sent < MaxRequests; sent++)
         {
             using var request = CreateRequest(url, keepsMethod);

@@ -60,7 +60,7 @@ internal sealed class ProbeConnector(IProbeTargetResolver resolver, CheckDefinit
                 _ => null,
             },
 
-            // A download of an issuer's certificate would bypass the resolver.
+            // Disable certificate downloads, which would bypass the resolver's address restrictions.
             CertificateChainPolicy = new X509ChainPolicy
             {
                 DisableCertificateDownloads = true,
@@ -94,8 +94,8 @@ internal sealed class ProbeConnector(IProbeTargetResolver resolver, CheckDefinit
             AutomaticDecompression =
                 definition.Kind == CheckKind.Http ? DecompressionMethods.GZip : DecompressionMethods.None,
 
-            // The handler skips its own handshake when it gets an SslStream. That one would use the Host header as
-            // the server name.
+            // Do the TLS handshake here, because the handler would use the Host header as the server name. The handler
+            // skips its handshake when it gets an SslStream.
             ConnectCallback = (context, _) =>
             {
                 var useTls = context.InitialRequestMessage.RequestUri!.Scheme == Uri.UriSchemeHttps;

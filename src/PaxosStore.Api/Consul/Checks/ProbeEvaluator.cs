@@ -6,7 +6,7 @@ namespace PaxosStore.Api.Consul.Checks;
 /// <summary>Applies the thresholds of a check to one server's probe results. It has no clock and does no I/O.</summary>
 internal sealed class ProbeEvaluator(CheckRole role, CheckDefinition definition)
 {
-    // The secondary continues the primary's count, so one failure confirms the suspicion.
+    // The secondary starts one below the threshold, so a single failure confirms the primary's suspicion.
     private long _failures = role == CheckRole.Secondary ? FailureThreshold(definition) - 1 : 0;
     private long _successes;
 
@@ -17,7 +17,7 @@ internal sealed class ProbeEvaluator(CheckRole role, CheckDefinition definition)
         _failures = hasFailed ? _failures + 1 : 0;
         _successes = hasFailed ? 0 : _successes + 1;
 
-        // A check without output has never been probed, and its first result counts at once.
+        // A check without output has never been probed. Its first result is not subject to the thresholds.
         var isFirstResult = check.Output.Length == 0;
         var isBelowThreshold = hasFailed
             ? _failures < FailureThreshold(definition)

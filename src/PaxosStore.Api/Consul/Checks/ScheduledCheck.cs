@@ -16,7 +16,7 @@ internal sealed class ScheduledCheck
         Definition = CheckDefinition.Parse(check.Definition);
         Evaluator = new ProbeEvaluator(role, Definition);
 
-        // A random start spreads out the checks of a dead server. A suspected failure is verified at once.
+        // A random delay spreads out the checks taken over from a failed server. A secondary probes immediately.
         DueAt = role == CheckRole.Secondary ? now : now + (Interval * Random.Shared.NextDouble());
     }
 

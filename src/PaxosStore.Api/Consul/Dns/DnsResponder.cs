@@ -18,7 +18,7 @@ internal sealed class DnsResponder(
 {
     private const int MaxAliasDepth = 3;
 
-    // Each target costs a lookup. A client can resolve the remaining ones itself.
+    // Limits the lookups for one response. The client can resolve the remaining targets itself.
     private const int MaxResolvedTargets = 16;
 
     internal async Task<DnsMessage> RespondAsync(DnsMessage query, TransportProtocol protocol, IPAddress client)

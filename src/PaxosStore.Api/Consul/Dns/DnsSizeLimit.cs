@@ -13,8 +13,8 @@ internal static class DnsSizeLimit
     private const int ClassicUdpAnswers = 3;
     private const int MaxUdpBytes = 65_000;
 
-    // A compression pointer has 14 bits, and the library does not check that. Additional records introduce new names,
-    // so a longer response must do without them.
+    // A compression pointer has 14 bits, and the DNS library does not check for overflow. Longer responses omit
+    // additional records, whose new names could be beyond the range of a pointer.
     private const int MaxCompressedBytes = (1 << 14) - 1;
 
     internal static ZoneRecords Trim(ZoneRecords records, DnsMessage query, TransportProtocol protocol)

@@ -5,7 +5,10 @@ using ARSoft.Tools.Net.Dns;
 
 namespace PaxosStore.Api.Consul.Dns;
 
-/// <summary>DNS over TCP. The library's own transport leaves finished connections open and has no limit.</summary>
+/// <summary>
+/// Serves DNS over TCP. Replaces the DNS library's transport, which leaves finished connections open and does not limit
+/// their number.
+/// </summary>
 internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs) : IServerTransport
 {
     private const int MaxConnections = 1000;
@@ -52,7 +55,8 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs) : IServ
         catch (Exception e)
             when (e is SocketException or IOException or InvalidOperationException || token.IsCancellationRequested)
         {
-            // The server calls again unless it is stopping. The pause keeps a lasting error from spinning.
+            // The server retries the accept unless it is stopping. The delay prevents a busy loop if the error
+            // persists.
             await Task.Delay(AcceptRetryMs, CancellationToken.None);
         }
 
@@ -94,7 +98,7 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs) : IServ
                 var message = new ArraySegment<byte>(bytes).Slice(sizeof(ushort));
                 await _stream.ReadExactlyAsync(message, timeout.Token);
 
-                // The server sends no answer to what it cannot parse, so the connection must end here.
+                // Close the connection on an unsupported message, because the server would never answer it.
                 if (DnsMessage.Parse(message).OperationCode != OperationCode.Query)
                 {
                     return null;

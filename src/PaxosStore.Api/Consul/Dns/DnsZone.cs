@@ -7,7 +7,9 @@ using PaxosStore.Kv.Catalog;
 
 namespace PaxosStore.Api.Consul.Dns;
 
-/// <summary>The records for a name that exists. They may be empty if it has none of the requested type.</summary>
+/// <summary>
+/// The records of an existing name. The lists are empty if the name has no records of the requested type.
+/// </summary>
 internal sealed record ZoneRecords(List<DnsRecordBase> Answers, List<DnsRecordBase> Additional);
 
 /// <summary>Looks up the names of services, nodes and addresses in the catalog. It does not follow aliases.</summary>
@@ -185,7 +187,9 @@ internal sealed class DnsZone(ConsulCatalog catalog, ConsulOptions options, Func
         return target;
     }
 
-    /// <summary>A service that gives its own DNS name as its address resolves to its node.</summary>
+    /// <summary>
+    /// Returns an instance's address. Uses the node's address if the service gives its own DNS name as its address.
+    /// </summary>
     private static string AddressOf(ServiceEntry entry, DomainName serviceName)
     {
         var address = entry.Service.Address;

@@ -98,7 +98,7 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
 
     private static BlockingResult List(ConsulCall call, CallerView state, byte[] prefix)
     {
-        // A prefix that was never written reports the last change of any key.
+        // If no key under the prefix was ever written, use the last change of any key as the index.
         var range = KeyRange.Prefix(prefix);
         var lastChange = state.View.LastChange(range);
         var index = lastChange > 0 ? lastChange : state.View.LastChange(AllKeys);

@@ -110,7 +110,10 @@ internal sealed class SessionEndpoint(ConsulStore store, ClientNodes nodes) : IC
         return node?.Name ?? name;
     }
 
-    /// <summary>Finds the check that made a creation fail. A null status selects a missing check.</summary>
+    /// <summary>
+    /// Finds the check that prevented the session's creation: one with the given status, or a missing one if the status
+    /// is null.
+    /// </summary>
     private string? FindCheck(CatalogSession session, CheckStatus? status)
     {
         var records = new CatalogView(store.View);

@@ -7,8 +7,8 @@ using PaxosStore.Kv.Catalog;
 namespace PaxosStore.Api.Consul.Endpoints;
 
 /// <summary>
-/// Answers for features that the store lacks. Their lists are empty, and other requests get an error that names the
-/// feature.
+/// Handles requests for unsupported Consul features. List requests return an empty list; other requests return an error
+/// that names the feature.
 /// </summary>
 internal sealed class UnsupportedEndpoint(ConsulStore store, AclStore acl) : IConsulEndpoint
 {

@@ -87,11 +87,11 @@ internal sealed partial class ConsulCall
 
     internal IEnumerable<string> Parameters(string name) => _parameters[name];
 
-    /// <summary>Whether a parameter that narrows a list is missing or names one of the item's values.</summary>
+    /// <summary>Returns true if the filter parameter is absent or equals one of the values.</summary>
     internal bool Selects(string name, IEnumerable<string> values) =>
         Parameter(name).Length == 0 || values.Contains(Parameter(name), StringComparer.OrdinalIgnoreCase);
 
-    /// <summary>Reads a Boolean parameter. Its name alone means true.</summary>
+    /// <summary>Reads a Boolean parameter. A parameter without a value is true.</summary>
     internal bool Boolean(string name) =>
         Has(name)
         && (

@@ -19,7 +19,7 @@ internal static class EnumNames
         where T : struct, Enum => Enum.GetValues<T>().Where(value => Format(value) == name).Cast<T?>().FirstOrDefault();
 }
 
-/// <summary>Converts an enum by its <see cref="EnumNames"/>.</summary>
+/// <summary>Converts an enum to and from its Consul name, using <see cref="EnumNames"/>.</summary>
 internal sealed class EnumNameConverter<T> : JsonConverter<T>
     where T : struct, Enum
 {
@@ -35,7 +35,7 @@ internal sealed class EnumNameConverter<T> : JsonConverter<T>
         writer.WriteStringValue(EnumNames.Format(value));
 }
 
-/// <summary>Reads a Go duration such as "1m30s" or a number of nanoseconds, and writes the former.</summary>
+/// <summary>Reads a Go duration string such as "1m30s" or a number of nanoseconds. Always writes a string.</summary>
 internal class DurationConverter : JsonConverter<TimeSpan>
 {
     public override TimeSpan Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
@@ -56,7 +56,7 @@ internal class DurationConverter : JsonConverter<TimeSpan>
 /// <summary>Converts a session's lock delay. Consul reads small numbers as seconds and writes nanoseconds.</summary>
 internal sealed class LockDelayConverter : DurationConverter
 {
-    private const int MinNanoseconds = 1000;
+    private const int ReadAsSecondsBelow = 1000;
 
     public override TimeSpan Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
     {
@@ -66,7 +66,7 @@ internal sealed class LockDelayConverter : DurationConverter
         }
 
         var number = Math.Max(reader.GetDouble(), 0);
-        return number < MinNanoseconds
+        return number < ReadAsSecondsBelow
             ? TimeSpan.FromSeconds(number)
             : new TimeSpan((long)(number / TimeSpan.NanosecondsPerTick));
     }
@@ -75,7 +75,7 @@ internal sealed class LockDelayConverter : DurationConverter
         writer.WriteNumberValue(value.Ticks * TimeSpan.NanosecondsPerTick);
 }
 
-/// <summary>Keeps a duration as the client wrote it. A number counts nanoseconds.</summary>
+/// <summary>Keeps a duration as the client wrote it. A JSON number is interpreted as nanoseconds.</summary>
 internal sealed class DurationTextConverter : JsonConverter<string>
 {
     public override string? Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>

@@ -93,7 +93,7 @@ internal static class RequestDecoder
 
     private static void RequireHarmless(JsonProperty field, string name, Type type)
     {
-        // Clients of newer Consul versions send the fields that they do not use, too.
+        // Ignore empty fields, because clients of newer Consul versions also send fields that they do not use.
         if (IsEmpty(field.Value))
         {
             return;

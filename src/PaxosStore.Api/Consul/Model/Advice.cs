@@ -1,6 +1,6 @@
 namespace PaxosStore.Api.Consul.Model;
 
-/// <summary>The next steps that errors about unsupported fields suggest.</summary>
+/// <summary>Suggested fixes that are included in errors about unsupported fields.</summary>
 internal static class Advice
 {
     internal const string NoMesh = "there is no service mesh, so register the service without Kind, Proxy and Connect";

@@ -16,7 +16,9 @@ internal static class ConsulIds
     internal static string FormatServer(ulong member) =>
         $"{(uint)member:x8}-{(ushort)(member >> 32):x4}-4000-8000-{member >> 48:x4}70617878";
 
-    /// <summary>Clients XOR the two halves of an event ID to get its index, which must be the revision.</summary>
+    /// <summary>
+    /// Formats an event ID whose two halves XOR to the revision, because clients compute the event's index that way.
+    /// </summary>
     internal static string FormatEvent(long revision) =>
         "70617878-6f73-4002-" + FormatHalf(0x7061_7878_6f73_4002 ^ revision);
 

@@ -26,7 +26,10 @@ internal sealed record TxnOperation
 /// <summary>The common part of all operations.</summary>
 internal abstract record VerbOperation
 {
-    /// <summary>A string, because an unknown verb fails only its operation, not the decoding of the request.</summary>
+    /// <summary>
+    /// The verb. It is a string, not an enum, so that an unknown verb is reported as a failed operation instead of a
+    /// decoding error.
+    /// </summary>
     public string Verb { get; set; } = "";
 
     internal virtual bool IsWrite => KnownVerb != ConsulVerb.Get;

@@ -45,7 +45,9 @@ internal sealed class ClientNode(CatalogNode node, ConsulCatalog catalog, Func<K
         bool replacesChecks = false
     ) => execute(new CatalogRegisterCommand(node, KeepsNode: true, service, checks, KeepsStatus: true, replacesChecks));
 
-    /// <summary>Removes a service. Unlike in the catalog, write access to the node is not enough.</summary>
+    /// <summary>
+    /// Removes a service. Requires write access to the service; the catalog API also accepts write access to the node.
+    /// </summary>
     internal ValueTask<KvResult> RemoveServiceAsync(string id)
     {
         if (FindService(id, Access.Write) is null)
@@ -81,7 +83,8 @@ internal sealed class ClientNode(CatalogNode node, ConsulCatalog catalog, Func<K
         execute(new CheckStatusCommand(Name, id, status, output, Definition: 0));
 
     /// <summary>
-    /// Removing an unknown ID succeeds, unless the client may have registered it from another address.
+    /// Throws if another agent node has the ID, because the client may have registered it from a different address.
+    /// Otherwise, removing an unknown ID succeeds.
     /// </summary>
     private void RejectIfOnOtherNode(string kind, string id, Predicate<string> hasId)
     {

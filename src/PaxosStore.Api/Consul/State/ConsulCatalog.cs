@@ -185,7 +185,7 @@ internal sealed class ConsulCatalog(CallerView state, IEnumerable<MemberInfo> me
             .OrderByName(check => check.Record.Id);
     }
 
-    /// <summary>The membership overrides the stored record of a server's node.</summary>
+    /// <summary>Replaces the stored record of a server's node with data from the cluster membership.</summary>
     private Recorded<CatalogNode> WithServerData(Recorded<CatalogNode> node) =>
         _servers.TryGetValue(node.Record.Name, out var server) ? node with { Record = server.Node.Record } : node;
 }

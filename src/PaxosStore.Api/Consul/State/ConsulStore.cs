@@ -62,8 +62,8 @@ internal sealed class ConsulStore(
     }
 
     /// <summary>
-    /// Answers a query at once, or when its result changes after <c>?index=</c>. The history of the watched keys
-    /// decides, so deletions count too.
+    /// Answers a query immediately, or waits for a change after <c>?index=</c>. Changes are detected in the history of
+    /// the watched keys, so a deletion also ends the wait.
     /// </summary>
     internal async Task QueryAsync(ConsulCall call, Func<CallerView, BlockingResult> query)
     {
@@ -72,7 +72,7 @@ internal sealed class ConsulStore(
         var consistency = GetConsistency(call);
         var state = await ReadAsync(call, consistency);
 
-        // The client has seen a newer state on another server, and its index must not decrease.
+        // The client has seen a newer state on another server. Catch up, so that the returned index does not decrease.
         if (index > (ulong)state.View.Revision && store.Status.LeaderId != 0)
         {
             state = await ReadAsync(call, ReadConsistency.Linearizable);
@@ -131,7 +131,8 @@ internal sealed class ConsulStore(
     }
 
     /// <summary>
-    /// A linearizable read is current, unless the member lost its leader while the query was blocked.
+    /// Returns how stale a read may be. That is zero for a linearizable read, unless the member lost its leader while
+    /// the query was blocked.
     /// </summary>
     internal static TimeSpan GetStaleness(StoreStatus status, ReadConsistency consistency) =>
         consistency == ReadConsistency.Linearizable && status.LeaderId != 0

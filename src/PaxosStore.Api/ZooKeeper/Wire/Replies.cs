@@ -31,7 +31,7 @@ internal static class Replies
         writer.Begin().Int(xid).Long(zxid).Int((int)error);
 
     /// <summary>
-    /// Writes an event with the zxid of its change, as ZooKeeper 3.9 does, or with -1 if it is unknown.
+    /// Writes a watch event. As in ZooKeeper 3.9, the header has the zxid of the change (-1 if unknown).
     /// </summary>
     public static void Event(this JuteWriter writer, ZnodeChange change, string path, long zxid = -1) =>
         writer.Reply(-1, zxid).Int((int)change).Int(SyncConnected).Text(path).End();

@@ -87,7 +87,7 @@ public sealed class AuthEtcdctlTests
     public async Task Etcdctl_output_matches_etcd()
     {
         Skip.If(
-            RealEtcd.Missing() is not null || RealEtcd.Find("etcdctl") is null,
+            RealEtcd.GetSkipReason() is not null || RealEtcd.Find("etcdctl") is null,
             "No etcd or etcdctl found on the PATH: nothing to compare with."
         );
         await using var etcd = await RealEtcd.StartAsync();

@@ -121,7 +121,7 @@ public sealed class JwtTests : IDisposable
     [InlineData("HS256")]
     public async Task Tokens_are_interchangeable_with_etcd(string method)
     {
-        var missing = RealEtcd.Missing();
+        var missing = RealEtcd.GetSkipReason();
         Skip.If(missing is not null, missing);
         var option = Option(method);
         await using var api = await OpenAsync(option);

@@ -47,7 +47,7 @@ public sealed partial class JsonAuthTests
     [Trait("Suite", "Long")]
     public async Task Token_authorization_matches_etcd()
     {
-        var missing = RealEtcd.Missing();
+        var missing = RealEtcd.GetSkipReason();
         Skip.If(missing is not null, missing);
         await using var etcd = await RealEtcd.StartAsync();
         await using var api = await ApiHost.StartAsync();

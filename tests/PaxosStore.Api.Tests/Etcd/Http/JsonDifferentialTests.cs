@@ -171,7 +171,7 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task Responses_on_every_route_match_etcd()
     {
-        var missing = RealEtcd.Missing();
+        var missing = RealEtcd.GetSkipReason();
         Skip.If(missing is not null, missing);
         await using var pair = await ServerPair.StartAsync();
         foreach (var version in (string[])["/v3/", "/v3beta/"])
@@ -188,7 +188,7 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task Responses_to_unusual_requests_match_etcd()
     {
-        var missing = RealEtcd.Missing();
+        var missing = RealEtcd.GetSkipReason();
         Skip.If(missing is not null, missing);
         await using var pair = await ServerPair.StartAsync();
         await pair.CompareAsync("/v3/kv/put", """{"key":"Zm9v","value":"YmFy"}""");
@@ -221,7 +221,7 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
     [InlineData(2)]
     public async Task Responses_to_random_requests_match_etcd(int seed)
     {
-        var missing = RealEtcd.Missing();
+        var missing = RealEtcd.GetSkipReason();
         Skip.If(missing is not null, missing);
         await using var etcd = await RealEtcd.StartAsync();
         await using var api = await ApiHost.StartAsync();
