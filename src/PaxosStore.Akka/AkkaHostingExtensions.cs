@@ -88,7 +88,10 @@ public static class AkkaHostingExtensions
         }
     }
 
-    private static string? ToHoconDuration(TimeSpan? value, [CallerArgumentExpression(nameof(value))] string? name = null)
+    private static string? ToHoconDuration(
+        TimeSpan? value,
+        [CallerArgumentExpression(nameof(value))] string? name = null
+    )
     {
         if (value is not { } duration)
         {

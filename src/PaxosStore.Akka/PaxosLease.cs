@@ -132,7 +132,11 @@ public sealed class PaxosLease : Lease
     }
 
     // The split-brain resolver downs its own side on any exception, so transient errors are retried here.
-    private async Task<bool> RunWithRetriesAsync(Task previous, string verb, Func<CancellationToken, Task<bool>> attempt)
+    private async Task<bool> RunWithRetriesAsync(
+        Task previous,
+        string verb,
+        Func<CancellationToken, Task<bool>> attempt
+    )
     {
         using var timeout = new CancellationTokenSource(Settings.TimeoutSettings.OperationTimeout);
         await previous.ConfigureAwait(false);
@@ -146,7 +150,8 @@ public sealed class PaxosLease : Lease
             catch (Exception e) when (timeout.IsCancellationRequested)
             {
                 throw new LeaseTimeoutException(
-                    $"{errorPrefix} within lease-operation-timeout. Check that the store is reachable and has a quorum.",
+                    $"{errorPrefix} within lease-operation-timeout. Check that the store is reachable and has "
+                        + "a quorum.",
                     e
                 );
             }

@@ -12,7 +12,9 @@ internal sealed record ServiceRegistration(string Service, string Host, int Port
     /// <summary>Reads the discovery section. Missing values follow Akka.Management's settings and defaults.</summary>
     public static ServiceRegistration From(Config section, Config root, string systemName)
     {
-        var port = section.GetOptional("public-port") ?? GetManagementSetting(root, "http.port") ?? DefaultManagementPort;
+        var port = section.GetOptional("public-port")
+            ?? GetManagementSetting(root, "http.port")
+            ?? DefaultManagementPort;
         if (!ushort.TryParse(port, out var portNumber) || portNumber == 0)
         {
             throw new ConfigurationException(
@@ -37,7 +39,9 @@ internal sealed record ServiceRegistration(string Service, string Host, int Port
         var name = GetManagementSetting(root, $"{BootstrapPath}.service-name")
             ?? Environment.GetEnvironmentVariable("AKKA__CLUSTER__BOOTSTRAP__SERVICE_NAME")
             ?? systemName.ToLowerInvariant();
-        return GetManagementSetting(root, $"{BootstrapPath}.service-namespace") is { } suffix ? $"{name}.{suffix}" : name;
+        return GetManagementSetting(root, $"{BootstrapPath}.service-namespace") is { } suffix
+            ? $"{name}.{suffix}"
+            : name;
     }
 
     // Akka.Management marks unset values with placeholders such as "<hostname>".

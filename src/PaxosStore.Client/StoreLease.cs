@@ -59,7 +59,9 @@ public sealed class StoreLease : IAsyncDisposable
     public Exception? Failure { get; private set; }
 
     /// <summary>Cancels <see cref="Lost"/>, then ends the lease and deletes its keys.</summary>
-    /// <exception cref="PaxosStoreException">The store did not confirm the revocation. The lease will expire.</exception>
+    /// <exception cref="PaxosStoreException">
+    /// The store did not confirm the revocation. The lease will expire.
+    /// </exception>
     public async Task RevokeAsync(CancellationToken cancellationToken = default)
     {
         await _lost.CancelAsync().ConfigureAwait(false);

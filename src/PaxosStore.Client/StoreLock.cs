@@ -166,8 +166,10 @@ public sealed class StoreLock : IAsyncDisposable
         }
     }
 
-    private Task<TransactionResult> CommitAsync(Transaction idempotentTransaction, CancellationToken cancellationToken) =>
-        Outages.RetryAsync(() => _store.CommitAsync(idempotentTransaction, cancellationToken), cancellationToken);
+    private Task<TransactionResult> CommitAsync(
+        Transaction idempotentTransaction,
+        CancellationToken cancellationToken
+    ) => Outages.RetryAsync(() => _store.CommitAsync(idempotentTransaction, cancellationToken), cancellationToken);
 
     private PaxosStoreException CreateLockLostException() =>
         new(

@@ -110,7 +110,7 @@ public sealed class Acceptor
     internal bool IsAdmissionRecorded => _admission.IsRecorded;
 
     /// <summary>Gets the known configurations that govern the slots after <see cref="Chosen"/>.</summary>
-    public ImmutableArray<Governing> Configurations => _log.Configurations;
+    public ImmutableArray<EffectiveConfiguration> Configurations => _log.Configurations;
 
     /// <summary>Gets the latest known log time. Promises report it so that a new leader can resume from it.</summary>
     public TimeSpan LogTime => _leaderTime.Time > _log.LogTime ? _leaderTime.Time : _log.LogTime;
@@ -405,7 +405,7 @@ public sealed class Acceptor
         }
 
         Promise(m.Ballot);
-        var outbox = _rules.PromiseWaitsForDisk ? _effects.AfterDurable : _effects.Now;
+        var outbox = _rules.PromiseWaitsForDisk ? _effects.AfterDurable : _effects.ImmediateMessages;
         var governing = Configurations;
         var held = Slot.Min(m.Held, _log.Chosen);
         var first = held.Next;
@@ -481,7 +481,7 @@ public sealed class Acceptor
             RecordChosen();
         }
 
-        var outbox = _rules.VoteWaitsForDisk ? _effects.AfterDurable : _effects.Now;
+        var outbox = _rules.VoteWaitsForDisk ? _effects.AfterDurable : _effects.ImmediateMessages;
         var accepted = new Accepted(m.Ballot, m.First, m.Values.Length);
         outbox.Add(new Outgoing(from, Role.Proposer, accepted));
         if (m.NotifyLearners)
@@ -607,7 +607,7 @@ public sealed class Acceptor
         }
     }
 
-    private static bool HasLeft(NodeId node, Slot first, ImmutableArray<Governing> governing) =>
+    private static bool HasLeft(NodeId node, Slot first, ImmutableArray<EffectiveConfiguration> governing) =>
         first >= governing[0].From && !governing.Nodes().Contains(node);
 
     /// <summary>

@@ -43,7 +43,7 @@ internal sealed class AcceptorLog
     public TimeSpan LogTime { get; private set; }
 
     /// <summary>Gets the known configurations that govern the slots after <see cref="Chosen"/>.</summary>
-    public ImmutableArray<Governing> Configurations => _configurations.From(Chosen.Next);
+    public ImmutableArray<EffectiveConfiguration> Configurations => _configurations.From(Chosen.Next);
 
     /// <summary>The newest configuration known to be chosen.</summary>
     public Configuration LatestConfiguration => _configurations.LatestConfiguration;

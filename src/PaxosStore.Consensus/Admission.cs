@@ -120,7 +120,7 @@ internal sealed class Admission(
     private ulong Nonce => unchecked(nonce + (_round << 32));
 
     /// <summary>Starts the second round for a node that lost records, once all other voters have replied.</summary>
-    public void StartSecondRoundIfReady(ImmutableArray<Governing> governing)
+    public void StartSecondRoundIfReady(ImmutableArray<EffectiveConfiguration> governing)
     {
         var voters = governing.Voters();
         if (!hasLostRecords || IsRecorded)
@@ -144,7 +144,7 @@ internal sealed class Admission(
     }
 
     /// <summary>Returns whether the node meets the conditions for admission.</summary>
-    public bool MayAdmit(ImmutableArray<Governing> governing, Slot chosen)
+    public bool MayAdmit(ImmutableArray<EffectiveConfiguration> governing, Slot chosen)
     {
         if (IsRecorded)
         {
@@ -180,7 +180,7 @@ internal sealed class Admission(
     /// Returns whether a later configuration lists this node as a voter that is not a founder, or as the only voter.
     /// The node must then have been admitted before and lost the record.
     /// </summary>
-    public bool HasLostItsVotes(ImmutableArray<Governing> governing) =>
+    public bool HasLostItsVotes(ImmutableArray<EffectiveConfiguration> governing) =>
         !IsRecorded
         && !hasLostRecords
         && governing[^1].Configuration is { Version: > 0 } newest
@@ -239,7 +239,7 @@ internal sealed class Admission(
     public void OnHello(
         NodeId from,
         Hello m,
-        ImmutableArray<Governing> governing,
+        ImmutableArray<EffectiveConfiguration> governing,
         bool changeAccepted,
         Ballot promised,
         Slot last,

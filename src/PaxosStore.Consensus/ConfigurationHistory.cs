@@ -5,7 +5,7 @@ namespace PaxosStore.Consensus;
 /// <summary>A configuration and the first slot that it governs.</summary>
 /// <param name="From">The slot at which the configuration takes effect.</param>
 /// <param name="Configuration">The configuration.</param>
-public readonly record struct Governing(Slot From, Configuration Configuration);
+public readonly record struct EffectiveConfiguration(Slot From, Configuration Configuration);
 
 /// <summary>
 /// The starting point of a truncated log. Together with a snapshot of the state, it replaces all earlier slots.
@@ -15,11 +15,11 @@ public readonly record struct Governing(Slot From, Configuration Configuration);
 /// <param name="Configurations">
 /// The known configurations that govern the slots after <paramref name="Through"/>, in slot order.
 /// </param>
-public sealed record LogBase(Slot Through, TimeSpan LogTime, ImmutableArray<Governing> Configurations)
+public sealed record LogBase(Slot Through, TimeSpan LogTime, ImmutableArray<EffectiveConfiguration> Configurations)
 {
     /// <summary>The beginning of a new cluster's log.</summary>
     public static LogBase Initial(Configuration configuration) =>
-        new(Slot.Zero, TimeSpan.Zero, [new Governing(Slot.Zero.Next, configuration)]);
+        new(Slot.Zero, TimeSpan.Zero, [new EffectiveConfiguration(Slot.Zero.Next, configuration)]);
 
     /// <summary>Gets the initial voters, or an empty array if the membership has changed.</summary>
     internal ImmutableArray<NodeId> Founders =>
@@ -40,9 +40,9 @@ public sealed record LogBase(Slot Through, TimeSpan LogTime, ImmutableArray<Gove
 /// Maps slots to the configurations that govern them. Invariant: the list is in slot order and never empty, and its
 /// first entry covers the oldest slot still in use.
 /// </summary>
-internal sealed class ConfigurationHistory(IEnumerable<Governing> known)
+internal sealed class ConfigurationHistory(IEnumerable<EffectiveConfiguration> known)
 {
-    private readonly List<Governing> _entries = [.. known];
+    private readonly List<EffectiveConfiguration> _entries = [.. known];
 
     public Configuration LatestConfiguration => _entries[^1].Configuration;
 
@@ -61,7 +61,7 @@ internal sealed class ConfigurationHistory(IEnumerable<Governing> known)
     }
 
     /// <summary>The configurations that govern <paramref name="slot"/> and all slots after it.</summary>
-    public ImmutableArray<Governing> From(Slot slot)
+    public ImmutableArray<EffectiveConfiguration> From(Slot slot)
     {
         var first = 0;
         while (first + 1 < _entries.Count && _entries[first + 1].From <= slot)
@@ -83,7 +83,7 @@ internal sealed class ConfigurationHistory(IEnumerable<Governing> known)
             return false;
         }
 
-        _entries.Add(new Governing(rules.GovernsFrom(slot, next), next));
+        _entries.Add(new EffectiveConfiguration(rules.GovernsFrom(slot, next), next));
         return true;
     }
 
@@ -108,22 +108,22 @@ internal sealed class ConfigurationHistory(IEnumerable<Governing> known)
 public static class GoverningExtensions
 {
     /// <summary>Returns the distinct members of all configurations.</summary>
-    public static ImmutableArray<NodeId> Nodes(this ImmutableArray<Governing> governing) =>
+    public static ImmutableArray<NodeId> Nodes(this ImmutableArray<EffectiveConfiguration> governing) =>
         governing is [var only]
             ? only.Configuration.Nodes
             : [.. governing.SelectMany(g => g.Configuration.Nodes).Distinct()];
 
     /// <summary>Returns the distinct voters of all configurations.</summary>
-    public static ImmutableArray<NodeId> Voters(this ImmutableArray<Governing> governing) =>
+    public static ImmutableArray<NodeId> Voters(this ImmutableArray<EffectiveConfiguration> governing) =>
         governing is [var only]
             ? only.Configuration.Voters
             : [.. governing.SelectMany(g => g.Configuration.Voters).Distinct()];
 
     /// <summary>Returns whether the node is a voter in any of the configurations.</summary>
-    public static bool IsVoter(this ImmutableArray<Governing> governing, NodeId node) =>
+    public static bool IsVoter(this ImmutableArray<EffectiveConfiguration> governing, NodeId node) =>
         governing.Any(g => g.Configuration.IsVoter(node));
 
     /// <summary>Returns whether the node is a voter in all of the configurations.</summary>
-    public static bool IsVoterInAll(this ImmutableArray<Governing> governing, NodeId node) =>
+    public static bool IsVoterInAll(this ImmutableArray<EffectiveConfiguration> governing, NodeId node) =>
         governing.All(g => g.Configuration.IsVoter(node));
 }

@@ -133,7 +133,7 @@ public sealed class Effects
     public List<JournalRecord> Records { get; } = [];
 
     /// <summary>Messages to send immediately.</summary>
-    public List<Outgoing> Now { get; } = [];
+    public List<Outgoing> ImmediateMessages { get; } = [];
 
     /// <summary>Messages to send once the records of this step and all earlier steps are durable.</summary>
     public List<Outgoing> AfterDurable { get; } = [];
@@ -147,13 +147,13 @@ public sealed class Effects
     internal void Clear()
     {
         Records.Clear();
-        Now.Clear();
+        ImmediateMessages.Clear();
         AfterDurable.Clear();
         Deliver.Clear();
         Stop = StopReason.None;
     }
 
-    internal void Send(NodeId to, Role role, Message message) => Now.Add(new Outgoing(to, role, message));
+    internal void Send(NodeId to, Role role, Message message) => ImmediateMessages.Add(new Outgoing(to, role, message));
 
     internal void SendTo(ImmutableArray<NodeId> nodes, Role role, Message message)
     {

@@ -21,7 +21,7 @@ internal sealed class Leadership
     // _configurations includes all changes proposed under this ballot. _activeConfigurations holds those that govern
     // the slots after _chosenSlot, and _recipients holds their members.
     private readonly ConfigurationHistory _configurations;
-    private ImmutableArray<Governing> _activeConfigurations;
+    private ImmutableArray<EffectiveConfiguration> _activeConfigurations;
     private ImmutableArray<NodeId> _recipients;
 
     // No-ops fill the log through this slot, so that the newest configuration takes effect promptly.

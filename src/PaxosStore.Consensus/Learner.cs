@@ -19,7 +19,7 @@ public sealed class Learner
     // _configurations includes all delivered changes. _activeConfigurations holds those that govern the slots after
     // _lastDeliveredSlot.
     private ConfigurationHistory _configurations;
-    private ImmutableArray<Governing> _activeConfigurations;
+    private ImmutableArray<EffectiveConfiguration> _activeConfigurations;
 
     // Votes of this node's acceptor in slots not yet delivered. Invariant: only slots in (_lastDeliveredSlot,
     // _lastDeliveredSlot + LearnerWindow].
@@ -73,7 +73,7 @@ public sealed class Learner
     }
 
     /// <summary>Gets the known configurations that govern the slots after <see cref="LastDeliveredSlot"/>.</summary>
-    public ImmutableArray<Governing> ActiveConfigurations => _activeConfigurations;
+    public ImmutableArray<EffectiveConfiguration> ActiveConfigurations => _activeConfigurations;
 
     /// <summary>Highest log time delivered.</summary>
     public TimeSpan LogTime { get; private set; }

@@ -56,7 +56,7 @@ public sealed record Promise(
     Slot First,
     Slot Last,
     ImmutableArray<AcceptedEntry> Entries,
-    ImmutableArray<Governing> Governing
+    ImmutableArray<EffectiveConfiguration> Governing
 ) : Message;
 
 /// <summary>Rejects a phase 1 request.</summary>
@@ -211,7 +211,7 @@ public sealed record Installed(LogBase Base) : Message;
 public sealed record AdmissionDurable : Message;
 
 /// <summary>Learner to proposer: the configurations that govern the slots after the delivered ones.</summary>
-public sealed record Configured(ImmutableArray<Governing> Governing) : Message;
+public sealed record Configured(ImmutableArray<EffectiveConfiguration> Governing) : Message;
 
 /// <summary>Host to proposer: transfer leadership if this node is the leader.</summary>
 /// <param name="To">The successor, or null for the most up-to-date voter.</param>

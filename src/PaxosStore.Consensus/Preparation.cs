@@ -7,7 +7,7 @@ namespace PaxosStore.Consensus;
 /// that is, all slots after the local chosen watermark. This includes slots that another acceptor reports as chosen,
 /// because that acceptor may fail before this node can fetch them.
 /// </summary>
-internal sealed class Preparation(NodeId self, ImmutableArray<Governing> governing, SafetyRules rules)
+internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfiguration> governing, SafetyRules rules)
 {
     private readonly HashSet<NodeId> _promised = [];
     private readonly Dictionary<NodeId, SortedDictionary<long, long>> _covered = [];
@@ -15,8 +15,8 @@ internal sealed class Preparation(NodeId self, ImmutableArray<Governing> governi
     private int _messages;
 
     // The configurations that govern the suffix: first without, then with the changes reported in promises.
-    private ImmutableArray<Governing> _fromHeld = governing;
-    private ImmutableArray<Governing> _activeConfigurations = governing;
+    private ImmutableArray<EffectiveConfiguration> _fromHeld = governing;
+    private ImmutableArray<EffectiveConfiguration> _activeConfigurations = governing;
     private bool _reportsNext;
 
     /// <summary>
@@ -46,7 +46,7 @@ internal sealed class Preparation(NodeId self, ImmutableArray<Governing> governi
     public ImmutableArray<NodeId> Voters => _activeConfigurations.Voters();
 
     /// <summary>Gets the configurations that govern the suffix, ignoring changes after <see cref="Held"/>.</summary>
-    public ImmutableArray<Governing> GoverningFromHeld => _fromHeld;
+    public ImmutableArray<EffectiveConfiguration> GoverningFromHeld => _fromHeld;
 
     /// <summary>Gets the local acceptor's chosen watermark at the time of its promise.</summary>
     public Slot Held { get; private set; }

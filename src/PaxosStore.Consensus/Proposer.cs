@@ -41,7 +41,7 @@ public sealed class Proposer
 
     // The configurations that govern the undelivered slots. They select the nodes to probe; phase 1 determines its own
     // configurations from the promises.
-    private ImmutableArray<Governing> _activeConfigurations;
+    private ImmutableArray<EffectiveConfiguration> _activeConfigurations;
 
     // Invariant: belongs to this node and increases with each attempt.
     private Ballot _ballot;
@@ -69,12 +69,18 @@ public sealed class Proposer
     /// The local acceptor's promise after journal replay. This node has never used a higher ballot.
     /// </param>
     /// <param name="seed">The seed for randomized timeouts.</param>
-    public Proposer(NodeId self, ImmutableArray<Governing> governing, PaxosOptions options, Ballot promised, ulong seed)
+    public Proposer(
+        NodeId self,
+        ImmutableArray<EffectiveConfiguration> governing,
+        PaxosOptions options,
+        Ballot promised,
+        ulong seed
+    )
         : this(self, governing, options, promised, seed, SafetyRules.Paxos) { }
 
     internal Proposer(
         NodeId self,
-        ImmutableArray<Governing> governing,
+        ImmutableArray<EffectiveConfiguration> governing,
         PaxosOptions options,
         Ballot promised,
         ulong seed,

@@ -48,14 +48,14 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
     }
 
     /// <summary>Records a reply and returns the highest number that a quorum has acknowledged.</summary>
-    public long Confirm(NodeId from, long number, ImmutableArray<Governing> governing, Effects effects)
+    public long Confirm(NodeId from, long number, ImmutableArray<EffectiveConfiguration> governing, Effects effects)
     {
         _confirmed[from] = Math.Max(_confirmed.GetValueOrDefault(from), number);
         CompleteConfirmed(governing, effects);
         return GetQuorumNumber(governing);
     }
 
-    public void CompleteConfirmed(ImmutableArray<Governing> governing, Effects effects)
+    public void CompleteConfirmed(ImmutableArray<EffectiveConfiguration> governing, Effects effects)
     {
         var quorumNumber = GetQuorumNumber(governing);
         while (_rounds.TryPeek(out var round) && rules.RoundConfirmed(quorumNumber, round.Number))
@@ -81,7 +81,7 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
     /// Returns the highest number acknowledged by a quorum of every governing configuration. Any newer leader needs a
     /// quorum of the configuration of the first unchosen slot, and one of these quorums overlaps it.
     /// </summary>
-    private long GetQuorumNumber(ImmutableArray<Governing> governing)
+    private long GetQuorumNumber(ImmutableArray<EffectiveConfiguration> governing)
     {
         var min = long.MaxValue;
         Span<long> numbers = stackalloc long[64];

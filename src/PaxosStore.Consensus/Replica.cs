@@ -296,7 +296,7 @@ public sealed class Replica
         // A node that must stop sends nothing, because its messages may contradict records that it has lost.
         if (effects.Stop == StopReason.None)
         {
-            output.MessagesToSend = effects.Now;
+            output.MessagesToSend = effects.ImmediateMessages;
         }
         else
         {
@@ -314,7 +314,7 @@ public sealed class Replica
         }
 
         _journal.Add(effects.Records, effects.AfterDurable);
-        return AdvanceJournal(output, effects.Now);
+        return AdvanceJournal(output, effects.ImmediateMessages);
     }
 
     private ReplicaOutput AdvanceJournal(ReplicaOutput output, List<Outgoing> released)
@@ -330,7 +330,7 @@ public sealed class Replica
         Volatile.Write(ref _appliedSlot, Learner.LastDeliveredSlot.Number);
         if (_isDiskBehind)
         {
-            effects.Now.RemoveAll(o => ShouldDropCatchUp(o.To, o.Message));
+            effects.ImmediateMessages.RemoveAll(o => ShouldDropCatchUp(o.To, o.Message));
         }
 
         return Dispatch(output, effects);

@@ -130,7 +130,8 @@ internal class SafetyRules
     public virtual bool Succeeds(long newest, long next) => next == newest + 1;
 
     /// <summary>Phase 1 needs a quorum of every configuration that governs any slot of the suffix.</summary>
-    public virtual ImmutableArray<Governing> ToPrepare(ImmutableArray<Governing> governing) => governing;
+    public virtual ImmutableArray<EffectiveConfiguration> ToPrepare(ImmutableArray<EffectiveConfiguration> governing) =>
+        governing;
 
     /// <summary>
     /// A leader must be a voter in every configuration that governs the suffix. A node that lost its promises queries

@@ -69,7 +69,7 @@ public class AcceptorSpaceTests
                 acknowledged = ballot;
             }
 
-            Assert.DoesNotContain(effects.Now, o => o.Message is Promise or Accepted);
+            Assert.DoesNotContain(effects.ImmediateMessages, o => o.Message is Promise or Accepted);
             Assert.Equal(acceptor.Promised, PromisedAfter(journal));
         }
     }
@@ -87,12 +87,12 @@ public class AcceptorSpaceTests
                 Assert.Equal((m.Ballot, m.First, 1), (accepted.Ballot, accepted.First, accepted.Count));
                 break;
             case Confirm m when m.Ballot >= promised:
-                Assert.Contains(effects.Now, o => o.Message is Confirmed c && c.Ballot == m.Ballot);
+                Assert.Contains(effects.ImmediateMessages, o => o.Message is Confirmed c && c.Ballot == m.Ballot);
                 break;
             default:
                 Assert.Empty(effects.AfterDurable);
                 Assert.Empty(effects.Records);
-                Assert.IsType<Ballot>(Rejection(Assert.Single(effects.Now).Message));
+                Assert.IsType<Ballot>(Rejection(Assert.Single(effects.ImmediateMessages).Message));
                 break;
         }
     }
@@ -155,7 +155,9 @@ public class AcceptorSpaceTests
         acceptor.Step(Self, new Learned(new Slot(4), log), TimeSpan.Zero);
 
         // The acceptor sends the missing entries instead, because the node may know no leader.
-        var answers = acceptor.Step(new NodeId(1), new Prepare(Ballots[2], new Slot(1)), TimeSpan.Zero).Now;
+        var answers = acceptor
+            .Step(new NodeId(1), new Prepare(Ballots[2], new Slot(1)), TimeSpan.Zero)
+            .ImmediateMessages;
         Assert.Equal(2, answers.Count);
         Assert.IsType<PrepareRejected>(answers[0].Message);
         Assert.Equal(new Slot(2), Assert.IsType<Entries>(answers[1].Message).First);

@@ -22,7 +22,11 @@ public class AcceptorTests
     private static Value Sized(int bytes) => new(1, TimeSpan.Zero, 0, [new byte[bytes]]);
 
     private static LogBase At(long slot, int logTime = 0, Configuration? configuration = null) =>
-        new(new Slot(slot), TimeSpan.FromSeconds(logTime), [new Governing(new Slot(slot + 1), configuration ?? Three)]);
+        new(
+            new Slot(slot),
+            TimeSpan.FromSeconds(logTime),
+            [new EffectiveConfiguration(new Slot(slot + 1), configuration ?? Three)]
+        );
 
     private static Acceptor Admitted(params JournalRecord[] records) => With(new PaxosOptions(), records);
 
@@ -36,7 +40,7 @@ public class AcceptorTests
     private static AcceptRecord Vote(int slot, int logTime = 0) => new(new Slot(slot), Leader, V(slot, logTime));
 
     private static Message[] MessagesTo(Effects effects, NodeId to) =>
-        [.. effects.Now.Concat(effects.AfterDurable).Where(o => o.To == to).Select(o => o.Message)];
+        [.. effects.ImmediateMessages.Concat(effects.AfterDurable).Where(o => o.To == to).Select(o => o.Message)];
 
     private static Promise[] Promises(Acceptor acceptor, long round = 9, long held = 0) =>
         [.. MessagesTo(acceptor.Step(N3, new Prepare(new Ballot(round, N3), new Slot(held)), Now), N3).Cast<Promise>()];
@@ -169,7 +173,7 @@ public class AcceptorTests
         var again = acceptor.Step(N3, new Prepare(new Ballot(9, N3), Slot.Zero), Now);
         Assert.Empty(again.Records);
         Assert.IsType<Promise>(Assert.Single(again.AfterDurable).Message);
-        Assert.Empty(again.Now);
+        Assert.Empty(again.ImmediateMessages);
     }
 
     [Fact]
@@ -323,7 +327,7 @@ public class AcceptorTests
         LocallyAccepted? Repeats(PaxosOptions options, long from = 1) =>
             With(options, Vote(1), Vote(2), Vote(3), new AcceptRecord(new Slot(4), new Ballot(4, N3), V(4)))
                 .Step(Self, new Fetch(new Slot(from)), Now)
-                .Now.Select(o => o.Message)
+                .ImmediateMessages.Select(o => o.Message)
                 .Cast<LocallyAccepted>()
                 .SingleOrDefault();
 
@@ -389,7 +393,7 @@ public class AcceptorTests
             ],
             effects.Records
         );
-        Assert.Equal(new Governing(new Slot(4), next), Assert.Single(acceptor.Configurations));
+        Assert.Equal(new EffectiveConfiguration(new Slot(4), next), Assert.Single(acceptor.Configurations));
         Assert.Throws<InvariantViolationException>(() =>
             acceptor.Step(Self, new Learned(new Slot(5), [(new Slot(4), V(4))]), Now)
         );

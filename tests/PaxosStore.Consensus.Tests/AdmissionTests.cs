@@ -147,7 +147,7 @@ public class AdmissionTests
         );
         Effects Answer()
         {
-            var hello = Assert.IsType<Hello>(Assert.Single(acceptor.Tick(TimeSpan.Zero).Now).Message);
+            var hello = Assert.IsType<Hello>(Assert.Single(acceptor.Tick(TimeSpan.Zero).ImmediateMessages).Message);
             return acceptor.Step(
                 new NodeId(2),
                 new Welcome(10, new Ballot(4, Self), Slot.Zero, Welcome.NotVouched, hello.Nonce),
@@ -357,7 +357,7 @@ public class AdmissionTests
         var later = Governing(1, (1, MemberKind.Voter), (2, MemberKind.Voter), (3, MemberKind.Voter));
         var founder = Node(founders: 3);
         var others = Others(3);
-        Welcome Ask(int other, ImmutableArray<Governing> governing)
+        Welcome Ask(int other, ImmutableArray<EffectiveConfiguration> governing)
         {
             var effects = new Effects();
             others[other]
@@ -395,7 +395,7 @@ public class AdmissionTests
         {
             var effects = new Effects();
             admission.Tick([new NodeId(2)], TimeSpan.Zero, TimeSpan.FromMilliseconds(1), effects);
-            return Assert.IsType<Hello>(Assert.Single(effects.Now).Message).Nonce;
+            return Assert.IsType<Hello>(Assert.Single(effects.ImmediateMessages).Message).Nonce;
         }
 
         Assert.False(Hears(1));
@@ -486,7 +486,12 @@ public class AdmissionTests
         for (var seed = 0; seed < 40000; seed++)
         {
             var cluster = new ChangingCluster(new Random(seed), Self, rules);
-            foreach (var joinedVersion in Enumerable.Range(cluster.JoinChangeIndex, cluster.ChosenChangeCount - cluster.JoinChangeIndex + 1))
+            foreach (
+                var joinedVersion in Enumerable.Range(
+                    cluster.JoinChangeIndex,
+                    cluster.ChosenChangeCount - cluster.JoinChangeIndex + 1
+                )
+            )
             {
                 asked++;
                 if (!cluster.Admits(joinedVersion))
@@ -498,7 +503,8 @@ public class AdmissionTests
                 {
                     return (
                         admitted,
-                        $"seed {seed}: admitted anew, told of configuration {joinedVersion} of {cluster.ChosenChangeCount}",
+                        $"seed {seed}: admitted anew, told of configuration {joinedVersion} of "
+                            + $"{cluster.ChosenChangeCount}",
                         asked
                     );
                 }
@@ -634,7 +640,7 @@ public class AdmissionTests
     )
     {
         ImmutableArray<NodeId> voters = [.. Enumerable.Range(1, others.Length + 1).Select(i => new NodeId((ulong)i))];
-        ImmutableArray<Governing> governing = [new(new Slot(1), new Configuration(voters))];
+        ImmutableArray<EffectiveConfiguration> governing = [new(new Slot(1), new Configuration(voters))];
         var self = Node(incarnation, hasLostRecords, founders: others.Length + 1);
         if (hasLostRecords)
         {
@@ -648,7 +654,7 @@ public class AdmissionTests
         {
             var question = new Effects();
             self.Tick(voters, TimeSpan.Zero, TimeSpan.FromMilliseconds(1), question);
-            foreach (var hello in question.Now.Where(h => (group & (1 << (int)(h.To.Value - 2))) != 0))
+            foreach (var hello in question.ImmediateMessages.Where(h => (group & (1 << (int)(h.To.Value - 2))) != 0))
             {
                 var answer = new Effects();
                 var welcomeEffects = new Effects();
@@ -680,10 +686,12 @@ public class AdmissionTests
         return (self.MayAdmit(governing, new Slot(chosen)), StopReason.None);
     }
 
-    private static ImmutableArray<Governing> Governing(long version, params (ulong Id, MemberKind Kind)[] members) =>
-        [new(new Slot(1), new Configuration(version, 1, members.Select(m => new Member(new NodeId(m.Id), m.Kind))))];
+    private static ImmutableArray<EffectiveConfiguration> Governing(
+        long version,
+        params (ulong Id, MemberKind Kind)[] members
+    ) => [new(new Slot(1), new Configuration(version, 1, members.Select(m => new Member(new NodeId(m.Id), m.Kind))))];
 
-    private static bool Vouches(ImmutableArray<Governing> governing, bool hasLostRecords)
+    private static bool Vouches(ImmutableArray<EffectiveConfiguration> governing, bool hasLostRecords)
     {
         var other = new Admission(new NodeId(2), 2, hasLostRecords, false, [], 0, TimeSpan.Zero, SafetyRules.Paxos);
         other.Admit();

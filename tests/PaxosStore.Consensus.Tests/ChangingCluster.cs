@@ -73,10 +73,13 @@ internal sealed class ChangingCluster
             return false;
         }
 
-        Outgoing[] hellos = [.. effects.Now];
+        Outgoing[] hellos = [.. effects.ImmediateMessages];
         foreach (var hello in hellos)
         {
-            Outgoing[] answers = [.. _acceptors[hello.To].Step(_nodeUnderTest, hello.Message, TimeSpan.Zero).AfterDurable];
+            Outgoing[] answers =
+            [
+                .. _acceptors[hello.To].Step(_nodeUnderTest, hello.Message, TimeSpan.Zero).AfterDurable,
+            ];
             foreach (var answer in answers)
             {
                 var welcomeEffects = self.Step(hello.To, answer.Message, TimeSpan.Zero);
@@ -138,7 +141,8 @@ internal sealed class ChangingCluster
         {
             // A node that was added later knows the configuration that added it.
             var first = _configurations.FindIndex(c => c.Nodes.Contains(node));
-            var lastKnownChange = first >= ChosenChangeCount ? ChosenChangeCount : random.Next(first, ChosenChangeCount + 1);
+            var lastKnownChange =
+                first >= ChosenChangeCount ? ChosenChangeCount : random.Next(first, ChosenChangeCount + 1);
             var acceptor = new Acceptor(
                 node,
                 BaseAt(lastKnownChange),
@@ -151,14 +155,16 @@ internal sealed class ChangingCluster
             );
             acceptor.Recover([
                 new AdmittedRecord(),
-                .. accepted[node].Where(i => i > lastKnownChange).Select(i => new AcceptRecord(SlotOf(i), LeaderBallot, ValueOf(i))),
+                .. accepted[node]
+                    .Where(i => i > lastKnownChange)
+                    .Select(i => new AcceptRecord(SlotOf(i), LeaderBallot, ValueOf(i))),
             ]);
             _acceptors[node] = acceptor;
         }
     }
 
     private LogBase BaseAt(int change) =>
-        new(SlotOf(change), TimeSpan.Zero, [new Governing(SlotOf(change).Next, _configurations[change])]);
+        new(SlotOf(change), TimeSpan.Zero, [new EffectiveConfiguration(SlotOf(change).Next, _configurations[change])]);
 
     private Value ValueOf(int change) => new(1, TimeSpan.Zero, 0, [], _configurations[change]);
 

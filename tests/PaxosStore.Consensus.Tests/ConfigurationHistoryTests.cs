@@ -26,8 +26,12 @@ public class ConfigurationHistoryTests
                 {
                     for (var version = 1; version <= 2; version++)
                     {
-                        var history = new ConfigurationHistory(LogBase.Initial(SingleVoterConfiguration(0, alpha)).Configurations);
-                        Assert.True(history.Add(new Slot(first), SingleVoterConfiguration(1, alpha), SafetyRules.Paxos));
+                        var history = new ConfigurationHistory(
+                            LogBase.Initial(SingleVoterConfiguration(0, alpha)).Configurations
+                        );
+                        Assert.True(
+                            history.Add(new Slot(first), SingleVoterConfiguration(1, alpha), SafetyRules.Paxos)
+                        );
                         Assert.Equal(
                             version == 2,
                             history.Add(new Slot(second), SingleVoterConfiguration(version, alpha), SafetyRules.Paxos)
@@ -53,12 +57,18 @@ public class ConfigurationHistoryTests
             var history = new ConfigurationHistory(LogBase.Initial(SingleVoterConfiguration(0, 2)).Configurations);
             history.Add(new Slot(3), SingleVoterConfiguration(1, 2), SafetyRules.Paxos);
             history.Add(new Slot(6), SingleVoterConfiguration(2, 2), SafetyRules.Paxos);
-            var expectedVersions = Enumerable.Range(before, Slots).Select(s => history.At(new Slot(s)).Version).ToArray();
+            var expectedVersions = Enumerable
+                .Range(before, Slots)
+                .Select(s => history.At(new Slot(s)).Version)
+                .ToArray();
 
             var removedAny = history.RemoveBefore(new Slot(before));
 
             Assert.Equal(before >= 5, removedAny);
-            Assert.Equal(expectedVersions, Enumerable.Range(before, Slots).Select(s => history.At(new Slot(s)).Version));
+            Assert.Equal(
+                expectedVersions,
+                Enumerable.Range(before, Slots).Select(s => history.At(new Slot(s)).Version)
+            );
         }
     }
 
@@ -79,14 +89,22 @@ public class ConfigurationHistoryTests
                             leads,
                             Prepare(
                                 self,
-                                [new(new Slot(1), ConfigurationWithVoters(0, old)), new(new Slot(3), ConfigurationWithVoters(1, next))],
+                                [
+                                    new(new Slot(1), ConfigurationWithVoters(0, old)),
+                                    new(new Slot(3), ConfigurationWithVoters(1, next)),
+                                ],
                                 promised,
                                 reported: null
                             )
                         );
                         Assert.Equal(
                             leads,
-                            Prepare(self, [new(new Slot(1), ConfigurationWithVoters(0, old))], promised, reported: ConfigurationWithVoters(1, next))
+                            Prepare(
+                                self,
+                                [new(new Slot(1), ConfigurationWithVoters(0, old))],
+                                promised,
+                                reported: ConfigurationWithVoters(1, next)
+                            )
                         );
                     }
                 }
@@ -114,7 +132,12 @@ public class ConfigurationHistoryTests
     /// Returns whether <c>self</c> completes phase 1 with promises from <c>promised</c>. The last promise carries
     /// <c>reported</c>, if set, in slot 1.
     /// </summary>
-    private static bool Prepare(int self, ImmutableArray<Governing> governing, int promised, Configuration? reported)
+    private static bool Prepare(
+        int self,
+        ImmutableArray<EffectiveConfiguration> governing,
+        int promised,
+        Configuration? reported
+    )
     {
         var preparation = new Preparation(new NodeId((ulong)self + 1), governing, SafetyRules.Paxos);
         foreach (var node in Nodes(promised))
@@ -130,7 +153,10 @@ public class ConfigurationHistoryTests
                             new Value(1, TimeSpan.Zero, 0, [], reported)
                         ),
                     ];
-            preparation.Add(node, new Promise(OwnBallot, Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, votes, governing));
+            preparation.Add(
+                node,
+                new Promise(OwnBallot, Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, votes, governing)
+            );
         }
 
         return preparation.HasQuorum && preparation.MayLead;

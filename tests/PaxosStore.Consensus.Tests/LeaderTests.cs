@@ -9,7 +9,10 @@ public class LeaderTests
     private static readonly NodeId N2 = new(2);
     private static readonly NodeId N3 = new(3);
     private static readonly NodeId Newcomer = new(4);
-    private static readonly ImmutableArray<Governing> Three = [new(new Slot(1), new Configuration([N1, N2, N3]))];
+    private static readonly ImmutableArray<EffectiveConfiguration> Three =
+    [
+        new(new Slot(1), new Configuration([N1, N2, N3])),
+    ];
 
     private readonly Dictionary<NodeId, List<Accept>> _sent = new()
     {
@@ -25,7 +28,7 @@ public class LeaderTests
     private long _ms;
 
     // Makes the proposer lead. Its opening no-op is in flight in slot 1.
-    private void Lead(PaxosOptions options, ImmutableArray<Governing>? governing = null)
+    private void Lead(PaxosOptions options, ImmutableArray<EffectiveConfiguration>? governing = null)
     {
         foreach (var sent in _sent.Values)
         {
@@ -60,7 +63,7 @@ public class LeaderTests
 
     private void Take(Effects effects)
     {
-        foreach (var (to, role, message) in effects.Now)
+        foreach (var (to, role, message) in effects.ImmediateMessages)
         {
             if (message is Accept accept)
             {
@@ -403,7 +406,7 @@ public class LeaderTests
                 [.. Three[0].Configuration.Members, new Member(Newcomer, MemberKind.Candidate)],
                 change: 1
             );
-        Lead(new PaxosOptions(), [new Governing(new Slot(1), members)]);
+        Lead(new PaxosOptions(), [new EffectiveConfiguration(new Slot(1), members)]);
         Choose(1);
         var chosen = new Slot(1);
 

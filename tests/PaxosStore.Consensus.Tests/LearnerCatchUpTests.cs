@@ -26,7 +26,11 @@ public class LearnerCatchUpTests
     private Effects Tick(int ms) => _learner.Tick(TimeSpan.FromMilliseconds(ms));
 
     private static (NodeId To, long From)[] Fetches(Effects effects) =>
-        [.. effects.Now.Where(o => o.Message is Fetch).Select(o => (o.To, ((Fetch)o.Message).From.Number))];
+        [
+            .. effects
+                .ImmediateMessages.Where(o => o.Message is Fetch)
+                .Select(o => (o.To, ((Fetch)o.Message).From.Number)),
+        ];
 
     private static long[] Delivered(Effects effects) => [.. effects.Deliver.Select(d => d.Slot.Number)];
 
@@ -36,7 +40,7 @@ public class LearnerCatchUpTests
         Assert.Empty(Delivered(Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1), V(2), V(3)], Slot.Zero))));
         var effects = Step(N2, new ChosenUpTo(Leader, new Slot(2)));
         Assert.Equal([1, 2], Delivered(effects));
-        Assert.Contains(effects.Now, o =>
+        Assert.Contains(effects.ImmediateMessages, o =>
             o.To == N1 && o.Message is Learned { Through.Number: 2, Missing.IsEmpty: true }
         );
         Assert.Empty(Delivered(Step(N2, new ChosenUpTo(new Ballot(1, N3), new Slot(2)))));
@@ -117,7 +121,7 @@ public class LearnerCatchUpTests
             Assert.Equal([(helper, next.Number + 1)], Fetches(effects));
             Assert.Equal(
                 (next, V((int)next.Number)),
-                Assert.Single(Assert.Single(effects.Now.Select(o => o.Message).OfType<Learned>()).Missing)
+                Assert.Single(Assert.Single(effects.ImmediateMessages.Select(o => o.Message).OfType<Learned>()).Missing)
             );
         }
 
@@ -141,16 +145,19 @@ public class LearnerCatchUpTests
     [Fact]
     public void A_learner_fetches_a_snapshot_if_the_log_was_truncated()
     {
-        Assert.Empty(Step(N2, new Truncated(Slot.Zero, Slot.Zero)).Now);
+        Assert.Empty(Step(N2, new Truncated(Slot.Zero, Slot.Zero)).ImmediateMessages);
         var effects = Step(N2, new Truncated(new Slot(5), new Slot(7)));
         Assert.Equal(
             (N2, new Slot(0)),
-            (Assert.Single(effects.Now).To, Assert.IsType<SnapshotRequest>(effects.Now[0].Message).Above)
+            (
+                Assert.Single(effects.ImmediateMessages).To,
+                Assert.IsType<SnapshotRequest>(effects.ImmediateMessages[0].Message).Above
+            )
         );
         Assert.Equal(new Slot(7), _learner.HighestChosenSlot);
         Assert.Empty(Fetches(Tick(Heartbeat)));
         var piece = new SnapshotPiece(
-            new LogBase(new Slot(6), TimeSpan.FromSeconds(4), [new Governing(new Slot(1), Three)]),
+            new LogBase(new Slot(6), TimeSpan.FromSeconds(4), [new EffectiveConfiguration(new Slot(1), Three)]),
             1,
             0,
             new byte[] { 1 },
@@ -164,9 +171,9 @@ public class LearnerCatchUpTests
     public void A_learner_with_the_whole_log_fetches_no_snapshot()
     {
         Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1), V(2)], new Slot(2)));
-        Assert.Empty(Step(N2, new Truncated(new Slot(2), new Slot(3))).Now);
+        Assert.Empty(Step(N2, new Truncated(new Slot(2), new Slot(3))).ImmediateMessages);
         Assert.Equal(new Slot(3), _learner.HighestChosenSlot);
-        Assert.Empty(Step(N2, new Truncated(new Slot(2), new Slot(2))).Now);
+        Assert.Empty(Step(N2, new Truncated(new Slot(2), new Slot(2))).ImmediateMessages);
     }
 
     [Fact]
@@ -175,9 +182,13 @@ public class LearnerCatchUpTests
         Step(N1, new LocallyAccepted(Leader, new Slot(2), [V(2), V(3), V(4)], Slot.Zero));
         Step(N2, new ChosenUpTo(Leader, new Slot(4)));
         var next = Three.With(N3, MemberKind.NonVoting);
-        var snapshot = new LogBase(new Slot(3), TimeSpan.FromSeconds(5), [new Governing(new Slot(1), next)]);
+        var snapshot = new LogBase(
+            new Slot(3),
+            TimeSpan.FromSeconds(5),
+            [new EffectiveConfiguration(new Slot(1), next)]
+        );
         var effects = _learner.Install(snapshot, TimeSpan.Zero);
-        Assert.Contains(effects.Now, o => o.To == N1 && o.Message.Equals(new Installed(snapshot)));
+        Assert.Contains(effects.ImmediateMessages, o => o.To == N1 && o.Message.Equals(new Installed(snapshot)));
         Assert.Equal([4], Delivered(effects));
         Assert.Equal(
             (new Slot(4), TimeSpan.FromSeconds(5), next),
@@ -187,10 +198,10 @@ public class LearnerCatchUpTests
         Assert.Empty(
             _learner
                 .Install(
-                    new LogBase(new Slot(4), TimeSpan.FromSeconds(9), [new Governing(new Slot(1), Three)]),
+                    new LogBase(new Slot(4), TimeSpan.FromSeconds(9), [new EffectiveConfiguration(new Slot(1), Three)]),
                     TimeSpan.Zero
                 )
-                .Now
+                .ImmediateMessages
         );
         Assert.Equal(next, _learner.ActiveConfigurations[^1].Configuration);
     }
@@ -201,12 +212,12 @@ public class LearnerCatchUpTests
         Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1, logTime: 5), V(2, logTime: 3)], new Slot(2)));
         Assert.Equal(TimeSpan.FromSeconds(5), _learner.LogTime);
         _learner.Install(
-            new LogBase(new Slot(4), TimeSpan.FromSeconds(2), [new Governing(new Slot(1), Three)]),
+            new LogBase(new Slot(4), TimeSpan.FromSeconds(2), [new EffectiveConfiguration(new Slot(1), Three)]),
             TimeSpan.Zero
         );
         Assert.Equal(TimeSpan.FromSeconds(5), _learner.LogTime);
         Assert.Equal(
-            new LogBase(new Slot(4), TimeSpan.FromSeconds(5), [new Governing(new Slot(1), Three)]),
+            new LogBase(new Slot(4), TimeSpan.FromSeconds(5), [new EffectiveConfiguration(new Slot(1), Three)]),
             _learner.Base
         );
     }
@@ -217,7 +228,7 @@ public class LearnerCatchUpTests
         var without = Three.With([.. Three.Members.Where(m => m.Id != N1)], change: 0);
         var effects = Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1, without), V(2)], new Slot(2)), 1000);
         Assert.Equal(StopReason.None, effects.Stop);
-        Assert.Contains(effects.Now, o =>
+        Assert.Contains(effects.ImmediateMessages, o =>
             o.Message is Configured { Governing: [var only] } && only.Configuration.Equals(without)
         );
 

@@ -86,7 +86,7 @@ public class LearnerTests
         var asked = new List<NodeId>();
         for (var ms = 0; ms <= 2_000; ms += 10)
         {
-            foreach (var (to, _, message) in learner.Tick(TimeSpan.FromMilliseconds(ms)).Now)
+            foreach (var (to, _, message) in learner.Tick(TimeSpan.FromMilliseconds(ms)).ImmediateMessages)
             {
                 if (message is not Fetch fetch || to == N1)
                 {

@@ -7,7 +7,10 @@ public class PreparationTests
     private static readonly NodeId N1 = new(1);
     private static readonly NodeId N2 = new(2);
     private static readonly NodeId N3 = new(3);
-    private static readonly ImmutableArray<Governing> Three = [new(new Slot(1), new Configuration([N1, N2, N3]))];
+    private static readonly ImmutableArray<EffectiveConfiguration> Three =
+    [
+        new(new Slot(1), new Configuration([N1, N2, N3])),
+    ];
     private static readonly Ballot Mine = new(9, N1);
 
     private static Value Named(string name, long logTime = 0) =>

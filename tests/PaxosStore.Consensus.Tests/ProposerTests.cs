@@ -10,14 +10,20 @@ public class ProposerTests
     private static readonly NodeId N1 = new(1);
     private static readonly NodeId N2 = new(2);
     private static readonly NodeId N3 = new(3);
-    private static readonly ImmutableArray<Governing> Three = [new(new Slot(1), new Configuration([N1, N2, N3]))];
+    private static readonly ImmutableArray<EffectiveConfiguration> Three =
+    [
+        new(new Slot(1), new Configuration([N1, N2, N3])),
+    ];
 
     private readonly List<Outgoing> _sent = [];
     private Proposer _proposer = Fresh();
     private long _ms;
 
-    private static Proposer Fresh(ulong seed = 1, long promised = 0, ImmutableArray<Governing>? governing = null) =>
-        new(N1, governing ?? Three, new PaxosOptions(), new Ballot(promised, N1), seed);
+    private static Proposer Fresh(
+        ulong seed = 1,
+        long promised = 0,
+        ImmutableArray<EffectiveConfiguration>? governing = null
+    ) => new(N1, governing ?? Three, new PaxosOptions(), new Ballot(promised, N1), seed);
 
     private void Step(NodeId from, Message message) =>
         Take(_proposer.Step(from, message, new Instant(TimeSpan.FromMilliseconds(_ms), 0)));
@@ -28,7 +34,7 @@ public class ProposerTests
         Take(_proposer.Tick(new Instant(TimeSpan.FromMilliseconds(ms), 0)));
     }
 
-    private void Take(Effects effects) => _sent.AddRange(effects.Now);
+    private void Take(Effects effects) => _sent.AddRange(effects.ImmediateMessages);
 
     private (NodeId To, T Message)[] Sent<T>()
         where T : Message

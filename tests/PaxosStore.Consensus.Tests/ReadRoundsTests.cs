@@ -8,14 +8,17 @@ public class ReadRoundsTests
     private static readonly NodeId N2 = new(2);
     private static readonly NodeId N3 = new(3);
     private static readonly NodeId Reader = new(9);
-    private static readonly ImmutableArray<Governing> Three = [new(new Slot(1), new Configuration([N1, N2, N3]))];
+    private static readonly ImmutableArray<EffectiveConfiguration> Three =
+    [
+        new(new Slot(1), new Configuration([N1, N2, N3])),
+    ];
 
     private static ReadRounds New(PaxosOptions? options = null) =>
         new(options ?? new PaxosOptions(), SafetyRules.Paxos, new Ballot(1, N1));
 
     private static IEnumerable<(long Number, Slot Slot)> Served(Effects effects) =>
         effects
-            .Now.Where(o => o.To == Reader && o.Role == Role.Facade)
+            .ImmediateMessages.Where(o => o.To == Reader && o.Role == Role.Facade)
             .Select(o => o.Message)
             .OfType<ReadBarrier>()
             .Select(b => (b.Number, b.Slot));
@@ -56,7 +59,7 @@ public class ReadRoundsTests
     [Fact]
     public void A_quorum_of_every_active_configuration_must_answer()
     {
-        ImmutableArray<Governing> both =
+        ImmutableArray<EffectiveConfiguration> both =
         [
             .. Three,
             new(
@@ -131,7 +134,7 @@ public class ReadRoundsTests
 
         Assert.Equal<Message>(
             [new ReadBarrierRejected(1, Rejection.NotLeader), new ReadBarrierRejected(2, Rejection.NotLeader)],
-            effects.Now.Select(o => o.Message)
+            effects.ImmediateMessages.Select(o => o.Message)
         );
     }
 }

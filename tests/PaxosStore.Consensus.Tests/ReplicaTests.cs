@@ -153,7 +153,7 @@ public class ReplicaTests
         var joined = before.With([.. before.Members, new Member(four, MemberKind.NonVoting)], change: 1);
         var start = new ReplicaStart(
             four,
-            new LogBase(Slot.Zero, TimeSpan.Zero, [new Governing(new Slot(1), joined)]),
+            new LogBase(Slot.Zero, TimeSpan.Zero, [new EffectiveConfiguration(new Slot(1), joined)]),
             10
         )
         {
@@ -161,7 +161,7 @@ public class ReplicaTests
         };
         var first = new Replica(start, new PaxosOptions());
         var journal = new List<JournalWrite> { new(1, first.Begin().RecordsToWrite) };
-        var snapshot = new LogBase(new Slot(9), TimeSpan.Zero, [new Governing(new Slot(1), before)]);
+        var snapshot = new LogBase(new Slot(9), TimeSpan.Zero, [new EffectiveConfiguration(new Slot(1), before)]);
         first.OnWritten();
         journal.Add(
             new JournalWrite(2, first.Step(Role.Acceptor, four, new Installed(snapshot), At(0)).RecordsToWrite)

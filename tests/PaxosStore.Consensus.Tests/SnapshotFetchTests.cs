@@ -24,7 +24,7 @@ public class SnapshotFetchTests
 
     private static SnapshotRequest? Asked(Effects effects, NodeId peer)
     {
-        var message = effects.Now.SingleOrDefault(o => o.To == peer && o.Role == Role.Learner).Message;
+        var message = effects.ImmediateMessages.SingleOrDefault(o => o.To == peer && o.Role == Role.Learner).Message;
         effects.Clear();
         return (SnapshotRequest?)message;
     }

@@ -155,7 +155,7 @@ public class ValueTests
     {
         BaseRecord Record(long through = 1, long promised = 2, long chosen = 3, ulong met = 4) =>
             new(
-                new LogBase(new Slot(through), TimeSpan.Zero, [new Governing(new Slot(1), Changed)]),
+                new LogBase(new Slot(through), TimeSpan.Zero, [new EffectiveConfiguration(new Slot(1), Changed)]),
                 new Ballot(promised, new NodeId(1)),
                 new Slot(chosen),
                 [new PeerIncarnationRecord(new NodeId(1), met)]

@@ -25,7 +25,8 @@ internal static class TestNode
     public static NodeContext Context(string extraHocon = "") => new(Settings(extraHocon), TimeProvider.System);
 
     /// <summary>Creates a message from the node to one of its own roles.</summary>
-    public static PeerMessage MessageToSelf(NodeContext node, Message message) => new(node.ClusterId, node.Self, message);
+    public static PeerMessage MessageToSelf(NodeContext node, Message message) =>
+        new(node.ClusterId, node.Self, message);
 
     public static Value Value(params byte[][] commands) =>
         new(1, TimeSpan.FromSeconds(1), 1_000, [.. commands.Select(c => (ReadOnlyMemory<byte>)c)]);

@@ -105,7 +105,12 @@ internal static class CommandTable
                 + "znode. --user is a digest identity for both servers. On FROM it needs the READ and ADMIN "
                 + "permissions, which ZooKeeper's super user always has.",
         },
-        new("log list", [], "List the log entries since the last snapshot. The node must be stopped.", LogCommands.ListAsync)
+        new(
+            "log list",
+            [],
+            "List the log entries since the last snapshot. The node must be stopped.",
+            LogCommands.ListAsync
+        )
         {
             Options = ["data-dir", "slot"],
             Online = false,

@@ -18,7 +18,8 @@ internal sealed class Failure(RpcException cause, Uri address)
     /// Whether the error comes from executing the request. All attempts of a deduplicated write share one result, so
     /// such an error proves that no earlier attempt succeeded.
     /// </summary>
-    internal bool IsExecutionError => Error is StoreError.LeaseNotFound or StoreError.Compacted or StoreError.FutureRevision;
+    internal bool IsExecutionError =>
+        Error is StoreError.LeaseNotFound or StoreError.Compacted or StoreError.FutureRevision;
 
     internal StoreError Error =>
         Text switch

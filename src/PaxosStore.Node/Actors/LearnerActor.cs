@@ -47,7 +47,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     /// been restored from different backups.
     /// </summary>
     private readonly Slot _firstAppliedSlot;
-    private ImmutableArray<Governing> _activeConfigurations;
+    private ImmutableArray<EffectiveConfiguration> _activeConfigurations;
 
     /// <param name="snapshotBytes">Size of the snapshot that the state was loaded from; 0 = none.</param>
     public LearnerActor(

@@ -17,8 +17,8 @@ internal sealed class NodeContext
     // The configurations known at startup remain valid until the applied log catches up with them, because a new member
     // may load a snapshot that predates its membership.
     private sealed record Members(
-        ImmutableArray<Governing> Governing,
-        ImmutableArray<Governing> Known,
+        ImmutableArray<EffectiveConfiguration> Governing,
+        ImmutableArray<EffectiveConfiguration> Known,
         ImmutableDictionary<NodeId, IActorRef[]> Routes
     )
     {
@@ -26,7 +26,7 @@ internal sealed class NodeContext
             Has(Governing, node)
             || (Governing[^1].Configuration.Version < Known[^1].Configuration.Version && Has(Known, node));
 
-        private static bool Has(ImmutableArray<Governing> governing, NodeId node)
+        private static bool Has(ImmutableArray<EffectiveConfiguration> governing, NodeId node)
         {
             foreach (var (_, configuration) in governing)
             {
@@ -60,7 +60,10 @@ internal sealed class NodeContext
         _time = time;
         _start = time.GetTimestamp();
         _identity = new NodeIdentity(settings.ClusterId, new NodeId(settings.MemberId), NodeIdentity.CreateRandomId());
-        ImmutableArray<Governing> first = [new Governing(Slot.Zero.Next, NodeIdentity.FirstConfiguration(settings))];
+        ImmutableArray<EffectiveConfiguration> first =
+        [
+            new EffectiveConfiguration(Slot.Zero.Next, NodeIdentity.FirstConfiguration(settings)),
+        ];
         _members = new Members(first, first, ImmutableDictionary<NodeId, IActorRef[]>.Empty);
     }
 
@@ -77,7 +80,7 @@ internal sealed class NodeContext
     public ulong ClusterId => Identity.ClusterId;
 
     /// <summary>The configurations that govern the slots after the applied ones.</summary>
-    public ImmutableArray<Governing> Governing => Volatile.Read(ref _members).Governing;
+    public ImmutableArray<EffectiveConfiguration> Governing => Volatile.Read(ref _members).Governing;
 
     /// <summary>The newest applied configuration.</summary>
     public Configuration Newest => Governing[^1].Configuration;
@@ -117,7 +120,7 @@ internal sealed class NodeContext
     }
 
     /// <summary>Sets the configurations that the node starts with.</summary>
-    public void SetStartupConfigurations(ImmutableArray<Governing> known)
+    public void SetStartupConfigurations(ImmutableArray<EffectiveConfiguration> known)
     {
         lock (_gate)
         {
@@ -132,7 +135,7 @@ internal sealed class NodeContext
     /// they can be notified. A route is an actor path without a UID, so it also reaches a restarted process. A role
     /// actor must never be recreated within one ActorSystem, because the receiver caches the resolved path.
     /// </summary>
-    public void SetConfigurations(ImmutableArray<Governing> governing)
+    public void SetConfigurations(ImmutableArray<EffectiveConfiguration> governing)
     {
         lock (_gate)
         {

@@ -301,7 +301,7 @@ internal static class StartDecision
         var identity = founder with
         {
             Node = founder.Node with { ClusterId = clusterId, JournalId = journalId },
-            Start = new LogBase(backup.Slot, backup.LogTime, [new Governing(backup.Slot.Next, members)]),
+            Start = new LogBase(backup.Slot, backup.LogTime, [new EffectiveConfiguration(backup.Slot.Next, members)]),
         };
         return new StartPlan(StartAction.Import, identity, flags.PeerUrl);
     }
@@ -354,7 +354,7 @@ internal static class StartDecision
         var identity = founder with
         {
             Node = founder.Node with { ClusterId = clusterId, Self = self.Id, JournalId = flags.RandomId },
-            Start = new LogBase(through, logTime, [new Governing(through.Next, alone)]),
+            Start = new LogBase(through, logTime, [new EffectiveConfiguration(through.Next, alone)]),
             FeatureLevel = (disk.Identity ?? founder).FeatureLevel,
             Recovered = true,
         };

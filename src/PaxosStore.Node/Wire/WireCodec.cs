@@ -412,10 +412,11 @@ internal static class WireCodec
             ? new LogBase(new Slot(b.Through), new TimeSpan(b.LogTimeTicks), [.. b.Configurations.Select(FromWire)])
             : throw new InvalidDataException("The log base has no configuration.");
 
-    private static WireGoverning ToWire(Governing g) =>
+    private static WireGoverning ToWire(EffectiveConfiguration g) =>
         new() { FromSlot = g.From.Number, Configuration = ToWire(g.Configuration) };
 
-    private static Governing FromWire(WireGoverning g) => new(new Slot(g.FromSlot), FromWire(g.Configuration));
+    private static EffectiveConfiguration FromWire(WireGoverning g) =>
+        new(new Slot(g.FromSlot), FromWire(g.Configuration));
 
     private static WireConfiguration ToWire(Configuration c)
     {

@@ -61,7 +61,7 @@ internal static class Ports
             SocketError.AddressNotAvailable =>
                 $"{url.Authority} is not an address of this machine: set a local address with {flag}",
             SocketError.AccessDenied =>
-                $"port {url.Port} may only be used by privileged programs: choose targetAddress above 1023 with {flag}",
+                $"port {url.Port} may only be used by privileged programs: choose one above 1023 with {flag}",
             _ => $"can't listen on {url.Authority} ({message}): choose another address with {flag}",
         };
 }

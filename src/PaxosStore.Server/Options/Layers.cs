@@ -63,8 +63,8 @@ internal sealed record Layers(OptionValues Values, Config File)
             .ToArray();
         if (overridden.Length > 0)
         {
-            yield return $"{EnvironmentLayer.FormatMessagePrefix(overridden)} no effect: a flag with a different value takes "
-                + "precedence; remove one of the two";
+            yield return $"{EnvironmentLayer.FormatMessagePrefix(overridden)} no effect: a flag with a different "
+                + "value takes precedence; remove one of the two";
         }
     }
 }

@@ -24,9 +24,14 @@ public class CheckAssignmentTests
     {
         var checks = Enumerable.Range(0, 3000).Select(i => Passing with { Id = $"service:s{i}" }).ToList();
 
-        Assert.All(checks.CountBy(check => PrimaryOf(ThreeRunners, check)), share => Assert.InRange(share.Value, 900, 1100));
+        Assert.All(checks.CountBy(check => PrimaryOf(ThreeRunners, check)), share =>
+            Assert.InRange(share.Value, 900, 1100)
+        );
         Assert.All(checks, check =>
-            Assert.Equal(PrimaryOf(ThreeRunners, check) == 1, PrimaryOf(ThreeRunners[1..], check) != PrimaryOf(ThreeRunners, check))
+            Assert.Equal(
+                PrimaryOf(ThreeRunners, check) == 1,
+                PrimaryOf(ThreeRunners[1..], check) != PrimaryOf(ThreeRunners, check)
+            )
         );
     }
 
@@ -39,7 +44,9 @@ public class CheckAssignmentTests
         Assert.Equal(CheckRole.Sole, CheckAssignment.RoleOf(1, ThreeRunners[..1], Passing, 0));
 
         static IEnumerable<CheckRole> Roles(ulong suspectedBy) =>
-            ThreeRunners.Select(runner => CheckAssignment.RoleOf(runner.Member, ThreeRunners, Passing, suspectedBy)).Order();
+            ThreeRunners
+                .Select(runner => CheckAssignment.RoleOf(runner.Member, ThreeRunners, Passing, suspectedBy))
+                .Order();
     }
 
     [Fact]
@@ -87,7 +94,11 @@ public class CheckAssignmentTests
     [InlineData("[::1]:80", null, false)]
     [InlineData("10.0.0.7:80", "10.1.0.0/16", false)]
     [InlineData("10.1.0.7:80", "10.1.0.0/16", true)]
-    public void The_guard_blocks_local_addresses_peer_ports_and_unlisted_networks(string target, string? network, bool isAllowed)
+    public void The_guard_blocks_local_addresses_peer_ports_and_unlisted_networks(
+        string target,
+        string? network,
+        bool isAllowed
+    )
     {
         using var store = new InMemoryKvStore { Members = [new(1, "n1", ["http://10.0.0.1:2380"], [], false)] };
         IPNetwork[] networks = network is null ? [] : [IPNetwork.Parse(network)];

@@ -83,7 +83,9 @@ public sealed class KvFacadeActorTests : LongTimeoutTestKit
         var read = _store.ReadAsync(ReadConsistency.Linearizable, CancellationToken.None).AsTask();
         var asked = _proposer.FishForMessage<PeerMessage>(m => m.Message is ReadBarrierRequest);
         Assert.False(read.IsCompleted);
-        _facade.Tell(TestNode.MessageToSelf(_node, new ReadBarrier(((ReadBarrierRequest)asked.Message).Number, new Slot(1))));
+        _facade.Tell(
+            TestNode.MessageToSelf(_node, new ReadBarrier(((ReadBarrierRequest)asked.Message).Number, new Slot(1)))
+        );
         Assert.Equal("value", Text((await read).Range(Range("key"))));
     }
 

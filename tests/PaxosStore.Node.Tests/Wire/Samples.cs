@@ -33,7 +33,7 @@ internal static class Samples
     private static readonly LogBase Base = new(
         new Slot(8),
         TimeSpan.FromTicks(70),
-        [new Governing(new Slot(5), Configuration)]
+        [new EffectiveConfiguration(new Slot(5), Configuration)]
     );
     private static readonly Value Change = new(3, TimeSpan.FromTicks(70), 1_700_000_000_000, [], Configuration);
 

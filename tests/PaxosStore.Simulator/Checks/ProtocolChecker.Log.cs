@@ -10,7 +10,7 @@ internal sealed partial class ProtocolChecker
 
     // Every configuration that the log has named, in ascending order. All slots ≤ _watermark are chosen, so the voters
     // are known up to α slots further.
-    private readonly List<Governing> _governing = [];
+    private readonly List<EffectiveConfiguration> _governing = [];
     private readonly Dictionary<long, Configuration> _changes = [];
     private Slot _watermark;
 
@@ -38,7 +38,7 @@ internal sealed partial class ProtocolChecker
     }
 
     /// <summary>Returns the known configurations that govern a slot and all slots after it.</summary>
-    public IEnumerable<Governing> From(Slot slot)
+    public IEnumerable<EffectiveConfiguration> From(Slot slot)
     {
         var i = _governing.Count - 1;
         while (i > 0 && _governing[i].From > slot)
@@ -74,7 +74,7 @@ internal sealed partial class ProtocolChecker
             }
 
             _changes[_watermark.Number] = next;
-            _governing.Add(new Governing(_watermark + next.Alpha, next));
+            _governing.Add(new EffectiveConfiguration(_watermark + next.Alpha, next));
         }
     }
 

@@ -95,7 +95,7 @@ internal sealed partial class ProtocolChecker
         int node,
         ulong incarnation,
         bool hasLostRecords,
-        ImmutableArray<Governing> governing,
+        ImmutableArray<EffectiveConfiguration> governing,
         Slot chosen
     )
     {

@@ -27,7 +27,7 @@ internal sealed partial class ProtocolChecker
         _isLeading = leads;
         _nodes = [.. Enumerable.Range(0, plan.Nodes).Select(_ => new NodeFacts())];
         _clock = new ClockCheck(plan.HasCrashes);
-        _governing.Add(new Governing(Slot.Zero.Next, first));
+        _governing.Add(new EffectiveConfiguration(Slot.Zero.Next, first));
     }
 
     /// <summary>Slots chosen so far.</summary>

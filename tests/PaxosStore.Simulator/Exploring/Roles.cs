@@ -211,7 +211,7 @@ internal sealed class Roles
             return new Outcome(
                 next,
                 [.. effects.Records],
-                ToPackets(state, effects.Now),
+                ToPackets(state, effects.ImmediateMessages),
                 ToPackets(state, effects.AfterDurable),
                 [.. effects.Deliver.Select(d => (d.Slot, ValueOf(d.Value)))]
             );
@@ -319,7 +319,7 @@ internal sealed class Roles
     /// </summary>
     private Effects Elect(Proposer proposer, Instant now)
     {
-        var probe = proposer.Tick(now).Now.Select(o => o.Message).OfType<Probe>().First();
+        var probe = proposer.Tick(now).ImmediateMessages.Select(o => o.Message).OfType<Probe>().First();
         var effects = new Effects();
         foreach (var voter in _start.Configurations.Voters())
         {

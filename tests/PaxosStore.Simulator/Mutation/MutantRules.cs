@@ -180,12 +180,16 @@ internal sealed partial record Mutant
 
     private sealed class PreparesNewest : SafetyRules
     {
-        public override ImmutableArray<Governing> ToPrepare(ImmutableArray<Governing> governing) => [governing[^1]];
+        public override ImmutableArray<EffectiveConfiguration> ToPrepare(
+            ImmutableArray<EffectiveConfiguration> governing
+        ) => [governing[^1]];
     }
 
     private sealed class PreparesOldest : SafetyRules
     {
-        public override ImmutableArray<Governing> ToPrepare(ImmutableArray<Governing> governing) => [governing[0]];
+        public override ImmutableArray<EffectiveConfiguration> ToPrepare(
+            ImmutableArray<EffectiveConfiguration> governing
+        ) => [governing[0]];
     }
 
     private sealed class TwoChanges : SafetyRules

@@ -37,13 +37,15 @@ internal sealed class ManyLeases(NodeProcess node, int ttl) : IDisposable
         );
 
     /// <summary>
-    /// Renews all leases round after round, each round lasting at least <paramref name="minRoundDuration"/>. Fails if a lease has
-    /// expired. Returns the number of renewals.
+    /// Renews all leases round after round, each round lasting at least <paramref name="minRoundDuration"/>. Fails if a
+    /// lease has expired. Returns the number of renewals.
     /// </summary>
     public async Task<long> KeepAliveAsync(TimeSpan duration, TimeSpan minRoundDuration) =>
         (
             await Task.WhenAll(
-                Enumerable.Range(0, Streams).Select(stream => Task.Run(() => KeepAliveOnStreamAsync(stream, duration, minRoundDuration)))
+                Enumerable
+                    .Range(0, Streams)
+                    .Select(stream => Task.Run(() => KeepAliveOnStreamAsync(stream, duration, minRoundDuration)))
             )
         ).Sum();
 
