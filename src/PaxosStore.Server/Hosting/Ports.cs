@@ -14,13 +14,13 @@ internal static class Ports
     /// <summary>Whether a listener on the first address also gets connections to the second.</summary>
     internal static bool Covers(Uri first, Uri second)
     {
-        var all = Address(first);
-        var one = Address(second);
+        var listenAddress = Address(first);
+        var targetAddress = Address(second);
         return first.Port == second.Port
             && (
-                all.Equals(one)
-                || all.Equals(IPAddress.IPv6Any)
-                || (all.Equals(IPAddress.Any) && one.AddressFamily == AddressFamily.InterNetwork)
+                listenAddress.Equals(targetAddress)
+                || listenAddress.Equals(IPAddress.IPv6Any)
+                || (listenAddress.Equals(IPAddress.Any) && targetAddress.AddressFamily == AddressFamily.InterNetwork)
             );
     }
 
