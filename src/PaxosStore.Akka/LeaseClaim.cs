@@ -40,7 +40,9 @@ internal sealed class LeaseClaim(string name, StoreLease lease)
     {
         if (_isGranted)
         {
-            callback(new LeaseException($"The lease '{name}' was revoked or not renewed in time.", lease.Failure));
+            callback(
+                new LeaseException($"The lease '{name}' was deleted, revoked or not renewed in time.", lease.Failure)
+            );
         }
     }
 }

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Text.Json;
 using Akka;
 using Akka.Actor;
 using Akka.Configuration;
@@ -44,7 +45,7 @@ public sealed class PaxosDiscovery : ServiceDiscovery
         try
         {
             var result = await _store.Client.RangeAsync(read, timeout.Token).ConfigureAwait(false);
-            return new Resolved(lookup.ServiceName, result.Entries.Select(ToTarget));
+            return new Resolved(lookup.ServiceName, result.Entries.Select(ToTarget).OfType<ResolvedTarget>());
         }
         catch (OperationCanceledException e)
         {
@@ -55,11 +56,23 @@ public sealed class PaxosDiscovery : ServiceDiscovery
         }
     }
 
-    private static ResolvedTarget ToTarget(Entry entry)
+    private ResolvedTarget? ToTarget(Entry entry)
     {
-        var registration = entry.Value.ReadJson<ServiceRegistration>()!;
-        var address = IPAddress.TryParse(registration.Host, out var parsed) ? parsed : null;
-        return new ResolvedTarget(registration.Host, registration.Port, address);
+        try
+        {
+            var registration = entry.Value.ReadJson<ServiceRegistration>();
+            var host = registration?.Host ?? throw new JsonException("It has no host.");
+            return new ResolvedTarget(
+                host,
+                registration.Port,
+                IPAddress.TryParse(host, out var address) ? address : null
+            );
+        }
+        catch (JsonException e)
+        {
+            _log.Warning("Ignoring {0}, which is not a registration. {1}", entry.Key, e.Message);
+            return null;
+        }
     }
 
     private void StartRegistration(ActorSystem system, Config config)

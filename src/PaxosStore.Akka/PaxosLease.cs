@@ -201,6 +201,7 @@ public sealed class PaxosLease : Lease
                 Volatile.Write(ref _fencingToken, result.Revision);
                 _store.Value.Leases[Settings.LeaseName] = this;
                 claim.Grant();
+                _ = claim.Lease.MonitorKeyAsync(Key, result.Revision);
             }
 
             return result.Succeeded;

@@ -64,10 +64,17 @@ public sealed class StoreLease : IAsyncDisposable
     /// </exception>
     public async Task RevokeAsync(CancellationToken cancellationToken = default)
     {
-        await _lost.CancelAsync().ConfigureAwait(false);
-        await _renewalTask.ConfigureAwait(false);
-        await _store.RevokeLeaseAsync(Id, cancellationToken).ConfigureAwait(false);
-        _isReleased = true;
+        try
+        {
+            await _lost.CancelAsync().ConfigureAwait(false);
+        }
+        finally
+        {
+            // A callback that throws must not keep the lease alive.
+            await _renewalTask.ConfigureAwait(false);
+            await _store.RevokeLeaseAsync(Id, cancellationToken).ConfigureAwait(false);
+            _isReleased = true;
+        }
     }
 
     /// <summary>
@@ -102,6 +109,32 @@ public sealed class StoreLease : IAsyncDisposable
         _lost.Cancel();
     }
 
+    /// <summary>Treats the lease as lost when a key is deleted. The task completes when the lease is lost.</summary>
+    /// <param name="key">The key that represents ownership.</param>
+    /// <param name="createRevision">The revision at which the holder created the key.</param>
+    public Task MonitorKeyAsync(string key, long createRevision) =>
+        HoldWhileAsync(async () =>
+        {
+            // etcd may evaluate a transaction without operations on a stale member. The read makes it linearizable.
+            var check = Transaction
+                .If(Condition.CreateRevision(key, createRevision))
+                .Then(new RangeOperation(key) { CountOnly = true });
+            var revision = createRevision;
+            while (true)
+            {
+                await _store.WaitForChangeAsync(key, revision, Lost).ConfigureAwait(false);
+                var result = await Outages
+                    .RetryAsync(() => _store.CommitAsync(check, Lost), Lost)
+                    .ConfigureAwait(false);
+                if (!result.Succeeded)
+                {
+                    return;
+                }
+
+                revision = result.Revision;
+            }
+        });
+
     internal static async Task<StoreLease> CreateAsync(
         IPaxosStoreClient store,
         LeaseOptions options,
@@ -128,7 +161,7 @@ public sealed class StoreLease : IAsyncDisposable
     /// <summary>
     /// Runs work that the lease depends on. The lease is lost when the work ends, for whatever reason.
     /// </summary>
-    internal async Task HoldWhileAsync(Func<Task> work)
+    private async Task HoldWhileAsync(Func<Task> work)
     {
         try
         {

@@ -112,7 +112,7 @@ public sealed class StoreLock : IAsyncDisposable
             .Else(Operation.Get(Key));
         var result = await CommitAsync(create, cancellationToken).ConfigureAwait(false);
         FencingToken = result.Results[0] is RangeResult existing ? existing.Entries[0].CreateRevision : result.Revision;
-        _deletionMonitor = Lease.HoldWhileAsync(() => WaitForDeletionAsync(result.Revision));
+        _deletionMonitor = Lease.MonitorKeyAsync(Key, FencingToken);
     }
 
     // Each waiter watches only its predecessor, so a release wakes one waiter.
@@ -146,23 +146,6 @@ public sealed class StoreLock : IAsyncDisposable
             }
 
             await _store.WaitForChangeAsync(predecessor.Key, result.Revision, cancellationToken).ConfigureAwait(false);
-        }
-    }
-
-    private async Task WaitForDeletionAsync(long revision)
-    {
-        // etcd may evaluate a transaction that has no operations on stale data. Adding a read makes it linearizable.
-        var check = Transaction.If(StillHeld).Then(new RangeOperation(Key) { CountOnly = true });
-        while (true)
-        {
-            await _store.WaitForChangeAsync(Key, revision, Lost).ConfigureAwait(false);
-            var result = await CommitAsync(check, Lost).ConfigureAwait(false);
-            if (!result.Succeeded)
-            {
-                return;
-            }
-
-            revision = result.Revision;
         }
     }
 

@@ -168,6 +168,19 @@ public sealed class LeaseTests : StoreTestKit
         await EventuallyAsync(LeaseOf(StartSystem()).Acquire);
     }
 
+    [Fact]
+    public async Task A_holder_whose_key_is_deleted_loses_the_lease()
+    {
+        var lease = LeaseOf(StartSystem());
+        var lost = new TaskCompletionSource();
+        Assert.True(await lease.Acquire(_ => lost.SetResult()));
+
+        await Store.DeleteAsync("akka/leases/lease");
+
+        await lost.Task.WaitAsync(MaxWait);
+        Assert.False(lease.CheckLease());
+    }
+
     private static PaxosLease LeaseOf(ActorSystem system, string name = "lease", string owner = "shop@host:1") =>
         (PaxosLease)LeaseProvider.Get(system).GetLease(name, PaxosLease.ConfigPath, owner);
 }
