@@ -87,13 +87,13 @@ public sealed class StoreLock : IAsyncDisposable
         try
         {
             await contender.EnqueueAsync(value, stop.Token).ConfigureAwait(false);
-            isAcquired = await contender.ReachFrontAsync(wait, stop.Token).ConfigureAwait(false);
+            isAcquired = await contender.TryReachQueueHeadAsync(wait, stop.Token).ConfigureAwait(false);
             return isAcquired ? contender : null;
         }
         catch (OperationCanceledException)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            throw contender.LostError();
+            throw contender.CreateLockLostException();
         }
         finally
         {
