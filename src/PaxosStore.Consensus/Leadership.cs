@@ -495,11 +495,11 @@ internal sealed class Leadership
     private Slot Barrier =>
         HasVoted(_self, _lastSentToLearners) ? _rules.ReadBarrierSlot(_chosenSlot, _lastSentToLearners) : _chosenSlot;
 
-    /// <summary>Resends the values that a voter has not acknowledged within two heartbeat intervals.</summary>
+    /// <summary>Resends the values that a voter has not acknowledged in time.</summary>
     private void Resend(Instant now, Effects effects)
     {
         var due = 0;
-        while (due < _inFlight.Count && now.Elapsed - _inFlight[due].SentAt >= _options.HeartbeatInterval * 2)
+        while (due < _inFlight.Count && now.Elapsed - _inFlight[due].SentAt >= GetResendDelay(_inFlight[due].Value))
         {
             due++;
         }
@@ -532,6 +532,9 @@ internal sealed class Leadership
             slot.SentAt = now.Elapsed;
         }
     }
+
+    /// <summary>Allows two heartbeat intervals, plus one per MiB to transmit and store the value.</summary>
+    private TimeSpan GetResendDelay(Value value) => _options.HeartbeatInterval * (2 + (value.Size >> 20));
 
     private void SendInPieces(ImmutableArray<NodeId> to, Slot first, ImmutableArray<Value> values, Effects effects)
     {

@@ -40,7 +40,7 @@ public sealed class TreeCopyTests
 
         Assert.StartsWith("copied 453 znodes with 455 bytes", run.Output, StringComparison.Ordinal);
         Assert.Contains("skipped 1 ephemeral", run.Output, StringComparison.Ordinal);
-        Assert.Equal("", run.Error);
+        Assert.Matches(@"\Awarning: containers and TTL nodes .*\s*\z", run.Error);
         await theirs.DoAsync(Delete("/owner"));
         foreach (var path in (string[])["/", "/queue", "/queue/n0000000449", "/sealed", "/sealed/ä"])
         {
@@ -81,6 +81,21 @@ public sealed class TreeCopyTests
     }
 
     [Fact]
+    public async Task An_oversized_znode_or_a_dry_run_writes_nothing()
+    {
+        using var store = new InMemoryKvStore();
+        await using var source = await ZooKeeperHost.StartAsync(store);
+        await using var small = await ZooKeeperHost.StartAsync(store, options => options.MaxRequestBytes = 1024);
+        using var client = await ZkClient.ConnectAsync(source.Port);
+        await client.DoAsync(Create("/a"), Create("/a/large", new string('x', 2000)));
+
+        (await CopyAsync($"{source.Port}/a", $"{small.Port}/b")).AssertFailure(Ctl.Failure, "/a/large has 2000 bytes");
+        (await CopyAsync($"{source.Port}/a", $"{source.Port}/b", "--dry-run")).AssertSuccess();
+
+        Assert.Equal(ZkError.NoNode, (await client.AskAsync(Exists("/b"))).Error);
+    }
+
+    [Fact]
     public async Task An_invalid_or_unreachable_address_is_reported()
     {
         (await CopyAsync("2181,zk2:2181", "2181")).AssertFailure(Ctl.Usage, "expected one server");
@@ -94,7 +109,7 @@ public sealed class TreeCopyTests
     {
         var node = await client.DoAsync(GetData(path));
         var acl = await client.DoAsync(GetAcl(path));
-        return $"{node.Data ?? "null"} {node.Stat! with { Czxid = 0, Mzxid = 0, Pzxid = 0, Aversion = 0 }} "
+        return $"{node.Data ?? "null"} {node.Stat! with { Pzxid = 0 }} "
             + $"{string.Join(',', acl.Acl!.AsEnumerable())}";
     }
 }

@@ -196,6 +196,7 @@ public class GoldenBytesTests
             Multi(new ZnodeSetAcl("/a", [new AclEntry(ZnodeRights.Admin, new AclId("ip", "a"))], 3))
         ),
         ("280A0C0001" + "06022F61020406080A0C0E10121416" + "00", Multi(new ZnodeRestore("/a", Stat))),
+        ("280A0C0001" + "07022F61020406080A0C0E10121416" + "00", Multi(new ZnodeRestore("/a", Stat, KeepsZxids: true))),
         ("290A0173D804", new ZnodeConnectCommand(5, Bytes.Of("s"), 300)),
         ("2A0A0CD804", new ZnodeRenewCommand(Held, 300)),
         ("2B0A0C", new ZnodeCloseCommand(Held)),

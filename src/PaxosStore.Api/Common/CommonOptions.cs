@@ -38,6 +38,7 @@ internal static class CommonServices
         services.AddOptions<CommonOptions>();
         services.TryAddSingleton(TimeProvider.System);
         services.AddSharedPorts();
+        services.TryAddSingleton<RefusalLog>();
         services.TryAddSingleton<RecentStatus>();
         services.TryAddSingleton<ConnectionLimit>();
         services.TryAddSingleton<UnauthenticatedBudget>();

@@ -69,6 +69,18 @@ internal sealed class ClientIdentity
         return Bytes <= MaxBytes;
     }
 
+    /// <summary>Adds a user who has proved the password through SASL.</summary>
+    public void AddSaslUser(string user, string password, bool isSuper)
+    {
+        Add(new AclId("sasl", user));
+        if (isSuper)
+        {
+            Add(AclId.Super);
+        }
+
+        Credentials = Credentials with { Login = new Login(user, password) };
+    }
+
     /// <summary>
     /// Drops a password that the store has refused, so that it is not hashed again for every request.
     /// </summary>

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Collections.Immutable;
 using System.IO.Pipelines;
 using PaxosStore.Formats.ZooKeeper;
 using PaxosStore.Kv;
@@ -21,6 +22,7 @@ internal sealed class Connection(
     Responder responder,
     JuteWriter output,
     ZooKeeperOptions options,
+    RefusalLog refusals,
     CancellationToken cancellation
 )
 {
@@ -29,6 +31,7 @@ internal sealed class Connection(
     private const int FlushBytes = 64 << 10;
 
     private readonly RequestFrames _frames = new(options.MaxRequestBytes);
+    private readonly SaslExchange _sasl = new(client, options, refusals);
     private readonly List<Call> _calls = [];
     private bool _isAdmitted;
     private bool _isClosing;
@@ -70,7 +73,13 @@ internal sealed class Connection(
                 await AdmitAsync();
             }
 
-            if (_isAdmitted && request is Request.Write)
+            if (options.RequireSasl && !_sasl.IsAuthenticated && NeedsUser(request))
+            {
+                refusals.SaslMissing(client.Address);
+                output.Reply(_calls[next].Xid, 0, ZnodeError.SaslRequired).End();
+                _isClosing = true;
+            }
+            else if (_isAdmitted && request is Request.Write)
             {
                 next += await WriteAsync(next);
             }
@@ -118,6 +127,11 @@ internal sealed class Connection(
                 return read.IsCompleted || _frames.IsMalformed;
             }
 
+            if (call.Request is Request.Refused { OversizedBytes: { } oversized })
+            {
+                refusals.RequestTooLarge(client.Address, oversized, options.MaxRequestBytes);
+            }
+
             _calls.Add(call);
             size += call.Bytes + client.Identity.Bytes;
         }
@@ -150,9 +164,7 @@ internal sealed class Connection(
     private async ValueTask AnswerAsync(Call call)
     {
         var request = call.Request;
-        var needsUser =
-            request is not (Request.Auth or Request.Sasl or Request.WhoAmI or Request.Ping or Request.CloseSession);
-        if (needsUser && !_isAdmitted)
+        if (NeedsUser(request) && !_isAdmitted)
         {
             request = new Request.Refused(ZnodeError.NoAuth);
         }
@@ -160,11 +172,13 @@ internal sealed class Connection(
         switch (request)
         {
             case Request.Auth auth:
-                // Send pending events first: they were authorized with the previous identities.
-                responder.Watcher?.Send(output, responder.View.Revision);
-                await FlushAsync();
-                _isClosing = !client.Identity.Authenticate(auth);
+                await SendPendingEventsAsync();
+_isClosing = !client.Identity.Authenticate(auth);
                 output.Reply(call.Xid, 0, _isClosing ? ZnodeError.AuthFailed : ZnodeError.None).End();
+                return;
+            case Request.Sasl sasl:
+                await SendPendingEventsAsync();
+                AnswerSasl(call.Xid, sasl);
                 return;
             case Request.Sync:
                 await FlushAsync();
@@ -178,6 +192,52 @@ internal sealed class Connection(
         }
 
         responder.Answer(call.Xid, request, new ZnodeTree(responder.View));
+    }
+
+    private static bool NeedsUser(Request request) =>
+        request is not (Request.Auth or Request.Sasl or Request.WhoAmI or Request.Ping or Request.CloseSession);
+
+    /// <summary>Sends the events that were authorized with the current identities, before these change.</summary>
+    private ValueTask SendPendingEventsAsync()
+    {
+        responder.Watcher?.Send(output, responder.View.Revision);
+        return FlushAsync();
+    }
+
+    private void AnswerSasl(int xid, Request.Sasl request)
+    {
+        if (_sasl.Evaluate(request.Token) is { } token)
+        {
+            output.Reply(xid, 0).Text(token).End();
+            return;
+        }
+
+        // Java's client reads a token even after an error.
+        output.Reply(xid, 0, ZnodeError.AuthFailed).Buffer(null).End();
+        _isClosing = true;
+    }
+
+    /// <summary>
+    /// Returns the operations of a write. Without SASL users, a <c>sasl</c> ACL would lock everyone out. It becomes the
+    /// empty ACL, so that the store reports InvalidACL in ZooKeeper's order of errors.
+    /// </summary>
+    private ImmutableArray<ZnodeOp> GetOps(Request.Write write)
+    {
+        if (options.SaslUsers.Count > 0 || !write.Ops.Any(static op => op.HasSaslAcl()))
+        {
+            return write.Ops;
+        }
+
+        refusals.SaslNotConfigured(client.Address);
+        return [.. write.Ops.Select(WithoutSaslAcl)];
+
+        static ZnodeOp WithoutSaslAcl(ZnodeOp op) =>
+            op switch
+            {
+                ZnodeCreate create when op.HasSaslAcl() => create with { Acl = [] },
+                ZnodeSetAcl set when op.HasSaslAcl() => set with { Acl = [] },
+                _ => op,
+            };
     }
 
     /// <summary>
@@ -215,7 +275,7 @@ internal sealed class Connection(
             }
 
             commands.Add(
-                new ZnodeWriteCommand(client.Lease.Session, client.Identity.Ids, write.Ops, options.EnforceQuota)
+                new ZnodeWriteCommand(client.Lease.Session, client.Identity.Ids, GetOps(write), options.EnforceQuota)
             );
             positions.Add(i);
 
@@ -250,11 +310,18 @@ internal sealed class Connection(
             switch (request)
             {
                 case Request.Write when result is RefusedResult { Code: KvErrorCode.NoSpace }:
+                    refusals.WriteRefusedForSpace(client.Address);
                     var refused = new Request.Refused(ZnodeError.ConnectionLoss);
                     responder.Answer(xid, refused, new ZnodeTree(view, result.Revision));
                     break;
                 case Request.Write write:
-                    responder.Answer(xid, write, (ZnodeWriteResult)result.OrThrow(view));
+                    var written = (ZnodeWriteResult)result.OrThrow(view);
+                    if (written.Error == ZnodeError.QuotaExceeded)
+                    {
+                        refusals.ZnodeQuotaExceeded(client.Address);
+                    }
+
+                    responder.Answer(xid, write, written);
                     break;
                 default:
                     responder.Answer(xid, request, new ZnodeTree(view, result.Revision));

@@ -27,6 +27,7 @@ internal sealed class Handshake(
     AdminCommands commands,
     ZooKeeperOptions options,
     TimeProvider time,
+    RefusalLog refusals,
     ILogger<Handshake> logger
 )
 {
@@ -35,7 +36,34 @@ internal sealed class Handshake(
 
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
 
+    private readonly AddressLimit _limit = new(options.MaxClientConnections);
+
     public async Task OnConnectedAsync(ConnectionContext connection)
+    {
+        var remote = GetAddress(connection);
+        if (!_limit.TryAcquire(remote.Address))
+        {
+            refusals.TooManyClientConnections(remote, options.MaxClientConnections);
+            return;
+        }
+
+        try
+        {
+            await HandleAsync(connection);
+        }
+        finally
+        {
+            _limit.Release(remote.Address);
+        }
+    }
+
+    private static IPEndPoint GetAddress(ConnectionContext connection)
+    {
+        var remote = (IPEndPoint)connection.RemoteEndPoint!;
+        return remote.Address.IsIPv4MappedToIPv6 ? new IPEndPoint(remote.Address.MapToIPv4(), remote.Port) : remote;
+    }
+
+    private async Task HandleAsync(ConnectionContext connection)
     {
         using var cancellation = new CancellationTokenSource(ConnectTimeout, time);
         try
@@ -54,6 +82,10 @@ internal sealed class Handshake(
             {
                 await connection.Transport.Output.WriteAsync(Encoding.UTF8.GetBytes(answer), cancellation.Token);
             }
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.FeatureLevelTooLow)
+        {
+            refusals.FeatureLevelTooLow(connection.RemoteEndPoint);
         }
         catch (Exception e) when (e is KvException or FormatException or IOException or OperationCanceledException)
         {
@@ -133,7 +165,7 @@ internal sealed class Handshake(
             return true;
         }
 
-        logger.ClientFromOtherCluster(connection.RemoteEndPoint, zxid);
+        refusals.ClientFromOtherCluster(connection.RemoteEndPoint, zxid);
         return false;
     }
 
@@ -144,12 +176,7 @@ internal sealed class Handshake(
         CancellationToken cancellation
     )
     {
-        var address = (IPEndPoint)connection.RemoteEndPoint!;
-        if (address.Address.IsIPv4MappedToIPv6)
-        {
-            address = new IPEndPoint(address.Address.MapToIPv4(), address.Port);
-        }
-
+        var address = GetAddress(connection);
         var tls = connection.Features.Get<ITlsConnectionFeature>();
         var identity = new ClientIdentity(address.Address, tls?.ClientCertificate, options.SuperDigest);
         var client = new Client(
@@ -175,6 +202,7 @@ internal sealed class Handshake(
                 responder,
                 output,
                 options,
+refusals,
                 cancellation
             ).RunAsync();
         }

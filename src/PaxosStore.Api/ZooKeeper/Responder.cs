@@ -51,7 +51,6 @@ internal sealed class Responder(
             Request.GetEphemerals get => Ephemerals(xid, get.Prefix),
             Request.WhoAmI => WriteReply(xid, tree.Revision)
                 .Vector(identity.Ids, static (w, id) => w.Text(id.Scheme).Text(ClientIdentity.NameOf(id))),
-            Request.Sasl => WriteReply(xid, 0).Buffer(null),
             Request.Refused refused => WriteReply(
                 xid,
                 refused.Error == ZnodeError.Unimplemented ? -1 : tree.Revision,

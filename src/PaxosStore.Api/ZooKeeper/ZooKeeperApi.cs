@@ -11,10 +11,28 @@ namespace PaxosStore.Api.ZooKeeper;
 public sealed class ZooKeeperOptions
 {
     /// <summary>
-    /// The tick duration. Session timeouts range from 2 to 20 ticks. An inactive session expires at most one tick after
+    /// The tick duration. An inactive session expires at most one tick after
     /// its timeout.
     /// </summary>
     public TimeSpan TickTime { get; set; } = TimeSpan.FromSeconds(2);
+
+    /// <summary>The minimum session timeout. The default is 2 ticks.</summary>
+    public TimeSpan? MinSessionTimeout { get; set; }
+
+    /// <summary>The maximum session timeout. The default is 20 ticks.</summary>
+    public TimeSpan? MaxSessionTimeout { get; set; }
+
+    /// <summary>The maximum number of connections from one address, or 0 for no limit.</summary>
+    public int MaxClientConnections { get; set; }
+
+    /// <summary>The passwords of the SASL users, by name. Without users, SASL is disabled.</summary>
+    public IReadOnlyDictionary<string, string> SaslUsers { get; set; } = new Dictionary<string, string>();
+
+    /// <summary>Whether every client must authenticate with SASL.</summary>
+    public bool RequireSasl { get; set; }
+
+    /// <summary>The SASL user who bypasses all ACLs.</summary>
+    public string? SuperUser { get; set; }
 
     /// <summary>Whether to reject writes that exceed a hard quota. Old clients crash on that error.</summary>
     public bool EnforceQuota { get; set; }
@@ -30,9 +48,9 @@ public sealed class ZooKeeperOptions
 
     internal int TickMs => (int)TickTime.TotalMilliseconds;
 
-    internal int MinTimeoutMs => 2 * TickMs;
+    internal int MinTimeoutMs => (int)(MinSessionTimeout ?? (2 * TickTime)).TotalMilliseconds;
 
-    internal int MaxTimeoutMs => 20 * TickMs;
+    internal int MaxTimeoutMs => (int)(MaxSessionTimeout ?? (20 * TickTime)).TotalMilliseconds;
 }
 
 /// <summary>Serves the ZooKeeper protocol from the <see cref="IKvStore"/> in the service container.</summary>

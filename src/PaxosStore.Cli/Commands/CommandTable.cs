@@ -33,6 +33,8 @@ internal static class CommandTable
             "Members of the new cluster (name=http://host:port,...), used to print their start commands."
         ),
         new("i-accept-data-loss", null, "Skip the confirmation prompt."),
+        new("sasl", null, "Authenticate --user with SASL DIGEST-MD5 instead of the digest scheme."),
+        new("dry-run", null, "Check both servers and print the warnings, but write nothing."),
         new("learner", null, "Keep the new member non-voting until 'member promote'."),
         new("rev", "REVISION", "Revision to compare at (default: the latest that all members have applied)."),
     ];
@@ -96,13 +98,13 @@ internal static class CommandTable
         },
         new("zookeeper copy", ["FROM", "TO"], "Copy a tree of znodes from ZooKeeper to PaxosStore.", TreeCopy.RunAsync)
         {
-            Options = ["user", "timeout", "cacert", "cert", "key"],
+            Options = ["user", "sasl", "dry-run", "timeout", "cacert", "cert", "key"],
             Online = false,
             Details =
                 "FROM and TO are ZooKeeper addresses of the form [tls://]HOST:PORT[/PATH], such as "
-                + "zk1:2181/kafka. Stop all writers first. The copy preserves data, ACLs, versions, timestamps "
+                + "zk1:2181/kafka. Stop all writers first. The copy preserves data, ACLs, versions, zxids, times "
                 + "and sequence numbers. It skips ephemeral znodes and /zookeeper, and never overwrites a "
-                + "znode. --user is a digest identity for both servers. On FROM it needs the READ and ADMIN "
+                + "znode. --user is an identity for both servers. On FROM it needs the READ and ADMIN "
                 + "permissions, which ZooKeeper's super user always has.",
         },
         new(

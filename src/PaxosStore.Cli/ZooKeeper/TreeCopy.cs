@@ -9,39 +9,57 @@ namespace PaxosStore.Cli.ZooKeeper;
 /// Copies a tree of znodes. It reads and validates the whole tree first, so a read failure leaves the destination
 /// unchanged.
 /// </summary>
-internal sealed class TreeCopy(Session session, Progress progress, string? digest)
+internal sealed class TreeCopy(Session session, string? digest)
 {
     private const int BatchSize = 200;
+    private const int BatchBytes = 32 << 20;
+
+    // No znode has this path, so a write to it has no effect.
+    private const string ProbePath = "/zookeeper/config/paxosctl/probe";
 
     private readonly TreeAddress _from = TreeAddress.Parse(session, 0, "FROM");
     private readonly TreeAddress _to = TreeAddress.Parse(session, 1, "TO");
 
     // Parents precede their children.
     private readonly List<SourceZnode> _nodes = [];
-    private readonly List<string> _warnings = [];
+    private readonly List<string> _warnings =
+    [
+        "containers and TTL nodes become persistent znodes, because ZooKeeper does not reveal their type; "
+            + "if your programs use TTL nodes, delete them from the copy",
+    ];
+    private long _lastZxid;
     private int _ephemerals;
 
     internal static async Task<int> RunAsync(Session session)
     {
-        TreeCopy copy;
-        using (var progress = new Progress(session.Terminal))
+        var digest = await session.UserAsync() is { } user ? $"{user.Name}:{user.Password}" : null;
+        if (digest is null && session.Has("sasl"))
         {
-            copy = new TreeCopy(
-                session,
-                progress,
-                await session.UserAsync() is { } user ? $"{user.Name}:{user.Password}" : null
-            );
-            await copy.ReadAsync();
-            await copy.WriteAsync();
+            throw session.Usage("--sasl needs --user");
         }
 
+        var copy = new TreeCopy(session, digest);
+        await copy.ReadAsync();
+
+        using var destination = new ZooKeeperClient(session, copy._to.Server);
+        await destination.ConnectAsync(digest);
+        await copy.CheckDestinationAsync(destination);
+        await copy.CheckSizeAsync(destination);
+        await copy.CheckAclsAsync(destination);
         foreach (var warning in copy._warnings)
         {
             await session.WarnAsync($"warning: {warning}");
         }
 
+        var isDryRun = session.Has("dry-run");
+        if (!isDryRun)
+        {
+            await copy.WriteAsync(destination);
+        }
+
+        var verb = isDryRun ? "would have copied" : "copied";
         await session.PrintAsync(
-            $"copied {copy._nodes.Count} znodes with {copy._nodes.Sum(node => (long)node.Stat.DataLength)} "
+            $"{verb} {copy._nodes.Count} znodes with {copy._nodes.Sum(node => (long)node.Stat.DataLength)} "
                 + $"bytes from {copy._from} to {copy._to}; skipped {copy._ephemerals} ephemeral znodes, which their "
                 + "clients must recreate"
         );
@@ -52,6 +70,7 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
 
     private async Task ReadAsync()
     {
+        using var progress = new Progress(session.Terminal);
         using var client = new ZooKeeperClient(session, _from.Server);
         await client.ConnectAsync(digest);
         var before = await client.SendAsync(
@@ -87,7 +106,13 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
             throw new CtlException($"{_from} does not exist or is ephemeral; specify a persistent znode");
         }
 
-        if ((await client.SendAsync(Read(OpCode.Exists, "/")))[0].Zxid != before[1].Zxid)
+        _lastZxid = (await client.SendAsync(Read(OpCode.Exists, "/")))[0].Zxid;
+        if (_lastZxid > ZnodeRestore.MaxZxid)
+        {
+            throw new CtlException($"the zxid 0x{_lastZxid:x} is too large; copy the tree to a new ensemble first");
+        }
+
+        if (_lastZxid != before[1].Zxid)
         {
             _warnings.Add(
                 $"{_from.Server.Authority} changed while it was read; if a program still writes to this tree, "
@@ -100,7 +125,8 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
     private IEnumerable<string> AddNode(string relativePath, ZnodeReply[] replies)
     {
         const string needsRights =
-            "specify --user with an identity that has READ and ADMIN permissions, such as ZooKeeper's super user";
+            "specify --user with an identity that has READ and ADMIN permissions, such as ZooKeeper's super user"
+ + " (for a SASL user, add --sasl)";
         var path = _from.Path(relativePath);
         var error = Array.Find(replies, reply => reply.Error != ZnodeError.None).Error;
         if (error == ZnodeError.NoNode)
@@ -132,9 +158,9 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
                 throw new CtlException($"the ACL of {path} has masked password hashes; {needsRights}");
             }
 
-            if (scheme is not ("world" or "ip" or "digest" or "x509"))
+            if (scheme is not ("world" or "ip" or "digest" or "sasl" or "x509"))
             {
-                throw new CtlException($"the ACL of {path} uses {scheme}; change it to digest or x509 first");
+                throw new CtlException($"the ACL of {path} uses {scheme}; change it to digest, sasl or x509 first");
             }
         }
 
@@ -145,12 +171,8 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
             .Where(child => _from.Path(child) != "/zookeeper");
     }
 
-    private async Task WriteAsync()
+    private async Task WriteAsync(ZooKeeperClient client)
     {
-        using var client = new ZooKeeperClient(session, _to.Server);
-        await client.ConnectAsync(digest);
-        await CheckDestinationAsync(client);
-
         // An ACL may forbid creating children, so the final ACLs are set last. The temporary ACL is open only if the
         // source was read without credentials.
         ImmutableArray<AclEntry> temporaryAcl =
@@ -175,13 +197,7 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
                     : [];
             });
             await WriteBatchesAsync(client, "finished", (node, path) =>
-                [
-                    new(OpCode.Restore, path, request => request.Stat(node.Stat)),
-                    .. node.Acl.SequenceEqual(path == "/" ? ZnodeAcl.Open : temporaryAcl)
-                        ? []
-                        : new ZnodeRequest[] { new(OpCode.SetAcl, path, r => r.Acl(node.Acl).Int(0)) },
-                ]
-            );
+                Finish(node, path, currentAcl: path == "/" ? ZnodeAcl.Open : temporaryAcl));
         }
         catch (CtlException e)
         {
@@ -192,13 +208,68 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
         }
     }
 
+    /// <summary>Returns the requests that give a copied znode its metadata and its ACL.</summary>
+    private ZnodeRequest[] Finish(SourceZnode node, string path, ImmutableArray<AclEntry> currentAcl)
+    {
+        // The destination continues above the pzxid, so fencing tokens never decrease.
+        var stat = node.Stat with { Pzxid = _lastZxid };
+        if (node.Acl.SequenceEqual(currentAcl))
+        {
+            return [new(OpCode.Restore, path, request => request.Stat(stat))];
+        }
+
+        // Setting the ACL increments its version.
+        var aclVersion = stat.Aversion - 1;
+        return
+        [
+            new(OpCode.Restore, path, request => request.Stat(stat with { Aversion = aclVersion })),
+            new(OpCode.SetAcl, path, request => request.Acl(node.Acl).Int(aclVersion)),
+        ];
+    }
+
+    /// <summary>Sends the largest create as a read. The server checks the size and ignores the extra bytes.</summary>
+    private async Task CheckSizeAsync(ZooKeeperClient client)
+    {
+        var largest = _nodes.MaxBy(node => node.Stat.DataLength + node.RelativePath.Length)!;
+        var probe = new ZnodeRequest(OpCode.GetAcl, _to.Path(largest.RelativePath), request =>
+            request.Buffer(largest.Data).Acl(ZnodeAcl.Open).Int(0));
+        if ((await client.SendAsync(probe))[0].Error == ZnodeError.ConnectionLoss)
+        {
+            throw new CtlException(
+                $"{_from.Path(largest.RelativePath)} has {largest.Stat.DataLength} bytes, so nothing was copied; "
+                    + "raise --zookeeper-max-request-bytes (at most 16777216), or shrink the znode");
+        }
+    }
+
+    /// <summary>Tries each distinct ACL. The server validates an ACL before it looks for the znode.</summary>
+    private async Task CheckAclsAsync(ZooKeeperClient client)
+    {
+        var samples = _nodes.DistinctBy(node => string.Join(',', node.Acl)).ToArray();
+        var replies = await client.SendAsync(
+            samples.Select(node => new ZnodeRequest(OpCode.SetAcl, ProbePath, request => request.Acl(node.Acl).Int(0))));
+        var refused = Array.FindIndex(replies, reply => reply.Error == ZnodeError.InvalidAcl);
+        if (refused >= 0)
+        {
+            throw new CtlException(
+                $"{_to.Server.Authority} rejects the ACL of {_from.Path(samples[refused].RelativePath)}, so nothing "
+                    + "was copied; the scheme sasl needs --zookeeper-jaas-file, and an ACL may have at most 8 KB");
+        }
+    }
+
     private async Task CheckDestinationAsync(ZooKeeperClient client)
     {
-        if ((await client.SendAsync(new ZnodeRequest(OpCode.Restore, "")))[0].Error == ZnodeError.Unimplemented)
+        var probe = new ZnodeRequest(OpCode.Restore, ProbePath, request => request.Stat(default));
+        if ((await client.SendAsync(probe))[0].Error == ZnodeError.Unimplemented)
         {
             throw new CtlException(
                 $"{_to.Server.Authority} is not a PaxosStore server; FROM must be ZooKeeper and TO must be PaxosStore"
             );
+        }
+
+        var parent = _to.Root[..Math.Max(0, _to.Root.LastIndexOf('/'))];
+        if (parent.Length > 0 && (await client.SendAsync(Read(OpCode.Exists, parent)))[0].Error == ZnodeError.NoNode)
+        {
+            throw new CtlException($"can't write {_to.Root}: {Explain(ZnodeError.NoNode)}");
         }
 
         string[] roots =
@@ -228,8 +299,10 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
         Func<SourceZnode, string, ZnodeRequest[]> createRequests
     )
     {
+        using var progress = new Progress(session.Terminal);
         var done = 0;
-        foreach (var batch in _nodes.Chunk(BatchSize))
+        var maxBytes = Math.Max(1, _nodes.Max(node => node.Stat.DataLength));
+        foreach (var batch in _nodes.Chunk(Math.Clamp(BatchBytes / maxBytes, 1, BatchSize)))
         {
             var requests = batch.SelectMany(node => createRequests(node, _to.Path(node.RelativePath))).ToArray();
             foreach (var (request, reply) in requests.Zip(await client.SendAsync(requests)))

@@ -25,7 +25,7 @@ internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
     private Stream _stream = Stream.Null;
     private int _xid;
 
-    /// <param name="digest">The digest credentials as <c>user:password</c>, or null.</param>
+    /// <param name="digest">The credentials as <c>user:password</c>, or null.</param>
     internal Task ConnectAsync(string? digest) =>
         WithTimeoutAsync(async limit =>
         {
@@ -39,7 +39,11 @@ internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
 
             _output.Begin().Int(0).Long(0).Int(40_000).Long(0).Buffer(new byte[16]).End();
             await ExchangeAsync(limit);
-            if (digest is not null)
+            if (session.Has("sasl"))
+            {
+                await AuthenticateAsync(digest!.Split(':', 2), limit);
+            }
+            else if (digest is not null)
             {
                 _output.Begin().Int(-4).Int((int)OpCode.Auth).Int(0).Text("digest").Text(digest).End();
             }
@@ -58,17 +62,40 @@ internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
                 _output.End();
             }
 
-            return Array.ConvertAll(await ExchangeAsync(limit), frame =>
-            {
-                frame.Int();
-                return new ZnodeReply(frame.Long(), (ZnodeError)frame.Int(), frame);
-            });
+            return Array.ConvertAll(await ExchangeAsync(limit), ReadReply);
         });
 
     public void Dispose()
     {
         _stream.Dispose();
         _socket.Dispose();
+    }
+
+    private async Task AuthenticateAsync(string[] credentials, CancellationTokenSource limit)
+    {
+        var challenge = await ExchangeTokenAsync("");
+        var response = DigestMd5.CreateResponse(challenge, credentials[0], credentials[1]);
+        if (await ExchangeTokenAsync(response) != DigestMd5.Verify(challenge, response, credentials[1]))
+        {
+            throw CreateError();
+        }
+
+        async Task<string> ExchangeTokenAsync(string token)
+        {
+            _output.Begin().Int(++_xid).Int((int)OpCode.Sasl).Text(token).End();
+            var reply = ReadReply((await ExchangeAsync(limit))[0]);
+            return reply.Error == ZnodeError.None ? reply.Body.OptionalText() ?? "" : throw CreateError();
+        }
+
+        CtlException CreateError() =>
+            new($"SASL authentication at {server.Authority} failed; check --user against that server's JAAS file "
+                + "(in PaxosStore: --zookeeper-jaas-file)");
+    }
+
+    private static ZnodeReply ReadReply(JuteReader frame)
+    {
+        frame.Int();
+        return new ZnodeReply(frame.Long(), (ZnodeError)frame.Int(), frame);
     }
 
     /// <summary>

@@ -18,6 +18,9 @@ public static class FeatureLevel
     /// <summary>Adds Consul's ACL roles, identities and prepared queries. It shares the level above.</summary>
     public const int ConsulRolesAndQueries = 3;
 
+    /// <summary>Adds the ACL scheme <c>sasl</c>, and copies of znodes that keep their zxids.</summary>
+    public const int ZooKeeperMigration = 3;
+
     /// <summary>The highest level that this version understands.</summary>
     public const int Latest = NumberedWrites;
 }

@@ -72,7 +72,8 @@ internal sealed class MvccStore
     /// <summary>Returns the live version for an internal key, or null.</summary>
     public KeyVersion? Find(byte[] key) => KeyTree.Find(Root, key) is { IsTombstone: false } live ? live : null;
 
-    public void Begin() => _writing = Revision + 1;
+    /// <summary>Starts a request at the next revision, or at <paramref name="minRevision"/> if it is higher.</summary>
+    public void Begin(long minRevision = 0) => _writing = Math.Max(Revision + 1, minRevision);
 
     /// <summary>Ends a request. The revision grows by one if the request changed anything.</summary>
     public void Commit()

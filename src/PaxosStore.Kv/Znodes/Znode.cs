@@ -52,6 +52,9 @@ public enum ZnodeError
     /// <summary>The connection has no such watch.</summary>
     NoWatcher = -121,
 
+    /// <summary>The server requires SASL, and the connection has not authenticated with it.</summary>
+    SaslRequired = -124,
+
     /// <summary>The write would exceed a hard limit of a quota.</summary>
     QuotaExceeded = -125,
 }

@@ -29,7 +29,7 @@ public enum ZnodeRights
 
 /// <summary>An identity of a connection or in an ACL entry.</summary>
 /// <param name="Scheme">
-/// <c>world</c>, <c>ip</c>, <c>digest</c> or <c>x509</c>. Requests may also use <c>auth</c>, and connections may have
+/// <c>world</c>, <c>ip</c>, <c>digest</c>, <c>sasl</c> or <c>x509</c>. Requests may also use <c>auth</c>, and connections may have
 /// <c>super</c>.
 /// </param>
 /// <param name="Id">The identity within the scheme.</param>
@@ -40,6 +40,9 @@ public readonly record struct AclId(string Scheme, string Id)
 
     /// <summary>A connection with this identity passes every check.</summary>
     public static AclId Super { get; } = new("super", "");
+
+    /// <summary>Whether the scheme is <c>sasl</c>.</summary>
+    public bool IsSasl => Scheme == "sasl";
 
     /// <summary>Approximate size in bytes.</summary>
     public int Size => Scheme.Length + Id.Length + 8;
@@ -81,7 +84,7 @@ public static class ZnodeAcl
 
             foreach (var id in ids)
             {
-                if (id.Scheme == named.Scheme && (id.Scheme == "ip" ? IsInNetwork(id.Id, named.Id) : id.Id == named.Id))
+                if (id.Scheme == named.Scheme && Matches(id, named.Id))
                 {
                     return true;
                 }
@@ -95,14 +98,14 @@ public static class ZnodeAcl
     /// Removes duplicates and replaces <c>auth</c> entries with the caller's identities. Returns null if the ACL is
     /// invalid.
     /// </summary>
-    internal static ImmutableArray<AclEntry>? Resolve(ImmutableArray<AclEntry> acl, ImmutableArray<AclId> ids)
+    internal static ImmutableArray<AclEntry>? Resolve(ImmutableArray<AclEntry> acl, ImmutableArray<AclId> ids, bool allowsSasl)
     {
         if (IsOpen(acl))
         {
             return Open;
         }
 
-        var authenticated = ids.RemoveAll(id => id.Scheme is not ("digest" or "x509"));
+        var authenticated = ids.RemoveAll(id => id.Scheme is not ("digest" or "x509" or "sasl"));
         var resolved = new List<AclEntry>();
         var counted = 0;
         var bytes = 0;
@@ -112,7 +115,7 @@ public static class ZnodeAcl
             {
                 resolved.AddRange(authenticated.Select(id => entry with { Id = id }));
             }
-            else if (IsValid(entry.Id))
+            else if (IsValid(entry.Id) && (allowsSasl || !entry.Id.IsSasl))
             {
                 resolved.Add(entry);
             }
@@ -161,7 +164,18 @@ public static class ZnodeAcl
             "ip" => Network(id.Id) is not null,
             "digest" => id.Id.AsSpan().TrimEnd(':').Count(':') == 1,
             "x509" => id.Id.Contains('=', StringComparison.Ordinal),
+            "sasl" => id.Id.AsSpan().Count('@') <= 1,
             _ => id == AclId.Anyone,
+        };
+
+    private static bool Matches(AclId id, string named) =>
+        id.Scheme switch
+        {
+            "ip" => IsInNetwork(id.Id, named),
+
+            // As in ZooKeeper, the SASL user "super" matches every entry of its scheme.
+            "sasl" when id.Id == "super" => true,
+            _ => id.Id == named,
         };
 
     private static bool IsInNetwork(string address, string network) =>

@@ -32,7 +32,13 @@ internal sealed class ZnodeEdit(KvState state)
     public bool IsTooCostly => state.Budget.IsExhausted;
 
     /// <summary>The revision at which the changes will be written.</summary>
-    public long Zxid => _store.Revision + 1;
+    public long Zxid => Math.Max(_store.Revision + 1, MinZxid);
+
+    /// <summary>Gets or sets the lowest revision for the changes. The store skips the revisions before it.</summary>
+    public long MinZxid { get; set; }
+
+    /// <summary>Gets whether <c>sasl</c> is a valid scheme. Logs of lower levels must replay unchanged.</summary>
+    public bool AllowsSasl => state.Cluster.Settings.FeatureLevel >= FeatureLevel.ZooKeeperMigration;
 
     /// <summary>Gets the tree without the staged changes.</summary>
     private ZnodeTree Stored => new(_store.Reader, Zxid);
@@ -148,10 +154,10 @@ internal sealed class ZnodeEdit(KvState state)
         ZnodeQuota.Charge(this, path, -1, -node.Length);
     }
 
-    /// <summary>Writes all steps. The revision grows by one if there are any.</summary>
+    /// <summary>Writes all steps. The revision grows if there are any.</summary>
     public void Commit()
     {
-        _store.Begin();
+        _store.Begin(MinZxid);
         foreach (var step in _steps)
         {
             step();

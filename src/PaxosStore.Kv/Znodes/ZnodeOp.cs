@@ -16,6 +16,15 @@ public abstract record ZnodeOp(string Path)
 
     private protected const int RecordBytes = 128;
 
+    /// <summary>Returns whether the operation sets an ACL with a <c>sasl</c> entry.</summary>
+    public bool HasSaslAcl() =>
+        this switch
+        {
+            ZnodeCreate create => create.Acl.Any(static entry => entry.Id.IsSasl),
+            ZnodeSetAcl set => set.Acl.Any(static entry => entry.Id.IsSasl),
+            _ => false,
+        };
+
     internal static ZnodeOp Read(ref ByteReader reader) =>
         reader.Byte() switch
         {
@@ -31,6 +40,7 @@ public abstract record ZnodeOp(string Path)
             ZnodeSetAcl.Tag => new ZnodeSetAcl(reader.Text(), ZnodeAcl.Read(ref reader), reader.Int()),
             ZnodeCheck.Tag => new ZnodeCheck(reader.Text(), reader.Int()),
             ZnodeRestore.Tag => new ZnodeRestore(reader.Text(), ZnodeStat.Read(ref reader)),
+            ZnodeRestore.TagWithZxids => new ZnodeRestore(reader.Text(), ZnodeStat.Read(ref reader), KeepsZxids: true),
             _ => throw ByteReader.Malformed("operation is unknown"),
         };
 
@@ -102,7 +112,7 @@ public sealed record ZnodeCreate(
             return new(ZnodeError.BadArguments);
         }
 
-        if (ZnodeAcl.Resolve(Acl, command.Ids) is not { } acl)
+        if (ZnodeAcl.Resolve(Acl, command.Ids, edit.AllowsSasl) is not { } acl)
         {
             return new(ZnodeError.InvalidAcl);
         }
@@ -258,7 +268,7 @@ public sealed record ZnodeSetAcl(string Path, ImmutableArray<AclEntry> Acl, int 
             return new(ZnodeError.BadArguments);
         }
 
-        if (ZnodeAcl.Resolve(Acl, command.Ids) is not { } acl)
+        if (ZnodeAcl.Resolve(Acl, command.Ids, edit.AllowsSasl) is not { } acl)
         {
             return new(ZnodeError.InvalidAcl);
         }
@@ -316,13 +326,22 @@ public sealed record ZnodeCheck(string Path, int Version) : ZnodeOp(Path)
 /// Restores the timestamps, version and sequence counter of a copied znode. The sequence counter ensures that new
 /// sequential children sort after the copied ones. Counters never decrease.
 /// </summary>
-public sealed record ZnodeRestore(string Path, ZnodeStat Original) : ZnodeOp(Path)
+/// <param name="Path">The path of the copy.</param>
+/// <param name="Original">The metadata of the source.</param>
+/// <param name="KeepsZxids">
+/// Whether to also set the czxid, mzxid and ACL version. The store's revision then moves past the original's zxids.
+/// </param>
+public sealed record ZnodeRestore(string Path, ZnodeStat Original, bool KeepsZxids = false) : ZnodeOp(Path)
 {
+    /// <summary>The highest zxid to restore. Later revisions stay exact in clients that use doubles.</summary>
+    public const long MaxZxid = 1L << 52;
+
     internal const byte Tag = 6;
+    internal const byte TagWithZxids = 7;
 
     internal override long AddedBytes(ImmutableArray<AclId> ids) => RecordBytes + Path.Length;
 
-    internal override void Write(ByteWriter writer) => Original.Write(writer.Byte(Tag).Text(Path));
+    internal override void Write(ByteWriter writer) => Original.Write(writer.Byte(KeepsZxids ? TagWithZxids : Tag).Text(Path));
 
     internal override ZnodeOutcome Run(ZnodeEdit edit, ZnodeWriteCommand command)
     {
@@ -339,6 +358,18 @@ public sealed record ZnodeRestore(string Path, ZnodeStat Original) : ZnodeOp(Pat
         if (!node.Acl.Allows(command.Ids, ZnodeRights.Admin))
         {
             return new(ZnodeError.NoAuth);
+        }
+
+        if (KeepsZxids)
+        {
+            long[] zxids = [Original.Czxid, Original.Mzxid, Original.Pzxid];
+            if (zxids.Any(zxid => zxid is < 0 or > MaxZxid))
+            {
+                return new(ZnodeError.BadArguments);
+            }
+
+            edit.MinZxid = Math.Max(edit.MinZxid, zxids.Max() + 1);
+            node = node with { Czxid = Original.Czxid, Mzxid = Original.Mzxid, Aversion = Original.Aversion };
         }
 
         edit.Put(

@@ -57,6 +57,8 @@ internal sealed class ProposedBatch(long number, TimeSpan sentAt)
 
     public int Remaining { get; set; }
 
+    public int Bytes { get; set; }
+
     /// <summary>The highest retry count of the writes in this batch.</summary>
     public int Retries { get; set; }
 }
@@ -71,6 +73,7 @@ internal sealed class RequestTracker
     // While two messages to the leader are in flight, new requests share the next one.
     private const int BatchesInFlight = 2;
     private const int BatchBytes = 512 << 10;
+    private const int BytesPerRetryDelay = 2 << 20;
     private const int BarriersInFlight = 2;
     private const int MaxDoublings = 3;
 
@@ -368,6 +371,7 @@ internal sealed class RequestTracker
             write.Batch = batch;
             write.Attempts++;
             batch.Retries = Math.Max(batch.Retries, write.Retries);
+            batch.Bytes += write.Encoded.Length;
             commands.Add(write.Encoded);
         }
 
@@ -381,7 +385,8 @@ internal sealed class RequestTracker
     /// </summary>
     private bool IsRetryDue(ProposedBatch batch, TimeSpan now)
     {
-        var maxWait = _retryAfter * (1 << Math.Min(batch.Retries, MaxDoublings));
+        var sizeFactor = 1 + (batch.Bytes / BytesPerRetryDelay);
+        var maxWait = _retryAfter * sizeFactor * (1 << Math.Min(batch.Retries, MaxDoublings));
         var waited = now - batch.SentAt;
         return waited >= maxWait * 2 || (waited >= maxWait && now - _appliedAt >= maxWait);
     }

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Binary;
 using System.Net.Sockets;
 using Akka.Actor;
@@ -15,7 +16,14 @@ internal sealed class PeerConnection : AssociationHandle
     /// <summary>The maximum frame size in bytes.</summary>
     public const int MaxFrameBytes = 8 << 20;
 
+    /// <summary>The maximum message size in bytes: the largest client request, with room for its batch.</summary>
+    public const int MaxMessageBytes = 24 << 20;
+
     private const int LengthBytes = 4;
+
+    // These bits of a frame's length mark the pieces of a large message.
+    private const int PieceFlag = 1 << 30;
+    private const int LastPieceFlag = 1 << 29;
 
     // The maximum number of bytes queued for a slow peer. Akka.Remote buffers further messages briefly, then drops
     // them.
@@ -35,6 +43,8 @@ internal sealed class PeerConnection : AssociationHandle
     private readonly Stream _stream;
     private readonly Action<PeerConnection> _closed;
     private readonly Lock _gate = new();
+    private readonly BulkQueue _bulk = new();
+    private ArrayBufferWriter<byte>? _receivedPieces;
     private byte[] _waiting = [];
     private byte[] _written = [];
     private int _length;
@@ -70,20 +80,21 @@ internal sealed class PeerConnection : AssociationHandle
     {
         lock (_gate)
         {
-            var end = _length + LengthBytes + payload.Length;
-            if (!_open || end > MaxWaitingBytes)
+            var isBulk = payload.Length >= BulkQueue.MinMessageBytes;
+            if (!_open || (!isBulk && _length + LengthBytes + payload.Length > MaxWaitingBytes))
             {
                 return false;
             }
 
-            if (end > _waiting.Length)
+            if (isBulk)
             {
-                Array.Resize(ref _waiting, Math.Max(Math.Max(end, SmallBufferBytes), _waiting.Length * 2));
+                _bulk.Add(payload);
+            }
+            else
+            {
+                AppendFrame(payload.Span, flags: 0);
             }
 
-            BinaryPrimitives.WriteInt32LittleEndian(_waiting.AsSpan(_length), payload.Length);
-            payload.Span.CopyTo(_waiting.AsSpan(_length + LengthBytes));
-            _length = end;
             if (_writing)
             {
                 return true;
@@ -114,6 +125,19 @@ internal sealed class PeerConnection : AssociationHandle
 
         _stream.Dispose();
         _closed(this);
+    }
+
+    private void AppendFrame(ReadOnlySpan<byte> payload, int flags)
+    {
+        var end = _length + LengthBytes + payload.Length;
+        if (end > _waiting.Length)
+        {
+            Array.Resize(ref _waiting, Math.Max(Math.Max(end, SmallBufferBytes), _waiting.Length * 2));
+        }
+
+        BinaryPrimitives.WriteInt32LittleEndian(_waiting.AsSpan(_length), payload.Length | flags);
+        payload.CopyTo(_waiting.AsSpan(_length + LengthBytes));
+        _length = end;
     }
 
     private void WriteInline()
@@ -160,6 +184,12 @@ internal sealed class PeerConnection : AssociationHandle
     {
         lock (_gate)
         {
+            var piece = _bulk.Take(out var isLast);
+            if (!piece.IsEmpty)
+            {
+                AppendFrame(piece, isLast ? PieceFlag | LastPieceFlag : PieceFlag);
+            }
+
             var length = _length;
             if (_written.Length > LargeBufferBytes)
             {
@@ -206,7 +236,7 @@ internal sealed class PeerConnection : AssociationHandle
     /// <summary>
     /// Delivers the complete frames. Returns the number of bytes consumed and the size that the next frame needs.
     /// </summary>
-    private static int DeliverFrames(ReadOnlySpan<byte> bytes, IHandleEventListener listener, out int needed)
+    private int DeliverFrames(ReadOnlySpan<byte> bytes, IHandleEventListener listener, out int needed)
     {
         var at = 0;
         while (true)
@@ -217,7 +247,8 @@ internal sealed class PeerConnection : AssociationHandle
                 return at;
             }
 
-            var length = BinaryPrimitives.ReadInt32LittleEndian(bytes[at..]);
+            var header = BinaryPrimitives.ReadInt32LittleEndian(bytes[at..]);
+            var length = header & ~(PieceFlag | LastPieceFlag);
             if (length is < 0 or > MaxFrameBytes)
             {
                 throw new IOException($"The frame length {length} is invalid.");
@@ -229,8 +260,30 @@ internal sealed class PeerConnection : AssociationHandle
                 return at;
             }
 
-            listener.Notify(new InboundPayload(ByteString.CopyFrom(bytes.Slice(at + LengthBytes, length))));
+            Deliver(header, bytes.Slice(at + LengthBytes, length), listener);
             at += needed;
+        }
+    }
+
+    private void Deliver(int header, ReadOnlySpan<byte> frame, IHandleEventListener listener)
+    {
+        if ((header & PieceFlag) == 0)
+        {
+            listener.Notify(new InboundPayload(ByteString.CopyFrom(frame)));
+            return;
+        }
+
+        _receivedPieces ??= new();
+        if (_receivedPieces.WrittenCount + frame.Length > MaxMessageBytes)
+        {
+            throw new IOException("The message is too large.");
+        }
+
+        _receivedPieces.Write(frame);
+        if ((header & LastPieceFlag) != 0)
+        {
+            listener.Notify(new InboundPayload(UnsafeByteOperations.UnsafeWrap(_receivedPieces.WrittenMemory)));
+            _receivedPieces = null;
         }
     }
 

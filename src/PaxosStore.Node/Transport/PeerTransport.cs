@@ -25,6 +25,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
     private readonly CancellationTokenSource _closing = new();
     private readonly Lock _gate = new();
     private readonly HashSet<PeerConnection> _connections = [];
+    private readonly PendingHandshakes _handshakes = new();
     private Socket? _listener;
 
     public PeerTransport(ActorSystem system, Config config)
@@ -35,7 +36,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         _tls = setup.Tls;
         _log = setup.Log;
         SchemeIdentifier = _tls is null ? "tcp" : "ssl.tcp";
-        MaximumPayloadBytes = PeerConnection.MaxFrameBytes;
+        MaximumPayloadBytes = PeerConnection.MaxMessageBytes;
     }
 
     public override bool IsResponsibleFor(Address remote) => true;
@@ -136,6 +137,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
     private async Task HandleInboundAsync(Socket socket, IAssociationEventListener associations)
     {
         var caller = (IPEndPoint)socket.RemoteEndPoint!;
+        _handshakes.Add(socket);
         try
         {
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
@@ -164,10 +166,19 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         {
             socket.Dispose();
             var reason = e is OperationCanceledException ? "the handshake timed out" : e.GetBaseException().Message;
+            if (!_handshakes.Remove(socket))
+            {
+                reason = "too many handshakes are pending; restrict the peer port to members";
+            }
+
             if (!_closing.IsCancellationRequested && _logThrottle.ShouldLog(reason))
             {
                 _log.HandshakeFailed(caller.ToString(), reason);
             }
+        }
+        finally
+        {
+            _handshakes.Remove(socket);
         }
     }
 

@@ -117,10 +117,7 @@ internal static class ServerApp
         services.AddZooKeeperApi(api =>
         {
             api.ClientPort = first.Port;
-            api.TickTime = options.Get(ZooKeeperFlags.TickTime);
-            api.MaxRequestBytes = options.Get(ZooKeeperFlags.MaxRequestBytes);
-            api.EnforceQuota = options.Get(ZooKeeperFlags.EnforceQuota);
-            api.SuperDigest = options.Get(ZooKeeperFlags.SuperDigest);
+            options.ConfigureZooKeeper(api);
         });
     }
 

@@ -1,4 +1,5 @@
 using PaxosStore.Api.Common;
+using PaxosStore.Api.ZooKeeper;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node;
 
@@ -18,6 +19,9 @@ internal sealed record ServerOptions
 
     /// <summary>TLS on the client ports.</summary>
     internal required ClientTlsOptions ClientTls { get; init; }
+
+    /// <summary>Applies the options of the ZooKeeper API.</summary>
+    internal required Action<ZooKeeperOptions> ConfigureZooKeeper { get; init; }
 
     /// <summary>The warnings to log at startup.</summary>
     internal required IReadOnlyList<string> Notices { get; init; }
@@ -41,6 +45,7 @@ internal sealed record ServerOptions
             EtcdLauncher.Complete(values);
         }
 
+        ZooConfigFile.Complete(values, notices);
         var hasPeerUrl = values.Has(NodeOptions.AdvertisePeerUrls) || values.Has(NodeOptions.InitialCluster);
         var hasListenPeerUrl = values.Has(NodeOptions.ListenPeerUrls);
         var peerIsDetected = DerivedOptions.Complete(values, notices);
@@ -62,6 +67,7 @@ internal sealed record ServerOptions
             },
             Values = values,
             ClientTls = ClientTlsOptions.Read(values),
+            ConfigureZooKeeper = ZooKeeperFlags.Read(values),
             Notices = notices,
         };
         CrossChecks.Check(options, notices);

@@ -1,4 +1,6 @@
 using System.Buffers.Text;
+using PaxosStore.Api.ZooKeeper;
+using PaxosStore.Node;
 using static PaxosStore.Node.Options.OptionKind;
 
 namespace PaxosStore.Server.Options;
@@ -28,24 +30,35 @@ internal static class ZooKeeperFlags
         DerivedDefault = "none",
     };
 
+    internal static readonly ConfigOption<string> ConfigFile = Path(Group, "zookeeper-config", "FILE",
+        "Enable the ZooKeeper API with the client settings of this zoo.cfg. Other options take precedence.");
+
     internal static readonly ConfigOption<TimeSpan> TickTime = Duration(
         Group,
         "zookeeper-tick-time",
-        "ZooKeeper's tickTime. Session timeouts range from 2 to 20 ticks, and a session expires at most one "
-            + "tick after its timeout."
+        "ZooKeeper's tickTime. A session expires at most one tick after its timeout."
     ) with
     {
         Default = "2s",
     };
 
+    internal static readonly ConfigOption<TimeSpan> MinSessionTimeout = Duration(Group, "zookeeper-min-session-timeout",
+        "Minimum session timeout (minSessionTimeout). 0 means 2 ticks.", allowsZero: true) with { Default = "0s" };
+
+    internal static readonly ConfigOption<TimeSpan> MaxSessionTimeout = Duration(Group, "zookeeper-max-session-timeout",
+        "Maximum session timeout (maxSessionTimeout). 0 means 20 ticks.", allowsZero: true) with { Default = "0s" };
+
+    internal static readonly ConfigOption<int> MaxClientConnections = Number<int>(Group, "zookeeper-max-client-connections", "N",
+        "Maximum number of connections from one address to this node (maxClientCnxns). 0 means no limit.", min: 0) with { Default = "0" };
+
     internal static readonly ConfigOption<int> MaxRequestBytes = Number<int>(
         Group,
         "zookeeper-max-request-bytes",
         "BYTES",
-        "Maximum request size (ZooKeeper's jute.maxbuffer). If you raise it, also raise it in Java clients "
+        "Maximum request size (jute.maxbuffer), up to 16 MiB. If you raise it, also raise it in Java clients "
             + "so that they can read large znodes.",
         min: 1024,
-        max: 4 << 20
+        max: 16 << 20
     ) with
     {
         Default = "1048575",
@@ -69,6 +82,53 @@ internal static class ZooKeeperFlags
     {
         DerivedDefault = "none",
     };
+
+    internal static readonly ConfigOption<string> Jaas = Path(Group, "zookeeper-jaas-file", "FILE",
+        "Enable SASL DIGEST-MD5 for the users in the section Server of this JAAS file. Use the same users on "
+            + "every node.");
+
+    internal static readonly ConfigOption<bool> RequireSasl = Switch(Group, "zookeeper-require-sasl",
+        "Reject clients that do not authenticate with SASL (sessionRequireClientSASLAuth).");
+
+    internal static readonly ConfigOption<string> SuperUser = Text(Group, "zookeeper-super-user", "USER",
+        "SASL user who bypasses all ACLs (superUser).") with { DerivedDefault = "none" };
+
+    /// <summary>Validates the options against each other, and returns an action that applies them.</summary>
+    /// <exception cref="NodeStartupException">Two options conflict, or the JAAS file is invalid.</exception>
+    internal static Action<ZooKeeperOptions> Read(OptionValues values)
+    {
+        var minTimeout = GetTimeout(values, MinSessionTimeout, defaultTicks: 2);
+        var maxTimeout = GetTimeout(values, MaxSessionTimeout, defaultTicks: 20);
+        if (minTimeout > maxTimeout)
+        {
+            throw new NodeStartupException(
+                $"{MinSessionTimeout.Flag} ({minTimeout.TotalMilliseconds} ms) exceeds {MaxSessionTimeout.Flag} "
+                    + $"({maxTimeout.TotalMilliseconds} ms); change one of them");
+        }
+
+        var users = values.Get(Jaas) is { Length: > 0 } path ? JaasFile.ReadUsers(path) : [];
+        if (users.Count == 0 && values.Get(RequireSasl))
+        {
+            throw new NodeStartupException($"{values[RequireSasl.Name].Source} needs SASL users; set {Jaas.Flag}");
+        }
+
+        return api =>
+        {
+            api.TickTime = values.Get(TickTime);
+            api.MinSessionTimeout = minTimeout;
+            api.MaxSessionTimeout = maxTimeout;
+            api.MaxClientConnections = values.Get(MaxClientConnections);
+            api.MaxRequestBytes = values.Get(MaxRequestBytes);
+            api.EnforceQuota = values.Get(EnforceQuota);
+            api.SuperDigest = values.Get(SuperDigest);
+            api.SaslUsers = users;
+            api.RequireSasl = values.Get(RequireSasl);
+            api.SuperUser = values.Get(SuperUser);
+        };
+    }
+
+    private static TimeSpan GetTimeout(OptionValues values, ConfigOption<TimeSpan> option, int defaultTicks) =>
+        values.Get(option) > TimeSpan.Zero ? values.Get(option) : values.Get(TickTime) * defaultTicks;
 
     /// <summary>Parses the URLs, mapping tcp to http and tls to https as the server's other ports do.</summary>
     private static Uri[]? ReadUrls(string text)

@@ -79,6 +79,38 @@ public sealed class PeerConnectionTests : IDisposable
     }
 
     [Fact]
+    public async Task A_heartbeat_overtakes_a_large_message_whose_repeats_are_dropped()
+    {
+        var large = new byte[PeerConnection.MaxMessageBytes];
+        new Random(1).NextBytes(large);
+        var next = new byte[BulkQueue.MinMessageBytes];
+        foreach (var message in (byte[][])[large, large, next, [1]])
+        {
+            Assert.True(_sender.Write(ByteString.CopyFrom(message)));
+        }
+
+        var listener = new Listener(3);
+        _receiver.ReadHandlerSource.SetResult(listener);
+
+        var received = await listener.All.WaitAsync(Limit);
+        Assert.Equal([1, large.Length, next.Length], received.Select(message => message.Length));
+        Assert.True(large.AsSpan().SequenceEqual(received[1]));
+    }
+
+    [Fact]
+    public void A_handshake_beyond_the_limit_closes_the_oldest_pending_one()
+    {
+        var handshakes = new PendingHandshakes();
+        var connections = Enumerable.Range(0, PendingHandshakes.MaxCount + 2).Select(_ => new MemoryStream()).ToList();
+        handshakes.Add(connections[0]);
+        handshakes.Remove(connections[0]);
+
+        connections[1..].ForEach(handshakes.Add);
+
+        Assert.Same(connections[1], Assert.Single(connections, connection => !connection.CanRead));
+    }
+
+    [Fact]
     public async Task Closing_notifies_both_sides()
     {
         var listener = new Listener(1);

@@ -21,6 +21,7 @@ public enum ZkError
     AuthFailed = -115,
     NoWatcher = -121,
     ReconfigDisabled = -123,
+    SaslRequired = -124,
     QuotaExceeded = -125,
 }
 
@@ -76,6 +77,7 @@ public sealed record ZkReply(ZkOp Op, long Zxid, ZkError Error) : ZkMessage
         Op switch
         {
             ZkOp.Failed => this with { Number = body.Int() },
+            ZkOp.Sasl => this with { Data = body.Text() },
             _ when Error != ZkError.Ok => this,
             ZkOp.Create or ZkOp.Sync => this with { Path = body.Text() },
             ZkOp.Create2 or ZkOp.CreateContainer or ZkOp.CreateTtl => this with
@@ -94,7 +96,6 @@ public sealed record ZkReply(ZkOp Op, long Zxid, ZkError Error) : ZkMessage
             ZkOp.GetChildren2 => this with { Names = body.Names(), Stat = body.Stat() },
             ZkOp.GetAllChildrenNumber or ZkOp.AddWatch => this with { Number = body.Int() },
             ZkOp.WhoAmI => this with { Names = body.Vector(() => $"{body.Text()}:{body.Text()}") },
-            ZkOp.Sasl => this with { Data = body.Text() },
             ZkOp.Multi or ZkOp.MultiRead => this with { Results = [.. ReadResults(body)] },
             _ => this,
         };

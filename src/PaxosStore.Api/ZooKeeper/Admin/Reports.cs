@@ -52,7 +52,7 @@ internal sealed class Reports(
             {
                 ["client_port"] = options.ClientPort,
                 ["tick_time"] = options.TickMs,
-                ["max_client_cnxns"] = 0,
+                ["max_client_cnxns"] = options.MaxClientConnections,
                 ["min_session_timeout"] = options.MinTimeoutMs,
                 ["max_session_timeout"] = options.MaxTimeoutMs,
                 ["server_id"] = store.Status.MemberId,

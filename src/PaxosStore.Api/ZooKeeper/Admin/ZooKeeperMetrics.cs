@@ -10,7 +10,7 @@ namespace PaxosStore.Api.ZooKeeper;
 /// </summary>
 internal sealed class ZooKeeperMetrics
 {
-    private readonly OrderedDictionary<string, Func<double>> _metrics;
+    private readonly OrderedDictionary<string, Func<double?>> _metrics;
 
     public ZooKeeperMetrics(
         IKvStore store,
@@ -36,6 +36,10 @@ internal sealed class ZooKeeperMetrics
             ["ephemerals_count"] = () => CountEphemerals(store.View),
             ["approximate_data_size"] = () => store.View.DataBytes,
             ["quorum_size"] = () => store.Status.Members.Count(member => !member.IsNonVoting),
+            ["learners"] = () => CountFollowers(store.Status, _ => true),
+            ["followers"] = () => CountFollowers(store.Status, member => !member.IsNonVoting),
+            ["synced_followers"] = () => CountFollowers(store.Status, member => !member.IsNonVoting && !member.IsDiskFull),
+            ["synced_observers"] = () => CountFollowers(store.Status, member => member.IsNonVoting),
             ["uptime"] = () => (long)time.GetElapsedTime(started).TotalMilliseconds,
         };
         var meter = meters.CreateApiMeter();
@@ -48,8 +52,22 @@ internal sealed class ZooKeeperMetrics
     /// <summary>Counts the znodes. As in ZooKeeper, the root is counted twice.</summary>
     public static long CountZnodes(KvView view) => new ZnodeTree(view).CountDescendants("/") + 2;
 
-    public IEnumerable<(string Name, double Value)> Observe() =>
-        _metrics.Select(metric => (metric.Key, metric.Value()));
+    public IEnumerable<(string Name, double Value)> Observe()
+    {
+        foreach (var (name, observe) in _metrics)
+        {
+            if (observe() is { } value)
+            {
+                yield return (name, value);
+            }
+        }
+    }
+
+    /// <summary>Counts other members that are reachable. As in ZooKeeper, only an ensemble's leader does so.</summary>
+    private static int? CountFollowers(StoreStatus status, Func<MemberInfo, bool> filter) =>
+        status.LeaderId == status.MemberId && status.Members.Count > 1
+            ? status.Members.Count(member => member.Id != status.MemberId && !member.IsUnreachable && filter(member))
+            : null;
 
     private static int CountEphemerals(KvView view) =>
         ZnodeSession.All(view).Sum(id => ZnodeSession.Ephemerals(view, id).Count());

@@ -47,7 +47,7 @@ internal sealed class RequestFrames(int maxRequestBytes)
         if (length > maxRequestBytes && !setsWatches)
         {
             _toSkip = 4L + length;
-            return new Call(xid, new Request.Refused(ZnodeError.ConnectionLoss), HeaderBytes);
+            return new Call(xid, new Request.Refused(ZnodeError.ConnectionLoss, OversizedBytes: length), HeaderBytes);
         }
 
         if (header.Remaining < length - HeaderBytes)

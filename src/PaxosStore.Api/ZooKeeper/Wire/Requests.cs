@@ -76,7 +76,7 @@ internal abstract record Request
             or OpCode.SetData
             or OpCode.Check => new Write([ParseOp(type, body)], [type], IsMulti: false),
             OpCode.SetAcl => new Write([new ZnodeSetAcl(body.Text(), body.Acl(), body.Int())], [type], IsMulti: false),
-            OpCode.Restore => new Write([new ZnodeRestore(body.Text(), body.Stat())], [type], IsMulti: false),
+            OpCode.Restore => new Write([new ZnodeRestore(body.Text(), body.Stat(), KeepsZxids: true)], [type], IsMulti: false),
             OpCode.Multi => ParseMulti(body),
             OpCode.Exists or OpCode.GetData or OpCode.GetChildren or OpCode.GetChildren2 => new Read(
                 type,
@@ -110,7 +110,7 @@ internal abstract record Request
                 body.Texts()
             ),
             OpCode.Auth => ParseAuth(body),
-            OpCode.Sasl => new Sasl(),
+            OpCode.Sasl => new Sasl(body.OptionalText() ?? ""),
             OpCode.GetEphemerals => new GetEphemerals(
                 body.OptionalText() is { } prefix && prefix.Trim() is not ("" or "/") ? prefix : ""
             ),
@@ -230,7 +230,7 @@ internal abstract record Request
 
     internal sealed record Auth(string Scheme, string? Credential) : Request;
 
-    internal sealed record Sasl : Request;
+    internal sealed record Sasl(string Token) : Request;
 
     internal sealed record GetEphemerals(string Prefix) : Request;
 
@@ -239,5 +239,5 @@ internal abstract record Request
     internal sealed record CloseSession : Request;
 
     /// <summary>A rejected request, whose reply contains only an error code.</summary>
-    internal sealed record Refused(ZnodeError Error) : Request;
+    internal sealed record Refused(ZnodeError Error, int? OversizedBytes = null) : Request;
 }

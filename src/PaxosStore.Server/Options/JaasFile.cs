@@ -1,0 +1,59 @@
+using System.Text.RegularExpressions;
+using PaxosStore.Node;
+
+namespace PaxosStore.Server.Options;
+
+/// <summary>Reads the DIGEST-MD5 users from ZooKeeper's JAAS file.</summary>
+internal static partial class JaasFile
+{
+    private const string UserPrefix = "user_";
+
+    /// <summary>Returns the passwords in the section <c>Server</c>, by user name.</summary>
+    /// <exception cref="NodeStartupException">The file can't be read or has no usable users.</exception>
+    internal static Dictionary<string, string> ReadUsers(string path)
+    {
+        var tokens = TokenPattern()
+            .Matches(ConfigFiles.ReadText(path, ZooKeeperFlags.Jaas.Flag))
+            .Where(match => !match.Groups["comment"].Success)
+            .Select(match => match.Value)
+            .ToArray();
+        var users = new Dictionary<string, string>(StringComparer.Ordinal);
+        var section = "";
+        for (var i = 1; i < tokens.Length - 1; i++)
+        {
+            var name = Unquote(tokens[i - 1]);
+            if (tokens[i] == "{")
+            {
+                section = name;
+            }
+            else if (tokens[i] == "=" && section == "Server" && name.StartsWith(UserPrefix, StringComparison.Ordinal))
+            {
+                var value = tokens[i + 1];
+                if (value is ";" or "}" or "\"" or "'" || value.Contains("${", StringComparison.Ordinal))
+                {
+                    throw new NodeStartupException(
+                        $"{path}: {name} needs a password in quotation marks; Java properties are not substituted");
+                }
+
+                users[name[UserPrefix.Length..]] = Unquote(value);
+            }
+        }
+
+        if (users.Count == 0)
+        {
+            throw new NodeStartupException(
+                $"{path}: the section Server has no users; add user_NAME=\"PASSWORD\". Kerberos is not supported");
+        }
+
+        return users;
+    }
+
+    private static string Unquote(string token) =>
+        token is ['"' or '\'', .. var inner, _] ? EscapePattern().Replace(inner, "$1") : token;
+
+    [GeneratedRegex("""(?<comment>//.*|/\*[\s\S]*?\*/)|"(\\.|[^"\\\n])*"|'(\\.|[^'\\\n])*'|[^\s{}=;"'/]+|\S""")]
+    private static partial Regex TokenPattern();
+
+    [GeneratedRegex(@"\\(.)")]
+    private static partial Regex EscapePattern();
+}
