@@ -33,8 +33,8 @@ internal static partial class Log
     [LoggerMessage(6, LogLevel.Warning, "no leader")]
     public static partial void NoLeader(this ILogger log);
 
-    [LoggerMessage(7, LogLevel.Warning, "the actor system did not stop within {Seconds} s ({Status})")]
-    public static partial void StopTimedOut(this ILogger log, double seconds, string status);
+    [LoggerMessage(7, LogLevel.Warning, "the actor system did not stop within {Seconds} s")]
+    public static partial void StopTimedOut(this ILogger log, double seconds);
 
     [LoggerMessage(8, LogLevel.Information, "members {Configuration}")]
     public static partial void Configured(this ILogger log, string configuration);

@@ -146,14 +146,14 @@ public sealed record NodeSettings
     public static bool IsTls(Uri url)
     {
         ArgumentNullException.ThrowIfNull(url);
-        return url.Scheme == Uri.UriSchemeHttps;
+        return url.Scheme is "https" or "unixs";
     }
 
     /// <summary>Formats a URL in canonical form: scheme and authority.</summary>
     public static string FormatUrl(Uri url)
     {
         ArgumentNullException.ThrowIfNull(url);
-        return $"{url.Scheme}://{url.Authority}";
+        return OptionValue.IsUnix(url) ? url.OriginalString : $"{url.Scheme}://{url.Authority}";
     }
 
     /// <summary>
@@ -186,6 +186,7 @@ public sealed record NodeSettings
     public static NodeSettings From(OptionValues values)
     {
         ArgumentNullException.ThrowIfNull(values);
+        RequireFixedPorts(values);
         var name = values.Get(NodeOptions.Name);
         var advertisePeer = ReadSingleUrl(values, NodeOptions.AdvertisePeerUrls);
         var settings = new NodeSettings
@@ -372,5 +373,16 @@ public sealed record NodeSettings
     {
         var hash = SHA256.HashData(Encoding.UTF8.GetBytes($"{ClusterToken}\n{text}"));
         return (BinaryPrimitives.ReadUInt64BigEndian(hash) & long.MaxValue) | 1;
+    }
+
+    /// <summary>Rejects Unix sockets and port 0. The server resolves them earlier where it can.</summary>
+    private static void RequireFixedPorts(OptionValues values)
+    {
+        ConfigOption<Uri[]>[] options = [NodeOptions.ListenClientUrls, NodeOptions.ListenPeerUrls, NodeOptions.AdvertisePeerUrls];
+        var urls = options.SelectMany(values.Get).Concat(values.Get(NodeOptions.InitialCluster).Select(member => member.Url));
+        if (urls.FirstOrDefault(url => !OptionValue.HasFixedPort(url)) is { } invalid)
+        {
+            throw new NodeStartupException($"{FormatUrl(invalid)} is invalid here; use a TCP port other than 0");
+        }
     }
 }

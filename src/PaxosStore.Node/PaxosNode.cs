@@ -85,6 +85,9 @@ public sealed class PaxosNode : IAsyncDisposable
     public static PaxosNode Start(NodeSettings settings, ILogger log, IMeterFactory? meters = null) =>
         Start(settings, log, throttler: false, meters);
 
+    /// <summary>Returns whether a member has already started in a data directory.</summary>
+    public static bool HasMember(string dataDirectory) => File.Exists(Path.Combine(dataDirectory, DataDirectory.IdentityName));
+
     internal static PaxosNode Start(NodeSettings settings, ILogger log, bool throttler, IMeterFactory? meters = null)
     {
         ArgumentNullException.ThrowIfNull(settings);
@@ -185,10 +188,10 @@ public sealed class PaxosNode : IAsyncDisposable
     private async Task TerminateAsync()
     {
         _isTerminating = true;
-        var first = await Task.WhenAny(_system.Terminate(), Task.Delay(StopTimeout)).ConfigureAwait(false);
+        await Task.WhenAny(_system.Terminate(), Task.Delay(StopTimeout)).ConfigureAwait(false);
         if (!_system.WhenTerminated.IsCompleted)
         {
-            _log.StopTimedOut(StopTimeout.TotalSeconds, first.Status.ToString());
+            _log.StopTimedOut(StopTimeout.TotalSeconds);
         }
     }
 

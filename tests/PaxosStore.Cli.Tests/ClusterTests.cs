@@ -19,7 +19,7 @@ public sealed class ClusterTests : IAsyncLifetime
     public async Task Status_includes_unreachable_endpoints()
     {
         var lines = (await Run.Async(_api, "status")).AssertSuccess().Lines;
-        Assert.Equal($"127.0.0.1:{_api.Port} 22 3.5.21 leader 22 7 1 1 1 4096 4096 -1 -", lines[1]);
+        Assert.Equal($"127.0.0.1:{_api.Port} 22 3.5.33 leader 22 7 1 1 1 4096 4096 -1 -", lines[1]);
 
         var down = FreePorts.One();
         var run = await Run.Async("status", "--endpoints", $"127.0.0.1:{down},127.0.0.1:{_api.Port}");

@@ -96,7 +96,8 @@ public sealed class EtcdConfigFileTests
     }
 
     [Theory]
-    [InlineData("name: x\nsnapshot-cuont: 7\n", ", line 2: unknown key snapshot-cuont; did you mean snapshot-count?")]
+    [InlineData("? [a, b]\n: c\n", ", line 1: a key must be a name")]
+    [InlineData("name: &a [*a]\n", ": not valid YAML: ")]
     [InlineData(
         "name: x\nsnapshot-count: many\n",
         ", line 2: snapshot-count: 'many' is invalid; expected a whole number"
@@ -104,10 +105,6 @@ public sealed class EtcdConfigFileTests
     [InlineData("name: [x\n", ": not valid YAML: ")]
     [InlineData("- name\n", ", line 1: expected keys with values, as in 'name: n1'")]
     [InlineData("name: {a: b}\n", ", line 1: name must be one value or a list")]
-    [InlineData(
-        "client-transport-security:\n  cert-fil: x\n",
-        ", line 2: unknown key client-transport-security.cert-fil; did you mean cert-file?"
-    )]
     [InlineData("proxy: 'on'\n", ", line 1: proxy: the v2 proxy is not supported")]
     public void An_error_in_an_etcd_file_names_the_file_and_the_line(string text, string message)
     {
@@ -117,5 +114,35 @@ public sealed class EtcdConfigFileTests
 
         Assert.StartsWith(file.Path, error, StringComparison.Ordinal);
         Assert.Contains(message, error, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("snapshot-cuont: 7\n", "unknown key snapshot-cuont; did you mean snapshot-count?")]
+    [InlineData("client-transport-security:\n  cert-fil: x\n", "security.cert-fil; did you mean cert-file?")]
+    [InlineData("socket-options: {reuse-address: true, reuse-port: true}", "socket-options.reuse-port has no effect")]
+    public void A_key_without_effect_is_a_warning(string text, string warning)
+    {
+        using var file = new TemporaryFile(text, ".yml");
+
+        var notice = Assert.Single(TestOptions.From("--config-file", file.Path).Notices);
+
+        Assert.Contains(warning, notice, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("{\"name\":\"x\"}")]
+    [InlineData("{\n  \"name\": \"x\"\n}")]
+    [InlineData("name: x\npre-vote: yes\npeer-transport-security: null")]
+    [InlineData("pre-vote: true\n<<: [{name: x}, {name: y}]")]
+    [InlineData("name: x\n<<: {name: y}")]
+    [InlineData("name: x\nfeature-gates: InitialCorruptCheck=true,LeaseCheckpoint=true")]
+    public void Other_forms_that_etcd_reads_cause_no_warning(string text)
+    {
+        using var file = new TemporaryFile(text);
+
+        var options = TestOptions.From("--config-file", file.Path);
+
+        Assert.Equal("x", options.Node.Name);
+        Assert.Empty(options.Notices);
     }
 }

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd;
 
@@ -16,6 +17,7 @@ internal sealed class CallInterceptor(
     RecentStatus recent,
     GuardedStore guarded,
     IOptions<EtcdApiOptions> options,
+    RefusalLog refusals,
     ILogger<CallInterceptor> logger
 ) : CallFilter
 {
@@ -63,6 +65,12 @@ internal sealed class CallInterceptor(
 
     private RpcException Translate(Exception exception, ServerCallContext context)
     {
+        var lacksCredentials = exception is KvException { Code: KvErrorCode.UserEmpty or KvErrorCode.AuthFailed or KvErrorCode.AuthOldRevision };
+        if (lacksCredentials && context.Method.EndsWith("/LeaseKeepAlive", StringComparison.Ordinal))
+        {
+            refusals.KeepAliveRefused(context.Peer);
+        }
+
         if (EtcdErrors.Map(exception, context) is { } rpcError)
         {
             return EtcdErrors.IsLockOrElection(context.Method) ? EtcdErrors.ForLockOrElection(rpcError) : rpcError;

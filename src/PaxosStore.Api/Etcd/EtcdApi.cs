@@ -32,6 +32,10 @@ public static class EtcdApi
     // The default of Go's servers. Some clients send their whole list of endpoints, or long tokens.
     private const int MaxHeaderBytes = 1 << 20;
 
+    // Patroni prints this response in its log.
+    private const string NoV2Api =
+        "PaxosStore has no v2 API: use a v3 client (in Patroni, rename the section etcd to etcd3).";
+
     /// <summary>Registers the API's services.</summary>
     public static IServiceCollection AddEtcdApi(
         this IServiceCollection services,
@@ -172,6 +176,7 @@ public static class EtcdApi
         endpoints.Map("/health", http => EtcdHttp.HandleHealthAsync(http, store, options));
         endpoints.Map("/livez/{check?}", http => Probes.HandleLivezAsync(http, store, options));
         endpoints.Map("/readyz/{check?}", http => Probes.HandleReadyzAsync(http, store, options));
+        endpoints.Map("/v2/{**path}", http => PlainText.WriteAsync(http, StatusCodes.Status404NotFound, NoV2Api));
         endpoints.Map("/debug/vars", DebugVars.WriteAsync);
     }
 

@@ -21,7 +21,7 @@ public sealed class EtcdApiOptions
     /// The etcd version reported to clients. It must have the form major.minor.patch, because clients parse it to
     /// detect features.
     /// </summary>
-    public string ReportedVersion { get; set; } = "3.5.21";
+    public string ReportedVersion { get; set; } = "3.5.33";
 
     /// <summary>
     /// Time between progress notifications to an idle watcher that asked for them (etcd:

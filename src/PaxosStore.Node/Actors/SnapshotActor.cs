@@ -154,7 +154,12 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         m.Requester.Tell(new SnapshotTaken(m.Slot, m.Manifest?.Bytes ?? 0));
         if (m.Manifest is not { } manifest)
         {
-            _log.SnapshotFailed(m.Slot, m.Error);
+            // A stop cancels the snapshot, which says nothing about the disk.
+            if (!_stopping.IsCancellationRequested)
+            {
+                _log.SnapshotFailed(m.Slot, m.Error);
+            }
+
             DeleteInBackground(m.Slot);
             return;
         }

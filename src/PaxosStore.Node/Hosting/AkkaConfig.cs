@@ -123,6 +123,8 @@ internal static class AkkaConfig
                 }
               }
               remote {
+                # A stopping node has handed over, and Paxos tolerates lost messages.
+                flush-wait-on-shutdown = 100ms
                 retry-gate-closed-for = 500ms
                 # A quarantine protects system messages, which members never exchange. It ends at the next pruning.
                 prune-quarantine-marker-after = 1ms

@@ -79,7 +79,7 @@ public static class NodeOptions
         "URLS",
         "Comma-separated URLs to listen on for clients. Each serves gRPC, the JSON gateway, /health and "
             + "/metrics. https:// enables TLS. http://0.0.0.0:2379 listens on all interfaces; use it only on a "
-            + "trusted network.",
+            + "trusted network. unix://PATH and unixs://PATH are Unix sockets, and port 0 picks a free port.",
         listens: true
     );
 

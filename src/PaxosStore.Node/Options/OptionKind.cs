@@ -96,7 +96,7 @@ public static class OptionKind
         Uri ParseUrl(string part)
         {
             var url = Url(part, expected);
-            return !listens || HasAddress(url) ? url : throw Unusable(part, expected);
+            return !listens || OptionValue.IsUnix(url) || HasAddress(url) ? url : throw Unusable(part, expected);
         }
     }
 
@@ -131,5 +131,5 @@ public static class OptionKind
     private static Uri Url(string text, string expected) =>
         !text.Contains("://", StringComparison.Ordinal)
             ? throw new FormatException($"'{text}' lacks its scheme; expected http://{text} or https://{text}")
-            : OptionValue.ParseUrl(text.TrimEnd('/')) ?? throw Unusable(text, expected);
+            : OptionValue.ParseEtcdUrl(text.TrimEnd('/')) ?? throw Unusable(text, expected);
 }

@@ -57,6 +57,17 @@ public static partial class OptionValue
     public static Uri? ParseUrl(string text) =>
         UrlPattern().IsMatch(text) && Uri.TryCreate(text, UriKind.Absolute, out var url) && url.Port > 0 ? url : null;
 
+    /// <summary>Parses a URL as etcd does, which also allows port 0 and Unix sockets. Null if it is invalid.</summary>
+    public static Uri? ParseEtcdUrl(string text) =>
+        Uri.TryCreate(text, UriKind.Absolute, out var url)
+        && (UrlPattern().IsMatch(text) || (IsUnix(url) && text.Contains("://", StringComparison.Ordinal))) ? url : null;
+
+    /// <summary>Returns whether the URL names a Unix socket.</summary>
+    public static bool IsUnix(Uri url) => url.Scheme is "unix" or "unixs";
+
+    /// <summary>Returns whether the URL names a TCP port other than 0.</summary>
+    public static bool HasFixedPort(Uri url) => !IsUnix(url) && url.Port > 0;
+
     /// <summary>Returns whether the host is 0.0.0.0 or [::].</summary>
     public static bool IsWildcard(Uri url) =>
         IPAddress.TryParse(url.DnsSafeHost, out var address)

@@ -105,6 +105,10 @@ internal static class Lifecycle
         try
         {
             Ports.RequireFree(CrossChecks.AllListenUrls(options));
+            foreach (var url in options.SocketUrls)
+            {
+                Ports.RequireFreeSocket(url);
+            }
 
             // A self-signed certificate is stored in the data directory, so the node must validate that directory
             // first.
@@ -226,15 +230,15 @@ internal static class Lifecycle
             - new DateTimeOffset(Process.GetCurrentProcess().StartTime.ToUniversalTime());
         logger.Ready(
             name: node.Name,
-            client: Join(node.ListenClientUrls),
-            http: Join([.. node.ListenClientUrls, .. options.Get(OptionTable.ListenHttpUrls)]),
+            client: Join(options.EtcdUrls),
+            http: Join([.. options.EtcdUrls, .. options.Get(OptionTable.ListenHttpUrls)]),
             peer: Join([node.ListenPeerUrl]),
             dataDir: LineFormatter.Quote(node.DataDirectory),
             member: status.MemberId.ToString("x"),
             cluster: status.ClusterId.ToString("x"),
             startMs: (long)sinceStart.TotalMilliseconds
         );
-        logger.Hint($"etcdctl --endpoints={Reachable(node.ListenClientUrls[0])} put hello world");
+        logger.Hint($"etcdctl --endpoints={Reachable(options.EtcdUrls[0])} put hello world");
         if (options.ZooKeeperUrls is [var url, ..] && !NodeSettings.IsTls(url))
         {
             logger.Hint($"zkCli.sh -server {Reachable(url)} create /hello world");
@@ -243,6 +247,11 @@ internal static class Lifecycle
 
     private static string Reachable(Uri url)
     {
+        if (OptionValue.IsUnix(url))
+        {
+            return url.OriginalString;
+        }
+
         var authority = OptionValue.IsWildcard(url) ? $"127.0.0.1:{url.Port}" : url.Authority;
         return NodeSettings.IsTls(url) ? $"https://{authority} --cacert=FILE" : authority;
     }

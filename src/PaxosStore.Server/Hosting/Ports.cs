@@ -11,6 +11,36 @@ internal static class Ports
     internal static IPAddress Address(Uri url) =>
         url.DnsSafeHost == "localhost" ? IPAddress.Loopback : IPAddress.Parse(url.DnsSafeHost);
 
+    /// <summary>Returns the TCP port or Unix socket to bind.</summary>
+    internal static EndPoint GetEndPoint(Uri url) =>
+        OptionValue.IsUnix(url) ? new UnixDomainSocketEndPoint(GetSocketPath(url)) : new IPEndPoint(Address(url), url.Port);
+
+    /// <summary>Replaces port 0 with a port that the operating system chooses.</summary>
+    /// <exception cref="NodeStartupException">The address can't be bound.</exception>
+    internal static Uri WithFreePort(string flag, Uri url) => new UriBuilder(url) { Port = TestBind(flag, url) }.Uri;
+
+    /// <summary>Test-binds a Unix socket, and deletes the file that a killed process has left.</summary>
+    /// <exception cref="NodeStartupException">The socket can't be bound.</exception>
+    internal static void RequireFreeSocket(Uri url)
+    {
+        try
+        {
+            var endpoint = GetEndPoint(url);
+            if (new FileInfo(GetSocketPath(url)) is { Exists: true, Length: 0 } file && IsAbandoned(endpoint))
+            {
+                file.Delete();
+            }
+
+            using var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
+            socket.Bind(endpoint);
+        }
+        catch (Exception e) when (e is SocketException or ArgumentException or UnauthorizedAccessException)
+        {
+            throw new NodeStartupException(
+                $"can't listen on {url.OriginalString} ({e.Message}): choose an unused path in a writable directory");
+        }
+    }
+
     /// <summary>Whether a listener on the first address also gets connections to the second.</summary>
     internal static bool Covers(Uri first, Uri second)
     {
@@ -32,22 +62,7 @@ internal static class Ports
     {
         foreach (var (flag, url) in listenUrls)
         {
-            var endpoint = new IPEndPoint(Address(url), url.Port);
-            try
-            {
-                using var socket = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-                if (endpoint.Address.Equals(IPAddress.IPv6Any))
-                {
-                    socket.DualMode = true;
-                }
-
-                socket.Bind(endpoint);
-                socket.Listen();
-            }
-            catch (SocketException e)
-            {
-                throw new NodeStartupException(Explain(flag, url, e.SocketErrorCode, e.Message));
-            }
+            TestBind(flag, url);
         }
     }
 
@@ -64,4 +79,43 @@ internal static class Ports
                 $"port {url.Port} may only be used by privileged programs: choose one above 1023 with {flag}",
             _ => $"can't listen on {url.Authority} ({message}): choose another address with {flag}",
         };
+
+    // As in etcd, unix://localhost:2379 names a file in the working directory.
+    private static string GetSocketPath(Uri url) => url.OriginalString.Split("://", 2)[1];
+
+    private static bool IsAbandoned(EndPoint endpoint)
+    {
+        using var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
+        try
+        {
+            socket.Connect(endpoint);
+            return false;
+        }
+        catch (SocketException e) when (e.SocketErrorCode == SocketError.ConnectionRefused)
+        {
+            return true;
+        }
+    }
+
+    /// <summary>Binds and releases an address, and returns the port that it got.</summary>
+    private static int TestBind(string flag, Uri url)
+    {
+        var endpoint = new IPEndPoint(Address(url), url.Port);
+        try
+        {
+            using var socket = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+            if (endpoint.Address.Equals(IPAddress.IPv6Any))
+            {
+                socket.DualMode = true;
+            }
+
+            socket.Bind(endpoint);
+            socket.Listen();
+            return ((IPEndPoint)socket.LocalEndPoint!).Port;
+        }
+        catch (SocketException e)
+        {
+            throw new NodeStartupException(Explain(flag, url, e.SocketErrorCode, e.Message));
+        }
+    }
 }

@@ -55,6 +55,7 @@ internal static class ServerApp
         });
         builder.Services.AddEtcdApi(api =>
         {
+            api.ReportedVersion = options.Get(OptionTable.ReportedVersion);
             api.MaxTxnOps = options.Get(OptionTable.MaxTxnOps);
             api.MaxRequestBytes = options.Get(OptionTable.MaxRequestBytes);
             api.WatchProgressInterval = options.Get(OptionTable.WatchProgressInterval);
@@ -128,9 +129,9 @@ internal static class ServerApp
         SetHttp2Limits(kestrel.Limits.Http2, options);
         var tls = kestrel.ApplicationServices.GetRequiredService<ClientCertificates>();
 
-        foreach (var url in Cleartext(options.Node.ListenClientUrls))
+        foreach (var url in Cleartext(options.EtcdUrls))
         {
-            kestrel.ListenShared(Ports.Address(url), url.Port);
+            kestrel.ListenShared(Ports.GetEndPoint(url));
         }
 
         foreach (var url in Cleartext(CrossChecks.GetHttp1Urls(options)))
@@ -140,7 +141,7 @@ internal static class ServerApp
 
         foreach (var url in CrossChecks.GetTlsUrls(options).Except(options.ZooKeeperUrls))
         {
-            kestrel.Listen(Ports.Address(url), url.Port, tls.Use);
+            kestrel.Listen(Ports.GetEndPoint(url), tls.Use);
         }
 
         foreach (var url in options.ZooKeeperUrls)

@@ -23,6 +23,12 @@ internal static class DerivedOptions
         var detected = new List<DetectedAddress>();
         var peer = PeerAddresses.Complete(values, notices, detected);
         var peerIsDetected = detected.Count > 0;
+        if (values.Has(NodeOptions.DataDir) && PaxosNode.HasMember(values.Get(NodeOptions.DataDir)))
+        {
+            // An existing member keeps its stored address, so the detected one needs no warning.
+            detected.Clear();
+        }
+
         CompleteClients(values, peerIsDetected ? null : peer, notices, detected);
         if (detected.Count > 0)
         {
@@ -42,7 +48,7 @@ internal static class DerivedOptions
     /// <param name="explicitUrl">A URL of this node from another option, used as a fallback.</param>
     internal static Uri Reachable(Uri url, IReadOnlyList<Uri> listenUrls, Uri? explicitUrl = null)
     {
-        if (!OptionValue.IsWildcard(url))
+        if (OptionValue.IsUnix(url) || !OptionValue.IsWildcard(url))
         {
             return url;
         }

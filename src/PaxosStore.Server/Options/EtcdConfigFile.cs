@@ -7,13 +7,15 @@ using YamlDotNet.RepresentationModel;
 namespace PaxosStore.Server.Options;
 
 /// <summary>
-/// Reads etcd's own configuration file: YAML with the names of the flags, durations in nanoseconds, and two sections
-/// for certificates.
+/// Reads etcd's own configuration file: YAML with the names of the flags, durations in nanoseconds, and a few
+/// sections.
 /// </summary>
 internal static partial class EtcdConfigFile
 {
     private const string ClientSection = "client-transport-security";
     private const string PeerSection = "peer-transport-security";
+    private const string SocketSection = "socket-options";
+    private const string DiscoverySection = "discovery-config";
     private const double NanosecondsPerMillisecond = 1e6;
 
     // These options are in milliseconds, both in the file and on the command line.
@@ -32,28 +34,28 @@ internal static partial class EtcdConfigFile
         }
 
         var lines = text.ReplaceLineEndings("\n").Split('\n').Select(line => line.Trim());
-        var first = lines.FirstOrDefault(line => line.Length > 0 && line[0] != '#' && line != "---");
+        var first = lines.FirstOrDefault(line => line.Length > 0 && line[0] != '#' && line is not ("---" or "{"));
         return first is not null
             && KeyPattern().Match(first) is { Success: true } match
             && match.Groups[1].Value is not (NodeDefaults.Root or "akka");
     }
 
-    /// <summary>Returns the validated options in the file.</summary>
-    /// <exception cref="NodeStartupException">The text is not YAML, a key is unknown or a value is invalid.</exception>
-    internal static OptionValues ReadValues(string text, string path)
+    /// <summary>Returns the validated options in the file. As in etcd, an unknown key is no error.</summary>
+    /// <exception cref="NodeStartupException">The text is not YAML or a value is invalid.</exception>
+    internal static OptionValues ReadValues(string text, string path, List<string> notices)
     {
         var values = new OptionValues();
         foreach (var (key, node) in TopLevelEntries(text, path))
         {
-            if (key is not (ClientSection or PeerSection))
+            if (key is not (ClientSection or PeerSection or SocketSection or DiscoverySection))
             {
-                Add(values, key, node, path, key);
+                Add(values, key, node, path, key, notices);
             }
             else
             {
                 foreach (var (inner, value) in Entries(node, path))
                 {
-                    Add(values, GetSectionKey(key, inner), value, path, $"{key}.{inner}");
+                    Add(values, GetSectionKey(key, inner), value, path, $"{key}.{inner}", notices);
                 }
             }
         }
@@ -67,6 +69,9 @@ internal static partial class EtcdConfigFile
         try
         {
             stream.Load(new StringReader(text));
+
+            // Visiting all nodes throws if an alias contains itself.
+            _ = stream.Documents.Sum(document => document.AllNodes.Count());
         }
         catch (YamlException e)
         {
@@ -83,22 +88,53 @@ internal static partial class EtcdConfigFile
         {
             YamlMappingNode mapping =>
             [
-                .. mapping.Children.Select(pair => (((YamlScalarNode)pair.Key).Value ?? "", pair.Value)),
+                // A mapping's own keys come last, so that they override merged ones.
+.. mapping.Children.OrderBy(pair => !IsMerge(pair.Key)).SelectMany(pair => Expand(pair.Key, pair.Value, path)),
             ],
-            YamlScalarNode { Value: null or "" } => [],
+            YamlScalarNode { Value: null or "" or "null" or "~" } => [],
             _ => throw new NodeStartupException(
                 $"{path}, line {node.Start.Line}: expected keys with values, as in 'name: n1'"
             ),
         };
 
-    private static void Add(OptionValues values, string key, YamlNode node, string path, string displayKey)
+    private static bool IsMerge(YamlNode key) => key is YamlScalarNode { Value: "<<" };
+
+    private static IEnumerable<(string Key, YamlNode Value)> Expand(YamlNode key, YamlNode value, string path)
+    {
+        if (key is not YamlScalarNode name)
+        {
+            throw new NodeStartupException($"{path}, line {key.Start.Line}: a key must be a name, as in 'name: n1'");
+        }
+
+        if (!IsMerge(key))
+        {
+            return [(name.Value ?? "", value)];
+        }
+
+        return value is YamlSequenceNode sources ? sources.Reverse().SelectMany(source => Entries(source, path)) : Entries(value, path);
+    }
+
+    private static string FromYamlBoolean(string text) =>
+        text.ToUpperInvariant() switch
+        {
+            "Y" or "YES" or "ON" => "true",
+            "N" or "NO" or "OFF" => "false",
+            _ => text,
+        };
+
+    private static void Add(OptionValues values, string key, YamlNode node, string path, string displayKey, List<string> notices)
     {
         var location = $"{path}, line {node.Start.Line}";
-        var option = OptionTable.GetByFileKey(key, location, displayKey);
+        if (OptionTable.Find(key) is not { } option || option == OptionTable.ConfigFile)
+        {
+            notices.Add($"{location}: ignored the unknown key {displayKey}{OptionTable.Suggestion(key)}");
+            return;
+        }
+
         var text = Text(node, $"{location}: {displayKey}");
         if (text.Length > 0)
         {
-            values.Read(option, WithDurationUnit(option, text), $"{location}: {displayKey}");
+            values.Read(option, option.IsSwitch ? FromYamlBoolean(text) : WithDurationUnit(option, text), $"{location}: {displayKey}");
         }
     }
 
@@ -110,6 +146,7 @@ internal static partial class EtcdConfigFile
             (PeerSection, "allowed-cn" or "allowed-cns") => "peer-cert-allowed-cn",
             (PeerSection, "allowed-hostname" or "allowed-hostnames") => "peer-cert-allowed-hostname",
             (PeerSection, _) => "peer-" + key,
+            (SocketSection, _) => "socket-" + key,
             _ => key,
         };
 
@@ -129,6 +166,6 @@ internal static partial class EtcdConfigFile
             ? string.Create(CultureInfo.InvariantCulture, $"{nanoseconds / NanosecondsPerMillisecond:0.######}ms")
             : text;
 
-    [GeneratedRegex(@"^([a-z][a-z0-9-]*):(\s|$)")]
+    [GeneratedRegex("""^\{?\s*["']?([a-z][a-zA-Z0-9-]*)(?:["']\s*:|\s*:(?:\s|$))""")]
     private static partial Regex KeyPattern();
 }

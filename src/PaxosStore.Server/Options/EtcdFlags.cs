@@ -16,6 +16,9 @@ internal sealed record EtcdFlag(string Name, string Reason, IReadOnlyList<string
 
     /// <summary>An option that replaces the flag. If it is given, the node may ignore the flag.</summary>
     public ConfigOption? Replacement { get; init; }
+
+    /// <summary>Returns whether a value, or each item of a list, matches the node's behavior.</summary>
+    public bool IsSilent(string value) => SilentValues.Contains(value) || value.Split(',').All(SilentValues.Contains);
 }
 
 /// <summary>
@@ -70,7 +73,7 @@ internal static class EtcdFlags
         Value("downgrade-check-time", "feature levels govern upgrades", "5s"),
         Switch("next-cluster-version-compatible", "feature levels govern upgrades"),
         Value("eager-slots", "writes are batched as soon as one slot is in flight", "1"),
-        Value("feature-gates", "PaxosStore has no feature gates"),
+        Value("feature-gates", "PaxosStore has no feature gates", "InitialCorruptCheck=true", "CompactHashCheck=true", "LeaseCheckpoint=true", "LeaseCheckpointPersist=true"),
         Switch("set-member-localaddr", "the operating system chooses the source address"),
         Switch(
             "peer-skip-client-san-verification",
@@ -147,7 +150,7 @@ internal static class EtcdFlags
     {
         foreach (var flag in All.OrderBy(flag => flag.Name, StringComparer.Ordinal))
         {
-            if (!values.TryGetValue(flag.Name, out var given) || flag.SilentValues.Contains(given.Value))
+            if (!values.TryGetValue(flag.Name, out var given) || flag.IsSilent((string)given.Value))
             {
                 continue;
             }

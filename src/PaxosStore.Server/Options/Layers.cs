@@ -35,7 +35,7 @@ internal sealed record Layers(OptionValues Values, Config File)
                     );
                 }
 
-                return new Layers(EtcdConfigFile.ReadValues(text, path), file);
+                return new Layers(EtcdConfigFile.ReadValues(text, path, notices), file);
             }
 
             file = ConfigFiles.Parse(text, path);

@@ -23,8 +23,14 @@ internal sealed record ServerOptions
     /// <summary>Applies the options of the ZooKeeper API.</summary>
     internal required Action<ZooKeeperOptions> ConfigureZooKeeper { get; init; }
 
+    /// <summary>The Unix sockets that serve the etcd API.</summary>
+    internal required IReadOnlyList<Uri> SocketUrls { get; init; }
+
     /// <summary>The warnings to log at startup.</summary>
     internal required IReadOnlyList<string> Notices { get; init; }
+
+    /// <summary>The listen URLs of the etcd API.</summary>
+    internal IReadOnlyList<Uri> EtcdUrls => [.. Node.ListenClientUrls, .. SocketUrls];
 
     /// <summary>The listen URLs of the Consul HTTP API. Empty if the API is disabled.</summary>
     internal IReadOnlyList<Uri> ConsulUrls => ApiUrls(OptionTable.ConsulListenUrls, OptionTable.Consul, ConsulPort);
@@ -46,6 +52,7 @@ internal sealed record ServerOptions
         }
 
         ZooConfigFile.Complete(values, notices);
+        var socketUrls = LocalUrls.Complete(values, notices);
         var hasPeerUrl = values.Has(NodeOptions.AdvertisePeerUrls) || values.Has(NodeOptions.InitialCluster);
         var hasListenPeerUrl = values.Has(NodeOptions.ListenPeerUrls);
         var peerIsDetected = DerivedOptions.Complete(values, notices);
@@ -68,6 +75,7 @@ internal sealed record ServerOptions
             Values = values,
             ClientTls = ClientTlsOptions.Read(values),
             ConfigureZooKeeper = ZooKeeperFlags.Read(values),
+            SocketUrls = socketUrls,
             Notices = notices,
         };
         CrossChecks.Check(options, notices);

@@ -171,7 +171,7 @@ public sealed class FailureContractTests : IAsyncLifetime
     {
         using var http = new HttpClient { BaseAddress = new Uri(_api.Endpoint) };
         Assert.Equal("""{"health":"true","reason":""}""", await http.GetStringAsync("/health"));
-        Assert.Equal("""{"etcdserver":"3.5.21","etcdcluster":"3.5.0"}""", await http.GetStringAsync("/version"));
+        Assert.Equal("""{"etcdserver":"3.5.33","etcdcluster":"3.5.0"}""", await http.GetStringAsync("/version"));
 
         _api.Store.Fault = new KvException(KvErrorCode.Timeout);
         var reply = await http.GetAsync("/health");

@@ -30,7 +30,7 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
         _api.Store.StorageBytesInUse = 50_000;
         var status = await Maintenance.StatusAsync(new StatusRequest());
         Assert.Equal(
-            ("3.5.21", 50_000L, 50_000L, 0x22ul, 7ul),
+            ("3.5.33", 50_000L, 50_000L, 0x22ul, 7ul),
             (status.Version, status.DbSize, status.DbSizeInUse, status.Leader, status.RaftTerm)
         );
         Assert.Equal((1L << 20, "", false), (status.DbSizeQuota, status.StorageVersion, status.IsLearner));

@@ -101,7 +101,7 @@ public sealed class QuotaAndLearnerTests
     }
 
     [Theory]
-    [InlineData("3.5.21", StatusCode.Unavailable)]
+    [InlineData("3.5.33", StatusCode.Unavailable)]
     [InlineData("3.6.1", StatusCode.FailedPrecondition)]
     public async Task A_learner_serves_only_status_serializable_reads_and_snapshots(string version, StatusCode code)
     {

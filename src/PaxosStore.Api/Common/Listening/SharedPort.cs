@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Net;
+using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
@@ -25,26 +26,30 @@ public static class SharedPort
     }
 
     /// <summary>Serves both protocols on a port.</summary>
-    public static void ListenShared(this KestrelServerOptions kestrel, IPAddress address, int port)
+    public static void ListenShared(this KestrelServerOptions kestrel, IPAddress address, int port) =>
+        kestrel.ListenShared(new IPEndPoint(address, port));
+
+    /// <summary>Serves both protocols on a port or a Unix socket.</summary>
+    public static void ListenShared(this KestrelServerOptions kestrel, EndPoint port)
     {
         ArgumentNullException.ThrowIfNull(kestrel);
-        kestrel.Listen(new SharedEndPoint(address, port, HttpProtocols.Http2), listen =>
+        kestrel.Listen(new SharedEndPoint(port, HttpProtocols.Http2), listen =>
             listen.Protocols = HttpProtocols.Http2
         );
-        kestrel.Listen(new SharedEndPoint(address, port, HttpProtocols.Http1), listen =>
+        kestrel.Listen(new SharedEndPoint(port, HttpProtocols.Http1), listen =>
             listen.Protocols = HttpProtocols.Http1
         );
     }
 }
 
 /// <summary>The endpoint of one protocol on a shared port.</summary>
-internal sealed class SharedEndPoint(IPAddress address, int port, HttpProtocols protocol) : EndPoint
+internal sealed class SharedEndPoint(EndPoint port, HttpProtocols protocol) : EndPoint
 {
-    internal IPEndPoint Port { get; } = new(address, port);
+    internal EndPoint Port { get; } = port;
 
     internal HttpProtocols Protocol { get; } = protocol;
 
-    public override string ToString() => Port.ToString();
+    public override string? ToString() => Port.ToString();
 }
 
 /// <summary>
@@ -59,10 +64,10 @@ internal sealed class SharedPortTransport(
 ) : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
     private readonly SocketTransportFactory _sockets = new(options, loggers);
-    private readonly ConcurrentDictionary<IPEndPoint, ProtocolRouter> _routers = new();
+    private readonly ConcurrentDictionary<EndPoint, ProtocolRouter> _routers = new();
 
     /// <inheritdoc/>
-    public bool CanBind(EndPoint endpoint) => endpoint is SharedEndPoint or IPEndPoint;
+    public bool CanBind(EndPoint endpoint) => endpoint is SharedEndPoint or IPEndPoint or UnixDomainSocketEndPoint;
 
     /// <inheritdoc/>
     public async ValueTask<IConnectionListener> BindAsync(

@@ -96,6 +96,9 @@ internal sealed class GatewayExchange(
 
         http.Response.StatusCode = httpCode;
         http.Response.ContentType = "application/json";
+
+        // Without this header, nginx holds back the events of a watch.
+        http.Response.Headers["X-Accel-Buffering"] = "no";
     }
 
     /// <summary>Gets whether the response stream has started.</summary>
@@ -115,6 +118,7 @@ internal sealed class GatewayExchange(
     {
         Begin(GatewayErrors.ToHttpCode(status.StatusCode));
         GatewayErrors.WriteStream(output, status);
+        output.Write("\n"u8);
         await FlushAsync(Call.CancellationToken);
     }
 

@@ -85,7 +85,7 @@ public sealed class JsonGatewayTests : IAsyncLifetime
         );
         Assert.Equal(503, refused.Status);
         Assert.Equal(
-            """{"error":{"grpc_code":14,"http_code":503,"message":"etcdserver: no leader","http_status":"Service Unavailable"}}""",
+            """{"error":{"grpc_code":14,"http_code":503,"message":"etcdserver: no leader","http_status":"Service Unavailable"}}""" + "\n",
             refused.Body
         );
 
@@ -101,7 +101,7 @@ public sealed class JsonGatewayTests : IAsyncLifetime
         Assert.Equal(200, lost.Status);
         Assert.EndsWith(
             "\"created\":true}}\n"
-                + """{"error":{"grpc_code":14,"http_code":503,"message":"etcdserver: no leader","http_status":"Service Unavailable"}}""",
+                + """{"error":{"grpc_code":14,"http_code":503,"message":"etcdserver: no leader","http_status":"Service Unavailable"}}""" + "\n",
             lost.Body,
             StringComparison.Ordinal
         );
