@@ -378,8 +378,15 @@ public sealed record NodeSettings
     /// <summary>Rejects Unix sockets and port 0. The server resolves them earlier where it can.</summary>
     private static void RequireFixedPorts(OptionValues values)
     {
-        ConfigOption<Uri[]>[] options = [NodeOptions.ListenClientUrls, NodeOptions.ListenPeerUrls, NodeOptions.AdvertisePeerUrls];
-        var urls = options.SelectMany(values.Get).Concat(values.Get(NodeOptions.InitialCluster).Select(member => member.Url));
+        ConfigOption<Uri[]>[] options =
+        [
+            NodeOptions.ListenClientUrls,
+            NodeOptions.ListenPeerUrls,
+            NodeOptions.AdvertisePeerUrls,
+        ];
+        var urls = options
+            .SelectMany(values.Get)
+            .Concat(values.Get(NodeOptions.InitialCluster).Select(member => member.Url));
         if (urls.FirstOrDefault(url => !OptionValue.HasFixedPort(url)) is { } invalid)
         {
             throw new NodeStartupException($"{FormatUrl(invalid)} is invalid here; use a TCP port other than 0");

@@ -86,7 +86,8 @@ public sealed class PaxosNode : IAsyncDisposable
         Start(settings, log, throttler: false, meters);
 
     /// <summary>Returns whether a member has already started in a data directory.</summary>
-    public static bool HasMember(string dataDirectory) => File.Exists(Path.Combine(dataDirectory, DataDirectory.IdentityName));
+    public static bool HasMember(string dataDirectory) =>
+        File.Exists(Path.Combine(dataDirectory, DataDirectory.IdentityName));
 
     internal static PaxosNode Start(NodeSettings settings, ILogger log, bool throttler, IMeterFactory? meters = null)
     {
@@ -106,26 +107,27 @@ public sealed class PaxosNode : IAsyncDisposable
     }
 
     /// <summary>
-    /// Transfers leadership to another voter before a planned stop, if this node is the leader. Returns when this node
-    /// no longer leads, or after an election timeout.
+    /// Transfers leadership to another voter before a planned stop, if this node is the leader. Returns when another
+    /// node leads, or after an election timeout.
     /// </summary>
     public async Task HandOverAsync()
     {
+        _context.IsStopping = true;
         if (!IsLeader || _context.Newest.Voters.Length == 1)
         {
             return;
         }
 
         _context.Send(new Outgoing(_context.Self, Role.Proposer, new HandOver(null)));
-        for (var waited = TimeSpan.Zero; IsLeader && waited < _settings.ElectionTimeout; waited += HandOverPollInterval)
+        for (var waited = TimeSpan.Zero; waited < _settings.ElectionTimeout; waited += HandOverPollInterval)
         {
             await Task.Delay(HandOverPollInterval).ConfigureAwait(false);
-        }
-
-        var leader = _progress.Leader;
-        if (leader != 0 && leader != _context.Self.Value)
-        {
-            _log.HandedOver(new NodeId(leader).ToString());
+            var leader = _progress.Leader;
+            if (leader != 0 && leader != _context.Self.Value)
+            {
+                _log.HandedOver(new NodeId(leader).ToString());
+                return;
+            }
         }
     }
 

@@ -27,12 +27,21 @@ public sealed class EtcdReplacementTests : IDisposable
     [Trait("Suite", "Long")]
     public async Task A_server_on_a_Unix_socket_restarts_and_explains_its_refusals()
     {
-        string[] flags = [$"--data-dir={_directory.FullName}/data", $"--listen-client-urls=unix://{Socket}", "--listen-peer-urls=http://localhost:0"];
+        string[] flags =
+        [
+            $"--data-dir={_directory.FullName}/data",
+            $"--listen-client-urls=unix://{Socket}",
+            "--listen-peer-urls=http://localhost:0",
+        ];
         await using (var killed = ServerProcess.Start([], flags))
         {
             await killed.ReadyAsync();
             Assert.Contains("\"3.5.33\"", await CurlAsync("/version"), StringComparison.Ordinal);
-            Assert.Contains("rename the section etcd to etcd3", await CurlAsync("/v2/machines"), StringComparison.Ordinal);
+            Assert.Contains(
+                "rename the section etcd to etcd3",
+                await CurlAsync("/v2/machines"),
+                StringComparison.Ordinal
+            );
             await CurlAsync("/v3/auth/user/add", """-d{"name":"root","password":"x"}""");
             await CurlAsync("/v3/auth/user/grant", """-d{"user":"root","role":"root"}""");
             await CurlAsync("/v3/auth/enable", "-d{}");
@@ -54,5 +63,10 @@ public sealed class EtcdReplacementTests : IDisposable
     }
 
     private async Task<string> CurlAsync(string path, params string[] arguments) =>
-        (await Needs.RunAsync("curl", ["-si", "--noproxy", "*", "--unix-socket", Socket, .. arguments, $"http://localhost{path}"])).Output;
+        (
+            await Needs.RunAsync(
+                "curl",
+                ["-si", "--noproxy", "*", "--unix-socket", Socket, .. arguments, $"http://localhost{path}"]
+            )
+        ).Output;
 }

@@ -18,7 +18,8 @@ public sealed class ZooKeeperOptionTests
               000
             maxClientCnxns=60
             jute.maxbuffer=0xa00000
-            """);
+            """
+        );
 
         var options = TestOptions.From("--zookeeper-config", file.Path, "--zookeeper-max-client-connections=7");
 
@@ -41,7 +42,8 @@ public sealed class ZooKeeperOptionTests
               a.Module required // user_old="x"
               /* user_older="x" */ user_kafka = "a//b;\"}" user_bob=plain;
             };
-            """);
+            """
+        );
 
         var users = GetApi(TestOptions.From("--zookeeper-jaas-file", file.Path)).SaslUsers;
 

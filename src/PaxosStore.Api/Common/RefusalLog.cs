@@ -15,7 +15,13 @@ internal sealed class RefusalLog(ILogger<RefusalLog> logger, TimeProvider time) 
 
     public bool IsEnabled(LogLevel logLevel) => logger.IsEnabled(logLevel);
 
-    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+    public void Log<TState>(
+        LogLevel logLevel,
+        EventId eventId,
+        TState state,
+        Exception? exception,
+        Func<TState, Exception?, string> formatter
+    )
     {
         if (_throttle.ShouldLog(eventId.ToString()))
         {

@@ -65,7 +65,11 @@ internal sealed class CallInterceptor(
 
     private RpcException Translate(Exception exception, ServerCallContext context)
     {
-        var lacksCredentials = exception is KvException { Code: KvErrorCode.UserEmpty or KvErrorCode.AuthFailed or KvErrorCode.AuthOldRevision };
+        var lacksCredentials =
+            exception is KvException
+            {
+                Code: KvErrorCode.UserEmpty or KvErrorCode.AuthFailed or KvErrorCode.AuthOldRevision
+            };
         if (lacksCredentials && context.Method.EndsWith("/LeaseKeepAlive", StringComparison.Ordinal))
         {
             refusals.KeepAliveRefused(context.Peer);

@@ -12,8 +12,11 @@ internal static partial class Log
     )]
     internal static partial void RequestFailed(this ILogger logger, string method, Exception exception);
 
-    [LoggerMessage(EventId = 2020, Level = LogLevel.Warning,
+    [LoggerMessage(
+        EventId = 2020,
+        Level = LogLevel.Warning,
         Message = "refused a keep-alive from {Peer} without valid credentials, so its lease will expire; the client "
-            + "must sign in again. Patroni 3.0 does not: restart it, then upgrade it or use --auth-token simple")]
+            + "must sign in again. Patroni 3.0 does not: restart it, then upgrade it or use --auth-token simple"
+    )]
     internal static partial void KeepAliveRefused(this ILogger logger, string peer);
 }

@@ -173,7 +173,7 @@ internal sealed class Connection(
         {
             case Request.Auth auth:
                 await SendPendingEventsAsync();
-_isClosing = !client.Identity.Authenticate(auth);
+                _isClosing = !client.Identity.Authenticate(auth);
                 output.Reply(call.Xid, 0, _isClosing ? ZnodeError.AuthFailed : ZnodeError.None).End();
                 return;
             case Request.Sasl sasl:

@@ -202,7 +202,7 @@ internal sealed class Handshake(
                 responder,
                 output,
                 options,
-refusals,
+                refusals,
                 cancellation
             ).RunAsync();
         }

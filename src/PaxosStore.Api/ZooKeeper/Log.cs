@@ -22,38 +22,74 @@ internal static partial class Log
     )]
     internal static partial void ClientFromOtherCluster(this ILogger logger, EndPoint? address, long zxid);
 
-    [LoggerMessage(EventId = 2203, Level = LogLevel.Warning, Message = "ZooKeeper client {Address} sent a request of {Bytes} bytes, but the limit is {MaxBytes}; raise "
- + "--zookeeper-max-request-bytes")]
+    [LoggerMessage(
+        EventId = 2203,
+        Level = LogLevel.Warning,
+        Message = "ZooKeeper client {Address} sent a request of {Bytes} bytes, but the limit is {MaxBytes}; raise "
+            + "--zookeeper-max-request-bytes"
+    )]
     internal static partial void RequestTooLarge(this ILogger logger, EndPoint? address, int bytes, int maxBytes);
 
-    [LoggerMessage(EventId = 2204, Level = LogLevel.Warning, Message = "ZooKeeper client {Address} was refused: its address has {MaxConnections} connections; raise "
- + "--zookeeper-max-client-connections")]
+    [LoggerMessage(
+        EventId = 2204,
+        Level = LogLevel.Warning,
+        Message = "ZooKeeper client {Address} was refused: its address has {MaxConnections} connections; raise "
+            + "--zookeeper-max-client-connections"
+    )]
     internal static partial void TooManyClientConnections(this ILogger logger, EndPoint? address, int maxConnections);
 
-    [LoggerMessage(EventId = 2205, Level = LogLevel.Warning, Message = "ZooKeeper client {Address} uses SASL, which is not configured; set --zookeeper-jaas-file")]
+    [LoggerMessage(
+        EventId = 2205,
+        Level = LogLevel.Warning,
+        Message = "ZooKeeper client {Address} uses SASL, which is not configured; set --zookeeper-jaas-file"
+    )]
     internal static partial void SaslNotConfigured(this ILogger logger, EndPoint? address);
 
-    [LoggerMessage(EventId = 2206, Level = LogLevel.Warning, Message = "ZooKeeper client {Address} uses an unsupported SASL mechanism, such as Kerberos; use DIGEST-MD5 "
- + "with a user of --zookeeper-jaas-file")]
+    [LoggerMessage(
+        EventId = 2206,
+        Level = LogLevel.Warning,
+        Message = "ZooKeeper client {Address} uses an unsupported SASL mechanism, such as Kerberos; use DIGEST-MD5 "
+            + "with a user of --zookeeper-jaas-file"
+    )]
     internal static partial void SaslMechanismUnsupported(this ILogger logger, EndPoint? address);
 
-    [LoggerMessage(EventId = 2207, Level = LogLevel.Warning, Message = "ZooKeeper client {Address} failed SASL authentication; check its user and password against "
- + "--zookeeper-jaas-file")]
+    [LoggerMessage(
+        EventId = 2207,
+        Level = LogLevel.Warning,
+        Message = "ZooKeeper client {Address} failed SASL authentication; check its user and password against "
+            + "--zookeeper-jaas-file"
+    )]
     internal static partial void SaslFailed(this ILogger logger, EndPoint? address);
 
-    [LoggerMessage(EventId = 2208, Level = LogLevel.Warning, Message = "ZooKeeper client {Address} did not authenticate with SASL; configure SASL in the client, or "
- + "remove --zookeeper-require-sasl")]
+    [LoggerMessage(
+        EventId = 2208,
+        Level = LogLevel.Warning,
+        Message = "ZooKeeper client {Address} did not authenticate with SASL; configure SASL in the client, or "
+            + "remove --zookeeper-require-sasl"
+    )]
     internal static partial void SaslMissing(this ILogger logger, EndPoint? address);
 
-    [LoggerMessage(EventId = 2209, Level = LogLevel.Warning, Message = "ZooKeeper client {Address} cannot write, because the store is full; delete data or raise "
- + "--quota-backend-bytes")]
+    [LoggerMessage(
+        EventId = 2209,
+        Level = LogLevel.Warning,
+        Message = "ZooKeeper client {Address} cannot write, because the store is full; delete data or raise "
+            + "--quota-backend-bytes"
+    )]
     internal static partial void WriteRefusedForSpace(this ILogger logger, EndPoint? address);
 
-    [LoggerMessage(EventId = 2210, Level = LogLevel.Warning, Message = "ZooKeeper client {Address} exceeded a hard quota; raise it with zkCli.sh setquota, or remove "
- + "--zookeeper-enforce-quota")]
+    [LoggerMessage(
+        EventId = 2210,
+        Level = LogLevel.Warning,
+        Message = "ZooKeeper client {Address} exceeded a hard quota; raise it with zkCli.sh setquota, or remove "
+            + "--zookeeper-enforce-quota"
+    )]
     internal static partial void ZnodeQuotaExceeded(this ILogger logger, EndPoint? address);
 
-    [LoggerMessage(EventId = 2211, Level = LogLevel.Warning, Message = "ZooKeeper client {Address} needs feature level 3 for SASL or a copy; upgrade all members and "
- + "remove --max-feature-level")]
+    [LoggerMessage(
+        EventId = 2211,
+        Level = LogLevel.Warning,
+        Message = "ZooKeeper client {Address} needs feature level 3 for SASL or a copy; upgrade all members and "
+            + "remove --max-feature-level"
+    )]
     internal static partial void FeatureLevelTooLow(this ILogger logger, EndPoint? address);
 }

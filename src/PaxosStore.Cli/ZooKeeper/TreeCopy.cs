@@ -126,7 +126,7 @@ internal sealed class TreeCopy(Session session, string? digest)
     {
         const string needsRights =
             "specify --user with an identity that has READ and ADMIN permissions, such as ZooKeeper's super user"
- + " (for a SASL user, add --sasl)";
+            + " (for a SASL user, add --sasl)";
         var path = _from.Path(relativePath);
         var error = Array.Find(replies, reply => reply.Error != ZnodeError.None).Error;
         if (error == ZnodeError.NoNode)
@@ -197,7 +197,8 @@ internal sealed class TreeCopy(Session session, string? digest)
                     : [];
             });
             await WriteBatchesAsync(client, "finished", (node, path) =>
-                Finish(node, path, currentAcl: path == "/" ? ZnodeAcl.Open : temporaryAcl));
+                Finish(node, path, currentAcl: path == "/" ? ZnodeAcl.Open : temporaryAcl)
+            );
         }
         catch (CtlException e)
         {
@@ -232,12 +233,14 @@ internal sealed class TreeCopy(Session session, string? digest)
     {
         var largest = _nodes.MaxBy(node => node.Stat.DataLength + node.RelativePath.Length)!;
         var probe = new ZnodeRequest(OpCode.GetAcl, _to.Path(largest.RelativePath), request =>
-            request.Buffer(largest.Data).Acl(ZnodeAcl.Open).Int(0));
+            request.Buffer(largest.Data).Acl(ZnodeAcl.Open).Int(0)
+        );
         if ((await client.SendAsync(probe))[0].Error == ZnodeError.ConnectionLoss)
         {
             throw new CtlException(
                 $"{_from.Path(largest.RelativePath)} has {largest.Stat.DataLength} bytes, so nothing was copied; "
-                    + "raise --zookeeper-max-request-bytes (at most 16777216), or shrink the znode");
+                    + "raise --zookeeper-max-request-bytes (at most 16777216), or shrink the znode"
+            );
         }
     }
 
@@ -246,13 +249,15 @@ internal sealed class TreeCopy(Session session, string? digest)
     {
         var samples = _nodes.DistinctBy(node => string.Join(',', node.Acl)).ToArray();
         var replies = await client.SendAsync(
-            samples.Select(node => new ZnodeRequest(OpCode.SetAcl, ProbePath, request => request.Acl(node.Acl).Int(0))));
+            samples.Select(node => new ZnodeRequest(OpCode.SetAcl, ProbePath, request => request.Acl(node.Acl).Int(0)))
+        );
         var refused = Array.FindIndex(replies, reply => reply.Error == ZnodeError.InvalidAcl);
         if (refused >= 0)
         {
             throw new CtlException(
                 $"{_to.Server.Authority} rejects the ACL of {_from.Path(samples[refused].RelativePath)}, so nothing "
-                    + "was copied; the scheme sasl needs --zookeeper-jaas-file, and an ACL may have at most 8 KB");
+                    + "was copied; the scheme sasl needs --zookeeper-jaas-file, and an ACL may have at most 8 KB"
+            );
         }
     }
 

@@ -88,8 +88,10 @@ internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
         }
 
         CtlException CreateError() =>
-            new($"SASL authentication at {server.Authority} failed; check --user against that server's JAAS file "
-                + "(in PaxosStore: --zookeeper-jaas-file)");
+            new(
+                $"SASL authentication at {server.Authority} failed; check --user against that server's JAAS file "
+                    + "(in PaxosStore: --zookeeper-jaas-file)"
+            );
     }
 
     private static ZnodeReply ReadReply(JuteReader frame)

@@ -38,7 +38,11 @@ public static partial class DigestMd5
         var received = Encoding.UTF8.GetBytes(GetField(response, "response") ?? "");
 
         // Java follows the RFC and prefers Latin-1. kazoo always uses UTF-8.
-        byte[][] secrets = [HashSecret(user, password, PreferLatin1), HashSecret(user, password, Encoding.UTF8.GetBytes)];
+        byte[][] secrets =
+        [
+            HashSecret(user, password, PreferLatin1),
+            HashSecret(user, password, Encoding.UTF8.GetBytes),
+        ];
         foreach (var secret in secrets)
         {
             var expected = Encoding.UTF8.GetBytes(Sign(ClientMethod, secret, nonce, response));

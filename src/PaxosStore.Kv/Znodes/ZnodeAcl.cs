@@ -29,8 +29,8 @@ public enum ZnodeRights
 
 /// <summary>An identity of a connection or in an ACL entry.</summary>
 /// <param name="Scheme">
-/// <c>world</c>, <c>ip</c>, <c>digest</c>, <c>sasl</c> or <c>x509</c>. Requests may also use <c>auth</c>, and connections may have
-/// <c>super</c>.
+/// <c>world</c>, <c>ip</c>, <c>digest</c>, <c>sasl</c> or <c>x509</c>. Requests may also use <c>auth</c>, and
+/// connections may have <c>super</c>.
 /// </param>
 /// <param name="Id">The identity within the scheme.</param>
 public readonly record struct AclId(string Scheme, string Id)
@@ -98,7 +98,11 @@ public static class ZnodeAcl
     /// Removes duplicates and replaces <c>auth</c> entries with the caller's identities. Returns null if the ACL is
     /// invalid.
     /// </summary>
-    internal static ImmutableArray<AclEntry>? Resolve(ImmutableArray<AclEntry> acl, ImmutableArray<AclId> ids, bool allowsSasl)
+    internal static ImmutableArray<AclEntry>? Resolve(
+        ImmutableArray<AclEntry> acl,
+        ImmutableArray<AclId> ids,
+        bool allowsSasl
+    )
     {
         if (IsOpen(acl))
         {

@@ -341,7 +341,8 @@ public sealed record ZnodeRestore(string Path, ZnodeStat Original, bool KeepsZxi
 
     internal override long AddedBytes(ImmutableArray<AclId> ids) => RecordBytes + Path.Length;
 
-    internal override void Write(ByteWriter writer) => Original.Write(writer.Byte(KeepsZxids ? TagWithZxids : Tag).Text(Path));
+    internal override void Write(ByteWriter writer) =>
+        Original.Write(writer.Byte(KeepsZxids ? TagWithZxids : Tag).Text(Path));
 
     internal override ZnodeOutcome Run(ZnodeEdit edit, ZnodeWriteCommand command)
     {

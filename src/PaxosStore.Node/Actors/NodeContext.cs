@@ -109,6 +109,13 @@ internal sealed class NodeContext
         set => Volatile.Write(ref _lastWrite, value);
     }
 
+    /// <summary>Whether a planned stop has begun. Losing the leader is then no reason for a warning.</summary>
+    public bool IsStopping
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
     /// <summary>Sets the identity determined at startup.</summary>
     public void SetIdentity(NodeIdentity identity) => Volatile.Write(ref _identity, identity);
 

@@ -87,7 +87,7 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
             {
                 _log.Leading(Proposer.Ballot.Round);
             }
-            else if (_phase == ProposerPhase.Leading)
+            else if (_phase == ProposerPhase.Leading && !_node.IsStopping)
             {
                 _log.SteppedDown(Proposer.Ballot.Round);
             }
@@ -117,7 +117,7 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
         {
             _log.Following(leader.ToString());
         }
-        else if (_leader is null)
+        else if (_leader is null && !_node.IsStopping)
         {
             _log.NoLeader();
         }

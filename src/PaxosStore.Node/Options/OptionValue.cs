@@ -60,7 +60,9 @@ public static partial class OptionValue
     /// <summary>Parses a URL as etcd does, which also allows port 0 and Unix sockets. Null if it is invalid.</summary>
     public static Uri? ParseEtcdUrl(string text) =>
         Uri.TryCreate(text, UriKind.Absolute, out var url)
-        && (UrlPattern().IsMatch(text) || (IsUnix(url) && text.Contains("://", StringComparison.Ordinal))) ? url : null;
+        && (UrlPattern().IsMatch(text) || (IsUnix(url) && text.Contains("://", StringComparison.Ordinal)))
+            ? url
+            : null;
 
     /// <summary>Returns whether the URL names a Unix socket.</summary>
     public static bool IsUnix(Uri url) => url.Scheme is "unix" or "unixs";

@@ -35,7 +35,8 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
         var settings = _options.Settings;
         if (settings.IsSelfSigned)
         {
-            var hosts = urls.Concat(options.Node.AdvertiseClientUrls).Where(url => url.Host.Length > 0)
+            var hosts = urls.Concat(options.Node.AdvertiseClientUrls)
+                .Where(url => url.Host.Length > 0)
                 .Where(url => !OptionValue.IsWildcard(url))
                 .Select(url => url.DnsSafeHost);
             settings = SelfSigned.Provide(

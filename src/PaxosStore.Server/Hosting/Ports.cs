@@ -13,7 +13,9 @@ internal static class Ports
 
     /// <summary>Returns the TCP port or Unix socket to bind.</summary>
     internal static EndPoint GetEndPoint(Uri url) =>
-        OptionValue.IsUnix(url) ? new UnixDomainSocketEndPoint(GetSocketPath(url)) : new IPEndPoint(Address(url), url.Port);
+        OptionValue.IsUnix(url)
+            ? new UnixDomainSocketEndPoint(GetSocketPath(url))
+            : new IPEndPoint(Address(url), url.Port);
 
     /// <summary>Replaces port 0 with a port that the operating system chooses.</summary>
     /// <exception cref="NodeStartupException">The address can't be bound.</exception>
@@ -37,7 +39,8 @@ internal static class Ports
         catch (Exception e) when (e is SocketException or ArgumentException or UnauthorizedAccessException)
         {
             throw new NodeStartupException(
-                $"can't listen on {url.OriginalString} ({e.Message}): choose an unused path in a writable directory");
+                $"can't listen on {url.OriginalString} ({e.Message}): choose an unused path in a writable directory"
+            );
         }
     }
 

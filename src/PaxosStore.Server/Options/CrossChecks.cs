@@ -30,7 +30,8 @@ internal static class CrossChecks
     internal static IEnumerable<Uri> GetTlsUrls(ServerOptions options) =>
         options
             .Node.ListenClientUrls.Concat(GetHttp1Urls(options))
-            .Concat(options.ZooKeeperUrls).Concat(options.SocketUrls)
+            .Concat(options.ZooKeeperUrls)
+            .Concat(options.SocketUrls)
             .Where(NodeSettings.IsTls);
 
     /// <summary>Returns the URLs that serve HTTP/1.1 only.</summary>

@@ -89,7 +89,9 @@ internal static partial class EtcdConfigFile
             YamlMappingNode mapping =>
             [
                 // A mapping's own keys come last, so that they override merged ones.
-.. mapping.Children.OrderBy(pair => !IsMerge(pair.Key)).SelectMany(pair => Expand(pair.Key, pair.Value, path)),
+                .. mapping
+                    .Children.OrderBy(pair => !IsMerge(pair.Key))
+                    .SelectMany(pair => Expand(pair.Key, pair.Value, path)),
             ],
             YamlScalarNode { Value: null or "" or "null" or "~" } => [],
             _ => throw new NodeStartupException(
@@ -111,7 +113,9 @@ internal static partial class EtcdConfigFile
             return [(name.Value ?? "", value)];
         }
 
-        return value is YamlSequenceNode sources ? sources.Reverse().SelectMany(source => Entries(source, path)) : Entries(value, path);
+        return value is YamlSequenceNode sources
+            ? sources.Reverse().SelectMany(source => Entries(source, path))
+            : Entries(value, path);
     }
 
     private static string FromYamlBoolean(string text) =>
@@ -122,7 +126,14 @@ internal static partial class EtcdConfigFile
             _ => text,
         };
 
-    private static void Add(OptionValues values, string key, YamlNode node, string path, string displayKey, List<string> notices)
+    private static void Add(
+        OptionValues values,
+        string key,
+        YamlNode node,
+        string path,
+        string displayKey,
+        List<string> notices
+    )
     {
         var location = $"{path}, line {node.Start.Line}";
         if (OptionTable.Find(key) is not { } option || option == OptionTable.ConfigFile)
@@ -134,7 +145,11 @@ internal static partial class EtcdConfigFile
         var text = Text(node, $"{location}: {displayKey}");
         if (text.Length > 0)
         {
-            values.Read(option, option.IsSwitch ? FromYamlBoolean(text) : WithDurationUnit(option, text), $"{location}: {displayKey}");
+            values.Read(
+                option,
+                option.IsSwitch ? FromYamlBoolean(text) : WithDurationUnit(option, text),
+                $"{location}: {displayKey}"
+            );
         }
     }
 

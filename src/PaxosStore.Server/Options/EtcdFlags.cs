@@ -73,7 +73,14 @@ internal static class EtcdFlags
         Value("downgrade-check-time", "feature levels govern upgrades", "5s"),
         Switch("next-cluster-version-compatible", "feature levels govern upgrades"),
         Value("eager-slots", "writes are batched as soon as one slot is in flight", "1"),
-        Value("feature-gates", "PaxosStore has no feature gates", "InitialCorruptCheck=true", "CompactHashCheck=true", "LeaseCheckpoint=true", "LeaseCheckpointPersist=true"),
+        Value(
+            "feature-gates",
+            "PaxosStore has no feature gates",
+            "InitialCorruptCheck=true",
+            "CompactHashCheck=true",
+            "LeaseCheckpoint=true",
+            "LeaseCheckpointPersist=true"
+        ),
         Switch("set-member-localaddr", "the operating system chooses the source address"),
         Switch(
             "peer-skip-client-san-verification",

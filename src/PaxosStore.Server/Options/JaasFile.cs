@@ -32,7 +32,8 @@ internal static partial class JaasFile
                 if (value is ";" or "}" or "\"" or "'" || value.Contains("${", StringComparison.Ordinal))
                 {
                     throw new NodeStartupException(
-                        $"{path}: {name} needs a password in quotation marks; Java properties are not substituted");
+                        $"{path}: {name} needs a password in quotation marks; Java properties are not substituted"
+                    );
                 }
 
                 users[name[UserPrefix.Length..]] = Unquote(value);
@@ -42,7 +43,8 @@ internal static partial class JaasFile
         if (users.Count == 0)
         {
             throw new NodeStartupException(
-                $"{path}: the section Server has no users; add user_NAME=\"PASSWORD\". Kerberos is not supported");
+                $"{path}: the section Server has no users; add user_NAME=\"PASSWORD\". Kerberos is not supported"
+            );
         }
 
         return users;

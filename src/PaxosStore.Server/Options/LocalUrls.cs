@@ -11,7 +11,11 @@ internal static class LocalUrls
     internal static Uri[] Complete(OptionValues values, List<string> notices)
     {
         CompletePeers(values, notices);
-        Uri[] sockets = [.. Resolve(values, NodeOptions.ListenClientUrls), .. Resolve(values, OptionTable.ListenHttpUrls)];
+        Uri[] sockets =
+        [
+            .. Resolve(values, NodeOptions.ListenClientUrls),
+            .. Resolve(values, OptionTable.ListenHttpUrls),
+        ];
         foreach (var url in Resolve(values, OptionTable.ListenMetricsUrls))
         {
             notices.Add($"{url.OriginalString} is not served; read /metrics from a client URL or a TCP port");
@@ -35,7 +39,8 @@ internal static class LocalUrls
         if (values.Get(OptionTable.Consul) || values.Get(ZooKeeperFlags.On))
         {
             throw new NodeStartupException(
-                $"the Consul and ZooKeeper APIs need an http or https URL in {NodeOptions.ListenClientUrls.Flag}");
+                $"the Consul and ZooKeeper APIs need an http or https URL in {NodeOptions.ListenClientUrls.Flag}"
+            );
         }
 
         if (!values.Has(NodeOptions.AdvertiseClientUrls))
@@ -50,8 +55,13 @@ internal static class LocalUrls
     private static void CompletePeers(OptionValues values, List<string> notices)
     {
         var members = values.Get(NodeOptions.InitialCluster);
-        var advertised = values.Get(NodeOptions.AdvertisePeerUrls).Concat(members.Select(member => member.Url)).ToArray();
-        var local = advertised.Concat(values.Get(NodeOptions.ListenPeerUrls)).FirstOrDefault(url => !OptionValue.HasFixedPort(url));
+        var advertised = values
+            .Get(NodeOptions.AdvertisePeerUrls)
+            .Concat(members.Select(member => member.Url))
+            .ToArray();
+        var local = advertised
+            .Concat(values.Get(NodeOptions.ListenPeerUrls))
+            .FirstOrDefault(url => !OptionValue.HasFixedPort(url));
         if (local is null)
         {
             return;
@@ -60,7 +70,8 @@ internal static class LocalUrls
         if (members.Any(member => member.Name != values.Get(NodeOptions.Name)))
         {
             throw new NodeStartupException(
-                $"other members can't reach the peer URL {local.OriginalString}; use a TCP port other than 0");
+                $"other members can't reach the peer URL {local.OriginalString}; use a TCP port other than 0"
+            );
         }
 
         if (!advertised.All(OptionValue.HasFixedPort))

@@ -69,10 +69,17 @@ internal static class OptionTable
         Default = "*",
     };
 
-    internal static readonly ConfigOption<string> ReportedVersion = new(Clients, "reported-etcd-version", "VERSION",
+    internal static readonly ConfigOption<string> ReportedVersion = new(
+        Clients,
+        "reported-etcd-version",
+        "VERSION",
         "The etcd version reported to clients. Raise it if a program such as kubeadm demands a newer one.",
         "a version such as 3.5.33",
-        text => Version.TryParse(text, out var version) && version is { Major: 3, Build: >= 0, Revision: < 0 } ? version.ToString() : null)
+        text =>
+            Version.TryParse(text, out var version) && version is { Major: 3, Build: >= 0, Revision: < 0 }
+                ? version.ToString()
+                : null
+    )
     {
         Default = new EtcdApiOptions().ReportedVersion,
     };

@@ -65,7 +65,8 @@ internal static partial class ZooConfigFile
         if ((servers > 1 || entries.ContainsKey("dynamicConfigFile")) && !values.Has(NodeOptions.InitialCluster))
         {
             throw new NodeStartupException(
-                $"{path} describes an ensemble; list the members with {NodeOptions.InitialCluster.Flag}");
+                $"{path} describes an ensemble; list the members with {NodeOptions.InitialCluster.Flag}"
+            );
         }
 
         if (entries.Count > 0)
@@ -97,7 +98,8 @@ internal static partial class ZooConfigFile
         {
             throw new NodeStartupException(
                 $"{path}: enforce.auth.schemes must be sasl; for other schemes, remove enforce.auth.enabled and "
-                    + "enable the store's authentication");
+                    + "enable the store's authentication"
+            );
         }
 
         entries[RequireSaslKey] = "true";

@@ -30,8 +30,12 @@ internal static class ZooKeeperFlags
         DerivedDefault = "none",
     };
 
-    internal static readonly ConfigOption<string> ConfigFile = Path(Group, "zookeeper-config", "FILE",
-        "Enable the ZooKeeper API with the client settings of this zoo.cfg. Other options take precedence.");
+    internal static readonly ConfigOption<string> ConfigFile = Path(
+        Group,
+        "zookeeper-config",
+        "FILE",
+        "Enable the ZooKeeper API with the client settings of this zoo.cfg. Other options take precedence."
+    );
 
     internal static readonly ConfigOption<TimeSpan> TickTime = Duration(
         Group,
@@ -42,14 +46,36 @@ internal static class ZooKeeperFlags
         Default = "2s",
     };
 
-    internal static readonly ConfigOption<TimeSpan> MinSessionTimeout = Duration(Group, "zookeeper-min-session-timeout",
-        "Minimum session timeout (minSessionTimeout). 0 means 2 ticks.", allowsZero: true) with { Default = "0s" };
+    internal static readonly ConfigOption<TimeSpan> MinSessionTimeout = Duration(
+        Group,
+        "zookeeper-min-session-timeout",
+        "Minimum session timeout (minSessionTimeout). 0 means 2 ticks.",
+        allowsZero: true
+    ) with
+    {
+        Default = "0s",
+    };
 
-    internal static readonly ConfigOption<TimeSpan> MaxSessionTimeout = Duration(Group, "zookeeper-max-session-timeout",
-        "Maximum session timeout (maxSessionTimeout). 0 means 20 ticks.", allowsZero: true) with { Default = "0s" };
+    internal static readonly ConfigOption<TimeSpan> MaxSessionTimeout = Duration(
+        Group,
+        "zookeeper-max-session-timeout",
+        "Maximum session timeout (maxSessionTimeout). 0 means 20 ticks.",
+        allowsZero: true
+    ) with
+    {
+        Default = "0s",
+    };
 
-    internal static readonly ConfigOption<int> MaxClientConnections = Number<int>(Group, "zookeeper-max-client-connections", "N",
-        "Maximum number of connections from one address to this node (maxClientCnxns). 0 means no limit.", min: 0) with { Default = "0" };
+    internal static readonly ConfigOption<int> MaxClientConnections = Number<int>(
+        Group,
+        "zookeeper-max-client-connections",
+        "N",
+        "Maximum number of connections from one address to this node (maxClientCnxns). 0 means no limit.",
+        min: 0
+    ) with
+    {
+        Default = "0",
+    };
 
     internal static readonly ConfigOption<int> MaxRequestBytes = Number<int>(
         Group,
@@ -83,15 +109,29 @@ internal static class ZooKeeperFlags
         DerivedDefault = "none",
     };
 
-    internal static readonly ConfigOption<string> Jaas = Path(Group, "zookeeper-jaas-file", "FILE",
+    internal static readonly ConfigOption<string> Jaas = Path(
+        Group,
+        "zookeeper-jaas-file",
+        "FILE",
         "Enable SASL DIGEST-MD5 for the users in the section Server of this JAAS file. Use the same users on "
-            + "every node.");
+            + "every node."
+    );
 
-    internal static readonly ConfigOption<bool> RequireSasl = Switch(Group, "zookeeper-require-sasl",
-        "Reject clients that do not authenticate with SASL (sessionRequireClientSASLAuth).");
+    internal static readonly ConfigOption<bool> RequireSasl = Switch(
+        Group,
+        "zookeeper-require-sasl",
+        "Reject clients that do not authenticate with SASL (sessionRequireClientSASLAuth)."
+    );
 
-    internal static readonly ConfigOption<string> SuperUser = Text(Group, "zookeeper-super-user", "USER",
-        "SASL user who bypasses all ACLs (superUser).") with { DerivedDefault = "none" };
+    internal static readonly ConfigOption<string> SuperUser = Text(
+        Group,
+        "zookeeper-super-user",
+        "USER",
+        "SASL user who bypasses all ACLs (superUser)."
+    ) with
+    {
+        DerivedDefault = "none",
+    };
 
     /// <summary>Validates the options against each other, and returns an action that applies them.</summary>
     /// <exception cref="NodeStartupException">Two options conflict, or the JAAS file is invalid.</exception>
@@ -103,7 +143,8 @@ internal static class ZooKeeperFlags
         {
             throw new NodeStartupException(
                 $"{MinSessionTimeout.Flag} ({minTimeout.TotalMilliseconds} ms) exceeds {MaxSessionTimeout.Flag} "
-                    + $"({maxTimeout.TotalMilliseconds} ms); change one of them");
+                    + $"({maxTimeout.TotalMilliseconds} ms); change one of them"
+            );
         }
 
         var users = values.Get(Jaas) is { Length: > 0 } path ? JaasFile.ReadUsers(path) : [];

@@ -45,7 +45,13 @@ public sealed class ZooKeeperAdmissionTests : ZooKeeperTest
     {
         var host = await AddSaslHostAsync();
 
-        var errors = await PipelineAsync(await ConnectAsync(host), Auth("kafka:secret"), Sasl(""), Create("/a"), Ping());
+        var errors = await PipelineAsync(
+            await ConnectAsync(host),
+            Auth("kafka:secret"),
+            Sasl(""),
+            Create("/a"),
+            Ping()
+        );
 
         Assert.Equal([ZkError.Ok, ZkError.Ok, ZkError.SaslRequired, null], errors);
         AssertLoggedOnce(host, "--zookeeper-require-sasl");
@@ -119,7 +125,24 @@ public sealed class ZooKeeperAdmissionTests : ZooKeeperTest
     public async Task Only_the_leader_counts_its_reachable_followers()
     {
         var peer = new MemberInfo(1, "peer", ["http://127.0.0.1:1"], [], IsNonVoting: false);
-        Store.Members = [peer with { Id = InMemoryKvStore.Self }, peer, peer with { Id = 2, IsUnreachable = true }, peer with { Id = 3, IsNonVoting = true }];
+        Store.Members =
+        [
+            peer with
+            {
+                Id = InMemoryKvStore.Self,
+            },
+            peer,
+            peer with
+            {
+                Id = 2,
+                IsUnreachable = true,
+            },
+            peer with
+            {
+                Id = 3,
+                IsNonVoting = true,
+            },
+        ];
 
         Assert.Equal(1, await MonitorAsync("zk_synced_followers"));
         Assert.Equal(2, await MonitorAsync("zk_learners"));

@@ -21,14 +21,22 @@ public sealed class ZooKeeperSaslTests
             2000,
             $"java.security.auth.login.config={Jaas}",
             "zookeeper.authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
-            "jute.maxbuffer=16777216");
+            "jute.maxbuffer=16777216"
+        );
         int[] ports = [.. FreePorts.Take(3)];
         await using var cluster = TestCluster.Prepare(
             new ClusterPlan("zookeeper-sasl", 3)
             {
                 Target = Target.PaxosStore,
-                FlagsOf = i => [$"--zookeeper-listen-urls=tcp://127.0.0.1:{ports[i]}", $"--zookeeper-jaas-file={Jaas}", "--zookeeper-max-request-bytes=16777216", "--request-timeout=30s"],
-            });
+                FlagsOf = i =>
+                    [
+                        $"--zookeeper-listen-urls=tcp://127.0.0.1:{ports[i]}",
+                        $"--zookeeper-jaas-file={Jaas}",
+                        "--zookeeper-max-request-bytes=16777216",
+                        "--request-timeout=30s",
+                    ],
+            }
+        );
         await cluster.RunAsync(async () =>
         {
             await cluster.StartAllAsync();
@@ -59,9 +67,25 @@ public sealed class ZooKeeperSaslTests
         var data = new string('x', 9_000_000);
         using var source = await ZkClient.ConnectAsync(from);
         await source.DoAsync([.. Enumerable.Repeat(SetData("/", "raises the zxid"), 100)]);
-        await source.DoAsync(Create("/large", data), Create("/secured", "topics", acl: [new(ZkAcl.All, "sasl", "kafka")]));
+        await source.DoAsync(
+            Create("/large", data),
+            Create("/secured", "topics", acl: [new(ZkAcl.All, "sasl", "kafka")])
+        );
 
-        var copy = await Programs.RunAsync("dotnet", [Target.ControlAssembly(), "zookeeper", "copy", $"127.0.0.1:{from}", $"127.0.0.1:{to}", "--sasl", "--user=kafka:secret", "--timeout=60"], timeout: Ensemble.MaxWait);
+        var copy = await Programs.RunAsync(
+            "dotnet",
+            [
+                Target.ControlAssembly(),
+                "zookeeper",
+                "copy",
+                $"127.0.0.1:{from}",
+                $"127.0.0.1:{to}",
+                "--sasl",
+                "--user=kafka:secret",
+                "--timeout=60",
+            ],
+            timeout: Ensemble.MaxWait
+        );
 
         Assert.True(copy.ExitCode == 0, copy.ToString());
         using var client = await Ensemble.RetryAsync(() => ZkClient.ConnectAsync(otherMember));
@@ -74,7 +98,8 @@ public sealed class ZooKeeperSaslTests
     {
         Assert.Equal(
             "kafka topics\nbob NoAuth\nsuper topics\nkafka refused\nnobody refused",
-            await Kazoo.RunAsync("kazoo-sasl.py", $"127.0.0.1:{port}"));
+            await Kazoo.RunAsync("kazoo-sasl.py", $"127.0.0.1:{port}")
+        );
 
         var right = await RunJavaAsync(port, "Right", "get /secured\ncreate /own x auth::cdrwa\ngetAcl /own\n");
         Assert.Contains("topics\n", right, StringComparison.Ordinal);

@@ -184,7 +184,9 @@ public sealed class MemberScenarios
 
             return retries;
         });
+        var earlierLines = fleet.LogOf(leader).Count;
         await fleet[leader].HandOverAsync();
+        Assert.DoesNotContain("no leader", fleet.LogOf(leader).Skip(earlierLines));
         Assert.NotEqual(Id(fleet, leader), fleet[leader].Store.Status.LeaderId);
         Volatile.Write(ref handedOver, true);
         Assert.InRange(await writing, 0, 1);

@@ -33,12 +33,8 @@ public static class SharedPort
     public static void ListenShared(this KestrelServerOptions kestrel, EndPoint port)
     {
         ArgumentNullException.ThrowIfNull(kestrel);
-        kestrel.Listen(new SharedEndPoint(port, HttpProtocols.Http2), listen =>
-            listen.Protocols = HttpProtocols.Http2
-        );
-        kestrel.Listen(new SharedEndPoint(port, HttpProtocols.Http1), listen =>
-            listen.Protocols = HttpProtocols.Http1
-        );
+        kestrel.Listen(new SharedEndPoint(port, HttpProtocols.Http2), listen => listen.Protocols = HttpProtocols.Http2);
+        kestrel.Listen(new SharedEndPoint(port, HttpProtocols.Http1), listen => listen.Protocols = HttpProtocols.Http1);
     }
 }
 

@@ -38,7 +38,8 @@ internal sealed class ZooKeeperMetrics
             ["quorum_size"] = () => store.Status.Members.Count(member => !member.IsNonVoting),
             ["learners"] = () => CountFollowers(store.Status, _ => true),
             ["followers"] = () => CountFollowers(store.Status, member => !member.IsNonVoting),
-            ["synced_followers"] = () => CountFollowers(store.Status, member => !member.IsNonVoting && !member.IsDiskFull),
+            ["synced_followers"] = () =>
+                CountFollowers(store.Status, member => !member.IsNonVoting && !member.IsDiskFull),
             ["synced_observers"] = () => CountFollowers(store.Status, member => member.IsNonVoting),
             ["uptime"] = () => (long)time.GetElapsedTime(started).TotalMilliseconds,
         };

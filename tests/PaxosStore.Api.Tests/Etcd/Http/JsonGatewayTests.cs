@@ -85,24 +85,26 @@ public sealed class JsonGatewayTests : IAsyncLifetime
         );
         Assert.Equal(503, refused.Status);
         Assert.Equal(
-            """{"error":{"grpc_code":14,"http_code":503,"message":"etcdserver: no leader","http_status":"Service Unavailable"}}""" + "\n",
+            """{"error":{"grpc_code":14,"http_code":503,"message":"etcdserver: no leader","http_status":"Service Unavailable"}}"""
+                + "\n",
             refused.Body
         );
 
         _api.Store.LeaderId = InMemoryKvStore.Self;
-        var watching = _json.PostAsync(
-            "/v3/watch",
-            """{"create_request":{"key":"aw=="}}""",
-            headers: ("Grpc-Metadata-hasleader", "true")
-        );
-        await Task.Delay(50);
+        using var http = new HttpClient();
+        using var watch = new HttpRequestMessage(HttpMethod.Post, $"http://127.0.0.1:{_api.Port}/v3/watch")
+        {
+            Content = new StringContent("""{"create_request":{"key":"aw=="}}"""),
+            Headers = { { "Grpc-Metadata-hasleader", "true" } },
+        };
+        using var lost = await http.SendAsync(watch, HttpCompletionOption.ResponseHeadersRead);
         _api.Store.LeaderId = 0;
-        var lost = await watching;
-        Assert.Equal(200, lost.Status);
+        Assert.Equal(200, (int)lost.StatusCode);
         Assert.EndsWith(
             "\"created\":true}}\n"
-                + """{"error":{"grpc_code":14,"http_code":503,"message":"etcdserver: no leader","http_status":"Service Unavailable"}}""" + "\n",
-            lost.Body,
+                + """{"error":{"grpc_code":14,"http_code":503,"message":"etcdserver: no leader","http_status":"Service Unavailable"}}"""
+                + "\n",
+            await lost.Content.ReadAsStringAsync(),
             StringComparison.Ordinal
         );
     }
