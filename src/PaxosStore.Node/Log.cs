@@ -153,4 +153,7 @@ internal static partial class Log
 
     [LoggerMessage(66, LogLevel.Warning, "a connection to the peer port could not be accepted: {Reason}")]
     public static partial void NotAccepted(this ILogger log, string reason);
+
+    [LoggerMessage(67, LogLevel.Warning, "dropped a large peer message: {Reason}")]
+    public static partial void LargeMessageDropped(this ILogger log, string reason);
 }

@@ -15,6 +15,7 @@ using PaxosStore.Node.Maintenance;
 using PaxosStore.Node.Messages;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Tls;
+using PaxosStore.Node.Transport;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node;
@@ -54,7 +55,8 @@ public sealed class PaxosNode : IAsyncDisposable
         _store = new PaxosKvStore(_context, _state, _progress, () => directory.Bytes);
         Admin = new StoreAdmin(_context, _store, _progress);
 
-        _system = CreateSystem();
+        _context.Bulk = new BulkLane(_context.Forward, _context.Metrics, log);
+        _system = CreateSystem(_context.Bulk);
         _ = FailOnTerminationAsync(_system);
         StartActors(_system, startup);
         _housekeeping = RunHousekeepingAsync();
@@ -159,12 +161,12 @@ public sealed class PaxosNode : IAsyncDisposable
         system.ActorOf(Props.Create(() => new GossipMembership(_context, _progress)), "gossip-membership");
     }
 
-    private ActorSystem CreateSystem()
+    private ActorSystem CreateSystem(BulkLane bulk)
     {
         try
         {
             var tls = PeerTls.Open(_settings, _log, TimeProvider.System);
-            return AkkaConfig.Start(_settings, _log, tls, _isThrottlingEnabled, _directory, _context.Metrics);
+            return AkkaConfig.Start(_settings, _log, tls, _isThrottlingEnabled, _directory, _context.Metrics, bulk);
         }
         catch (Exception e) when (e is not NodeStartupException && e.GetBaseException() is SocketException socket)
         {

@@ -5,6 +5,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Node.Diagnostics;
 using PaxosStore.Node.Messages;
+using PaxosStore.Node.Transport;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
@@ -70,6 +71,8 @@ internal sealed class NodeContext
     public NodeSettings Settings { get; }
 
     public NodeMetrics Metrics { get; }
+
+    public BulkLane? Bulk { get; set; }
 
     public MemberHealth Health { get; } = new();
 
@@ -200,11 +203,11 @@ internal sealed class NodeContext
                 last = Wrap(message.Message);
             }
 
-            Target(message)?.Tell(last, ActorRefs.NoSender);
+            Send(message, last!);
         }
     }
 
-    public void Send(Outgoing message) => Target(message)?.Tell(Wrap(message.Message), ActorRefs.NoSender);
+    public void Send(Outgoing message) => Send(message, Wrap(message.Message));
 
     /// <summary>Forwards a message to another role of this node.</summary>
     public void Forward(PeerMessage message, Role role) => _local[(int)role]?.Tell(message, ActorRefs.NoSender);
@@ -231,6 +234,23 @@ internal sealed class NodeContext
                 message.Message is Probe or Fetch or SnapshotRequest or NotMember
                 && members.Routes.ContainsKey(message.From)
             );
+    }
+
+    private void Send(Outgoing message, PeerMessage wrapped)
+    {
+        if (Target(message) is not { } target)
+        {
+            return;
+        }
+
+        if (message.To != Self && Bulk is not null && BulkLane.IsLarge(message.Message))
+        {
+            Bulk.Send(target.Path.Address, wrapped);
+        }
+        else
+        {
+            target.Tell(wrapped, ActorRefs.NoSender);
+        }
     }
 
     private PeerMessage Wrap(Message message) => new(ClusterId, Self, message);

@@ -28,19 +28,21 @@ internal static class AkkaConfig
     /// <param name="throttler">Adds Akka's adapter with which tests cut and slow down links.</param>
     /// <param name="directory">Holds the journal of files.</param>
     /// <param name="metrics">Counts the bytes between members.</param>
+    /// <param name="bulk">Carries the large messages.</param>
     public static ActorSystem Start(
         NodeSettings settings,
         ILogger log,
         PeerTls? tls = null,
         bool throttler = false,
         DataDirectory? directory = null,
-        NodeMetrics? metrics = null
+        NodeMetrics? metrics = null,
+        BulkLane? bulk = null
     )
     {
         var config = For(settings, throttler);
         var setup = ActorSystemSetup.Create(
             PeerLinkLog.Hide(new LogFilterBuilder()).Build(),
-            new NodeSetup(tls, log, metrics)
+            new NodeSetup(tls, log, metrics) { Bulk = bulk }
         );
         if (settings.Sql is { } sql)
         {

@@ -2,6 +2,7 @@ using Akka.Actor.Setup;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Node.Diagnostics;
 using PaxosStore.Node.Tls;
+using PaxosStore.Node.Transport;
 
 namespace PaxosStore.Node.Hosting;
 
@@ -13,4 +14,6 @@ internal sealed class NodeSetup(PeerTls? tls, ILogger log, NodeMetrics? metrics)
     public ILogger Log => log;
 
     public NodeMetrics? Metrics => metrics;
+
+    public BulkLane? Bulk { get; init; }
 }

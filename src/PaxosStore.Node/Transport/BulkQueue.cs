@@ -8,9 +8,6 @@ namespace PaxosStore.Node.Transport;
 /// </summary>
 internal sealed class BulkQueue
 {
-    /// <summary>The size from which a message is sent in pieces.</summary>
-    public const int MinMessageBytes = 2 << 20;
-
     private const int PieceBytes = 96 << 10;
     private const int MaxBytes = 48 << 20;
 
@@ -25,6 +22,12 @@ internal sealed class BulkQueue
         {
             _messages.Enqueue(message);
         }
+    }
+
+    public void Clear()
+    {
+        _messages.Clear();
+        _offset = 0;
     }
 
     /// <summary>Takes the next piece. It is empty if no message is queued.</summary>

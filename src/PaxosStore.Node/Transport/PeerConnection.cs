@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Buffers.Binary;
 using System.Net.Sockets;
 using Akka.Actor;
@@ -44,7 +43,8 @@ internal sealed class PeerConnection : AssociationHandle
     private readonly Action<PeerConnection> _closed;
     private readonly Lock _gate = new();
     private readonly BulkQueue _bulk = new();
-    private ArrayBufferWriter<byte>? _receivedPieces;
+    private List<byte[]> _receivedPieces = [];
+    private int _receivedBytes;
     private byte[] _waiting = [];
     private byte[] _written = [];
     private int _length;
@@ -75,12 +75,19 @@ internal sealed class PeerConnection : AssociationHandle
         );
     }
 
+    /// <summary>Gets or sets the receiver of the messages that the peer sends with <see cref="WriteBulk"/>.</summary>
+    public Action<IReadOnlyList<byte[]>>? BulkReceived { get; set; }
+
     /// <summary>Sends a message. Returns false if the queue is full or the connection is closed.</summary>
-    public override bool Write(ByteString payload)
+    public override bool Write(ByteString payload) => Enqueue(payload, isBulk: false);
+
+    /// <summary>Sends a large message in pieces, between the other messages.</summary>
+    public void WriteBulk(ByteString payload) => Enqueue(payload, isBulk: true);
+
+    private bool Enqueue(ByteString payload, bool isBulk)
     {
         lock (_gate)
         {
-            var isBulk = payload.Length >= BulkQueue.MinMessageBytes;
             if (!_open || (!isBulk && _length + LengthBytes + payload.Length > MaxWaitingBytes))
             {
                 return false;
@@ -121,6 +128,7 @@ internal sealed class PeerConnection : AssociationHandle
             }
 
             _open = false;
+            _bulk.Clear();
         }
 
         _stream.Dispose();
@@ -273,17 +281,19 @@ internal sealed class PeerConnection : AssociationHandle
             return;
         }
 
-        _receivedPieces ??= new();
-        if (_receivedPieces.WrittenCount + frame.Length > MaxMessageBytes)
+        // Count tiny pieces as larger ones, so that their number is bounded too.
+        _receivedBytes += Math.Max(frame.Length, SmallBufferBytes);
+        if (_receivedBytes > MaxMessageBytes)
         {
             throw new IOException("The message is too large.");
         }
 
-        _receivedPieces.Write(frame);
+        _receivedPieces.Add(frame.ToArray());
         if ((header & LastPieceFlag) != 0)
         {
-            listener.Notify(new InboundPayload(UnsafeByteOperations.UnsafeWrap(_receivedPieces.WrittenMemory)));
-            _receivedPieces = null;
+            BulkReceived?.Invoke(_receivedPieces);
+            _receivedPieces = [];
+            _receivedBytes = 0;
         }
     }
 

@@ -20,6 +20,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(5);
 
     private readonly PeerTls? _tls;
+    private readonly BulkLane? _bulk;
     private readonly ILogger _log;
     private readonly LogThrottle _logThrottle = new(TimeProvider.System);
     private readonly CancellationTokenSource _closing = new();
@@ -34,9 +35,10 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         Config = config;
         var setup = system.Settings.Setup.Get<NodeSetup>().Value;
         _tls = setup.Tls;
+        _bulk = setup.Bulk;
         _log = setup.Log;
         SchemeIdentifier = _tls is null ? "tcp" : "ssl.tcp";
-        MaximumPayloadBytes = PeerConnection.MaxMessageBytes;
+        MaximumPayloadBytes = PeerConnection.MaxFrameBytes;
     }
 
     public override bool IsResponsibleFor(Address remote) => true;
@@ -73,7 +75,9 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
                 ? stream
                 : await _tls.SecureOutboundAsync(stream, host, limit.Token).ConfigureAwait(false);
             await PeerPreface.WriteAsync(secured, limit.Token).ConfigureAwait(false);
-            return Open(socket, secured, remoteAddress);
+            var connection = Open(socket, secured, remoteAddress);
+            _bulk?.Attach(connection);
+            return connection;
         }
         catch (Exception e)
         {
@@ -184,7 +188,10 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
 
     private PeerConnection Open(Socket socket, Stream stream, Address remote)
     {
-        var connection = new PeerConnection(socket, stream, Local, remote, RemoveConnection);
+        var connection = new PeerConnection(socket, stream, Local, remote, RemoveConnection)
+        {
+            BulkReceived = pieces => _bulk?.Receive(pieces),
+        };
         lock (_gate)
         {
             _connections.Add(connection);

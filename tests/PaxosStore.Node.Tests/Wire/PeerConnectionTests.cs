@@ -83,13 +83,16 @@ public sealed class PeerConnectionTests : IDisposable
     {
         var large = new byte[PeerConnection.MaxMessageBytes];
         new Random(1).NextBytes(large);
-        var next = new byte[BulkQueue.MinMessageBytes];
-        foreach (var message in (byte[][])[large, large, next, [1]])
+        var next = new byte[200_000];
+        foreach (var message in (byte[][])[large, large, next])
         {
-            Assert.True(_sender.Write(ByteString.CopyFrom(message)));
+            _sender.WriteBulk(ByteString.CopyFrom(message));
         }
 
+        Assert.True(_sender.Write(ByteString.CopyFrom(1)));
         var listener = new Listener(3);
+        _receiver.BulkReceived = pieces =>
+            listener.Notify(new InboundPayload(ByteString.CopyFrom(pieces.SelectMany(piece => piece).ToArray())));
         _receiver.ReadHandlerSource.SetResult(listener);
 
         var received = await listener.All.WaitAsync(Limit);
