@@ -33,6 +33,27 @@ public class CatalogTests
     }
 
     [Fact]
+    public void A_prepared_query_expires_with_its_session_unless_an_update_detached_it()
+    {
+        Register("n1", "web");
+        var bound = new PreparedQuery("1", "bound", IsTemplate: false, Session(lifetime: 10), "{}");
+        var detached = bound with { Id = "2", Name = "detached" };
+        _machine.Run(new QueryPutCommand(bound, IsNew: true));
+        _machine.Run(new QueryPutCommand(detached, IsNew: true));
+        _machine.Run(new QueryPutCommand(detached with { Session = 0 }, IsNew: false));
+        Assert.Equal(
+            bound,
+            new CatalogView(ReadBackPropertyTests.AssertReadsBack(_machine)).QueryNamed("bound")?.Record
+        );
+
+        _machine.Time += TimeSpan.FromSeconds(11);
+        var reuse = _machine.Run(new QueryPutCommand(bound with { Id = "3", Session = 0 }, IsNew: true));
+
+        Assert.IsType<DoneResult>(reuse);
+        Assert.Equal(["2", "3"], Catalog.Queries.Select(query => query.Record.Id));
+    }
+
+    [Fact]
     public void A_query_is_notified_only_of_changes_to_its_service()
     {
         Register("n1", "web");

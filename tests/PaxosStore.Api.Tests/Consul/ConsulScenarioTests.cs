@@ -110,7 +110,8 @@ public abstract class ConsulScenarios
         );
         await Root.OkAsync(
             $$$"""
-            POST query {"Name":"t-","Session":"{{{session}}}","Service":{"Service":"${match(1)}","Tags":["${match(2)}"]},
+            POST query {"Name":"t-","Session":"{{{session}}}",
+            "Service":{"Service":"${match(1)}","Tags":["${match(2)}"]},
             "Template":{"Type":"name_prefix_match","Regexp":"^t-([a-z]+)-?(.*)$","RemoveEmptyTags":true}}
             """
         );
@@ -133,7 +134,10 @@ public abstract class ConsulScenarios
         var reader = (await Root.OkAsync("""PUT acl/token {"ServiceIdentities":[{"ServiceName":"a"}]}""")).Json;
         var foreign = await IdAsync("""POST query {"Name":"other","Service":{"Service":"db"}}""");
         await author.OkAsync(
-            $$$"""POST query {"Name":"q","Token":"{{{reader["SecretID"]}}}","Service":{"Service":"db"},"DNS":{"TTL":"9s"}}"""
+            $$$"""
+            POST query {"Name":"q","Token":"{{{reader["SecretID"]}}}",
+            "Service":{"Service":"db"},"DNS":{"TTL":"9s"}}
+            """
         );
 
         await DeniedAsync(author, $$$"""PUT query/{{{foreign}}} {"Name":"q2","Service":{"Service":"db"}}""");

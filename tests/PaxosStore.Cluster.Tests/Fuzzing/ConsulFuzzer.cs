@@ -58,6 +58,20 @@ internal sealed partial class ConsulFuzzer(FuzzTarget fuzzTarget) : Fuzzer
             "Method":"GET","Header":{"a":["b"]},"FailuresBeforeCritical":1,"DeregisterCriticalServiceAfter":"1m"}}
             """
         ),
+        new("PUT", "/v1/acl/role", """{"Name":"r","ServiceIdentities":[{"ServiceName":"web"}]}""", "role"),
+        new("PUT", "/v1/acl/token/{token}", """{"Roles":[{"ID":"{role}"}]}"""),
+        new("DELETE", "/v1/acl/role/{role}"),
+        new(
+            "POST",
+            "/v1/query",
+            """
+            {"Name":"q","Session":"","Token":"","Template":{"Type":"name_prefix_match","Regexp":"q(.*)"},
+            "Service":{"Service":"${name.suffix}","Tags":["!${match(1)}"],"Near":"_ip"},"DNS":{"TTL":"1s"}}
+            """,
+            "query"
+        ),
+        new("GET", "/v1/query/qconsul/execute?limit=1"),
+        new("DELETE", "/v1/query/{query}"),
         new("PUT", "/v1/snapshot", "{}"),
         new("GET", "/v1/agent/self"),
         new("GET", "/v1/agent/members"),
