@@ -35,6 +35,7 @@ internal static class SnapshotCommands
         try
         {
             await ReceiveAsync(member, part, session);
+            string summary;
             using (var snapshot = SnapshotFile.Open(part))
             {
                 if (!snapshot.HasHash)
@@ -42,13 +43,11 @@ internal static class SnapshotCommands
                     throw new CtlException($"{member.Name} sent an incomplete backup: try again");
                 }
 
-                await session.PrintAsync(
-                    $"{file}: revision {snapshot.Use(reader => reader.FindRevision())}, "
-                        + $"{Bytes(snapshot.Bytes)}, from {member.Name}"
-                );
+                summary = $"revision {snapshot.Use(reader => reader.FindRevision())}, {Bytes(snapshot.Bytes)}";
             }
 
             Durable.Rename(part, file);
+            await session.PrintAsync($"{file}: {summary}, from {member.Name}");
             return Ctl.Success;
         }
         finally

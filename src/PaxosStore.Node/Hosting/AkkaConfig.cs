@@ -106,7 +106,7 @@ internal static class AkkaConfig
               coordinated-shutdown.run-by-actor-system-terminate = off
               coordinated-shutdown.exit-clr = off
               coordinated-shutdown.run-by-clr-shutdown-hook = off
-              # The shortest period of the actors is a quarter of the heartbeat. At Akka's default, 10 ms, the timer's thread wakes more often than needed.
+              # No actor needs a timer shorter than a quarter of the heartbeat interval.
               scheduler.tick-duration = {{Math.Clamp(
                 (int)(settings.HeartbeatInterval / 4).TotalMilliseconds,
                 10,
@@ -133,9 +133,8 @@ internal static class AkkaConfig
                 # A peer can neither stop, watch nor deploy actors.
                 untrusted-mode = on
                 trusted-selection-paths = ["/system/cluster/core/daemon", "/system/cluster/heartbeatReceiver"]
-                # Each node writes only on connections that it opened itself. Suppose a node is connecting to a peer when a new process of that peer connects first.
-                # Akka.Remote (1.5.74) then forgets the node's own connection without closing it. The peer takes it for the newest one and listens to it for ever,
-                # while the node writes on the other one. With this setting the node opens another connection, and the peer moves on to it.
+                # Each node writes only on connections that it opened. Otherwise, when two nodes connect at the same
+                # time, Akka.Remote can leave one reading from a connection on which the other no longer writes.
                 use-passive-connections = off
                 default-remote-dispatcher.executor = "PaxosStore.Node.Hosting.InlineExecutorConfigurator, PaxosStore.Node"
                 backoff-remote-dispatcher.executor = "PaxosStore.Node.Hosting.InlineExecutorConfigurator, PaxosStore.Node"
@@ -158,9 +157,12 @@ internal static class AkkaConfig
                 min-nr-of-members = 1
               }
               # For a journal that blocks while it writes.
-              journal-thread = { type = Dispatcher, executor = "PaxosStore.Node.Hosting.DiskThreadConfigurator, PaxosStore.Node" }
+              journal-thread {
+                type = Dispatcher
+                executor = "PaxosStore.Node.Hosting.DiskThreadConfigurator, PaxosStore.Node"
+              }
               persistence {
-                # Akka's dedicated thread pools spin while they wait, which starves small machines. The common pool does not spin.
+                # Akka's dedicated thread pools spin while they wait, which starves small machines.
                 dispatchers {
                   default-plugin-dispatcher.type = Dispatcher
                   default-replay-dispatcher.type = Dispatcher
