@@ -1,3 +1,5 @@
+using PaxosStore.Kv.Primitives;
+
 namespace PaxosStore.Kv;
 
 /// <summary>

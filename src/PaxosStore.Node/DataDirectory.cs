@@ -1,6 +1,5 @@
 using System.IO.Enumeration;
 using PaxosStore.Formats;
-using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 

@@ -4,6 +4,7 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Users;
+using PaxosStore.Kv.Znodes;
 using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, string>;
 
 namespace PaxosStore.Kv.Tests;
@@ -224,6 +225,22 @@ public partial class ApplyCostTests
         AddTokens(_machine, 2);
 
         Assert.NotNull(Catalog.Token("t0"));
+    }
+
+    [Fact]
+    public void Only_root_may_raise_the_revision_by_restoring_a_znode()
+    {
+        var restore = new ZnodeRestore("/e0", new ZnodeStat { Czxid = 1_000_000 }, KeepsZxids: true);
+        var create = Ephemerals(_machine, 1);
+        _machine.Run(create);
+        AddTokens(_machine, 1);
+
+        Assert.Equal(ZnodeError.NoAuth, RestoreAs(Token(0).Token.User).Error);
+        Assert.True(RestoreAs("root").Revision > 1_000_000);
+
+        ZnodeWriteResult RestoreAs(string user) =>
+            (ZnodeWriteResult)
+                _machine.Run(create with { Ops = [restore], Caller = new Caller(user, _machine.View.Auth.Revision) });
     }
 
     private static CatalogCheck Check(string id, string service) =>

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using CsCheck;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv.Auth;

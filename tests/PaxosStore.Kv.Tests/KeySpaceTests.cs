@@ -3,7 +3,6 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Users;
-using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Kv.Tests;
 

@@ -12,7 +12,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
-using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Api.Etcd.Metrics;
 using PaxosStore.Api.Etcd.Services;

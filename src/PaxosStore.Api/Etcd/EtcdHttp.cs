@@ -1,5 +1,4 @@
 using Microsoft.AspNetCore.Http;
-using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 

@@ -326,7 +326,9 @@ internal sealed class TreeCopy(Session session, string? digest)
         error switch
         {
             ZnodeError.NoNode => "its parent is missing; create that first",
-            ZnodeError.NoAuth or ZnodeError.InvalidAcl => "specify --user with an identity that may write there",
+            ZnodeError.NoAuth or ZnodeError.InvalidAcl =>
+                "specify --user with an identity that may write there, and that has the role root if the "
+                    + "store has users",
             ZnodeError.BadVersion => "a client has changed it; copy to an unused path",
             ZnodeError.ConnectionLoss =>
                 "it is too large or the store is full; raise --zookeeper-max-request-bytes or --quota-backend-bytes",

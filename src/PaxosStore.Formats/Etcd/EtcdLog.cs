@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Kv.Snapshot;
 
 namespace PaxosStore.Formats.Etcd;
 

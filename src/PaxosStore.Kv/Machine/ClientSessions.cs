@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using PaxosStore.Kv.Mvcc;
 
 namespace PaxosStore.Kv.Machine;
 

@@ -66,10 +66,10 @@ internal sealed class KeyVersion
     /// <summary>The <see cref="StateHash"/> of the finished version; 0 for a tombstone.</summary>
     public UInt128 Hash { get; set; }
 
-    /// <summary>This version's contribution to <see cref="KvView.DataBytes"/> while it is the latest version.</summary>
+    /// <summary>This version's contribution to <c>KvView.DataBytes</c> while it is the latest version.</summary>
     public long LiveBytes => IsTombstone ? 0 : HeldBytes;
 
-    /// <summary>This version's contribution to <see cref="KvView.HistoryBytes"/>.</summary>
+    /// <summary>This version's contribution to <c>KvView.HistoryBytes</c>.</summary>
     public long HeldBytes => Key.Length + Value.Length + Overhead;
 
     /// <summary>

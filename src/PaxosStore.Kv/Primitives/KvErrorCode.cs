@@ -32,7 +32,7 @@ public enum KvErrorCode
     ClientSessionExpired = 13,
 
     /// <summary>
-    /// The store is full, or an operator has raised <see cref="AlarmKind.NoSpace"/>: it rejects commands that add data.
+    /// The store is full, or an operator has raised <c>AlarmKind.NoSpace</c>: it rejects commands that add data.
     /// </summary>
     NoSpace = 14,
 
@@ -167,7 +167,7 @@ public enum KvErrorCode
     Stopped = 54,
 
     /// <summary>
-    /// The <see cref="AlarmKind.Corrupt"/> alarm is active, so changes to keys and leases are rejected.
+    /// The <c>AlarmKind.Corrupt</c> alarm is active, so changes to keys and leases are rejected.
     /// </summary>
     Corrupt = 55,
 

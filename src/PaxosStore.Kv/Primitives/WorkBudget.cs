@@ -5,7 +5,7 @@ namespace PaxosStore.Kv.Primitives;
 /// the budget between its operations and before it writes, so a single operation always completes.
 /// </summary>
 /// <remarks>
-/// These constants affect command results, so changing them requires a new <see cref="FeatureLevel"/>.
+/// These constants affect command results, so changing them requires a new <c>FeatureLevel</c>.
 /// </remarks>
 internal sealed class WorkBudget
 {

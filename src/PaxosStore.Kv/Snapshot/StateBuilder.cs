@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;

@@ -1,3 +1,4 @@
+using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
@@ -81,6 +82,9 @@ internal sealed class ZnodeEdit(KvState state)
 
         return node;
     }
+
+    /// <summary>Returns whether the caller has the root role, or authentication is disabled.</summary>
+    public bool IsRoot(Caller? caller) => state.AuthorizerFor(caller).IsRoot;
 
     /// <summary>Adds a znode whose parent exists.</summary>
     public Znode Create(string path, Znode node)

@@ -369,6 +369,12 @@ public sealed record ZnodeRestore(string Path, ZnodeStat Original, bool KeepsZxi
                 return new(ZnodeError.BadArguments);
             }
 
+            // A jump of the revision affects the clients of all APIs.
+            if (zxids.Max() >= edit.Zxid && !edit.IsRoot(command.Caller))
+            {
+                return new(ZnodeError.NoAuth);
+            }
+
             edit.MinZxid = Math.Max(edit.MinZxid, zxids.Max() + 1);
             node = node with { Czxid = Original.Czxid, Mzxid = Original.Mzxid, Aversion = Original.Aversion };
         }

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.Diagnostics.Metrics;
 using Akka.Actor;
 using PaxosStore.Consensus;
-using PaxosStore.Kv;
 using PaxosStore.Node.Diagnostics;
 using PaxosStore.Node.Messages;
 using PaxosStore.Node.Transport;

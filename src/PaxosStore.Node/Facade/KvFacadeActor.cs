@@ -1,6 +1,5 @@
 using Akka.Actor;
 using PaxosStore.Consensus;
-using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;

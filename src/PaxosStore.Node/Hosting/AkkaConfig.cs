@@ -8,7 +8,6 @@ using Akka.Persistence.Sql.Config;
 using LinqToDB;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using PaxosStore.Kv;
 using PaxosStore.Node.Diagnostics;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Messages;

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Collections.Immutable;
-using System.Runtime.InteropServices;
 using Google.Protobuf;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Primitives;

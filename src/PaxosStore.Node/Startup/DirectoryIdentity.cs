@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
-using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Node.Startup;
 

@@ -3,7 +3,6 @@ using System.Text;
 using Google.Protobuf;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Journal;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Startup;

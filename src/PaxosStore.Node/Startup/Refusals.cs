@@ -1,5 +1,3 @@
-using PaxosStore.Kv.Machine;
-
 namespace PaxosStore.Node.Startup;
 
 /// <summary>Creates the error messages for a refused start. Each includes the remedy.</summary>

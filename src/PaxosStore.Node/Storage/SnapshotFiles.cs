@@ -7,7 +7,6 @@ using PaxosStore.Formats;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
-using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Node.Storage;
 

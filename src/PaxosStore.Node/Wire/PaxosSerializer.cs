@@ -2,7 +2,6 @@ using System.Diagnostics.Metrics;
 using Akka.Actor;
 using Akka.Serialization;
 using Google.Protobuf;
-using PaxosStore.Kv;
 using PaxosStore.Node.Diagnostics;
 using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Journal;

@@ -3,7 +3,6 @@ using Akka.Event;
 using Akka.Remote;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Formats;
-using PaxosStore.Node.Tls;
 
 namespace PaxosStore.Node.Wire;
 

@@ -1,4 +1,5 @@
 using PaxosStore.Consensus;
+using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Node.Wire;
 

@@ -3,7 +3,6 @@ using Google.Protobuf;
 using Google.Protobuf.Collections;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Node.Wire;
 

@@ -55,9 +55,7 @@ public sealed class FailureContractTests : IAsyncLifetime
         // No request of etcd's API touches the catalog.
         foreach (
             var code in Enum.GetValues<KvErrorCode>()
-                .Where(c =>
-                    c is not (KvErrorCode.None or (>= KvErrorCode.NodeNotFound and <= KvErrorCode.SessionNotFound))
-                )
+                .Where(c => c is not (KvErrorCode.None or (>= KvErrorCode.NodeNotFound and <= KvErrorCode.QueryExists)))
         )
         {
             _api.Store.Fault = new KvException(code);

@@ -2,10 +2,8 @@ using System.Buffers.Binary;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Net.Sockets;
-using System.Text;
 using Etcdserverpb;
 using Google.Protobuf;
-using Grpc.Core;
 using PaxosStore.Testing;
 using static PaxosStore.Testing.Expect;
 

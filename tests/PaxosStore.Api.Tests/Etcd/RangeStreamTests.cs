@@ -1,5 +1,4 @@
 using Etcdserverpb;
-using Google.Protobuf;
 using Grpc.Core;
 using PaxosStore.Testing;
 using static PaxosStore.Testing.Expect;

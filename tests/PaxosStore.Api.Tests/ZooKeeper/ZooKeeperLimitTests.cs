@@ -1,5 +1,4 @@
 using System.Text;
-using PaxosStore.Api.ZooKeeper;
 using PaxosStore.Formats.ZooKeeper;
 using PaxosStore.Testing;
 using static PaxosStore.Testing.ZkRequest;

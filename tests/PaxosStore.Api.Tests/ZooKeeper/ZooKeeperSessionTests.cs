@@ -1,6 +1,5 @@
 using Etcdserverpb;
 using Grpc.Core;
-using PaxosStore.Api.Tests.Etcd;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;

@@ -1,4 +1,3 @@
-using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
 
 namespace PaxosStore.Cluster.Tests.Checkers;

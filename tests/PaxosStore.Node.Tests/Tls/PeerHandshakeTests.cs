@@ -51,7 +51,7 @@ public sealed class PeerHandshakeTests : IDisposable
     {
         await using var node = PaxosNode.Start(Settings(), new RecordingLogger());
         await node.System.Terminate().WaitAsync(Limit);
-        Assert.Contains("ended", await node.Failed.WaitAsync(Limit), StringComparison.Ordinal);
+        Assert.Contains("terminated", await node.Failed.WaitAsync(Limit), StringComparison.Ordinal);
     }
 
     private async Task AnswerAsync(TcpListener peer, bool sendsCertificate, CancellationToken timeout)

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging.Abstractions;
-using PaxosStore.Kv.Auth;
 using PaxosStore.Node.Tls;
 
 namespace PaxosStore.Node.Tests.Tls;

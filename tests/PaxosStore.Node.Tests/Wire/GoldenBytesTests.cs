@@ -1,7 +1,6 @@
 using Akka.Actor;
 using Akka.TestKit.Xunit2;
 using Google.Protobuf;
-using PaxosStore.Kv;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Wire;
 

@@ -5,7 +5,6 @@ using Akka.Actor;
 using Akka.Configuration;
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
-using PaxosStore.Kv;
 using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Messages;
 using PaxosStore.Node.Wire;

@@ -1,5 +1,4 @@
 using PaxosStore.Consensus;
-using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.Keys;

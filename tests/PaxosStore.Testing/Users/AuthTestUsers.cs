@@ -1,4 +1,3 @@
-using Authpb;
 using Etcdserverpb;
 using static PaxosStore.Testing.Expect;
 using WirePermission = Authpb.Permission;

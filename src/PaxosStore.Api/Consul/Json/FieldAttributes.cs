@@ -1,5 +1,3 @@
-using PaxosStore.Api.Consul.Model;
-
 namespace PaxosStore.Api.Consul.Json;
 
 /// <summary>Omits a property, or each property of a type, while it is empty, like Go's <c>omitempty</c>.</summary>

@@ -1,4 +1,3 @@
-using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 

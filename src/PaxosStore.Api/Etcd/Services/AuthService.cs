@@ -1,4 +1,3 @@
-using Authpb;
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;

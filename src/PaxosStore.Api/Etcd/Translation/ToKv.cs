@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using Etcdserverpb;
 using Google.Protobuf;
 using PaxosStore.Kv.Keys;

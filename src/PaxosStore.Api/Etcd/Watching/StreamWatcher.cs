@@ -1,5 +1,4 @@
 using Etcdserverpb;
-using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;

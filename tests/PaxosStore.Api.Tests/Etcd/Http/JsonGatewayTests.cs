@@ -2,7 +2,6 @@ using System.Net.WebSockets;
 using System.Text;
 using Etcdserverpb;
 using Google.Protobuf.Reflection;
-using Grpc.Core;
 using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
