@@ -1,5 +1,11 @@
 using System.Collections;
+using PaxosStore.Server.Agent;
 using PaxosStore.Server.Hosting;
+
+if (args is ["agent", .. var agentArguments])
+{
+    return await AgentProgram.MainAsync(agentArguments, Console.Out, Console.Error);
+}
 
 ThreadPoolTuner.DisableHillClimbing();
 var environment = Environment

@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using PaxosStore.Api.Consul.Acl;
+using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Checks;
 using PaxosStore.Api.Consul.Dns;
 using PaxosStore.Api.Consul.Endpoints;
@@ -27,11 +28,12 @@ public static class ConsulApi
             .AddSingleton(options)
             .AddSingleton<ConsulStore>()
             .AddSingleton<ConsulRouter>()
+            .AddSingleton<AgentAuthenticator>()
             .AddSingleton<ClientNodes>()
             .AddSingleton<AclStore>()
             .AddSingleton<QueryExecutor>()
             .AddSingleton<DnsRecursors>()
-            .AddSingleton<DnsResponder>()
+            .AddSingleton<IDnsResponder, DnsResponder>()
             .AddSingleton<IConsulEndpoint, KvEndpoint>()
             .AddSingleton<IConsulEndpoint, TxnEndpoint>()
             .AddSingleton<IConsulEndpoint, SessionEndpoint>()
@@ -41,6 +43,7 @@ public static class ConsulApi
             .AddSingleton<IConsulEndpoint, AgentServiceEndpoint>()
             .AddSingleton<IConsulEndpoint, AgentCheckEndpoint>()
             .AddSingleton<IConsulEndpoint, AgentHealthEndpoint>()
+            .AddSingleton<IConsulEndpoint, AgentSyncEndpoint>()
             .AddSingleton<IConsulEndpoint, MaintenanceEndpoint>()
             .AddSingleton<IConsulEndpoint, EventEndpoint>()
             .AddSingleton<IConsulEndpoint, OperatorEndpoint>()

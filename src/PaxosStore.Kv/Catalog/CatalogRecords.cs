@@ -170,7 +170,7 @@ public sealed record CatalogCheck(
     TimeSpan DeregisterAfter = default
 ) : CatalogItem
 {
-    /// <summary>The ID of the implicit check of every node. It always passes, because nodes run no agent.</summary>
+    /// <summary>The ID of the implicit check of every node. It is stored only if the node runs an agent.</summary>
     public const string NodeAlive = "serfHealth";
 
     /// <summary>The ID of the check that marks a node as in maintenance.</summary>

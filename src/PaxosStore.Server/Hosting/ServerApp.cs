@@ -164,7 +164,7 @@ internal static class ServerApp
 
     private static TimeSpan ZeroAsInfinite(TimeSpan time) => time > TimeSpan.Zero ? time : TimeSpan.MaxValue;
 
-    private static void AddLogging(ILoggingBuilder logging, LogLevel level, bool asJson)
+    internal static void AddLogging(ILoggingBuilder logging, LogLevel level, bool asJson)
     {
         // Libraries log warnings only, so that an idle server logs nothing but the node's own messages.
         var libraryLevel = level switch

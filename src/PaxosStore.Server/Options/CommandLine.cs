@@ -11,7 +11,10 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
     private static readonly string[] HelpWords = ["help", "h", "?"];
 
     /// <exception cref="NodeStartupException">A flag is unknown, or its value is missing or invalid.</exception>
-    internal static CommandLine Parse(IReadOnlyList<string> arguments)
+    internal static CommandLine Parse(IReadOnlyList<string> arguments) => Parse(arguments, FindServerOption);
+
+    /// <summary>Parses the flags of another mode. <paramref name="findOption"/> throws for an unknown name.</summary>
+    internal static CommandLine Parse(IReadOnlyList<string> arguments, Func<string, ConfigOption> findOption)
     {
         var values = new OptionValues();
         var help = false;
@@ -29,8 +32,7 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
             }
             else
             {
-                var option = OptionTable.Find(name)
-                    ?? throw new NodeStartupException($"unknown flag --{name}{OptionTable.Suggestion(name, "--")}");
+                var option = findOption(name);
                 if (
                     value is null
                     && option.IsSwitch
@@ -49,6 +51,10 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
 
         return new CommandLine(values, help, version);
     }
+
+    private static ConfigOption FindServerOption(string name) =>
+        OptionTable.Find(name)
+        ?? throw new NodeStartupException($"unknown flag --{name}{OptionTable.Suggestion(name, "--")}");
 
     private static bool HasValueAfter(IReadOnlyList<string> arguments, int i) =>
         i + 1 < arguments.Count && !arguments[i + 1].StartsWith("--", StringComparison.Ordinal);

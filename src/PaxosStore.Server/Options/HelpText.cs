@@ -31,20 +31,12 @@ internal static class HelpText
 
             Run a local three-node test cluster: scripts/cluster.sh up
 
+            Run a Consul agent on an application's host: PaxosStore.Server agent --help
+
 
             """
         );
-        foreach (var group in OptionTable.All.GroupBy(option => option.Group))
-        {
-            text.Append(group.Key).Append(":\n");
-            foreach (var option in group)
-            {
-                AppendOption(text, option);
-            }
-
-            text.Append('\n');
-        }
-
+        text.Append(Render(OptionTable.All));
         text.Append(
             """
             Other:
@@ -65,6 +57,24 @@ internal static class HelpText
 
             """
         );
+        return text.ToString();
+    }
+
+    /// <summary>Lists options under the headings of their groups.</summary>
+    internal static string Render(IEnumerable<ConfigOption> options)
+    {
+        var text = new StringBuilder();
+        foreach (var group in options.GroupBy(option => option.Group))
+        {
+            text.Append(group.Key).Append(":\n");
+            foreach (var option in group)
+            {
+                AppendOption(text, option);
+            }
+
+            text.Append('\n');
+        }
+
         return text.ToString();
     }
 

@@ -6,6 +6,7 @@ namespace PaxosStore.Testing.Processes;
 /// <summary>Sends Unix signals to a process.</summary>
 internal static partial class Signals
 {
+    public const int Hangup = 1;
     public const int Kill = 9;
     public const int Terminate = 15;
     public const int Continue = 18;

@@ -54,7 +54,7 @@ internal sealed class CheckGuard(IKvStore store, ConsulOptions options) : IProbe
     /// <summary>Returns why a probe may not connect, or null if it may.</summary>
     internal string? GetBlockReason(IPAddress address, int port)
     {
-        if (Contains(CloudMetadata, address))
+        if (IsCloudMetadata(address))
         {
             return "the address is link-local or serves a cloud's metadata";
         }
@@ -74,6 +74,8 @@ internal sealed class CheckGuard(IKvStore store, ConsulOptions options) : IProbe
         var isLocalCluster = peers.TrueForAll(peer => peer.IsLoopback);
         return Contains(LocalHost, address) && !isLocalCluster ? "the address is the server's own loopback" : null;
     }
+
+    internal static bool IsCloudMetadata(IPAddress address) => Contains(CloudMetadata, address);
 
     private static bool Contains(IEnumerable<IPNetwork> networks, IPAddress address) =>
         networks.Any(network => network.Contains(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address));

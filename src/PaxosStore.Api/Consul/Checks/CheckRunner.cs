@@ -1,6 +1,7 @@
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Catalog;
@@ -123,7 +124,7 @@ internal sealed class CheckRunner(
         var member = store.Status.MemberId;
         var runners = catalog.Runners.ToArray();
         var self = Array.Find(runners, runner => runner.Member == member);
-        var checks = catalog.Checks.Select(check => check.Record).Where(IsProbed).ToList();
+        var checks = catalog.Checks.Select(check => check.Record).Where(check => IsProbed(catalog, check)).ToList();
         var schedule = new Dictionary<(string, string), ScheduledCheck>();
         foreach (var check in checks)
         {
@@ -145,8 +146,9 @@ internal sealed class CheckRunner(
         _refreshDueAt = start + new TimeSpan(Math.Min((Now - start).Ticks * RefreshDelayFactor, MaxRefreshDelay.Ticks));
     }
 
-    private static bool IsProbed(CatalogCheck check) =>
-        check.Kind is not (CheckKind.None or CheckKind.Ttl or CheckKind.Maintenance);
+    private static bool IsProbed(CatalogView catalog, CatalogCheck check) =>
+        check.Kind is not (CheckKind.None or CheckKind.Ttl or CheckKind.Maintenance)
+        && !AgentLease.IsRunByAgent(catalog, check);
 
     private async Task ProbeAsync(ScheduledCheck scheduled, CancellationToken stopping)
     {
@@ -156,7 +158,7 @@ internal sealed class CheckRunner(
             var catalog = new CatalogView(store.View);
             var deadline = Now + CheckProbe.TimeoutOf(scheduled.Definition) + MaxResultDelay;
             var current = catalog.Check(check.Node, check.Id);
-            if (current is null || !IsProbed(current.Record) || current.Record.Definition != check.Definition)
+            if (current is null || !IsProbed(catalog, current.Record) || current.Record.Definition != check.Definition)
             {
                 return;
             }

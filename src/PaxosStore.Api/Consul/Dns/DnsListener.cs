@@ -10,7 +10,7 @@ namespace PaxosStore.Api.Consul.Dns;
 /// <summary>Receives DNS queries on one address, over UDP and TCP.</summary>
 internal sealed class DnsListener(
     IPEndPoint address,
-    DnsResponder responder,
+    IDnsResponder responder,
     TimeProvider time,
     ILogger<DnsListener> logger
 ) : IHostedService, IDisposable

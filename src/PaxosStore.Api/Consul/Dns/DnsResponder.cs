@@ -14,14 +14,14 @@ internal sealed class DnsResponder(
     QueryExecutor queries,
     ConsulOptions options,
     TimeProvider time
-)
+) : IDnsResponder
 {
     private const int MaxAliasDepth = 3;
 
     // Limits the lookups for one response. The client can resolve the remaining targets itself.
     private const int MaxResolvedTargets = 16;
 
-    internal async Task<DnsMessage> RespondAsync(DnsMessage query, TransportProtocol protocol, IPAddress client)
+    public async Task<DnsMessage> RespondAsync(DnsMessage query, TransportProtocol protocol, IPAddress client)
     {
         var response = query.CreateResponseInstance();
         response.IsRecursionAllowed = recursors.IsEnabled;

@@ -1,4 +1,5 @@
 using Microsoft.AspNetCore.Http;
+using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
@@ -48,6 +49,7 @@ internal sealed class AgentEndpoint(ConsulStore store, ClientNodes nodes, Consul
             .Servers.Values.Select(server =>
                 Describe(server.Node.Record, server.IsUnreachable ? GossipStatus.Failed : GossipStatus.Alive)
             )
+            .Concat(DescribeAgents(catalog))
             .Where(member => catalog.CanRead(AclResource.Node, member.Name))
             .Where(call.Filter<AgentMember>());
         await call.WriteJsonAsync(members.ToArray());
@@ -89,7 +91,19 @@ internal sealed class AgentEndpoint(ConsulStore store, ClientNodes nodes, Consul
         await call.WriteEmptyAsync();
     }
 
-    private AgentMember Describe(CatalogNode node, GossipStatus status)
+    private IEnumerable<AgentMember> DescribeAgents(ConsulCatalog catalog)
+    {
+        foreach (var node in catalog.Records.Nodes.Select(node => node.Record))
+        {
+            if (!catalog.Servers.ContainsKey(node.Name) && AgentLease.Find(catalog.Records, node.Name) is { } lease)
+            {
+                var status = lease.Status == CheckStatus.Passing ? GossipStatus.Alive : GossipStatus.Failed;
+                yield return Describe(node, status, role: "node");
+            }
+        }
+    }
+
+    private AgentMember Describe(CatalogNode node, GossipStatus status, string role = "consul")
     {
         var tags = new Dictionary<string, string>
         {
@@ -99,7 +113,7 @@ internal sealed class AgentEndpoint(ConsulStore store, ClientNodes nodes, Consul
             ["id"] = node.Id,
             ["port"] = $"{ServerEntries.Port}",
             ["raft_vsn"] = "3",
-            ["role"] = "consul",
+            ["role"] = role,
             ["segment"] = "",
             ["vsn"] = "2",
             ["vsn_max"] = "3",

@@ -34,7 +34,6 @@ internal sealed class UnsupportedEndpoint(ConsulStore store, AclStore acl) : ICo
         ("PaxosStore has no autopilot: manage the servers with paxosctl member", ["operator/autopilot/"]),
         ("PaxosStore does not change its servers through this API: use paxosctl member", ["operator/raft/"]),
         ("PaxosStore has no gossip to join: add a server with paxosctl member add", ["agent/join/"]),
-        ("A PaxosStore server reads no service files: use consul services register", ["agent/reload"]),
         ("A PaxosStore server needs no agent tokens: send a token with each request", ["agent/token/"]),
         ("PaxosStore does not stream its log: read the server's output", ["agent/monitor"]),
         ("PaxosStore does not serve this report: see /metrics", ["agent/host", "agent/metrics/", "operator/usage"]),

@@ -5,6 +5,7 @@ using System.Net;
 using System.Text;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
+using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Filtering;
 using PaxosStore.Api.Consul.Json;
 using PaxosStore.Api.Consul.Model;
@@ -39,6 +40,9 @@ internal sealed partial class ConsulCall
 
     /// <summary>The matched route, or null before routing.</summary>
     internal ConsulRoute? Route { get; set; }
+
+    /// <summary>The verified agent that forwarded the request, or null.</summary>
+    internal AgentIdentity? Agent { get; set; }
 
     /// <summary>The part of the path after the route's prefix, such as a key or a service name.</summary>
     internal byte[] ArgumentBytes => Encoding.Latin1.GetBytes(Path[Route!.Path.Length..]);

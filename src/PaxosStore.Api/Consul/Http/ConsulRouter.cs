@@ -3,6 +3,7 @@ using System.Diagnostics.Metrics;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
+using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Http;
@@ -10,6 +11,7 @@ namespace PaxosStore.Api.Consul.Http;
 /// <summary>Dispatches requests to their routes and turns exceptions into Consul's error responses.</summary>
 internal sealed class ConsulRouter(
     IEnumerable<IConsulEndpoint> endpoints,
+    AgentAuthenticator agents,
     ConsulOptions options,
     IMeterFactory meters,
     ILogger<ConsulRouter> logger
@@ -37,6 +39,7 @@ internal sealed class ConsulRouter(
         try
         {
             call = new ConsulCall(http);
+            call.Agent = await agents.AuthenticateAsync(call);
             await DispatchAsync(call);
         }
         catch (ConsulException e)

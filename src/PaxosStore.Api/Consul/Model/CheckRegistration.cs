@@ -22,6 +22,8 @@ internal sealed record CheckRegistration : CheckDefinition
     public string[] ScriptArgs { get; set; } = [];
     public string DockerContainerID { get; set; } = "";
 
+    internal bool IsScript => Args.Length > 0 || ScriptArgs.Length > 0 || DockerContainerID.Length > 0;
+
     internal static void CheckCount(int count)
     {
         if (count > MaxChecksPerRequest)
@@ -52,9 +54,8 @@ internal sealed record CheckRegistration : CheckDefinition
 
     private void Validate()
     {
-        var isScript = Args.Length > 0 || ScriptArgs.Length > 0 || DockerContainerID.Length > 0;
         var isAlias = Kind == CheckKind.Alias;
-        var isProbe = isScript || (Kind != CheckKind.None && !isAlias);
+        var isProbe = IsScript || (Kind != CheckKind.None && !isAlias);
         var hasInterval = Interval > TimeSpan.Zero;
         var hasTtl = TTL > TimeSpan.Zero;
         RejectIf(hasInterval && hasTtl, "Interval and TTL cannot both be specified");
@@ -66,7 +67,7 @@ internal sealed record CheckRegistration : CheckDefinition
             FailuresBeforeWarning > Math.Max(FailuresBeforeCritical, 0),
             "FailuresBeforeWarning can't be higher than FailuresBeforeCritical"
         );
-        if (isScript)
+        if (IsScript)
         {
             throw ConsulException.ServerError(
                 "Scripts are disabled on this agent from remote calls; to enable, configure "

@@ -57,7 +57,8 @@ internal sealed class QueryEndpoint(ConsulStore store, QueryExecutor executor, C
         }
 
         var (catalog, query) = await ResolveAsync(call, name);
-        var lookup = query.Service with { Near = call.Parameter("near").IfEmpty(query.Service.Near) };
+        var near = nodes.ResolveNear(catalog, call.Parameter("near").IfEmpty(query.Service.Near), call);
+        var lookup = query.Service with { Near = near };
         var result = executor.Execute(catalog, query with { Service = lookup }, nodes.GetClientAddress(call));
         var count = limit == 0 ? int.MaxValue : int.CreateSaturating(limit);
         await call.WriteJsonAsync(result with { Nodes = [.. result.Nodes.Take(count)] });

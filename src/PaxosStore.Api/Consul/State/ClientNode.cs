@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Catalog;
@@ -21,7 +22,7 @@ internal sealed class ClientNode(CatalogNode node, ConsulCatalog catalog, Func<K
     internal IEnumerable<HealthCheck> Checks =>
         catalog
             .Records.ChecksOf(Name)
-            .Where(catalog.CanRead)
+            .Where(check => catalog.CanRead(check) && !AgentLease.IsLease(check.Record))
             .Select(check => catalog.Describe(check with { CreateRevision = 0, ModRevision = 0 }));
 
     /// <exception cref="KvException">The client lacks the permission for the service.</exception>

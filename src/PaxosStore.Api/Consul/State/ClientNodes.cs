@@ -8,7 +8,7 @@ using PaxosStore.Kv.Catalog;
 namespace PaxosStore.Api.Consul.State;
 
 /// <summary>
-/// Finds the node of a client by its address, because its host runs no agent. Services with the same ID on different
+/// Finds the node of a client by its address, unless an agent names the node. Services with the same ID on different
 /// hosts stay separate, and every server finds the same node.
 /// </summary>
 internal sealed class ClientNodes(ConsulOptions options, ConsulStore store)
@@ -23,7 +23,10 @@ internal sealed class ClientNodes(ConsulOptions options, ConsulStore store)
     }
 
     /// <summary>Finds the client's node, which may not be stored yet.</summary>
-    internal CatalogNode Find(ConsulCatalog catalog, ConsulCall call) => Find(catalog, GetClientAddress(call));
+    internal CatalogNode Find(ConsulCatalog catalog, ConsulCall call) =>
+        call.Agent is { } agent
+            ? catalog.FindAnyNode(agent.Node)?.Record ?? CreateNode(agent.Node, agent.Address)
+            : Find(catalog, GetClientAddress(call));
 
     /// <summary>Prefers a server's node, then the oldest node with the address, then a new node.</summary>
     internal CatalogNode Find(ConsulCatalog catalog, IPAddress client)
@@ -60,11 +63,17 @@ internal sealed class ClientNodes(ConsulOptions options, ConsulStore store)
             return [.. items];
         }
 
-        var origin = ResolveNear(catalog, near, GetClientAddress(call));
+        var origin = ResolveNear(catalog, near, call);
         return [.. items.OrderByDescending(item => ConsulNames.AreEqual(nodeOf(item), origin))];
     }
 
     /// <summary>Returns the node that a <c>near</c> value names.</summary>
+    internal string ResolveNear(ConsulCatalog catalog, string near, ConsulCall call) =>
+        near is "_agent" or "_ip" ? Find(catalog, call).Name : near;
+
+    /// <summary>
+    /// Returns the node that a <c>near</c> value names, for a client of which only the address is known.
+    /// </summary>
     internal string ResolveNear(ConsulCatalog catalog, string near, IPAddress client) =>
         near is "_agent" or "_ip" ? Find(catalog, client).Name : near;
 

@@ -1,0 +1,29 @@
+using System.Net;
+using System.Net.Security;
+
+namespace PaxosStore.Api.Consul.Agent;
+
+/// <summary>Options of the Consul agent.</summary>
+/// <param name="NodeName">The name of this host's node.</param>
+/// <param name="Address">The address at which other hosts reach this host's services.</param>
+/// <param name="Servers">The URLs of the members' Consul API.</param>
+public sealed record AgentOptions(string NodeName, IPAddress Address, IReadOnlyList<Uri> Servers)
+{
+    /// <summary>The address of the agent's HTTP API.</summary>
+    public IPEndPoint HttpEndPoint { get; init; } = new(IPAddress.Loopback, 8500);
+
+    /// <summary>The address on which the agent answers DNS queries, or null for none.</summary>
+    public IPEndPoint? DnsEndPoint { get; init; }
+
+    /// <summary>The DNS port of the servers.</summary>
+    public int ServerDnsPort { get; init; } = 8600;
+
+    /// <summary>The directory with service and check definitions, or null for none.</summary>
+    public string? ConfigDirectory { get; init; }
+
+    /// <summary>The agent's ACL token. It needs write access to the node.</summary>
+    public string Token { get; init; } = "";
+
+    /// <summary>The TLS settings for servers with an HTTPS URL.</summary>
+    public SslClientAuthenticationOptions Tls { get; init; } = new();
+}

@@ -1,0 +1,64 @@
+namespace PaxosStore.Api.Consul.Agent;
+
+/// <summary>A request that can be sent more than once.</summary>
+/// <param name="Method">The HTTP method.</param>
+/// <param name="Target">The path and the query, as the client wrote them.</param>
+/// <param name="Headers">The request headers.</param>
+/// <param name="Body">The body.</param>
+internal sealed record BufferedRequest(
+    HttpMethod Method,
+    string Target,
+    IReadOnlyDictionary<string, string> Headers,
+    byte[] Body
+)
+{
+    private static readonly string[] RepeatablePrefixes = ["/v1/agent/", "/v1/internal/agent/", "/v1/session/renew/"];
+
+    /// <summary>Whether the request may be sent again although a server may have applied it.</summary>
+    internal bool IsRepeatable =>
+        Method == HttpMethod.Get
+        || RepeatablePrefixes.Any(prefix => Target.StartsWith(prefix, StringComparison.Ordinal));
+
+    /// <summary>The TTL check that the request updates, or null.</summary>
+    internal string? UpdatedCheck =>
+        Target.Split('?')[0].Split('/', 6)
+            is ["", "v1", "agent", "check", "pass" or "warn" or "fail" or "update", var id]
+            ? id
+            : null;
+
+    /// <summary>Keeps the escapes and dot segments of the target, because they can be part of a key.</summary>
+    internal static Uri CreateUrl(string origin, string target) =>
+        new(origin + target, new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true });
+
+    internal static async Task<BufferedRequest> FromAsync(HttpRequestMessage message, CancellationToken cancellation)
+    {
+        using var body = new MemoryStream();
+        if (message.Content is not null)
+        {
+            await message.Content.CopyToAsync(body, cancellation);
+        }
+
+        var headers = message
+            .Headers.NonValidated.Where(header => header.Key is not ("Host" or "Expect"))
+            .ToDictionary(header => header.Key, header => header.Value.ToString());
+        return new BufferedRequest(message.Method, message.RequestUri!.PathAndQuery, headers, body.ToArray());
+    }
+
+    internal HttpRequestMessage ToMessage(Uri server)
+    {
+        var message = new HttpRequestMessage(Method, CreateUrl(server.GetLeftPart(UriPartial.Authority), Target));
+
+        // The HTTP client would repeat a write without content when its connection breaks.
+        if (Method != HttpMethod.Get || Body.Length > 0)
+        {
+            message.Content = new ByteArrayContent(Body);
+        }
+
+        foreach (var (name, value) in Headers)
+        {
+            message.Headers.TryAddWithoutValidation(name, value);
+        }
+
+        return message;
+    }
+}

@@ -1,0 +1,66 @@
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Api.Consul.Checks;
+using PaxosStore.Api.Consul.Dns;
+
+namespace PaxosStore.Api.Consul.Agent;
+
+/// <summary>
+/// A stateless agent for an application's host. It forwards Consul's HTTP API and DNS to the servers.
+/// </summary>
+public static class ConsulAgent
+{
+    // The agent buffers a body so that it can retry. This is more than the servers accept.
+    private const int MaxBodyBytes = 4 * 1024 * 1024;
+
+    /// <summary>Builds the agent's application.</summary>
+    /// <exception cref="IOException">A definition file is unreadable or invalid.</exception>
+    public static WebApplication Build(WebApplicationBuilder builder, AgentOptions options)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        ArgumentNullException.ThrowIfNull(options);
+        var files = DefinitionFiles.Read(options.ConfigDirectory);
+        builder
+            .WebHost.UseKestrelCore()
+            .ConfigureKestrel(kestrel =>
+            {
+                kestrel.AddServerHeader = false;
+                kestrel.Limits.MaxRequestBodySize = MaxBodyBytes;
+                kestrel.Listen(options.HttpEndPoint);
+            });
+
+        // YARP warns of each abandoned blocking query. The agent reports failed servers itself.
+        builder.Logging.AddFilter("Yarp", LogLevel.Error);
+        var probeOptions = new ConsulOptions(options.NodeName, options.Address.ToString());
+        builder
+            .Services.AddHttpForwarder()
+            .AddSingleton(TimeProvider.System)
+            .AddSingleton(options)
+            .AddSingleton(new CheckProbe(new LocalTargetResolver(), probeOptions))
+            .AddSingleton<ServerSelector>()
+            .AddSingleton<ServerClient>()
+            .AddSingleton<AgentProxy>()
+            .AddSingleton<LocalChecks>()
+            .AddSingleton<IDnsResponder, DnsForwarder>()
+            .AddSingleton(provider => ActivatorUtilities.CreateInstance<FileRegistrar>(provider, files))
+            .AddHostedService(provider => provider.GetRequiredService<ServerSelector>())
+            .AddHostedService(provider => provider.GetRequiredService<FileRegistrar>())
+            .AddHostedService<SyncLoop>();
+        if (options.DnsEndPoint is { } dns)
+        {
+            builder.Services.AddHostedService(provider =>
+                ActivatorUtilities.CreateInstance<DnsListener>(provider, dns)
+            );
+        }
+
+        var app = builder.Build();
+        app.Run(app.Services.GetRequiredService<AgentProxy>().ServeAsync);
+        return app;
+    }
+
+    /// <summary>Makes the agent read its definition files again. The agent logs the outcome.</summary>
+    public static void RequestReload(IServiceProvider agent) =>
+        agent.GetRequiredService<FileRegistrar>().RequestReload();
+}

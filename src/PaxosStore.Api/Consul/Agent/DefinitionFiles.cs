@@ -1,0 +1,149 @@
+using System.Text;
+using System.Text.Json.Nodes;
+using PaxosStore.Api.Consul.Json;
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Kv.Catalog;
+
+namespace PaxosStore.Api.Consul.Agent;
+
+/// <summary>The request that registers one service or check of a file.</summary>
+internal sealed record FileDefinition(string Source, string Route, byte[] Body, string? Token);
+
+/// <summary>The services and checks of a <c>consul.d</c> directory, validated by the servers' rules.</summary>
+internal sealed class DefinitionFiles
+{
+    private const string AnyNode = "node";
+
+    internal List<FileDefinition> Services { get; } = [];
+
+    internal List<FileDefinition> Checks { get; } = [];
+
+    internal SortedSet<string> ServiceIds { get; } = new(StringComparer.OrdinalIgnoreCase);
+
+    /// <summary>The IDs of all checks, including those inside services.</summary>
+    internal SortedSet<string> CheckIds { get; } = new(StringComparer.OrdinalIgnoreCase);
+
+    internal List<string> IgnoredSettings { get; } = [];
+
+    /// <exception cref="IOException">A file is unreadable or invalid.</exception>
+    internal static DefinitionFiles Read(string? directory)
+    {
+        var files = new DefinitionFiles();
+        var current = directory;
+        try
+        {
+            var paths = directory is null ? [] : Directory.GetFiles(directory);
+            foreach (var path in paths.Where(IsDefinitionFile).Order(StringComparer.Ordinal))
+            {
+                current = path;
+                files.AddFile(path, HclReader.Parse(File.ReadAllText(path)));
+            }
+
+            return files;
+        }
+        catch (Exception e) when (e is FormatException or ConsulException or UnauthorizedAccessException)
+        {
+            throw new IOException($"{current}: {e.Message}", e);
+        }
+    }
+
+    private static bool IsDefinitionFile(string path) => Path.GetExtension(path) is ".json" or ".hcl";
+
+    private void AddFile(string path, JsonObject root)
+    {
+        Take(root, "service").ForEach(service => AddService(path, service));
+        Take(root, "check").ForEach(check => AddCheck(path, check));
+        IgnoredSettings.AddRange(root.Select(setting => $"{setting.Key} in {path}"));
+    }
+
+    private void AddService(string path, JsonObject json)
+    {
+        var checks = Take(json, "check");
+        json["checks"] = new JsonArray([.. checks]);
+        var body = Encoding.UTF8.GetBytes(json.ToJsonString());
+        var registration = RequestDecoder.Decode(body, ConsulJson.Contract<ServiceRegistration>(), "");
+        Array.ForEach(registration.Checks, RejectScript);
+        var service = registration.ToRecord(AnyNode);
+        if (!ServiceIds.Add(service.Id))
+        {
+            throw new FormatException($"service \"{service.Id}\" is defined twice: give each instance its own id");
+        }
+
+        foreach (var check in registration.ToCheckRecords(service))
+        {
+            AddCheckId(check.Id);
+        }
+
+        Services.Add(new($"service \"{service.Id}\" in {path}", "/v1/agent/service/register", body, GetToken(json)));
+    }
+
+    private void AddCheck(string path, JsonObject json)
+    {
+        var body = Encoding.UTF8.GetBytes(json.ToJsonString());
+        var registration = RequestDecoder.Decode(body, ConsulJson.Contract<CheckRegistration>(), "");
+        RejectScript(registration);
+        if (registration.Name.Length == 0)
+        {
+            throw new FormatException("a check outside a service needs a name");
+        }
+
+        var id = registration.ToRecord(AnyNode, "Bad check status").Id;
+        AddCheckId(id);
+        Checks.Add(new($"check \"{id}\" in {path}", "/v1/agent/check/register", body, GetToken(json)));
+    }
+
+    private void AddCheckId(string id)
+    {
+        if (ConsulNames.AreEqual(id, CatalogCheck.NodeAlive) || !CheckIds.Add(id))
+        {
+            throw new FormatException($"check ID \"{id}\" is in use: give each check its own id");
+        }
+    }
+
+    private static void RejectScript(CheckRegistration check)
+    {
+        if (check.IsScript)
+        {
+            throw new FormatException("the agent runs no script or Docker checks: let the script update a TTL check");
+        }
+    }
+
+    private static string? GetToken(JsonObject json)
+    {
+        var token = json.FirstOrDefault(field => ConsulNames.AreEqual(field.Key, "token")).Value?.ToString();
+        return ConsulNames.IsIdentifier(token ?? "") ? token : throw new FormatException("token must be a SecretID");
+    }
+
+    /// <summary>Removes and returns the blocks that have the name or its plural.</summary>
+    private static List<JsonObject> Take(JsonObject parent, string name)
+    {
+        var blocks = new List<JsonObject>();
+        var fields = parent.Where(field =>
+            ConsulNames.AreEqual(field.Key, name) || ConsulNames.AreEqual(field.Key, name + "s")
+        );
+
+        // The singular comes first, because Consul numbers the checks of a service in that order.
+        foreach (var (key, value) in fields.OrderBy(field => field.Key.Length).ToList())
+        {
+            parent.Remove(key);
+            Add(value);
+        }
+
+        return blocks;
+
+        void Add(JsonNode? value)
+        {
+            switch (value)
+            {
+                case JsonArray list:
+                    list.ToList().ForEach(Add);
+                    break;
+                case JsonObject { Count: > 0 } block:
+                    blocks.Add(block.DeepClone().AsObject());
+                    break;
+                case JsonValue:
+                    throw new FormatException($"{name} must be a block");
+            }
+        }
+    }
+}

@@ -1,0 +1,66 @@
+using System.Net;
+using System.Net.Sockets;
+using ARSoft.Tools.Net.Dns;
+using PaxosStore.Api.Consul.Dns;
+
+namespace PaxosStore.Api.Consul.Agent;
+
+/// <summary>Forwards a DNS query to the selected server, and to the others if that one fails.</summary>
+internal sealed class DnsForwarder(AgentOptions options, ServerSelector servers) : IDnsResponder
+{
+    // A server needs two seconds to give up on its first recursor.
+    private const int TimeoutMs = 2500;
+    private const int MaxConcurrentQueries = 512;
+
+    private int _activeQueries;
+
+    public async Task<DnsMessage> RespondAsync(DnsMessage query, TransportProtocol protocol, IPAddress client)
+    {
+        var failure = query.CreateResponseInstance();
+        failure.ReturnCode = ReturnCode.ServerFailure;
+        try
+        {
+            if (Interlocked.Increment(ref _activeQueries) > MaxConcurrentQueries)
+            {
+                return failure;
+            }
+
+            foreach (var server in options.Servers.Prepend(servers.Current.Url).Distinct())
+            {
+                if (await AskAsync(server, query, protocol) is { ReturnCode: not ReturnCode.ServerFailure } response)
+                {
+                    // The library replaces an ID of 0.
+                    response.TransactionID = failure.TransactionID;
+                    return response;
+                }
+            }
+
+            return failure;
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _activeQueries);
+        }
+    }
+
+    private async Task<DnsMessage?> AskAsync(Uri server, DnsMessage query, TransportProtocol protocol)
+    {
+        try
+        {
+            var addresses = await System.Net.Dns.GetHostAddressesAsync(server.DnsSafeHost);
+
+            // The server sizes its answer by the transport, so the agent uses the client's.
+            IClientTransport transport =
+                protocol == TransportProtocol.Udp
+                    ? new UdpClientTransport(options.ServerDnsPort)
+                    : new TcpClientTransport(options.ServerDnsPort);
+            using var client = new DnsClient(addresses, [transport], true, TimeoutMs);
+            return await client.SendMessageAsync(query);
+        }
+        catch (SocketException)
+        {
+            // The next server gets the query.
+            return null;
+        }
+    }
+}

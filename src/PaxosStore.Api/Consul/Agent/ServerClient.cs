@@ -1,0 +1,169 @@
+using System.Collections.Concurrent;
+using System.Net;
+using PaxosStore.Api.Consul.AgentSupport;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Api.Consul.Agent;
+
+/// <summary>
+/// Sends requests to the selected server in the name of this node, and retries them when that is safe.
+/// </summary>
+internal sealed class ServerClient(AgentOptions options, ServerSelector servers, TimeProvider time) : HttpMessageHandler
+{
+    private const int MaxMissedUpdates = 4096;
+    private const int MaxMissedUpdateBytes = 16 * 1024;
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan RetryWindow = TimeSpan.FromSeconds(7);
+    private static readonly string[] UnavailableMessages =
+    [
+        ConsulException.From(new KvException(KvErrorCode.NoLeader)).Message,
+        ConsulException.From(new KvException(KvErrorCode.Stopped)).Message,
+    ];
+
+    private readonly HttpMessageInvoker _invoker = new(ServerSelector.CreateHandler(options));
+
+    // The latest update of each TTL check, until a server has answered it.
+    private readonly ConcurrentDictionary<string, PendingUpdate> _updates = new(StringComparer.OrdinalIgnoreCase);
+
+    internal static bool IsFailure(Exception e) =>
+        e is HttpRequestException or IOException or OperationCanceledException;
+
+    internal static string Explain(Exception failure) =>
+        failure is OperationCanceledException ? "no answer in time" : failure.GetBaseException().Message;
+
+    /// <summary>Sends one of the agent's own requests and returns the response body.</summary>
+    /// <exception cref="HttpRequestException">The request failed. It has a status if the server refused it.</exception>
+    internal async Task<string> PutAsync(string path, byte[] body, string? token, CancellationToken cancellation)
+    {
+        var headers = new Dictionary<string, string> { ["X-Consul-Token"] = token.IfEmpty(options.Token) };
+        using var response = await RetryAsync(new BufferedRequest(HttpMethod.Put, path, headers, body), cancellation);
+        var text = await response.Content.ReadAsStringAsync(cancellation);
+        return response.IsSuccessStatusCode
+            ? text
+            : throw new HttpRequestException($"{text} (status {(int)response.StatusCode})", null, response.StatusCode);
+    }
+
+    /// <summary>
+    /// Delivers the TTL updates that failed during an outage. The rest of a TTL could otherwise run out before the
+    /// application's next update.
+    /// </summary>
+    internal Task SendMissedUpdatesAsync(CancellationToken cancellation) =>
+        Parallel.ForEachAsync(_updates.Where(entry => entry.Value.IsMissed), cancellation, async (entry, token) =>
+        {
+            using var response = await SendOnceAsync(entry.Value.Request, servers.Current, token);
+            _updates.TryRemove(entry);
+        });
+
+    protected override async Task<HttpResponseMessage> SendAsync(
+        HttpRequestMessage request,
+        CancellationToken cancellationToken
+    )
+    {
+        var buffered = await BufferedRequest.FromAsync(request, cancellationToken);
+        if (buffered.UpdatedCheck is not { } check)
+        {
+            return await RetryAsync(buffered, cancellationToken);
+        }
+
+        var update = new PendingUpdate(buffered, IsMissed: false);
+        _updates.TryRemove(check, out _);
+        if (_updates.Count < MaxMissedUpdates && buffered.Body.Length <= MaxMissedUpdateBytes)
+        {
+            _updates[check] = update;
+        }
+
+        try
+        {
+            var response = await RetryAsync(buffered, cancellationToken);
+            _updates.TryRemove(KeyValuePair.Create(check, update));
+            return response;
+        }
+        catch (Exception e) when (IsFailure(e))
+        {
+            _updates.TryUpdate(check, update with { IsMissed = true }, update);
+            throw;
+        }
+    }
+
+    protected override void Dispose(bool disposing)
+    {
+        if (disposing)
+        {
+            _invoker.Dispose();
+        }
+
+        base.Dispose(disposing);
+    }
+
+    private async Task<HttpResponseMessage> RetryAsync(BufferedRequest request, CancellationToken cancellation)
+    {
+        long? firstFailure = null;
+        while (true)
+        {
+            var server = servers.Current;
+            try
+            {
+                return await SendOnceAsync(request, server, cancellation);
+            }
+            catch (Exception e) when (IsFailure(e) && !cancellation.IsCancellationRequested)
+            {
+                // A blocking query can outlive several servers, so each switch opens a new window.
+                var isAbandoned = server.Abandoned.IsCancellationRequested;
+                var hasSwitched = servers.Current.Url != server.Url;
+                if (firstFailure is null || hasSwitched)
+                {
+                    firstFailure = time.GetTimestamp();
+                }
+
+                var isCutOff = isAbandoned && !hasSwitched;
+                var isSafe = request.IsRepeatable || IsUnsent(e);
+                if (!isSafe || isCutOff || time.GetElapsedTime(firstFailure.Value) >= RetryWindow)
+                {
+                    var outcome = isSafe ? "" : "; the write may have been applied";
+                    throw new HttpRequestException($"{Explain(e)} (server {server.Url.Authority}){outcome}");
+                }
+            }
+
+            await Task.Delay(RetryDelay, time, cancellation);
+        }
+    }
+
+    private static bool IsUnsent(Exception failure) =>
+        (failure as HttpRequestException)?.HttpRequestError
+            is HttpRequestError.ConnectionError
+                or HttpRequestError.NameResolutionError
+                or HttpRequestError.SecureConnectionError;
+
+    private async Task<HttpResponseMessage> SendOnceAsync(
+        BufferedRequest request,
+        SelectedServer server,
+        CancellationToken cancellation
+    )
+    {
+        using var attempt = CancellationTokenSource.CreateLinkedTokenSource(cancellation, server.Abandoned);
+        using var message = request.ToMessage(server.Url);
+        Overwrite(AgentProtocol.NodeHeader, options.NodeName);
+        Overwrite(AgentProtocol.AddressHeader, options.Address.ToString());
+        Overwrite(AgentProtocol.TokenHeader, options.Token);
+        var response = await _invoker.SendAsync(message, attempt.Token);
+        if (response.StatusCode == HttpStatusCode.InternalServerError)
+        {
+            var error = await response.Content.ReadAsStringAsync(attempt.Token);
+            if (UnavailableMessages.Contains(error))
+            {
+                response.Dispose();
+                throw new HttpRequestException(error);
+            }
+        }
+
+        return response;
+
+        void Overwrite(string name, string value)
+        {
+            message.Headers.Remove(name);
+            message.Headers.Add(name, value);
+        }
+    }
+
+    private sealed record PendingUpdate(BufferedRequest Request, bool IsMissed);
+}

@@ -1,0 +1,63 @@
+using System.Net;
+using Microsoft.AspNetCore.Http;
+using PaxosStore.Api.Consul.Http;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Api.Consul.AgentSupport;
+
+/// <summary>
+/// Verifies the node that a request names. The agent's token must have write access to that node. It grants nothing
+/// else: the request still runs with the client's own credentials.
+/// </summary>
+internal sealed class AgentAuthenticator(GuardedStore guarded)
+{
+    /// <summary>Returns null for a request that no agent forwarded.</summary>
+    internal async ValueTask<AgentIdentity?> AuthenticateAsync(ConsulCall call)
+    {
+        var node = ConsulNames.CheckLength(call.Headers[AgentProtocol.NodeHeader].ToString());
+        if (node.Length == 0)
+        {
+            return null;
+        }
+
+        if (!IPAddress.TryParse(call.Headers[AgentProtocol.AddressHeader].ToString(), out var address))
+        {
+            throw ConsulException.BadRequest($"{AgentProtocol.AddressHeader} must be an IP address");
+        }
+
+        var agent = new AgentIdentity(node, address.ToString());
+        var catalog = await AuthorizeAsync(call, node);
+        var isAlive = AgentLease.Find(catalog, node) is { Status: CheckStatus.Passing };
+        if (isAlive && catalog.Node(node)!.Record.Address is var holder && holder != agent.Address)
+        {
+            throw new ConsulException(
+                StatusCodes.Status409Conflict,
+                $"Node name \"{node}\" is in use by the agent at {holder}: choose another with --node"
+            );
+        }
+
+        return agent;
+    }
+
+    private async ValueTask<CatalogView> AuthorizeAsync(ConsulCall call, string node)
+    {
+        var credentials = new Credentials { Secret = call.Headers[AgentProtocol.TokenHeader].ToString() };
+        try
+        {
+            var store = guarded.For(() => credentials, isLong: false, call.Features, call.Aborted);
+            var state = await store.ReadAsync(ReadConsistency.Serializable, call.Aborted);
+            var key = AclRule.KeyOf(AclResource.Node, node);
+            GuardedStore.ThrowIfError(state.View.Auth.Check(state.Caller, Access.Write, key));
+            return new CatalogView(state.View);
+        }
+        catch (KvException e) when (ConsulException.From(e).Status == StatusCodes.Status403Forbidden)
+        {
+            throw ConsulException.Forbidden(
+                $"Permission denied: the agent needs a token with write access to node \"{node}\" in --token-file"
+            );
+        }
+    }
+}

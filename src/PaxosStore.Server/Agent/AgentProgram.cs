@@ -1,0 +1,93 @@
+using System.Net.Sockets;
+using System.Runtime.InteropServices;
+using System.Security.Cryptography;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Api.Consul.Agent;
+using PaxosStore.Node;
+using PaxosStore.Server.Hosting;
+using PaxosStore.Server.Options;
+
+namespace PaxosStore.Server.Agent;
+
+/// <summary>Runs the process as a Consul agent and returns the exit code.</summary>
+internal static class AgentProgram
+{
+    private const string Introduction = """
+        Usage: PaxosStore.Server agent --servers URLS [--flag value | --flag=value]...
+
+        Runs a stateless Consul agent on an application's host. More: docs/consul-agent.md
+
+
+        """;
+
+    // Blocking queries never drain, and a restart must fit into the lease.
+    private static readonly TimeSpan DrainTimeout = TimeSpan.FromSeconds(1);
+
+    internal static async Task<int> MainAsync(IReadOnlyList<string> arguments, TextWriter output, TextWriter errors)
+    {
+        var failureCode = Lifecycle.Usage;
+        try
+        {
+            var commandLine = CommandLine.Parse(arguments, AgentFlags.Find);
+            if (commandLine.ShowHelp || commandLine.ShowVersion)
+            {
+                var help = Introduction + HelpText.Render(AgentFlags.All);
+                await output.WriteAsync(commandLine.ShowHelp ? help : Lifecycle.GetVersionText(asEtcd: false));
+                return Lifecycle.Success;
+            }
+
+            var options = AgentFlags.ToOptions(commandLine.Values);
+            await using var app = ConsulAgent.Build(CreateBuilder(commandLine.Values), options);
+            failureCode = Lifecycle.Failure;
+            return await RunAsync(app, options);
+        }
+        catch (Exception e) when (IsExpected(e))
+        {
+            await errors.WriteLineAsync($"error: {e.Message}");
+            await errors.WriteLineAsync("Run with agent --help to see all options.");
+            return failureCode;
+        }
+    }
+
+    private static bool IsExpected(Exception e) =>
+        e
+            is NodeStartupException
+                or IOException
+                or SocketException
+                or UnauthorizedAccessException
+                or CryptographicException;
+
+    private static WebApplicationBuilder CreateBuilder(OptionValues values)
+    {
+        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        ServerApp.AddLogging(builder.Logging, values.Get(OptionTable.Level), values.Get(OptionTable.LogsJson));
+        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = DrainTimeout);
+        return builder;
+    }
+
+    private static async Task<int> RunAsync(WebApplication app, AgentOptions options)
+    {
+        Ports.RequireFree([("--client or --http-port", new Uri($"http://{options.HttpEndPoint}"))]);
+        if (options.DnsEndPoint is { } dns)
+        {
+            Ports.RequireFree([("--client or --dns-port", new Uri($"http://{dns}"))]);
+        }
+
+        using var manager = new ServiceManager(app.Services.GetRequiredService<ILogger<ServiceManager>>());
+        using var reload = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal =>
+        {
+            signal.Cancel = true;
+            ConsulAgent.RequestReload(app.Services);
+        });
+        await app.StartAsync(CancellationToken.None);
+        manager.Ready($"serving node {options.NodeName} at {options.HttpEndPoint}");
+        await app.WaitForShutdownAsync();
+        var services = app.Services.GetServices<IHostedService>().OfType<BackgroundService>();
+        return services.Any(service => service.ExecuteTask is { IsFaulted: true })
+            ? Lifecycle.Failure
+            : Lifecycle.Success;
+    }
+}

@@ -1,0 +1,113 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Text.Json;
+using PaxosStore.Api.Common;
+using PaxosStore.Api.Consul.Agent;
+using PaxosStore.Api.Consul.AgentSupport;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Users;
+using PaxosStore.Testing;
+
+namespace PaxosStore.Api.Tests.Consul.Agent;
+
+public sealed class AgentAccessTests : AgentTestBase
+{
+    private ConsulClient Root => Server.WithToken(RealConsul.ManagementToken);
+
+    [Fact]
+    public async Task Naming_a_node_needs_its_token_and_gives_the_client_no_rights()
+    {
+        await EnableAclsAsync();
+        var web = await CreateTokenAsync("service", "web");
+        var agent = await StartAgentAsync(RealConsul.ManagementToken);
+        var forger = Server
+            .WithToken(web)
+            .WithHeader(AgentProtocol.NodeHeader, "app")
+            .WithHeader(AgentProtocol.AddressHeader, "127.0.1.1");
+
+        foreach (var token in new[] { "", "wrong", web, await CreateTokenAsync("node", "other") })
+        {
+            await forger
+                .WithHeader(AgentProtocol.TokenHeader, token)
+                .FailsAsync(Register + """{"Name":"web"}""", 403, "--token-file");
+        }
+
+        await agent.WithToken(web).OkAsync(Register + """{"Name":"web"}""");
+        string[] denied =
+        [
+            Register + """{"Name":"db"}""",
+            "PUT kv/a 1",
+            "PUT session/create",
+            "PUT agent/reload",
+            "PUT agent/check/deregister/serfHealth",
+            """PUT internal/agent/sync {"Version":"","Results":[]}""",
+            """PUT internal/agent/manifest {"Services":[],"Checks":[]}""",
+        ];
+        foreach (var request in denied)
+        {
+            await agent.FailsAsync(request, 403, "Permission denied");
+            await agent.WithToken(web).FailsAsync(request, 403, "Permission denied");
+        }
+    }
+
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task An_agent_with_only_its_nodes_token_checks_a_service_on_loopback()
+    {
+        using var service = new TcpListener(IPAddress.Loopback, FreePorts.One());
+        service.Start();
+        await EnableAclsAsync();
+        WriteFile(
+            "web.hcl",
+            $$"""
+            service { name = "denied" }
+            service {
+              name = "web"
+              token = "{{await CreateTokenAsync("service", "web")}}"
+              check { tcp = "{{service.LocalEndpoint}}", interval = "1s" }
+            }
+            """
+        );
+        var agent = await StartAgentAsync(await CreateTokenAsync("node", "app"));
+
+        await UntilAsync(Root, "health/checks/web", "passing");
+        service.Stop();
+        await UntilAsync(Root, "health/checks/web", "critical");
+
+        Assert.Empty(new CatalogView(Host.Store.View).Runners);
+        await agent.WithToken(RealConsul.ManagementToken).FailsAsync("PUT agent/reload", 500, "service \"denied\" in ");
+    }
+
+    [Fact]
+    public Task Checks_do_not_reach_cloud_metadata() =>
+        Assert.ThrowsAsync<IOException>(() =>
+            new LocalTargetResolver().ResolveAsync(new("169.254.169.254", 80), "", default)
+        );
+
+    private async Task<string> CreateTokenAsync(string resource, string name)
+    {
+        var rules = $$"""{{resource}} "{{name}}" { policy = "write" }""";
+        await Root.OkAsync("PUT acl/policy " + JsonSerializer.Serialize(new { name, rules }));
+        var token = await Root.OkAsync($$"""PUT acl/token {"Policies":[{"Name":"{{name}}"}]}""");
+        return (string)token.Json["SecretID"]!;
+    }
+
+    private async Task EnableAclsAsync()
+    {
+        var digest = Tokens.Id(RealConsul.ManagementToken);
+        var token = new AclToken(Guid.Empty.ToString(), digest, "", [AclPolicy.Management.Id], false, 0, 0);
+        KvCommand[] commands =
+        [
+            new UserAddCommand("root", null),
+            new UserRoleCommand("root", "root", Grant: true),
+            new AuthSwitchCommand(true),
+            new AclTokenCommand(AclTokenMode.Create, [], token),
+        ];
+        foreach (var command in commands)
+        {
+            await Host.Store.ExecuteAsync(command with { Caller = Caller.Node }, default);
+        }
+    }
+}

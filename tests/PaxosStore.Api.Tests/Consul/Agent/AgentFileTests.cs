@@ -1,0 +1,88 @@
+using PaxosStore.Api.Consul.Agent;
+
+namespace PaxosStore.Api.Tests.Consul.Agent;
+
+public sealed class AgentFileTests : AgentTestBase
+{
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task The_node_follows_its_files_across_a_reload_a_restart_and_its_removal()
+    {
+        WriteFile("a.json", """{"services":[{"name":"web"},{"name":"old"}],"check":{"name":"disk","ttl":"1h"}}""");
+        var agent = await StartAgentAsync();
+        await UntilAsync(agent, "agent/checks", "disk");
+        await agent.OkAsync(Register + """{"Name":"api"}""");
+        await agent.OkAsync("PUT session/create");
+
+        WriteFile("a.json", "{");
+        await agent.FailsAsync("PUT agent/reload", 500, "a.json: line 1");
+        Assert.Equal("api old web", await ListAsync("services"));
+
+        WriteFile("a.json", """{"service":{"name":"web"}}""");
+        await agent.OkAsync("PUT agent/reload");
+        Assert.Equal("api web", await ListAsync("services"));
+        Assert.Equal("", await ListAsync("checks"));
+
+        await StopAgentAsync();
+        WriteFile("a.json", """{"service":{"name":"new"}}""");
+        agent = await StartAgentAsync();
+        await UntilAsync(agent, "agent/services", "new");
+        Assert.Equal("api new", await ListAsync("services"));
+        Assert.Equal(["app"], (await agent.OkAsync("GET session/list")).Column("Node"));
+
+        await Server.OkAsync("PUT agent/force-leave/app");
+        await UntilAsync(agent, "agent/services", "new");
+
+        async Task<string> ListAsync(string kind) =>
+            string.Join(' ', (await agent.OkAsync("GET agent/" + kind)).Json.AsObject().Select(item => item.Key));
+    }
+
+    [Fact]
+    public async Task Hcl_has_comments_repeated_blocks_and_other_settings()
+    {
+        WriteFile("notes.txt", "{");
+        WriteFile(
+            "a.hcl",
+            """
+            datacenter = "dc1" # not for us
+            service {
+              name = "web" // a comment
+              port = 80 /* another */
+              tags = ["http://a#b", "\"",]
+              meta { team = "x" }
+              check { ttl = "1h" }
+              check = { ttl = "1h", deregister_critical_service_after = "2h" }
+            }
+            service { name = "db" }
+            """
+        );
+        var files = DefinitionFiles.Read(Files);
+
+        Assert.Equal("db web service:web:1 service:web:2", string.Join(' ', files.ServiceIds.Concat(files.CheckIds)));
+        Assert.StartsWith("datacenter in ", Assert.Single(files.IgnoredSettings), StringComparison.Ordinal);
+        var agent = await StartAgentAsync();
+        await agent.OkAsync("PUT agent/reload");
+        var web = (await agent.OkAsync("GET agent/service/web")).Json;
+        Assert.Equal("80 http://a#b \" x", $"{web["Port"]} {web["Tags"]![0]} {web["Tags"]![1]} {web["Meta"]!["team"]}");
+    }
+
+    [Theory]
+    [InlineData("""service { name = "a", adress = "b" }""", "unknown field \"adress\"")]
+    [InlineData("""service { name = "a", connect { sidecar_service {} } }""", "mesh")]
+    [InlineData("""service { name = "a" } service { name = "A" }""", "defined twice")]
+    [InlineData("""service { name = "\ud800" }""", "line 1")]
+    [InlineData("""check { name = "a", args = ["x"], interval = "1s" }""", "no script")]
+    [InlineData("""check { name = "serfHealth", ttl = "1s" }""", "in use")]
+    [InlineData("\nnotes = <<EOF", "line 2: unexpected <; write a heredoc")]
+    [InlineData("service = 1", "must be a block")]
+    [InlineData("a = [[[[[[[[[[[[[[[[[[[[", "nesting")]
+    public void An_invalid_file_is_rejected_with_its_name_and_the_reason(string text, string reason)
+    {
+        WriteFile("bad.hcl", text);
+
+        var error = Assert.Throws<IOException>(() => DefinitionFiles.Read(Files));
+
+        Assert.Contains("bad.hcl: ", error.Message, StringComparison.Ordinal);
+        Assert.Contains(reason, error.Message, StringComparison.Ordinal);
+    }
+}

@@ -1,0 +1,112 @@
+using ARSoft.Tools.Net.Dns;
+using PaxosStore.Api.Consul.AgentSupport;
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.Api.Tests.Consul.Agent;
+
+public sealed class AgentForwardingTests : AgentTestBase
+{
+    [Fact]
+    public async Task Requests_belong_to_the_agents_node_whatever_the_client_claims()
+    {
+        var agent = (await StartAgentAsync()).WithHeader(AgentProtocol.NodeHeader, "other");
+        await Server.OkAsync(DnsProbe.Instance("web", "a", "127.0.1.9"));
+        await agent.OkAsync(Register + """{"Name":"web"}""");
+
+        Assert.Equal(["app", "a"], (await agent.OkAsync("GET catalog/service/web?near=_agent")).Column("Node"));
+        await agent.OkAsync("""POST query {"Name":"q","Service":{"Service":"web","Near":"_agent"}}""");
+        for (var shuffle = 0; shuffle < 10; shuffle++)
+        {
+            var nearest = (await agent.OkAsync("GET query/q/execute")).Json["Nodes"]![0]!;
+            Assert.Equal("app", $"{nearest["Node"]!["Node"]}");
+        }
+
+        var member = (await agent.OkAsync("GET agent/self")).Json["Member"]!;
+        Assert.Equal("app 127.0.1.1", $"{member["Name"]} {member["Addr"]}");
+        Assert.Equal("{}", (await agent.OkAsync("GET agent/checks")).Body);
+        var namesake = Server
+            .WithHeader(AgentProtocol.NodeHeader, "APP")
+            .WithHeader(AgentProtocol.AddressHeader, "127.0.1.2");
+        await namesake.FailsAsync("PUT agent/service/deregister/web", 409, "in use by the agent at 127.0.1.1");
+    }
+
+    [Fact]
+    public async Task Keys_values_and_errors_pass_unchanged()
+    {
+        var agent = await StartAgentAsync();
+        var value = new string('x', 500_000);
+        await agent.OkAsync("PUT kv/a%2Fb%252F%3F%C3%A4 " + value);
+
+        Assert.Equal(["a/b%2F?ä"], (await Server.OkAsync("GET kv/?keys")).Column());
+        Assert.Equal(value, (await agent.OkAsync("GET kv/a%2Fb%252F%3F%C3%A4?raw")).Body);
+        await agent.FailsAsync("GET kv/a?dc=other", 500, "No path to datacenter");
+        await agent.OkAsync("DELETE kv/?recurse");
+        Assert.Contains("X-Consul-Index", (await agent.SendAsync("GET kv/a")).Headers);
+    }
+
+    [Fact]
+    public async Task Dns_answers_have_the_size_of_the_servers()
+    {
+        await StartAgentAsync();
+        for (var i = 10; i < 50; i++)
+        {
+            await Server.OkAsync(DnsProbe.Instance("web", $"n{i}", $"127.0.2.{i}"));
+        }
+
+        foreach (var size in new[] { DnsProbe.ClassicUdp, 1232, 8192, DnsProbe.Tcp })
+        {
+            foreach (var name in new[] { "web.service.consul", "none.service.consul", "example.test" })
+            {
+                var expected = await DnsProbe.AskAsync(Host.DnsEndPoint, name, RecordType.Srv, size);
+                var actual = await DnsProbe.AskAsync(Options.DnsEndPoint!, name, RecordType.Srv, size);
+                Assert.Equal(Describe(expected), Describe(actual));
+            }
+        }
+
+        static string Describe(DnsMessage reply) =>
+            $"{reply.TransactionID} {reply.ReturnCode} {reply.IsTruncated} {reply.AnswerRecords.Count} "
+            + $"{reply.AdditionalRecords.Count} {reply.AuthorityRecords.Count}";
+    }
+
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task A_silent_server_loses_its_reads_to_another_but_a_write_is_not_sent_twice()
+    {
+        using var first = new SilentLink(Host.Address);
+        using var second = new SilentLink(Host.Address);
+        second.IsCut = true;
+        var agent = await StartAgentAsync(servers: [first.Url, second.Url]);
+        Assert.Equal(first.Url, SelectedServer);
+
+        first.IsCut = true;
+        var write = agent.FailsAsync("PUT kv/a 1", 500, "the write may have been applied");
+        var read = agent.OkAsync("GET catalog/nodes");
+        await Poll.UntilAsync("the write is lost", () => Task.FromResult(first.HasDropped("PUT /v1/kv/a")));
+        second.IsCut = false;
+
+        await Task.WhenAll(write, read);
+        await agent.FailsAsync("GET kv/a", 404, "");
+    }
+
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task A_ttl_update_that_its_client_gave_up_on_arrives_after_the_outage()
+    {
+        using var link = new SilentLink(Host.Address);
+        var agent = await StartAgentAsync(servers: [link.Url]);
+        await agent.OkAsync("""PUT agent/check/register {"Name":"beat","TTL":"1h"}""");
+
+        link.IsCut = true;
+        using var client = new HttpClient();
+        var update = client.PutAsync(
+            new Uri($"http://{Options.HttpEndPoint}/v1/agent/check/pass/beat?note=late"),
+            null
+        );
+        await Poll.UntilAsync("the update is lost", () => Task.FromResult(link.HasDropped("note=late")));
+        client.CancelPendingRequests();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => update);
+        link.IsCut = false;
+
+        await UntilAsync(Server, "health/state/passing", "late");
+    }
+}

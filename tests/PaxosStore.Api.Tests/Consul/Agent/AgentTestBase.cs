@@ -1,0 +1,67 @@
+using System.Net;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.Extensions.DependencyInjection;
+using PaxosStore.Api.Consul.Agent;
+using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.Api.Tests.Consul.Agent;
+
+/// <summary>Runs a server, and on request an agent for the node "app" with a directory of definitions.</summary>
+public abstract class AgentTestBase : IAsyncLifetime
+{
+    internal const string Register = ConsulTestBase.Register;
+
+    private WebApplication? _agent;
+
+    internal ConsulHost Host { get; private set; } = null!;
+
+    internal ConsulClient Server => new(Host.Address);
+
+    internal string Files { get; } = Directory.CreateTempSubdirectory("consul.d-").FullName;
+
+    internal AgentOptions Options => _agent!.Services.GetRequiredService<AgentOptions>();
+
+    internal Uri SelectedServer => _agent!.Services.GetRequiredService<ServerSelector>().Current.Url;
+
+    public async Task InitializeAsync() => Host = await ConsulHost.StartAsync(runsChecks: true);
+
+    public async Task DisposeAsync()
+    {
+        await StopAgentAsync();
+        await Host.DisposeAsync();
+        Directory.Delete(Files, recursive: true);
+    }
+
+    internal async Task<ConsulClient> StartAgentAsync(string token = "", Uri[]? servers = null)
+    {
+        var options = new AgentOptions("app", IPAddress.Parse("127.0.1.1"), servers ?? [Host.Address])
+        {
+            HttpEndPoint = new IPEndPoint(IPAddress.Loopback, FreePorts.One()),
+            DnsEndPoint = new IPEndPoint(IPAddress.Loopback, FreePorts.One()),
+            ServerDnsPort = Host.DnsEndPoint.Port,
+            ConfigDirectory = Files,
+            Token = token,
+        };
+        _agent = ConsulAgent.Build(WebApplication.CreateEmptyBuilder(new WebApplicationOptions()), options);
+        await _agent.StartAsync();
+        await UntilAsync(Server.WithToken(token), "agent/members", "\"app\"");
+        return new ConsulClient(new Uri($"http://{options.HttpEndPoint}"));
+    }
+
+    internal async Task StopAgentAsync()
+    {
+        if (Interlocked.Exchange(ref _agent, null) is { } agent)
+        {
+            await agent.StopAsync();
+            await agent.DisposeAsync();
+        }
+    }
+
+    internal void WriteFile(string name, string text) => File.WriteAllText(Path.Combine(Files, name), text);
+
+    internal static Task UntilAsync(ConsulClient client, string path, string text) =>
+        Poll.UntilAsync($"{path} contains {text}", async () =>
+            (await client.OkAsync("GET " + path)).Body.Contains(text, StringComparison.Ordinal)
+        );
+}
