@@ -45,7 +45,17 @@ internal sealed class DnsListener(
         _tcp.Dispose();
     }
 
-    private void Stop() => Interlocked.Exchange(ref _server, null)?.Stop();
+    private void Stop()
+    {
+        try
+        {
+            Interlocked.Exchange(ref _server, null)?.Stop();
+        }
+        catch (AggregateException e) when (e.InnerExceptions.All(inner => inner is TaskCanceledException))
+        {
+            // The library cancelled accept loops that had not started yet.
+        }
+    }
 
     // The library answers SERVFAIL if no response is set.
     private async Task OnQueryAsync(object? sender, QueryReceivedEventArgs received)
