@@ -19,6 +19,8 @@ public class ConsulRequestTests : ConsulTestBase
     [InlineData("""{"Name":"t","Port":"80"}""", "Port has the wrong type")]
     [InlineData("""{"Name":"t","Check":{"TTL":"5"}}""", "invalid duration \"5\"")]
     [InlineData("""{"Name":"t","Checks":[null]}""", "null is not allowed")]
+    [InlineData("""{"Name":"t","Check":{"Script":"s","Interval":"1s"}}""", "\"Script\" is not supported")]
+    [InlineData("""{"Name":"t","Ports":[{"name":"a","port":1}]}""", "\"Ports\" is not supported")]
     public async Task An_unsupported_or_invalid_field_is_rejected_with_a_specific_error(string body, string error)
     {
         await Client.FailsAsync(Register + body, 400, error);
@@ -30,6 +32,7 @@ public class ConsulRequestTests : ConsulTestBase
     [InlineData("""{"Name":"t","Check":null,"Checks":null,"Connect":{},"Proxy":{"Expose":{}},"Future":0}""")]
     [InlineData("""{"name":"t","enable_tag_override":true,"Namespace":"default","Locality":{"Zone":"a"}} x""")]
     [InlineData("""{"Name":"other","Name":"t","Check":{"TTL":null},"Meta":{"k":"1","k":"2"}}""")]
+    [InlineData("""{"Name":"t","Tags":[null],"Meta":{"k":null},"Check":{"TTL":"1h","Header":{"h":null}}}""")]
     public async Task Empty_and_harmless_fields_are_accepted(string body)
     {
         await Client.OkAsync(Register + body);
@@ -92,6 +95,11 @@ public class ConsulRequestTests : ConsulTestBase
     [InlineData("GET catalog/nodes?partition=other", 400, "\"partition\"")]
     [InlineData("GET catalog/nodes?max_stale=soon", 400, "max_stale")]
     [InlineData("""PUT txn [{"KV":{"Verb":"lock","Key":"k"}}]""", 409, "missing session")]
+    [InlineData("GET health/service/t?sg=other", 400, "\"sg\"")]
+    [InlineData("PUT agent/force-leave/x?wan", 400, "?wan")]
+    [InlineData("GET operator/license", 500, "Enterprise")]
+    [InlineData("GET catalog/services?filter=ServiceProxy.Mode==direct", 500, "ServiceProxy.Mode")]
+    [InlineData("""PUT txn [{"KV":{"Verb":"set","Key":"k"},"Node":{"Verb":"get"}}]""", 400, "exactly one")]
     public Task An_unsupported_request_gets_an_explanation(string request, int status, string text) =>
         Client.FailsAsync(request, status, text);
 
@@ -99,6 +107,7 @@ public class ConsulRequestTests : ConsulTestBase
     [InlineData("agent/self", "\"applied_index\"")]
     [InlineData("agent/self", "\"GRPCPort\":-1")]
     [InlineData("agent/version", "1.8.7")]
+    [InlineData("agent/version", "\"BuildDate\":\"1970-01-01T00:00:00Z\"")]
     [InlineData("agent/metrics", "\"Gauges\":[]")]
     [InlineData("agent/members?filter=Status==4", "[]")]
     [InlineData("catalog/services?filter=ServiceName!=consul", "{}")]
@@ -115,10 +124,25 @@ public class ConsulRequestTests : ConsulTestBase
         Assert.Contains(text, (await Client.OkAsync("GET " + path)).Body, StringComparison.Ordinal);
 
     [Theory]
-    [InlineData("snapshot", "X-Consul-KnownLeader", "true")]
-    [InlineData("catalog/services?cached", "X-Cache", "MISS")]
-    public async Task A_response_has_Consuls_headers(string path, string header, string value) =>
-        Assert.Equal(value, (await Client.OkAsync("GET " + path)).Headers[header]);
+    [InlineData("GET snapshot", "X-Consul-KnownLeader", "true")]
+    [InlineData("GET catalog/services?cached", "X-Cache", "MISS")]
+    [InlineData("""PUT txn [{"KV":{"Verb":"get-tree","Key":"k"}}]""", "X-Consul-LastContact", "0")]
+    public async Task A_response_has_Consuls_headers(string request, string header, string value) =>
+        Assert.Equal(value, (await Client.OkAsync(request)).Headers[header]);
+
+    [Fact]
+    public Task An_unknown_node_has_no_coordinate() => Client.FailsAsync("GET coordinate/node/none", 404, "");
+
+    [Fact]
+    public async Task The_zero_weights_of_a_Go_client_select_the_default()
+    {
+        var service = """{"Service":"s","Weights":{"Passing":0,"Warning":0}}""";
+        await Client.OkAsync($$"""PUT catalog/register {"Node":"x","Address":"10.0.0.1","Service":{{service}} }""");
+
+        var instances = await Client.OkAsync("GET catalog/service/s");
+        Assert.Equal(["1"], instances.Column("ServiceWeights", "Passing"));
+        Assert.Equal(["1"], instances.Column("ServiceWeights", "Warning"));
+    }
 
     [Fact]
     public async Task The_datacenter_name_is_configurable()

@@ -60,11 +60,22 @@ public abstract class ConsulScenarios
     }
 
     [SkippableFact]
-    public async Task A_token_with_templated_policies_is_rejected()
+    public async Task A_token_with_templated_policies_or_a_name_is_rejected()
     {
         await StartAsync();
 
         await Root.FailsAsync("""PUT acl/token {"TemplatedPolicies":[{}]}""", 400, "\"TemplatedPolicies\"");
+        await Root.FailsAsync("""PUT acl/token {"Name":"n"}""", 400, "\"Name\"");
+    }
+
+    [SkippableFact]
+    public async Task A_token_with_the_zero_time_of_Go_is_valid()
+    {
+        await StartAsync();
+
+        var token = await Root.OkAsync("""PUT acl/token {"ExpirationTime":"0001-01-01T00:00:00Z"}""");
+
+        await Root.WithToken($"{token.Json["SecretID"]}").OkAsync("GET acl/token/self");
     }
 
     [SkippableFact]

@@ -188,12 +188,13 @@ internal sealed class AclTokenEndpoint(AclStore acl, ConsulOptions options, Time
         {
             expiry = now + (long)body.ExpirationTTL.TotalMilliseconds;
         }
-        else if (body.ExpirationTime is { } date)
+        else if (body.ExpirationTime is { Year: > 1 } date)
         {
             expiry = new DateTimeOffset(date.ToUniversalTime()).ToUnixTimeMilliseconds();
         }
         else
         {
+            // Go's zero time, in the year 1, also means no expiry.
             return 0;
         }
 

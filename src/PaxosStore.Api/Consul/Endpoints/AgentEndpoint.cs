@@ -72,6 +72,12 @@ internal sealed class AgentEndpoint(ConsulStore store, ClientNodes nodes, Consul
     private async Task ForceLeaveAsync(ConsulCall call)
     {
         var name = call.RequireArgument("Missing node name");
+        if (call.Boolean("wan"))
+        {
+            // In Consul, this request leaves the node's services and locks alone.
+            throw ConsulException.BadRequest("?wan is not supported by PaxosStore: omit it to remove the whole node");
+        }
+
         var catalog = store.OpenCatalog(await store.ReadAsync(call, ReadConsistency.Linearizable));
         catalog.Demand(AclResource.Operator, access: Access.Write);
         if (catalog.Servers.ContainsKey(name))

@@ -1,3 +1,4 @@
+using Microsoft.AspNetCore.Http;
 using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
@@ -11,10 +12,8 @@ internal sealed class CoordinateEndpoint(ConsulStore store, ConsulOptions option
     public IEnumerable<ConsulRoute> Routes =>
         [
             new("GET", "/v1/coordinate/datacenters", ListDatacentersAsync),
-            new("GET", "/v1/coordinate/nodes", call => ListNodesAsync(call, _ => true)),
-            new("GET", "/v1/coordinate/node/", call =>
-                ListNodesAsync(call, name => ConsulNames.AreEqual(name, call.Argument))
-            ),
+            new("GET", "/v1/coordinate/nodes", ListNodesAsync),
+            new("GET", "/v1/coordinate/node/", GetNodeAsync),
         ];
 
     private Task ListDatacentersAsync(ConsulCall call)
@@ -25,12 +24,20 @@ internal sealed class CoordinateEndpoint(ConsulStore store, ConsulOptions option
         return call.WriteJsonAsync<DatacenterCoordinates[]>([new(options.Datacenter, AreaID: "wan", [.. servers])]);
     }
 
-    private Task ListNodesAsync(ConsulCall call, Func<string, bool> filter) =>
+    private Task ListNodesAsync(ConsulCall call) =>
         store.QueryAsync(call, CatalogTopic.Nodes, catalog =>
-            catalog
-                .Nodes.Select(node => node.Record.Name)
-                .Where(filter)
-                .Select(name => new NodeCoordinate(name))
-                .ToArray()
+            catalog.Nodes.Select(node => new NodeCoordinate(node.Record.Name)).ToArray()
         );
+
+    private Task GetNodeAsync(ConsulCall call) => store.QueryAsync(call, state =>
+        {
+            var catalog = store.OpenCatalog(state);
+            var index = catalog.Records.LastChange(CatalogTopic.Nodes);
+            return new BlockingResult(index, CatalogTopic.Nodes.Range, () => WriteNodeAsync(call, catalog));
+        });
+
+    private static Task WriteNodeAsync(ConsulCall call, ConsulCatalog catalog) =>
+        catalog.FindNode(call.Argument) is { } node
+            ? call.WriteJsonAsync<NodeCoordinate[]>([new NodeCoordinate(node.Record.Name)])
+            : call.WriteEmptyAsync(StatusCodes.Status404NotFound);
 }

@@ -35,10 +35,12 @@ internal sealed class TxnEndpoint(ConsulStore store, ConsulOptions options) : IC
         }
 
         var status = store.Status;
+        var consistency = store.GetConsistency(call);
+        store.SetLeaderHeaders(call, consistency);
         var queryReply = new ReadOnlyTxnReply(reply.Results, reply.Errors)
         {
             KnownLeader = status.LeaderId != 0,
-            LastContact = (long)ConsulStore.GetStaleness(status, store.GetConsistency(call)).TotalNanoseconds,
+            LastContact = (long)ConsulStore.GetStaleness(status, consistency).TotalNanoseconds,
         };
         await call.WriteJsonAsync(queryReply, statusCode);
     }

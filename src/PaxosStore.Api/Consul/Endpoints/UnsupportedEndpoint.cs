@@ -31,6 +31,10 @@ internal sealed class UnsupportedEndpoint(ConsulStore store, AclStore acl) : ICo
         ("Configuration entries are not supported by PaxosStore", ["config", "config/"]),
         ("PaxosStore has no keyring: encrypt the traffic between members with TLS", ["operator/keyring"]),
         ("WAN federation is not supported by PaxosStore", ["operator/area", "operator/area/"]),
+        (
+            "Licenses, network segments and audit logs are Consul Enterprise features",
+            ["operator/license", "operator/utilization", "operator/segment", "operator/audit-hash"]
+        ),
         ("PaxosStore has no autopilot: manage the servers with paxosctl member", ["operator/autopilot/"]),
         ("PaxosStore does not change its servers through this API: use paxosctl member", ["operator/raft/"]),
         ("PaxosStore has no gossip to join: add a server with paxosctl member add", ["agent/join/"]),

@@ -136,6 +136,7 @@ internal sealed class ConsulRouter(
         RequireDefault("ns", call.Headers["X-Consul-Namespace"], "Namespaces are a Consul Enterprise feature");
         RequireDefault("partition", call.Headers["X-Consul-Partition"], "Partitions are a Consul Enterprise feature");
         RequireDefault("sameness-group", header: null, "Sameness groups are a Consul Enterprise feature");
+        RequireDefault("sg", header: null, "Sameness groups are a Consul Enterprise feature");
         RequireDefault("peer", header: null, "Cluster peering is not supported by PaxosStore");
 
         void RequireDefault(string parameter, string? header, string reason)

@@ -44,6 +44,11 @@ internal static class RequestDecoder
     {
         switch (value.ValueKind, type.Kind)
         {
+            // Go reads a null tag, metadata value or header as empty.
+            case (JsonValueKind.Null, _) when type.Type == typeof(string):
+                return JsonValue.Create(string.Empty);
+            case (JsonValueKind.Null, _) when type.Type == typeof(string[]):
+                return new JsonArray();
             case (JsonValueKind.Null, _):
                 throw new FormatException("null is not allowed here");
             case (JsonValueKind.Object, JsonTypeInfoKind.Object):

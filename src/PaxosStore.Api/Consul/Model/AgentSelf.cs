@@ -56,7 +56,11 @@ internal sealed record AgentMember(string Name, string Addr, IReadOnlyDictionary
 }
 
 /// <summary>The reply of <c>/v1/agent/version</c>.</summary>
-internal sealed record AgentVersion(string HumanVersion, string SHA = "", string BuildDate = "", string FIPS = "");
+internal sealed record AgentVersion(string HumanVersion, string SHA = "", string FIPS = "")
+{
+    /// <summary>A placeholder. Consul.NET requires a valid date.</summary>
+    public DateTime BuildDate { get; } = DateTime.UnixEpoch;
+}
 
 /// <summary>An empty set of metrics. The store serves its own at <c>/metrics</c>.</summary>
 internal sealed record AgentMetrics(string Timestamp)

@@ -5,7 +5,7 @@ namespace PaxosStore.Api.Consul.Model;
 
 /// <summary>A check that a client registers for its own node, alone or as part of a service.</summary>
 [IgnoredFields("Token", "Shell")]
-[UnsupportedFields("the servers run the checks, so use a network or TTL check", "OSService")]
+[UnsupportedFields("use a network or TTL check", "OSService", "Script")]
 internal sealed record CheckRegistration : CheckDefinition
 {
     private const int MaxChecksPerRequest = 256;

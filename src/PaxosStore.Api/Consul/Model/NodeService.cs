@@ -62,6 +62,8 @@ internal sealed record NodeService : Indexed
             throw ConsulException.BadRequest($"Connect is not supported by PaxosStore: {Advice.NoMesh}");
         }
 
+        // Go clients send zero weights unless they set them. Consul's catalog replaces invalid weights with 1.
+        var hasValidWeights = Weights is { Passing: > 0, Warning: >= 0 };
         return new CatalogService(
             Node: node,
             Id: ConsulNames.CheckLength(ID.IfEmpty(Service)),
@@ -71,8 +73,8 @@ internal sealed record NodeService : Indexed
             Port: Port,
             TaggedAddresses: ServiceAddress.ToStored(TaggedAddresses),
             Meta: StringMaps.ToStored(Meta),
-            PassingWeight: Weights.Passing,
-            WarningWeight: Weights.Warning,
+            PassingWeight: hasValidWeights ? Weights.Passing : 1,
+            WarningWeight: hasValidWeights ? Weights.Warning : 1,
             EnableTagOverride: EnableTagOverride
         );
     }

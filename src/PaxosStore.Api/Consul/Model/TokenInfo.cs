@@ -4,6 +4,7 @@ namespace PaxosStore.Api.Consul.Model;
 
 /// <summary>An ACL token.</summary>
 [UnsupportedFields("give the token a policy", "Rules", "AuthMethod")]
+[UnsupportedFields("use Description", "Name")]
 internal sealed record TokenInfo : AclGrantee
 {
     /// <summary>What Consul shows to a client that may not see a secret.</summary>

@@ -13,14 +13,18 @@ internal sealed record TxnOperation
     public ServiceOperation? Service { get; set; }
     public CheckOperation? Check { get; set; }
 
-    internal VerbOperation Content =>
-        KV
-        ?? Node
-        ?? Service
-        ?? (VerbOperation?)Check
-        ?? throw ConsulException.BadRequest(
-            "Failed to parse body: an operation on KV, Node, Service or Check is expected"
-        );
+    internal VerbOperation Content
+    {
+        get
+        {
+            VerbOperation?[] candidates = [KV, Node, Service, Check];
+            return candidates.OfType<VerbOperation>().ToArray() is [var only]
+                ? only
+                : throw ConsulException.BadRequest(
+                    "Failed to parse body: an operation needs exactly one of KV, Node, Service and Check"
+                );
+        }
+    }
 }
 
 /// <summary>The common part of all operations.</summary>

@@ -120,14 +120,19 @@ internal sealed class ConsulStore(
 
     internal void SetQueryHeaders(ConsulCall call, long index, ReadConsistency consistency)
     {
-        var status = store.Status;
         call.SetHeader("X-Consul-Index", $"{Math.Max(1, index)}");
-        call.SetHeader("X-Consul-KnownLeader", status.LeaderId != 0 ? "true" : "false");
-        call.SetHeader("X-Consul-LastContact", $"{(long)GetStaleness(status, consistency).TotalMilliseconds}");
+        SetLeaderHeaders(call, consistency);
         if (call.Has("cached"))
         {
             call.SetHeader("X-Cache", "MISS");
         }
+    }
+
+    internal void SetLeaderHeaders(ConsulCall call, ReadConsistency consistency)
+    {
+        var status = store.Status;
+        call.SetHeader("X-Consul-KnownLeader", status.LeaderId != 0 ? "true" : "false");
+        call.SetHeader("X-Consul-LastContact", $"{(long)GetStaleness(status, consistency).TotalMilliseconds}");
     }
 
     /// <summary>
