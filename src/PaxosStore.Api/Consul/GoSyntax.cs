@@ -6,6 +6,9 @@ namespace PaxosStore.Api.Consul;
 /// <summary>Parses values the way Go's standard library does.</summary>
 internal static class GoSyntax
 {
+    private const int MaxPatternLength = 1_024;
+    private const int MaxPatternSets = 80;
+
     /// <summary>Returns null if the text is not a Boolean.</summary>
     internal static bool? ParseBool(string text) =>
         text switch
@@ -25,9 +28,19 @@ internal static class GoSyntax
     }
 
     /// <summary>Compiles a pattern without backtracking, so that matching takes linear time.</summary>
-    /// <exception cref="ConsulException">The pattern is invalid.</exception>
+    /// <exception cref="ConsulException">The pattern is invalid or too complex.</exception>
     internal static Regex ParseRegex(string pattern, string errorPrefix)
     {
+        // Compiling recurses into nested sets, and its cost grows steeply with the number of different sets.
+        var sets = pattern.Distinct().Count() + pattern.Count(character => character is '[' or '\\');
+        if (pattern.Length > MaxPatternLength || sets > MaxPatternSets)
+        {
+            throw ConsulException.ServerError(
+                $"{errorPrefix}: the pattern is too complex; use at most {MaxPatternLength} characters, "
+                    + $"and at most {MaxPatternSets} different characters, classes and escapes"
+            );
+        }
+
         try
         {
             return new Regex(pattern, RegexOptions.NonBacktracking | RegexOptions.CultureInvariant);

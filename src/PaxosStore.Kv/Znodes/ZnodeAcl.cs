@@ -191,7 +191,7 @@ public static class ZnodeAcl
     private static (long Address, int Bits)? Network(string text)
     {
         var parts = text.Split('/', 2);
-        if (Array.ConvertAll(parts[0].Split('.'), Octet) is not [{ } a, { } b, { } c, { } d])
+        if (Array.ConvertAll(parts[0].Split('.', 5), Octet) is not [{ } a, { } b, { } c, { } d])
         {
             return null;
         }

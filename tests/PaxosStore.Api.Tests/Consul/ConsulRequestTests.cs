@@ -8,6 +8,25 @@ namespace PaxosStore.Api.Tests.Consul;
 /// </summary>
 public class ConsulRequestTests : ConsulTestBase
 {
+    [Fact]
+    public async Task Patterns_that_would_exhaust_the_stack_or_the_memory_are_rejected()
+    {
+        var nested = "[a" + string.Concat(Enumerable.Repeat("-[a", 100_000)) + new string(']', 100_001);
+        var template = $$"""{"Type":"name_prefix_match","Regexp":"{{nested}}"}""";
+        await Client.FailsAsync(
+            $$"""POST query {"Template":{{template}},"Service":{"Service":"x"},"Name":"q"}""",
+            500,
+            "too complex"
+        );
+
+        var manySets = string.Concat(Enumerable.Range(0x100, 300).Select(code => (char)code));
+        string[] filters = [$"Node matches `{manySets}`", string.Join(" or ", Enumerable.Repeat("Node matches a", 17))];
+        foreach (var filter in filters)
+        {
+            await Client.FailsAsync("GET catalog/nodes?filter=" + Uri.EscapeDataString(filter), 500, "too complex");
+        }
+    }
+
     [Theory]
     [InlineData("""{"Name":"t","Adress":"B","Chek":{"TTL":"5s"}}""", "unknown field \"Adress\"")]
     [InlineData("""{"Name":"t","Check":{"TTL":"5s","Note":"n"}}""", "unknown field \"Note\"")]

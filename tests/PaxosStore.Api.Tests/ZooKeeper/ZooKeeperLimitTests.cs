@@ -1,4 +1,5 @@
 using System.Text;
+using PaxosStore.Api.ZooKeeper;
 using PaxosStore.Formats.ZooKeeper;
 using PaxosStore.Testing;
 using static PaxosStore.Testing.ZkRequest;
@@ -37,6 +38,22 @@ public sealed class ZooKeeperLimitTests : ZooKeeperTest
             [(ZkError)(-5), ZkError.Ok],
             await PipelineAsync(client, MultiRead([.. Enumerable.Repeat(GetData("/a"), 20)]), Ping())
         );
+    }
+
+    [Theory]
+    [InlineData(80_000, false)]
+    [InlineData(80_001, true)]
+    public void A_multi_has_a_maximum_number_of_operations(int count, bool isRefused)
+    {
+        var body = new JuteWriter();
+        for (var i = 0; i < count; i++)
+        {
+            body.Int((int)OpCode.Check).Bool(false).Int(-1).Text("/").Int(-1);
+        }
+
+        body.Int(-1).Bool(true).Int(-1);
+
+        Assert.Equal(isRefused, Request.Decode(OpCode.Multi, new JuteReader(body.Written)) is Request.Refused);
     }
 
     [Fact]

@@ -50,17 +50,22 @@ internal sealed class EventEndpoint(ConsulStore store, ClientNodes nodes) : ICon
                 LTime = fired.CreateRevision,
             })
             .Where(fired => (name.Length == 0 || fired.Name == name) && catalog.CanRead(AclResource.Event, fired.Name))
-            .Where(fired => Matches(fired.NodeFilter, node))
-            .Where(fired => fired.ServiceFilter.Length == 0 || services.Exists(service => Targets(fired, service)))
+            .Where(fired => Compile(fired.NodeFilter)(node))
+            .Where(fired => fired.ServiceFilter.Length == 0 || TargetsAny(fired, services))
             .ToArray();
         var index = events.LastOrDefault()?.LTime ?? 0;
         return new BlockingResult(index, CatalogTopic.Events.Range, () => call.WriteJsonAsync(events));
     }
 
-    private static bool Targets(UserEvent fired, CatalogService service) =>
-        Matches(fired.ServiceFilter, service.Name)
-        && (fired.TagFilter.Length == 0 || service.Tags.Any(tag => Matches(fired.TagFilter, tag)));
+    private static bool TargetsAny(UserEvent fired, List<CatalogService> services)
+    {
+        var matchesName = Compile(fired.ServiceFilter);
+        var matchesTag = Compile(fired.TagFilter);
+        return services.Exists(service =>
+            matchesName(service.Name) && (fired.TagFilter.Length == 0 || service.Tags.Any(matchesTag))
+        );
+    }
 
-    private static bool Matches(string pattern, string text) =>
-        pattern.Length == 0 || GoSyntax.ParseRegex(pattern, "Invalid filter").IsMatch(text);
+    private static Func<string, bool> Compile(string pattern) =>
+        pattern.Length == 0 ? _ => true : GoSyntax.ParseRegex(pattern, "Invalid filter").IsMatch;
 }

@@ -8,6 +8,9 @@ namespace PaxosStore.Api.Consul.Filtering;
 internal sealed class FilterParser(FilterScanner scanner, JsonTypeInfo type)
 {
     private const int MaxDepth = 100;
+    private const int MaxPatterns = 16;
+
+    private int _patterns;
 
     /// <summary>Returns a predicate over items of the type. A blank expression selects all items.</summary>
     /// <exception cref="ConsulException">The expression is invalid.</exception>
@@ -92,6 +95,11 @@ internal sealed class FilterParser(FilterScanner scanner, JsonTypeInfo type)
 
         if (scanner.TryKeyword("matches"))
         {
+            if (++_patterns > MaxPatterns)
+            {
+                throw scanner.Error($"the expression is too complex; use at most {MaxPatterns} patterns");
+            }
+
             return new FilterComparison(left, FilterOperator.Matches, isNegated, scanner.ReadValue());
         }
 

@@ -169,8 +169,16 @@ internal abstract record Request
     /// </summary>
     private static IEnumerable<OpCode> ReadItems(JuteReader body)
     {
+        // The limit bounds the work of one log entry. Every multi of the default request size fits.
+        const int MaxItems = 80_000;
+        var count = 0;
         while ((body.Int(), body.Bool(), body.Int()) is (var type, false, _))
         {
+            if (++count > MaxItems)
+            {
+                throw new FormatException("The multi has too many operations.");
+            }
+
             yield return (OpCode)type;
         }
     }
