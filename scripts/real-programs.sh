@@ -1,0 +1,91 @@
+#!/usr/bin/env bash
+# Runs real programs against three members, and kills the member that a client uses. See --help.
+set -euo pipefail
+
+repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+scenarios=$repo/scripts/real-programs
+
+usage() {
+  cat <<TEXT
+Runs real programs against three members, and kills the member that a client uses.
+
+  scripts/real-programs.sh [program...]      the default is all programs, one after the other
+
+TEXT
+  for file in "$scenarios"/*.sh; do
+    printf '  %-12s%s\n' "$(basename "$file" .sh)" "$(sed -n '1s/^# //p' "$file")"
+  done
+  cat <<TEXT
+
+Each member and each client host has a network namespace of its own, and no traffic leaves the run. Consul's clients
+connect through the agent. Each step prints "ok" or "FAILED"; the exit code is 1 if a program failed.
+
+The script needs root on Debian 12, micromamba, jq and what scripts/install-test-tools.sh installs. It puts the programs
+into artifacts/tools, from conda-forge and Debian. Logs stay in artifacts/real-programs. Each program takes one or two
+minutes.
+
+Environment:
+  PAXOSSTORE_SERVER_DLL  run this server instead of building one
+TEXT
+}
+
+die() {
+  echo "real-programs.sh: $*" >&2
+  exit 1
+}
+
+run_program() {
+  local scenario=$scenarios/$1.sh logs=$repo/artifacts/real-programs/$1
+  rm -rf "$logs"
+  mkdir -p "$logs"
+
+  # A separate shell keeps "set -e" in force, which bash suspends inside a condition.
+  if ! bash -euo pipefail -c 'source "$1"; source "$2"; install_program' install \
+    "$scenarios/lib/install.sh" "$scenario" >"$logs/install.log" 2>&1; then
+    tail -n 3 "$logs/install.log"
+    echo "FAILED  the installation; see $logs/install.log"
+    return 1
+  fi
+
+  # When the first process of these namespaces ends, the kernel removes all their processes, links and mounts.
+  setpriv --pdeathsig KILL unshare --net --mount --ipc --pid --mount-proc --kill-child \
+    bash "$scenarios/lib/run.sh" "$scenario" "$logs" </dev/null
+}
+
+programs=()
+for argument in "$@"; do
+  case "$argument" in
+    -h | --help | help)
+      usage
+      exit 0
+      ;;
+    *)
+      [[ $argument != */* && -f $scenarios/$argument.sh ]] || die "unknown program '$argument'; --help lists them"
+      programs+=("$argument")
+      ;;
+  esac
+done
+[ $# -gt 0 ] || mapfile -t programs < <(basename -s .sh "$scenarios"/*.sh)
+
+[ "$(id -u)" = 0 ] || die "creating namespaces needs root; run this script with sudo"
+for tool in dotnet ip ss unshare nsenter setpriv curl jq; do
+  command -v "$tool" >/dev/null || die "$tool is not in the PATH; install it"
+done
+
+if [ -z "${PAXOSSTORE_SERVER_DLL:-}" ]; then
+  "$repo/scripts/publish.sh" >&2 || die "the build failed"
+  PAXOSSTORE_SERVER_DLL=$repo/artifacts/publish/PaxosStore.Server.dll
+fi
+[ -f "$PAXOSSTORE_SERVER_DLL" ] || die "there is no server at $PAXOSSTORE_SERVER_DLL; check PAXOSSTORE_SERVER_DLL"
+PAXOSSTORE_SERVER_DLL=$(realpath "$PAXOSSTORE_SERVER_DLL")
+export PAXOSSTORE_SERVER_DLL
+
+trap 'exit 130' INT
+failed=()
+for program in "${programs[@]}"; do
+  echo "== $program"
+  run_program "$program" || failed+=("$program")
+done
+
+[ ${#failed[@]} -eq 0 ] || die "FAILED: ${failed[*]}"
+echo "real-programs.sh: all passed in $SECONDS s: ${programs[*]}"

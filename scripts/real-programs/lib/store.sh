@@ -1,0 +1,77 @@
+# Runs the three members and the Consul agents.
+
+members=(m1 m2 m3)
+killed_member=
+
+# member_urls PORT
+member_urls() {
+  echo "http://${address[m1]}:$1,http://${address[m2]}:$1,http://${address[m3]}:$1"
+}
+
+start_store() {
+  local member cluster=
+  for member in "${members[@]}"; do
+    cluster+=${cluster:+,}$member=http://${address[$member]}:2380
+  done
+  for member in "${members[@]}"; do
+    start member "$member" dotnet "$PAXOSSTORE_SERVER_DLL" --name "$member" --data-dir "$member.data" \
+      --listen-client-urls "http://${address[$member]}:2379" --listen-peer-urls "http://${address[$member]}:2380" \
+      --initial-cluster "$cluster" --consul --auto-compaction-retention 0
+  done
+  check "three members are ready" eventually http a --fail-early 'm[1-3]:2379/readyz'
+}
+
+# start_agents HOST...
+# Each agent reads the directory HOST/consul.d.
+start_agents() {
+  local host
+  for host in "$@"; do
+    mkdir -p "$host/consul.d"
+    start agent "$host" dotnet "$PAXOSSTORE_SERVER_DLL" agent \
+      --servers "$(member_urls 8500)" --config-dir "$host/consul.d"
+  done
+  for host in "$@"; do
+    check "the agent on $host is ready" eventually prints "$host" consul_get "$host" agent/self .Config.NodeName
+  done
+}
+
+# consul_get HOST PATH JQ_FILTER
+consul_get() {
+  http "$1" "127.0.0.1:8500/v1/$2" | jq -r "$3"
+}
+
+# passing_nodes HOST SERVICE [TAG]
+passing_nodes() {
+  consul_get "$1" "health/service/$2?passing${3:+&tag=$3}" 'map(.Node.Node) | sort | join(" ")'
+}
+
+# Prints the member to which the host last sent data over a connection that is still open.
+member_used_by() {
+  local peer
+  peer=$(on "$1" ss -HtniO state established 'dst 10.0.0.0/30' |
+    awk '{ idle = match($0, /lastsnd:[0-9]+/) ? substr($0, RSTART + 8, RLENGTH - 8) : 0; print idle, $4 }' |
+    sort -n | sed -nE '1s/.*\.([123])\]?:[0-9]+$/m\1/p')
+  [ -n "$peer" ] && echo "$peer"
+}
+
+kill_member_used_by() {
+  local role
+  killed_member=$(eventually member_used_by "$1") || fail "host $1 has no connection to a member"
+  role=$(http "$killed_member" "$killed_member:2379/v3/maintenance/status" -d '{}' |
+    jq -r 'if .leader == .header.member_id then "the leader" else "a follower" end')
+  save_request_counts "$killed_member"
+  check "kill -9 of $killed_member, $role, which host $1 uses" kill_host "$killed_member"
+}
+
+save_request_counts() {
+  http "$1" "$1:2379/metrics" | sed -n '/^paxosstore_consul_requests_total/p' >>"$logs/requests.log"
+}
+
+# Programs often retry or ignore a rejected request, so their success alone does not show that all fields are known.
+no_request_was_rejected() {
+  local member
+  for member in "${members[@]}"; do
+    [ "$member" = "$killed_member" ] || save_request_counts "$member" || return 1
+  done
+  grep -q '="200"' "$logs/requests.log" && lacks '="(400|405|501)"' "$logs/requests.log"
+}
