@@ -144,9 +144,11 @@ public class InstallTests
         {
             foreach (var machine in machines)
             {
-                machine.Time += TimeSpan.FromSeconds(seconds);
+                machine.Tick(seconds);
             }
 
+            // Read the events of expired leases before a command can compact them.
+            allEvents.AddRange(everything.TryRead(int.MaxValue).Events);
             foreach (var command in commands)
             {
                 foreach (var machine in machines)
