@@ -43,7 +43,8 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
 
     public override bool IsResponsibleFor(Address remote) => true;
 
-    public override Task<(Address, TaskCompletionSource<IAssociationEventListener>)> Listen()
+    // Akka.Remote handles a failed task, but hangs at startup if this method throws.
+    public override async Task<(Address, TaskCompletionSource<IAssociationEventListener>)> Listen()
     {
         var address = Resolve(Config.GetString("hostname"));
         _listener = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
@@ -58,7 +59,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             TaskCreationOptions.RunContinuationsAsynchronously
         );
         _ = AcceptAsync(_listener, listening.Task);
-        return Task.FromResult((Local, listening));
+        return (Local, listening);
     }
 
     public override async Task<AssociationHandle> Associate(Address remoteAddress)

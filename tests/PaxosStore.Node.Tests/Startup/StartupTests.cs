@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using PaxosStore.Kv;
 using PaxosStore.Node.Tests.MultiNode;
 
@@ -188,6 +190,21 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
                 DataDirectory = _fleet.DirectoryOf("empty"),
             }
         );
+    }
+
+    [Fact]
+    public async Task A_peer_port_in_use_fails_the_start_instead_of_hanging()
+    {
+        using (var occupant = new TcpListener(IPAddress.Loopback, new Uri(_fleet.PeerUrl("a")).Port))
+        {
+            occupant.Start();
+            var start = Task.Run(() => _fleet.Start("a", ["a"])).WaitAsync(TimeSpan.FromSeconds(30));
+
+            var error = await Assert.ThrowsAsync<NodeStartupException>(() => start);
+            Assert.Contains("can't listen for peers", error.Message, StringComparison.Ordinal);
+        }
+
+        await StartAsync();
     }
 
     [Fact]
