@@ -152,6 +152,20 @@ public sealed record MemberInfo(
     /// <summary>Whether the member reports a full disk, which prevents it from voting.</summary>
     public bool IsDiskFull { get; init; }
 
+    /// <summary>The highest slot that the member reported as applied; null if it has not reported.</summary>
+    public long? AppliedSlot { get; init; }
+
+    /// <summary>The bytes that the member's durable storage occupies; null if it has not reported.</summary>
+    public long? StorageBytes { get; init; }
+
+    /// <summary>The member's scheduled backups; null if it has no schedule or has not reported.</summary>
+    public BackupStatus? Backups { get; init; }
+
     /// <summary>Whether the member is reachable and can write.</summary>
     public bool IsHealthy => !IsUnreachable && !IsDiskFull;
 }
+
+/// <summary>The state of a member's scheduled backups.</summary>
+/// <param name="Interval">The time between two backups.</param>
+/// <param name="Age">The age of the newest backup that passed verification; null if there is none.</param>
+public readonly record struct BackupStatus(TimeSpan Interval, TimeSpan? Age);
