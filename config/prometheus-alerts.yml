@@ -128,3 +128,11 @@ groups:
         annotations:
           summary: The quota will be used up within four hours.
           description: 'At the current growth rate, {{ $labels.instance }} of {{ $labels.job }} will reject writes within four hours. Check which clients write the most, and whether the history is compacted.'
+
+      - alert: paxosstoreBackupTooOld
+        expr: paxosstore_backup_age_seconds > 2 * paxosstore_backup_interval_seconds
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Scheduled backups are overdue.
+          description: '{{ $labels.instance }} of {{ $labels.job }} has made no verified backup for {{ $value | humanizeDuration }}. Search its log for "a scheduled backup failed".'

@@ -2,15 +2,18 @@ using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Node;
 
-/// <summary>The progress of the node. Only the node's actors update this object; any thread may read it.</summary>
+/// <summary>The progress of the node. Each value has one writer; any thread may read it.</summary>
 internal sealed class NodeProgress(KvView initial)
 {
     private sealed record Point(KvView View, TimeSpan At);
+
+    private const long Never = long.MinValue;
 
     private Point _applied = new(initial, TimeSpan.Zero);
     private ulong _leader;
     private long _leaderContactTicks;
     private long _chosenSlot;
+    private long _lastBackupTicks = Never;
     private volatile bool _hasCaughtUp;
 
     /// <summary>Whether the node has completed a linearizable read since it started.</summary>
@@ -31,6 +34,16 @@ internal sealed class NodeProgress(KvView initial)
     {
         get => new(Volatile.Read(ref _leaderContactTicks));
         set => Volatile.Write(ref _leaderContactTicks, value.Ticks);
+    }
+
+    /// <summary>
+    /// The elapsed time at which the newest verified backup began; negative if it precedes the start, null if there is
+    /// none.
+    /// </summary>
+    public TimeSpan? LastBackupAt
+    {
+        get => Volatile.Read(ref _lastBackupTicks) is not Never and var ticks ? new TimeSpan(ticks) : null;
+        set => Volatile.Write(ref _lastBackupTicks, value?.Ticks ?? Never);
     }
 
     /// <summary>Gets the highest known chosen watermark. It never decreases, even during log replay.</summary>

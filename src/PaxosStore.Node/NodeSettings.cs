@@ -4,6 +4,7 @@ using System.Text;
 using Akka.Configuration;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Node.Maintenance;
 using PaxosStore.Node.Options;
 using PaxosStore.Node.Tls;
 
@@ -105,6 +106,9 @@ public sealed record NodeSettings
     /// log.
     /// </summary>
     public required int SnapshotCount { get; init; }
+
+    /// <summary>The schedule of backups; null for none.</summary>
+    public BackupSettings? Backups { get; init; }
 
     /// <summary>The time without a heartbeat after which a node may start an election.</summary>
     public TimeSpan ElectionTimeout => Paxos.ElectionTimeout;
@@ -223,6 +227,7 @@ public sealed record NodeSettings
                 ? values.Get(NodeOptions.MaxFeatureLevel)
                 : FeatureLevel.Latest,
             SnapshotCount = values.Get(NodeOptions.SnapshotCount),
+            Backups = ReadBackups(values),
             RequestTimeout = values.Get(NodeOptions.RequestTimeout),
             MaxPendingRequests = values.Get(NodeOptions.MaxPendingRequests),
             Paxos = new PaxosOptions
@@ -254,6 +259,24 @@ public sealed record NodeSettings
                     + "Host=db.example;Database=paxosstore;Username=paxosstore"
             ),
         };
+
+    private static BackupSettings? ReadBackups(OptionValues values)
+    {
+        var hasInterval = values.Has(NodeOptions.BackupInterval);
+        var hasKeep = values.Has(NodeOptions.BackupKeep);
+        if (values.Has(NodeOptions.BackupDir))
+        {
+            return new BackupSettings(
+                Path.GetFullPath(values.Get(NodeOptions.BackupDir)),
+                hasInterval ? values.Get(NodeOptions.BackupInterval) : TimeSpan.FromHours(1),
+                hasKeep ? values.Get(NodeOptions.BackupKeep) : 24
+            );
+        }
+
+        return hasInterval || hasKeep
+            ? throw new NodeStartupException("backup-interval and backup-keep need a directory: set --backup-dir")
+            : null;
+    }
 
     private static TlsSettings ReadPeerTls(OptionValues values) =>
         new()

@@ -38,6 +38,7 @@ public sealed class PaxosNode : IAsyncDisposable
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource<string> _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Task _housekeeping;
+    private readonly Task _backups;
     private readonly ActorSystem _system;
     private volatile bool _isTerminating;
     private int _disposed;
@@ -60,6 +61,9 @@ public sealed class PaxosNode : IAsyncDisposable
         _ = FailOnTerminationAsync(_system);
         StartActors(_system, startup);
         _housekeeping = RunHousekeepingAsync();
+        _backups = _settings.Backups is { } backups
+            ? new BackupScheduler(backups, _context, _store, _progress, log).RunAsync(Ready, _stopping.Token)
+            : Task.CompletedTask;
     }
 
     /// <summary>The node's ActorSystem.</summary>
@@ -145,6 +149,9 @@ public sealed class PaxosNode : IAsyncDisposable
         await HandOverAsync().ConfigureAwait(false);
         await _stopping.CancelAsync().ConfigureAwait(false);
         await _housekeeping.ConfigureAwait(false);
+
+        // A backup disk that hangs must not prevent the stop.
+        await Task.WhenAny(_backups, Task.Delay(StopTimeout)).ConfigureAwait(false);
         await TerminateAsync().ConfigureAwait(false);
         RecordJournalEnd();
         _directory.Dispose();
@@ -157,7 +164,7 @@ public sealed class PaxosNode : IAsyncDisposable
         var services = new NodeServices(_state, _progress, _store, _directory, startup, _log, Fail, _stopping.Token);
         system.ActorOf(Props.Create(() => new NodeSupervisor(_context, services)), AkkaNames.RootActor);
         system.ActorOf(Props.Create(() => new PeerLinkLog(_log, new LogThrottle(TimeProvider.System))), "peer-links");
-        system.ActorOf(Props.Create(() => new PeerPings(_context)), "peer-pings");
+        system.ActorOf(Props.Create(() => new PeerPings(_context, _store)), "peer-pings");
         system.ActorOf(Props.Create(() => new GossipMembership(_context, _progress)), "gossip-membership");
     }
 

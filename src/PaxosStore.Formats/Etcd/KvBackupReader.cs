@@ -105,18 +105,8 @@ public sealed class KvBackupReader
             Term = (ulong)Number(EtcdBuckets.Meta, EtcdBuckets.Term),
             Auth = ReadAuth(),
         };
-        foreach (var (key, value) in _file.Entries(EtcdBuckets.Leases))
+        foreach (var (id, ttl, ending) in ReadLeases())
         {
-            var id = ReadBigEndian(key.Span);
-            var ttl = GetNumber(value, 2);
-            var ending = (LeaseEnding)GetNumber(value, KvBackup.Ending);
-            if (!Enum.IsDefined(ending))
-            {
-                throw new FormatException(
-                    $"lease {id} is of an unknown kind; restore the backup with the version that wrote it"
-                );
-            }
-
             if (ending == LeaseEnding.Delete)
             {
                 state.Store.Leases.Grant(id, ttl, state.LogTime);
@@ -132,7 +122,7 @@ public sealed class KvBackupReader
             }
         }
 
-        var revision = ReadVersions(state.Store);
+        var revision = ReadVersions(version => state.Store.RestoreEvent(version));
         var compacted = Math.Max(Revision(EtcdBuckets.ScheduledCompaction), Revision(EtcdBuckets.FinishedCompaction));
         state.Store.FinishRestore(Math.Max(1, Math.Max(revision, compacted)), compacted, 0);
         foreach (var key in state.Store.AttachKeys())
@@ -148,10 +138,41 @@ public sealed class KvBackupReader
         return new KvStateMachine(state.Renew(options));
     }
 
+    /// <summary>Decodes every record that <see cref="Restore"/> reads, without keeping the keys in memory.</summary>
+    /// <exception cref="FormatException">The file is damaged.</exception>
+    public void Verify()
+    {
+        ReadAuth();
+        ReadLeases();
+        ReadVersions(_ => { });
+        Revision(EtcdBuckets.ScheduledCompaction);
+        Revision(EtcdBuckets.FinishedCompaction);
+    }
+
+    private List<(long Id, long Ttl, LeaseEnding Ending)> ReadLeases()
+    {
+        var leases = new List<(long, long, LeaseEnding)>();
+        foreach (var (key, value) in _file.Entries(EtcdBuckets.Leases))
+        {
+            var id = ReadBigEndian(key.Span);
+            var ending = (LeaseEnding)GetNumber(value, KvBackup.Ending);
+            if (!Enum.IsDefined(ending))
+            {
+                throw new FormatException(
+                    $"lease {id} is of an unknown kind; restore the backup with the version that wrote it"
+                );
+            }
+
+            leases.Add((id, GetNumber(value, 2), ending));
+        }
+
+        return leases;
+    }
+
     /// <summary>
     /// Restores all versions, including those that etcd had compacted but not yet removed. The store frees those later.
     /// </summary>
-    private long ReadVersions(MvccStore store)
+    private long ReadVersions(Action<KeyVersion> restore)
     {
         var revision = 0L;
         foreach (var (id, value, isUserKey) in Versions())
@@ -170,7 +191,7 @@ public sealed class KvBackupReader
                 throw new FormatException($"the revision {revision} of a key is not positive");
             }
 
-            store.RestoreEvent(ReadVersion(value, revision, isTombstone, isUserKey));
+            restore(ReadVersion(value, revision, isTombstone, isUserKey));
         }
 
         return revision;

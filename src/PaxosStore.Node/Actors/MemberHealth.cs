@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using PaxosStore.Consensus;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
 
@@ -8,6 +9,7 @@ internal sealed class MemberHealth
 {
     private readonly ConcurrentDictionary<NodeId, bool> _unreachable = new();
     private readonly ConcurrentDictionary<NodeId, bool> _diskFull = new();
+    private readonly ConcurrentDictionary<NodeId, (MemberReport Report, TimeSpan At)> _reports = new();
 
     public bool IsUnreachable(NodeId member) => _unreachable.GetValueOrDefault(member);
 
@@ -16,4 +18,18 @@ internal sealed class MemberHealth
     public void SetUnreachable(NodeId member, bool value) => _unreachable[member] = value;
 
     public void SetDiskFull(NodeId member, bool value) => _diskFull[member] = value;
+
+    public void SetReport(NodeId member, MemberReport report, TimeSpan now) => _reports[member] = (report, now);
+
+    /// <summary>Returns a peer's last report, or null. The peer's backup keeps aging while the peer is silent.</summary>
+    public MemberReport? GetReport(NodeId member, TimeSpan now)
+    {
+        var (report, at) = _reports.GetValueOrDefault(member);
+        return report?.Backups is { } backups
+            ? report with
+            {
+                Backups = backups with { Age = backups.Age + (now - at) },
+            }
+            : report;
+    }
 }

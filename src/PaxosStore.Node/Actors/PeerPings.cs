@@ -1,14 +1,16 @@
 using Akka.Actor;
 using PaxosStore.Consensus;
+using PaxosStore.Node.Facade;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
 
 /// <summary>
 /// Measures the round trip to each other member and counts the pings without an answer. Every Akka actor answers
-/// <see cref="Identify"/> by itself, so the members need no code for it.
+/// <see cref="Identify"/> by itself, so the members need no code for it. This member's status accompanies each
+/// ping.
 /// </summary>
-internal sealed class PeerPings(NodeContext node) : UntypedActor, IWithTimers
+internal sealed class PeerPings(NodeContext node, PaxosKvStore store) : UntypedActor, IWithTimers
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(5);
@@ -45,6 +47,7 @@ internal sealed class PeerPings(NodeContext node) : UntypedActor, IWithTimers
             _unanswered.Remove(former);
         }
 
+        DiskStatus? status = null;
         foreach (var peer in peers)
         {
             if (_unanswered.TryGetValue(peer.Id, out var ping))
@@ -65,7 +68,8 @@ internal sealed class PeerPings(NodeContext node) : UntypedActor, IWithTimers
 
             _unanswered[peer.Id] = new Ping(++_last, now);
             node.RootAt(url).Tell(new Identify(_last), Self);
-            node.Send(new Outgoing(peer.Id, Role.Facade, new DiskStatus(node.Health.IsDiskFull(node.Self))));
+            status ??= new DiskStatus(node.Health.IsDiskFull(node.Self), store.CreateReport());
+            node.Send(new Outgoing(peer.Id, Role.Facade, status));
         }
     }
 

@@ -73,15 +73,18 @@ internal sealed class NodeMetrics
 
     public void RecordPingFailure(NodeId member) => _failedPings.Add(1, To(member));
 
-    private static KeyValuePair<string, object?> To(NodeId member) => new("To", $"{member.Value:x}");
+    public void Gauge(string name, string description, Func<double> observe) =>
+        _meter.CreateObservableGauge(name, observe, description: description);
 
     /// <summary>Creates a counter whose series exists from the start, so that a rate sees its first increase.</summary>
-    private Counter<long> Counter(string name, string description)
+    public Counter<long> Counter(string name, string description)
     {
         var counter = _meter.CreateCounter<long>(name, description: description);
         counter.Add(0);
         return counter;
     }
+
+    private static KeyValuePair<string, object?> To(NodeId member) => new("To", $"{member.Value:x}");
 
     private Histogram<double> Histogram(string name, string description, double firstBucket, int buckets)
     {

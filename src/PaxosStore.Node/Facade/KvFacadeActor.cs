@@ -71,6 +71,11 @@ internal sealed class KvFacadeActor : UntypedActor, IWithTimers
                 break;
             case PeerMessage { Message: DiskStatus disk } m when _node.Accepts(m):
                 _node.Health.SetDiskFull(m.From, disk.IsFull);
+                if (disk.Report is { } report)
+                {
+                    _node.Health.SetReport(m.From, report, now);
+                }
+
                 break;
             case PeerMessage m when _node.Accepts(m):
                 _requests.Step(m.Message, now);

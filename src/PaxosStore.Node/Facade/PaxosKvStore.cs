@@ -6,6 +6,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Actors;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Facade;
 
@@ -77,6 +78,7 @@ internal sealed class PaxosKvStore : IKvStore
             var isVoter = configuration.IsVoter(_node.Self);
             var isLeader = _progress.Leader == _node.Self.Value;
             var contactAt = _progress.LeaderContactAt;
+            var own = CreateReport();
             return new StoreStatus(
                 ClusterId: _node.ClusterId,
                 MemberId: _node.Self.Value,
@@ -84,17 +86,27 @@ internal sealed class PaxosKvStore : IKvStore
                 Term: view.Term,
                 ChosenSlot: _progress.ChosenSlot,
                 AppliedSlot: view.AppliedSlot,
-                StorageBytes: _storageBytes(),
+                StorageBytes: own.StorageBytes,
                 StorageBytesInUse: view.UsedBytes,
                 IsNonVoting: !isVoter,
                 LacksVote: isVoter && !_node.MayVote,
-                Members: [.. configuration.Members.Select(m => Member(m, view))]
+                Members: [.. configuration.Members.Select(m => Member(m, view, own))]
             )
             {
                 StuckSlot = _progress.Watchdog.FindStuckSlot(_node.Elapsed),
                 TimeSinceLeaderContact = isLeader ? TimeSpan.Zero : _node.Elapsed - contactAt,
             };
         }
+    }
+
+    /// <summary>Describes this member for the other members and for <see cref="Status"/>.</summary>
+    public MemberReport CreateReport()
+    {
+        var backupAt = _progress.LastBackupAt;
+        BackupStatus? backups = _node.Settings.Backups is { } schedule
+            ? new BackupStatus(schedule.Interval, _node.Elapsed - backupAt)
+            : null;
+        return new MemberReport(AppliedView.AppliedSlot, _storageBytes(), backups);
     }
 
     /// <summary>Connects the facade actor and signals it to process requests that are already queued.</summary>
@@ -200,8 +212,9 @@ internal sealed class PaxosKvStore : IKvStore
         return await change.AnswerAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    private MemberInfo Member(Member member, KvView view)
+    private MemberInfo Member(Member member, KvView view, MemberReport own)
     {
+        var report = member.Id == _node.Self ? own : _node.Health.GetReport(member.Id, _node.Elapsed);
         var published = view.Members.GetValueOrDefault(member.Id.Value);
         return new MemberInfo(
             member.Id.Value,
@@ -213,6 +226,9 @@ internal sealed class PaxosKvStore : IKvStore
         {
             IsUnreachable = _node.Health.IsUnreachable(member.Id),
             IsDiskFull = _node.Health.IsDiskFull(member.Id),
+            AppliedSlot = report?.AppliedSlot,
+            StorageBytes = report?.StorageBytes,
+            Backups = report?.Backups,
         };
     }
 }

@@ -13,6 +13,7 @@ public static class NodeOptions
     private const string Tls = "TLS between members";
     private const string Cluster = "Cluster";
     private const string Storage = "Storage and history";
+    private const string Backups = "Scheduled backups";
     private const string Times = "Timeouts and limits";
 
     /// <summary>Name of the node.</summary>
@@ -254,6 +255,40 @@ public static class NodeOptions
             + "than the log. A lower value shortens restarts. A higher value lets members catch up from the log "
             + "after a longer outage."
     );
+
+    internal static readonly ConfigOption<string> BackupDir = Path(
+        Backups,
+        "backup-dir",
+        "DIR",
+        "Directory for this member's scheduled backups. Setting it enables them. Use another disk than that of "
+            + "--data-dir. Members may share the directory."
+    );
+
+    internal static readonly ConfigOption<TimeSpan> BackupInterval = new(
+        Backups,
+        "backup-interval",
+        "TIME",
+        "Time between two backups. The schedule continues across restarts.",
+        "a duration from 1s to 720h with its unit, such as 15m or 24h",
+        text =>
+            !char.IsAsciiDigit(text[^1])
+            && OptionValue.ParseDuration(text) is { TotalSeconds: >= 1, TotalHours: <= 720 } time
+                ? time
+                : null
+    )
+    {
+        DerivedDefault = "1h",
+    };
+
+    internal static readonly ConfigOption<int> BackupKeep = Number<int>(
+        Backups,
+        "backup-keep",
+        "N",
+        "Number of backups that this member keeps. It deletes the oldest only after it has verified a new one."
+    ) with
+    {
+        DerivedDefault = "24",
+    };
 
     /// <summary>Interval of the leader's heartbeats.</summary>
     public static readonly ConfigOption<TimeSpan> HeartbeatInterval = Duration(

@@ -1,4 +1,5 @@
 using PaxosStore.Consensus;
+using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Node.Wire;
@@ -21,7 +22,15 @@ internal sealed record PeerMessage(ulong ClusterId, NodeId From, Message Message
 internal sealed record StateChecksum(Slot Slot, UInt128 Checksum) : Message;
 
 /// <summary>Tells a peer whether the sender's disk is full. Members send it with each ping.</summary>
-internal sealed record DiskStatus(bool IsFull) : Message;
+/// <param name="IsFull">Whether the disk is full.</param>
+/// <param name="Report">Null if the sender's version sends none.</param>
+internal sealed record DiskStatus(bool IsFull, MemberReport? Report = null) : Message;
+
+/// <summary>A member's progress, storage and backups, for status displays only.</summary>
+/// <param name="AppliedSlot">The highest applied slot.</param>
+/// <param name="StorageBytes">The size of the journal and the snapshots.</param>
+/// <param name="Backups">Null if the member has no schedule.</param>
+internal sealed record MemberReport(long AppliedSlot, long StorageBytes, BackupStatus? Backups);
 
 /// <summary>Asks a member for the identity of a node that joins a running cluster.</summary>
 /// <param name="Token">The cluster token of the joining node.</param>

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Google.Protobuf;
 using Google.Protobuf.Collections;
 using PaxosStore.Consensus;
+using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Node.Wire;
@@ -160,6 +161,7 @@ internal static class WireCodec
                 break;
             case DiskStatus b:
                 wire.DiskFull = b.IsFull;
+                wire.Report = b.Report is null ? null : ToWire(b.Report);
                 break;
             case StateChecksum b:
                 wire.StateChecksum = new WireStateChecksum
@@ -289,7 +291,10 @@ internal static class WireCodec
                 w.ReconfigureRejected.Number,
                 (Rejection)w.ReconfigureRejected.Reason
             ),
-            WirePeerMessage.BodyOneofCase.DiskFull => new DiskStatus(w.DiskFull),
+            WirePeerMessage.BodyOneofCase.DiskFull => new DiskStatus(
+                w.DiskFull,
+                w.Report is null ? null : FromWire(w.Report)
+            ),
             WirePeerMessage.BodyOneofCase.StateChecksum => new StateChecksum(
                 new Slot(w.StateChecksum.Slot),
                 new UInt128(w.StateChecksum.High, w.StateChecksum.Low)
@@ -516,5 +521,30 @@ internal static class WireCodec
         }
 
         return values.MoveToImmutable();
+    }
+
+    private static WireMemberReport ToWire(MemberReport report)
+    {
+        var wire = new WireMemberReport { AppliedSlot = report.AppliedSlot, StorageBytes = report.StorageBytes };
+        if (report.Backups is { } backups)
+        {
+            wire.BackupIntervalTicks = backups.Interval.Ticks;
+        }
+
+        if (report.Backups?.Age is { } age)
+        {
+            wire.BackupAgeTicks = age.Ticks;
+        }
+
+        return wire;
+    }
+
+    private static MemberReport FromWire(WireMemberReport w)
+    {
+        TimeSpan? age = w.HasBackupAgeTicks ? new TimeSpan(w.BackupAgeTicks) : null;
+        BackupStatus? backups = w.HasBackupIntervalTicks
+            ? new BackupStatus(new TimeSpan(w.BackupIntervalTicks), age)
+            : null;
+        return new MemberReport(w.AppliedSlot, w.StorageBytes, backups);
     }
 }

@@ -110,6 +110,33 @@ public class AlertTests
     }
 
     [SkippableFact]
+    public async Task The_backup_alert_fires_until_a_backup_succeeds()
+    {
+        Programs.Require("promtool");
+        var blocker = Path.GetTempFileName();
+        await using var cluster = await TestCluster.StartAsync(
+            "backup-alert",
+            1,
+            $"--backup-dir={blocker}",
+            "--backup-interval=1s"
+        );
+        await cluster.RunAsync(async () =>
+        {
+            await Alerts.WaitFiringAsync(
+                cluster.Nodes,
+                () => Task.Delay(ScrapeInterval),
+                Timeout,
+                "paxosstoreBackupTooOld"
+            );
+
+            File.Delete(blocker);
+            await Alerts.WaitFiringAsync(cluster.Nodes, () => Task.Delay(ScrapeInterval), Timeout);
+            cluster.Nodes[0].Kill();
+            Directory.Delete(blocker, recursive: true);
+        });
+    }
+
+    [SkippableFact]
     public async Task Prometheus_scrapes_both_ports_of_a_member_without_a_quorum()
     {
         Programs.Require("prometheus");

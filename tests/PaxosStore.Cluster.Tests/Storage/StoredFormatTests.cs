@@ -54,6 +54,32 @@ public sealed class StoredFormatTests
         }
     }
 
+    [Fact]
+    public async Task A_scheduled_backup_restores_the_data_of_all_apis()
+    {
+        var backups = Directory.CreateTempSubdirectory("paxosstore-backups-");
+        string[] flags = ["--snapshot-count=100", $"--backup-dir={backups}", "--backup-interval=1s", "--backup-keep=2"];
+        await AllApisCluster.RunAsync(1, flags, async node =>
+        {
+            await WriteDataAsync(node);
+
+            // The next backup may have begun before the last write, so wait for the one after it.
+            int Written() => node.Process.LogSinceStart.AsSpan().Count("backup written");
+            var before = Written();
+            await Poll.UntilAsync("new backups exist", () => Task.FromResult(Written() >= before + 2));
+            Wipe(node);
+
+            var newest = backups.GetFiles("*.snapshot").Max(file => file.FullName)!;
+            await PaxosctlAsync("snapshot", "restore", newest, "--data-dir", node.Process.DataDirectory);
+            await AssertDataAsync(node);
+
+            // The restored member rotates its own backups, and leaves those of its predecessor.
+            await Poll.UntilAsync("backups rotate", () => Task.FromResult(Written() >= 3));
+            Assert.True(File.Exists(newest));
+        });
+        backups.Delete(recursive: true);
+    }
+
     private static void Wipe(AllApisCluster node)
     {
         node.Process.Kill();
@@ -80,7 +106,7 @@ public sealed class StoredFormatTests
         }
     }
 
-    private static async Task CreateAsync(AllApisCluster node, string name)
+    private static async Task WriteDataAsync(AllApisCluster node)
     {
         using var zooKeeper = await ZkClient.ConnectAsync(node.ZooKeeperPort);
         foreach (var place in Places)
@@ -103,7 +129,11 @@ public sealed class StoredFormatTests
                     > 0;
             });
         }
+    }
 
+    private static async Task CreateAsync(AllApisCluster node, string name)
+    {
+        await WriteDataAsync(node);
         var fixture = Directory.CreateDirectory(Path.Combine(node.Cluster.Directory, "fixture")).FullName;
         await PaxosctlAsync(
             "--endpoints",

@@ -1,0 +1,170 @@
+using System.Diagnostics.Metrics;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Formats.Etcd;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Actors;
+using PaxosStore.Node.Facade;
+
+namespace PaxosStore.Node.Maintenance;
+
+/// <summary>Takes this member's scheduled backups. A failure is logged, counted and retried; the node continues.</summary>
+internal sealed partial class BackupScheduler
+{
+    private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMinutes(1);
+
+    private readonly BackupSettings _settings;
+    private readonly NodeContext _node;
+    private readonly PaxosKvStore _store;
+    private readonly NodeProgress _progress;
+    private readonly ILogger _log;
+    private readonly Counter<long> _failures;
+
+    public BackupScheduler(
+        BackupSettings settings,
+        NodeContext node,
+        PaxosKvStore store,
+        NodeProgress progress,
+        ILogger log
+    )
+    {
+        _settings = settings;
+        _node = node;
+        _store = store;
+        _progress = progress;
+        _log = log;
+        _failures = node.Metrics.Counter("paxosstore_backup_failures_total", "Scheduled backups that failed.");
+        node.Metrics.Gauge(
+            "paxosstore_backup_age_seconds",
+            "Age of the newest verified backup; without one, the time since the member started.",
+            () => (node.Elapsed - progress.LastBackupAt.GetValueOrDefault()).TotalSeconds
+        );
+        node.Metrics.Gauge("paxosstore_backup_interval_seconds", "Time between two scheduled backups.", () =>
+            settings.Interval.TotalSeconds
+        );
+    }
+
+    private TimeSpan RetryDelay => _settings.Interval < MaxRetryDelay ? _settings.Interval : MaxRetryDelay;
+
+    private BackupDirectory Files =>
+        new(_settings.Directory, _node.Settings.Name, _node.Identity.Incarnation, () =>
+            new DriveInfo(_settings.Directory).AvailableFreeSpace
+        );
+
+    /// <summary>Runs until the node stops.</summary>
+    /// <param name="ready">Completes when the node serves requests.</param>
+    /// <param name="stopping">Ends the task without an exception.</param>
+    public async Task RunAsync(Task ready, CancellationToken stopping)
+    {
+        try
+        {
+            await OnOwnThreadAsync(() => Resume(stopping), stopping);
+
+            // A normal start is no failure, but a member that never gets a quorum must report its missing backups.
+            await Task.WhenAny(ready, Task.Delay(RetryDelay, stopping));
+            while (true)
+            {
+                if (_progress.LastBackupAt + _settings.Interval - _node.Elapsed is { Ticks: > 0 } remaining)
+                {
+                    await Task.Delay(remaining, stopping);
+                }
+
+                if (!await TryBackUpAsync(stopping))
+                {
+                    await Task.Delay(RetryDelay, stopping);
+                }
+            }
+        }
+        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
+        {
+            // Expected during shutdown.
+        }
+    }
+
+    /// <summary>Keeps a slow backup disk off the thread pool, which runs the actors.</summary>
+    private static Task OnOwnThreadAsync(Action work, CancellationToken stopping) =>
+        Task.Factory.StartNew(work, stopping, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
+    /// <summary>Continues the schedule from the newest backup of an earlier run, if that backup is intact.</summary>
+    private void Resume(CancellationToken stopping)
+    {
+        try
+        {
+            var now = DateTimeOffset.UtcNow;
+            if (Files.List().Find(file => file.Time <= now) is { Path: not null } newest)
+            {
+                _progress.LastBackupAt = _node.Elapsed - (now - newest.Time);
+                BackupDirectory.Verify(newest.Path, stopping);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)
+        {
+            _progress.LastBackupAt = null;
+            _failures.Add(1);
+            LogUnreadable(_log, _settings.Directory, e.Message);
+        }
+    }
+
+    private async Task<bool> TryBackUpAsync(CancellationToken stopping)
+    {
+        try
+        {
+            var startedAt = _node.Elapsed;
+            var time = DateTimeOffset.UtcNow;
+
+            // Without this read, a member that is cut off would save its stale state as a fresh backup.
+            var view = await _store.ReadAsync(ReadConsistency.Linearizable, stopping);
+            if (view.HasAlarm(AlarmKind.Corrupt))
+            {
+                RecordFailure("the alarm CORRUPT is active, so this member's state may be wrong");
+                return false;
+            }
+
+            await OnOwnThreadAsync(() => BackUp(startedAt, time, stopping), stopping);
+            return true;
+        }
+        catch (KvException e) when (!stopping.IsCancellationRequested)
+        {
+            RecordFailure($"no majority confirmed that this member's state is current ({e.Code})");
+        }
+        catch (Exception e)
+        {
+            // No fault in a backup may end the schedule or stop the node.
+            stopping.ThrowIfCancellationRequested();
+            RecordFailure(e.Message);
+        }
+
+        return false;
+    }
+
+    private void BackUp(TimeSpan startedAt, DateTimeOffset time, CancellationToken stopping)
+    {
+        using var pin = _store.Pin();
+        var revision = pin.View.Revision;
+        var backup = new KvBackup(pin);
+        var file = Files.Write(backup, time, stopping);
+        _progress.LastBackupAt = startedAt;
+        LogWritten(_log, file.Path, revision, backup.Length);
+        Files.Prune(file, _settings.Keep);
+    }
+
+    private void RecordFailure(string reason)
+    {
+        _failures.Add(1);
+        LogFailed(_log, _settings.Directory, reason);
+    }
+
+    [LoggerMessage(120, LogLevel.Information, "backup written file={File} revision={Revision} bytes={Bytes}")]
+    private static partial void LogWritten(ILogger log, string file, long revision, long bytes);
+
+    [LoggerMessage(121, LogLevel.Warning, "a scheduled backup failed and will be retried dir={Directory}: {Reason}")]
+    private static partial void LogFailed(ILogger log, string directory, string reason);
+
+    [LoggerMessage(
+        122,
+        LogLevel.Warning,
+        "the newest backup is unreadable, so the member takes a new one dir={Directory}: {Reason}"
+    )]
+    private static partial void LogUnreadable(ILogger log, string directory, string reason);
+}
