@@ -3,7 +3,10 @@
 //   Build     compile everything, warnings are errors        Bench    compare with etcd on this machine
 //   Test      run every test project, two at a time          Cluster  start three nodes on this machine
 //   Simulate  run the simulator (--seeds=N)                  Publish  publish the server and paxosctl
+//   Pack      make the NuGet packages and both tools         Release  Pack, and archives with checksums (docs/install.md)
 //   Ci        run all pre-merge checks; the last line is "N passed, N failed, N skipped"
+
+#load "scripts/release.cake"
 
 using System.Collections.Concurrent;
 using System.Threading.Tasks;
@@ -79,6 +82,17 @@ Task("Publish")
         Publish(server);
         Publish(control);
         CopyFileToDirectory("./scripts/etcd", published);
+    });
+
+Task("Pack").Does(() => PackRelease());
+
+Task("Release")
+    .IsDependentOn("Pack")
+    .Does(() =>
+    {
+        foreach (var runtime in Argument("runtimes", PortableRuntime()).Split(','))
+            ArchiveRelease(runtime);
+        WriteChecksums();
     });
 
 // Tests use the published server, because it is the build that ships and it starts faster.

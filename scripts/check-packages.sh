@@ -13,13 +13,14 @@ url() { echo "http://127.0.0.1:$((port + $1))"; }
 
 # create <guide> <package>...
 create() {
-  local guide=$1 package
+  local guide=$1 package prerelease
   shift
   dotnet new console --output "$guide" --no-restore >/dev/null
   awk '/^```csharp/ { inside = 1; next } inside && /^```/ { exit } inside' "$root/docs/dotnet/$guide.md" |
     sed 's|"http://localhost:2379"|args[0]|' >"$guide/Program.cs"
   for package; do
-    dotnet add "$guide" package "$package" >add.log || { cat add.log; exit 1; }
+    case $package in PaxosStore.*) prerelease=--prerelease ;; *) prerelease= ;; esac
+    dotnet add "$guide" package "$package" $prerelease >add.log || { cat add.log; exit 1; }
   done
   dotnet build "$guide" --output "$guide/out" --nologo --verbosity quiet -clp:ErrorsOnly
 }
@@ -31,7 +32,8 @@ run() {
   sed -n 's|.*// prints: ||p' "$1/Program.cs" | diff - output.txt
 }
 
-"$root/scripts/pack.sh" "$work/feed"
+(cd "$root" && dotnet tool restore >/dev/null && dotnet cake --target=Pack)
+cp -r "$root/artifacts/release/packages" "$work/feed"
 dotnet build "$root/src/PaxosStore.Server" --configuration Release --nologo --verbosity quiet
 cd "$work"
 

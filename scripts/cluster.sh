@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # A PaxosStore cluster of real processes on this machine. See --help.
+# It must also run on macOS, which has bash 3.2 and neither /proc nor setsid.
 set -euo pipefail
 
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -51,7 +52,7 @@ size() { cat "$dir/size" 2>/dev/null || echo 0; }
 pid_of() {
   local pid
   pid=$(cat "$dir/n$1.pid" 2>/dev/null) || return 1
-  [ -r "/proc/$pid/cmdline" ] && tr '\0' ' ' <"/proc/$pid/cmdline" | grep -qF -- "--data-dir $dir/n$1.data" && echo "$pid"
+  [[ $(ps -ww -o args= -p "$pid") == *"--data-dir $dir/n$1.data"* ]] && echo "$pid"
 }
 
 any_runs() { local i; for ((i = 1; i <= $(size); i++)); do pid_of "$i" >/dev/null && return; done; return 1; }
@@ -70,14 +71,8 @@ build() {
   "$repo/scripts/publish.sh" >"$dir/build.log" 2>&1 || { cat "$dir/build.log" >&2; die "the build failed"; }
 }
 
-# Performs a linearizable read with etcdctl if it is installed, or through /health otherwise.
-serves() {
-  if command -v etcdctl >/dev/null; then
-    ETCDCTL_API=3 etcdctl --endpoints "127.0.0.1:$(client_port "$1")" --command-timeout 2s --dial-timeout 2s get health >/dev/null 2>&1 </dev/null
-  else
-    curl -fs --max-time 2 "http://127.0.0.1:$(client_port "$1")/health" 2>/dev/null </dev/null | grep -Eq '"health" *: *"?true'
-  fi
-}
+# /health performs a linearizable read.
+serves() { curl -fs --noproxy '*' --max-time 2 "http://127.0.0.1:$(client_port "$1")/health" >/dev/null </dev/null; }
 
 wait_serving() {
   local i=$1 deadline=$((SECONDS + ready_seconds))
@@ -110,11 +105,11 @@ start_node() {
   rotate "$dir/n$i.log"
   # The node must not hold the caller's files open: a pipe that reads this script's output would never end.
   # shellcheck disable=SC2086
-  setsid dotnet "$(server_dll)" --name "n$i" --data-dir "$dir/n$i.data" \
+  "$(command -v setsid || echo nohup)" dotnet "$(server_dll)" --name "n$i" --data-dir "$dir/n$i.data" \
     --listen-client-urls "http://127.0.0.1:$(client_port "$i")" --advertise-client-urls "http://127.0.0.1:$(client_port "$i")" \
     --listen-peer-urls "http://127.0.0.1:$(peer_port "$i")" --initial-advertise-peer-urls "http://127.0.0.1:$(peer_port "$i")" \
     --initial-cluster "$members" --initial-cluster-token cluster.sh \
-    "${apis[@]}" ${PAXOSSTORE_FLAGS:-} >>"$dir/n$i.log" 2>&1 </dev/null 3>&- 4>&- &
+    ${apis[@]+"${apis[@]}"} ${PAXOSSTORE_FLAGS:-} >>"$dir/n$i.log" 2>&1 </dev/null 3>&- 4>&- &
   echo $! >"$dir/n$i.pid"
   disown
   for ((j = 0; j < 50; j++)); do pid_of "$i" >/dev/null && break || sleep 0.02; done
@@ -122,7 +117,7 @@ start_node() {
 
 # Truncates a large log at each start, keeping the end.
 rotate() {
-  [ -f "$1" ] && [ "$(stat -c %s "$1")" -gt "$log_limit" ] || return 0
+  [ -f "$1" ] && [ $(($(wc -c <"$1"))) -gt "$log_limit" ] || return 0
   tail -c $((log_limit / 4)) "$1" >"$1.old" && : >"$1"
 }
 
@@ -141,7 +136,7 @@ up() {
   done
   for ((i = 1; i <= n; i++)); do wait_serving "$i"; done
   [ "$started" -gt 0 ] && echo "started $started of $n node(s), all are ready" || echo "all $n node(s) are already running"
-  echo "  etcdctl --endpoints $(client_endpoints "$n") endpoint status -w table"
+  echo "  paxosctl --endpoints $(client_endpoints "$n") status"
   [ "${PAXOSSTORE_CONSUL:-}" != 1 ] || echo "  consul catalog nodes   (CONSUL_HTTP_ADDR is 127.0.0.1:8500 by default)"
   [ "${PAXOSSTORE_ZOOKEEPER:-}" != 1 ] || echo "  zkCli.sh -server 127.0.0.1:2181 ls /"
 }
@@ -173,7 +168,7 @@ status() {
   printf '%-5s %-8s %-10s %-7s %-7s %s\n' node pid state client peer data
   for ((i = 1; i <= n; i++)); do
     if ! pid=$(pid_of "$i"); then pid=- state=down
-    elif [ "$(awk '{print $3}' "/proc/$pid/stat")" = T ]; then state=paused
+    elif [[ $(ps -o state= -p "$pid") == T* ]]; then state=paused
     elif serves "$i"; then state=serving
     else state=waiting; fi
     printf '%-5s %-8s %-10s %-7s %-7s %s\n' "n$i" "$pid" "$state" "$(client_port "$i")" "$(peer_port "$i")" "$dir/n$i.data"
@@ -203,6 +198,10 @@ logs() {
   [ -f "$dir/n$1.log" ] || die "node $1 has no log yet"
   if [ "${2:-}" = -f ]; then exec tail -n 100 -f "$dir/n$1.log"; else cat "$dir/n$1.log"; fi
 }
+
+for program in curl ps; do
+  command -v $program >/dev/null || die "$program is not on the PATH; install it"
+done
 
 command=${1:---help}
 [ $# -eq 0 ] || shift

@@ -11,6 +11,10 @@ namespace PaxosStore.Formats;
 public static partial class Durable
 {
     private const int ReadOnly = 0;
+    private const int MacFullSync = 51;
+    private const int MacInvalidArgument = 22;
+    private const int MacWrongDevice = 25;
+    private const int MacNotSupported = 45;
     private const UnixFileMode PrivateFile = UnixFileMode.UserRead | UnixFileMode.UserWrite;
     private const UnixFileMode PrivateDirectory = PrivateFile | UnixFileMode.UserExecute;
 
@@ -120,9 +124,13 @@ public static partial class Durable
     /// <exception cref="IOException">The flush failed, so the data may be lost.</exception>
     public static void FlushContent(SafeFileHandle handle, string path)
     {
-        if (!OperatingSystem.IsLinux())
+        if (OperatingSystem.IsWindows())
         {
             RandomAccess.FlushToDisk(handle);
+        }
+        else if (!OperatingSystem.IsLinux())
+        {
+            Sync(handle, path);
         }
         else if (FDataSync(handle) != 0)
         {
@@ -132,6 +140,20 @@ public static partial class Durable
 
     private static void Sync(SafeFileHandle handle, string path)
     {
+        // On macOS, only F_FULLFSYNC flushes the drive's cache. Some file systems do not offer it.
+        if (OperatingSystem.IsMacOS())
+        {
+            if (FileControl(handle, MacFullSync) != -1)
+            {
+                return;
+            }
+
+            if (Marshal.GetLastPInvokeError() is not (MacNotSupported or MacInvalidArgument or MacWrongDevice))
+            {
+                throw CreateError("flush", path);
+            }
+        }
+
         if (FSync(handle) != 0)
         {
             throw CreateError("flush", path);
@@ -143,6 +165,9 @@ public static partial class Durable
 
     [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
     private static partial int FSync(SafeFileHandle descriptor);
+
+    [LibraryImport("libc", EntryPoint = "fcntl", SetLastError = true)]
+    private static partial int FileControl(SafeFileHandle descriptor, int command);
 
     [LibraryImport("libc", EntryPoint = "fdatasync", SetLastError = true)]
     private static partial int FDataSync(SafeFileHandle descriptor);

@@ -97,7 +97,7 @@ public sealed class TlsMaterial
 
         try
         {
-            return X509Certificate2.CreateFromPem(System.Text.Encoding.Latin1.GetString(contents.Certificate), key);
+            return PemCertificate.Load(System.Text.Encoding.Latin1.GetString(contents.Certificate), key);
         }
         catch (Exception e) when (e is CryptographicException or ArgumentException or NotSupportedException)
         {

@@ -3,11 +3,12 @@ using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using PaxosStore.Api.Consul.Agent;
 using PaxosStore.Node;
+using PaxosStore.Node.Tls;
 using PaxosStore.Server.Options;
 
 namespace PaxosStore.Server.Agent;
 
-/// <summary>The flags of <c>PaxosStore.Server agent</c>.</summary>
+/// <summary>The flags of <c>paxosstore agent</c>.</summary>
 internal static class AgentFlags
 {
     private const string Group = "Agent";
@@ -152,7 +153,10 @@ internal static class AgentFlags
         if (values.Has(CertFile))
         {
             var chain = ReadCertificates(values, CertFile);
-            var certificate = X509Certificate2.CreateFromPemFile(values.Get(CertFile), values.Get(KeyFile));
+            var certificate = PemCertificate.Load(
+                File.ReadAllText(values.Get(CertFile)),
+                File.ReadAllText(values.Get(KeyFile))
+            );
             tls.ClientCertificateContext = SslStreamCertificateContext.Create(certificate, chain, offline: true);
         }
 

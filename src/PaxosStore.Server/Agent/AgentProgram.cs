@@ -16,7 +16,7 @@ namespace PaxosStore.Server.Agent;
 internal static class AgentProgram
 {
     private const string Introduction = """
-        Usage: PaxosStore.Server agent --servers URLS [--flag value | --flag=value]...
+        Usage: paxosstore agent --servers URLS [--flag value | --flag=value]...
 
         Runs a stateless Consul agent on an application's host. More: docs/consul-agent.md
 

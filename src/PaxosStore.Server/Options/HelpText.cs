@@ -16,22 +16,24 @@ internal static class HelpText
             """
             PaxosStore: a distributed consensus store for etcd, Consul and ZooKeeper clients.
 
-            Usage: PaxosStore.Server [--flag value | --flag=value]...
+            Usage: paxosstore [--flag value | --flag=value]...
 
             Run a local single-node cluster:
 
-              PaxosStore.Server
-              ETCDCTL_API=3 etcdctl --endpoints=127.0.0.1:2379 put hello world
+              paxosstore
+              paxosctl put hello world
 
             Run the first node of a three-node cluster (change the name and listen URLs for the others):
 
-              PaxosStore.Server --name n1 \
+              paxosstore --name n1 \
                 --listen-client-urls http://10.0.0.1:2379 --listen-peer-urls http://10.0.0.1:2380 \
                 --initial-cluster n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380
 
-            Run a local three-node test cluster: scripts/cluster.sh up
+            Run a local three-node test cluster (repeat with n2.conf and n3.conf):
 
-            Run a Consul agent on an application's host: PaxosStore.Server agent --help
+              paxosstore --config-file config/three-nodes/n1.conf
+
+            Run a Consul agent on an application's host: paxosstore agent --help
 
 
             """

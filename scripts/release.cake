@@ -1,0 +1,127 @@
+// The steps of the Pack and Release targets in build.cake.
+
+using System.Security.Cryptography;
+using System.Text.RegularExpressions;
+
+var releaseOutput = MakeAbsolute(Directory("./artifacts/release"));
+var releaseWork = MakeAbsolute(Directory("./artifacts/release-build"));
+var releaseVersion = new Lazy<string>(() => Argument<string>("release-version", null) ?? VersionFromGit());
+
+// A clean checkout of the tag v1.2.3 is 1.2.3. Every other state is a prerelease of the next version.
+string VersionFromGit()
+{
+    var planned = XmlPeek("./Directory.Build.props", "/Project/PropertyGroup/Version");
+    var described = Git("describe --tags --long --always --dirty=.dirty --match v[0-9]*.[0-9]*.[0-9]*");
+    if (described is null)
+        return $"{planned}-dev";
+
+    var tag = Regex.Match(described, @"^v(?<core>\d+\.\d+\.\d+)(?<label>-.+)?-(?<height>\d+)-(?<commit>g.+)$");
+    if (!tag.Success)
+        return $"{planned}-dev.{Git("rev-list --count HEAD")}.g{described}";
+
+    string Part(string name) => tag.Groups[name].Value;
+    if (Part("height") == "0" && !described.EndsWith(".dirty"))
+        return Part("core") + Part("label");
+
+    var core = System.Version.Parse(Part("core"));
+    var next = Part("label") == "" ? $"{core.Major}.{core.Minor}.{core.Build + 1}-" : $"{core}{Part("label")}.";
+    return $"{next}dev.{Part("height")}.{Part("commit")}";
+}
+
+// Returns null without git. A source archive may lie inside another repository, whose tags must not count.
+string Git(string arguments)
+{
+    if (!System.IO.Path.Exists(".git") || Context.Tools.Resolve(IsRunningOnWindows() ? "git.exe" : "git") is null)
+        return null;
+
+    var settings = new ProcessSettings { Arguments = arguments, RedirectStandardOutput = true };
+    return StartProcess("git", settings, out var lines) == 0 ? lines.First() : null;
+}
+
+// A separate build directory keeps the release's version and runtime from invalidating everyday builds.
+DotNetMSBuildSettings ReleaseProperties() => new DotNetMSBuildSettings { NodeReuse = false }
+    .SetVersion(releaseVersion.Value)
+    .WithProperty("ArtifactsPath", releaseWork.FullPath)
+    .WithProperty("ContinuousIntegrationBuild", "true")
+    .WithProperty("RunAnalyzers", "false");
+
+void PackRelease()
+{
+    Information($"Version {releaseVersion.Value}");
+    CleanDirectory(releaseOutput);
+    DotNetPack("./PaxosStore.sln", new DotNetPackSettings
+    {
+        Configuration = "Release",
+        OutputDirectory = releaseOutput.Combine("packages"),
+        Verbosity = DotNetVerbosity.Quiet,
+        MSBuildSettings = ReleaseProperties(),
+    });
+}
+
+// The paxosstore archive contains both programs, which share one runtime. The paxosctl archive is for other machines.
+void ArchiveRelease(string runtime)
+{
+    var isWindows = runtime.StartsWith("win");
+    var extension = isWindows ? ".exe" : "";
+    var controlFiles = PublishSelfContained("PaxosStore.Cli", runtime);
+    var serverFiles = PublishSelfContained("PaxosStore.Server", runtime);
+    MoveFile($"{serverFiles}/PaxosStore.Server{extension}", $"{serverFiles}/paxosstore{extension}");
+
+    Archive("paxosctl", ["paxosctl"], root => CopyDirectory(controlFiles, $"{root}/lib"));
+    Archive("paxosstore", ["paxosstore", "paxosctl"], root =>
+    {
+        // The server's copies of the shared libraries come last, because they are compiled ahead of time.
+        CopyDirectory(controlFiles, $"{root}/lib");
+        CopyDirectory(serverFiles, $"{root}/lib");
+        CopyFileToDirectory("./scripts/etcd", $"{root}/lib");
+        CopyDirectory("./config", $"{root}/config");
+        CopyDirectory("./docs", $"{root}/docs");
+        CopyFiles(new[] { "./README.md", "./CHANGELOG.md" }, root);
+    });
+
+    void Archive(string product, string[] programs, Action<string> fill)
+    {
+        var name = $"{product}-{releaseVersion.Value}-{runtime}";
+        var stage = releaseWork.Combine("stage");
+        var root = $"{stage}/{name}";
+        CleanDirectory(stage);
+        fill(root);
+        CopyFileToDirectory("./LICENSE", root);
+        foreach (var program in isWindows ? [] : programs)
+            System.IO.File.CreateSymbolicLink($"{root}/{program}", $"lib/{program}");
+
+        // When root unpacks an archive, the files keep the recorded owner.
+        var owner = IsRunningOnLinux() ? "--owner=0 --group=0" : "";
+        if (StartProcess("tar", $"{owner} -czf \"{releaseOutput}/{name}.tar.gz\" -C \"{stage}\" {name}") != 0)
+            throw new CakeException($"tar could not write {name}.tar.gz");
+    }
+}
+
+DirectoryPath PublishSelfContained(string project, string runtime)
+{
+    var output = releaseWork.Combine($"self-contained/{project}");
+    CleanDirectory(output);
+    DotNetPublish($"./src/{project}", new DotNetPublishSettings
+    {
+        Configuration = "Release",
+        Runtime = runtime,
+        SelfContained = true,
+        OutputDirectory = output,
+        Verbosity = DotNetVerbosity.Quiet,
+        MSBuildSettings = ReleaseProperties(),
+    });
+    return output;
+}
+
+void WriteChecksums()
+{
+    var lines = new List<string>();
+    foreach (var file in GetFiles($"{releaseOutput}/**/*.*").OrderBy(file => file.FullPath, StringComparer.Ordinal))
+    {
+        using var content = System.IO.File.OpenRead(file.FullPath);
+        lines.Add($"{Convert.ToHexStringLower(SHA256.HashData(content))}  {releaseOutput.GetRelativePath(file)}\n");
+    }
+
+    System.IO.File.WriteAllText($"{releaseOutput}/SHA256SUMS", string.Concat(lines));
+    Information($"{lines.Count} files and SHA256SUMS are in {releaseOutput}");
+}
