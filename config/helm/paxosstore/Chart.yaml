@@ -1,0 +1,7 @@
+apiVersion: v2
+name: paxosstore
+description: A coordination store for the clients of etcd, Consul and ZooKeeper
+type: application
+version: 0.1.0
+appVersion: 0.1.0
+kubeVersion: ">=1.21.0-0"

@@ -1,0 +1,15 @@
+{{- /* Fewer members tolerate no failure, so a budget would either block every drain or protect nothing. */ -}}
+{{- if ge (int .Values.members) 3 }}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ include "paxosstore.fullname" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    {{- include "paxosstore.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      {{- include "paxosstore.selector" . | nindent 6 }}
+{{- end }}

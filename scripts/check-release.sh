@@ -1,0 +1,236 @@
+#!/usr/bin/env bash
+# Checks the output of "dotnet cake --target=Release", the compose file and the Helm chart, without a container engine.
+#   sudo scripts/check-release.sh [archive] [tools] [compose] [helm]     (default: all)
+# Network namespaces stand in for containers, and /etc/hosts for their DNS. The script runs in namespaces of its own, so
+# it uses no port of the machine and leaves no process behind.
+set -euo pipefail
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+release=$root/artifacts/release
+[ $# -gt 0 ] || set -- archive tools compose helm
+
+die() { echo "check-release.sh: $*" >&2; exit 1; }
+
+if [ $$ != 1 ]; then
+  [ "$(id -u)" = 0 ] || die "run this script as root, because it creates namespaces"
+  [ -f "$release/SHA256SUMS" ] || die "there is no release; run 'dotnet cake --target=Release' first"
+  for program in dotnet helm docker-compose ip unshare setpriv openssl curl python3; do
+    command -v $program >/dev/null || die "$program is not on the PATH; install it"
+  done
+  python3 -c 'import yaml' || die "install PyYAML (Debian: python3-yaml)"
+  exec unshare --net --mount --pid --fork --kill-child --mount-proc bash "$0" "$@"
+fi
+
+work=$(mktemp -d /tmp/paxosstore-release-XXXXXX)
+dotnet_root=$(dirname "$(readlink -f "$(command -v dotnet)")")
+user=$(sed -n 's/^USER \([0-9]*\).*/\1/p' "$root/config/Dockerfile")
+mapfile -t image_environment < <(sed -n 's/^ENV //p' "$root/config/Dockerfile")
+unset http_proxy https_proxy HTTP_PROXY HTTPS_PROXY
+pids=() hosts=() addresses=() credentials=()
+
+finish() {
+  if [ $? = 0 ]; then
+    rm -rf "$work"
+  else
+    tail -n 15 "$work"/*.log >&2 || true
+    echo "FAILED; logs and data are in $work" >&2
+  fi
+}
+trap finish EXIT
+
+# eventually <description> <command>...
+eventually() {
+  local description=$1 start=$SECONDS
+  shift
+  until "$@" >"$work/last-command.log" 2>&1; do
+    [ $((SECONDS - start)) -lt 90 ] || die "timed out: $description"
+    sleep 0.5
+  done
+  echo "ok: $description ($((SECONDS - start)) s)"
+}
+
+hide_dotnet() { mount -t tmpfs tmpfs "$dotnet_root"; }
+show_dotnet() { umount "$dotnet_root"; }
+paxosctl() { env -i "$work/install/paxosctl" "$@"; }
+stop_all() { kill "${pids[@]}"; wait "${pids[@]}"; pids=(); }
+
+# round_trip <writer's URL> <reader's URL>
+round_trip() {
+  local value
+  value=$(openssl rand -base64 12)
+  post() { curl -fsS --max-time 10 "${credentials[@]}" -d "$2" "$1"; }
+  post "$1/v3/kv/put" "{\"key\":\"aw==\",\"value\":\"$value\"}" && post "$2/v3/kv/range" '{"key":"aw=="}' | grep -F "$value"
+}
+
+check_archive() {
+  hide_dotnet
+  for n in 1 2 3; do
+    (cd "$work" && exec env -i install/paxosstore --config-file install/config/three-nodes/n$n.conf) 2>"$work/archive-$n.log" &
+    pids[n]=$!
+  done
+  eventually "three members run without .NET" round_trip http://127.0.0.1:2379 http://127.0.0.1:32379
+  eventually "the dashboard answers" curl -fsS http://127.0.0.1:2379/ui/
+  eventually "paxosctl finds them healthy" paxosctl --endpoints 127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379 status
+  cat "$work/last-command.log"
+  mkdir "$work/control"
+  tar -xzf "$release"/paxosctl-*-"$runtime".tar.gz --strip-components=1 -C "$work/control"
+  eventually "the paxosctl archive works alone" env -i "$work/control/paxosctl" status
+  eventually "the etcd launcher works" env -i PATH=/usr/bin:/bin "$work/install/lib/etcd" --version
+  stop_all
+  show_dotnet
+}
+
+check_tools() {
+  for package in PaxosStore.Server PaxosStore.Cli; do
+    (cd "$work" && dotnet tool install $package --tool-path tools --source "$release/packages" --prerelease)
+  done
+  DOTNET_ROOT=$dotnet_root "$work/tools/paxosstore" --data-dir "$work/tool-data" 2>"$work/tool.log" &
+  pids=($!)
+  eventually "the paxosstore tool serves" round_trip http://127.0.0.1:2379 http://127.0.0.1:2379
+  eventually "its dashboard answers" curl -fsS http://127.0.0.1:2379/ui/
+  eventually "the paxosctl tool reaches it" env DOTNET_ROOT="$dotnet_root" "$work/tools/paxosctl" status
+  stop_all
+}
+
+# Resolves the name of each member to its current address.
+publish_names() {
+  local i lines='127.0.0.1 localhost'
+  for i in "${!addresses[@]}"; do lines+=$'\n'"10.77.0.${addresses[i]} ${hosts[i]}"; done
+  echo "$lines" >"$work/hosts"
+}
+
+# start_member <index> <last byte of its address>
+start_member() {
+  local i=$1 command
+  addresses[i]=$2
+  ip netns add "m$i"
+  ip link add "v$i" type veth peer name eth0 netns "m$i"
+  ip link set "v$i" master br0 up
+  ip -n "m$i" address add "10.77.0.$2/24" dev eth0
+  ip -n "m$i" link set eth0 up
+  ip -n "m$i" link set lo up
+  mapfile -t command <"$deployment/$i.command"
+  # shellcheck disable=SC2016
+  ip netns exec "m$i" bash -ec '
+    mount -t tmpfs tmpfs /var
+    while read -r source target; do
+      mkdir -p "$source" "$target"
+      chown -R "$1:$1" "$source"
+      mount --bind "$source" "$target"
+    done <"$0"
+    exec setpriv --reuid "$1" --regid "$1" --clear-groups env -i -C /var/lib/paxosstore "${@:2}"
+  ' "$deployment/$i.mounts" "$user" PATH="$work/install" "${image_environment[@]}" "${command[@]}" 2>>"$deployment-$i.log" &
+  pids[i]=$!
+}
+
+# The link goes first, so the other members see neither FIN nor RST, as when a machine fails.
+lose_member() {
+  ip link delete "v$1"
+  kill -KILL "${pids[$1]}"
+  wait "${pids[$1]}" 2>/dev/null || true
+  ip netns delete "m$1"
+}
+
+probe() { curl -fsS --max-time 10 "http://10.77.0.${addresses[$1]}:$probe_port$2"; }
+all_ready() { probe 0 /readyz && probe 1 /readyz && probe 2 /readyz; }
+all_connected() {
+  local i
+  for i in 0 1 2; do [ "$(probe $i /metrics | grep -c '^etcd_network_active_peers{.*} 1$')" = 2 ] || return 1; done
+}
+member_round_trip() { round_trip "$scheme://${hosts[$1]}:2379" "$scheme://${hosts[$2]}:2379"; }
+all_have_backups() { [ "$(find "$deployment" -path '*backups*' -name '*.snapshot' | wc -l)" = 3 ]; }
+
+# check_deployment <compose|helm> <scheme of the client port> <port of the probes>; reads the rendered files from stdin.
+check_deployment() {
+  local i deployment=$work/$1 scheme=$2 probe_port=$3
+  python3 "$root/scripts/deployment-members.py" "$1" "$deployment"
+  mapfile -t hosts <"$deployment/hosts"
+  addresses=()
+  publish_names
+  hide_dotnet
+  for i in 0 1 2; do start_member $i $((10 + i)); done
+  for i in 0 1 2; do
+    eventually "${hosts[i]} waits for names that do not resolve yet" grep 'no connection to peer' "$deployment-$i.log"
+    eventually "its liveness probe passes" probe $i /livez
+  done
+  ! probe 0 /readyz >/dev/null 2>&1 || die "a member without peers is ready"
+  publish_names
+  eventually "the members form a cluster by name" all_ready
+  eventually "one reads what another wrote" member_round_trip 0 2
+  eventually "each has a backup" all_have_backups
+  eventually "the dashboard answers" curl -fsS "${credentials[@]}" "$scheme://${hosts[0]}:2379/ui/"
+
+  lose_member 2
+  eventually "two members serve" member_round_trip 0 1
+  start_member 2 22
+  publish_names
+  eventually "the third rejoins from another address" all_ready
+  lose_member 0
+  eventually "it forms a majority with the second" member_round_trip 2 1
+
+  # For a while, the name of a member leads to another member, as with a stale DNS cache.
+  lose_member 1
+  start_member 0 11
+  eventually "the first runs at the second's old address" probe 0 /livez
+  sleep 15
+  start_member 1 10
+  publish_names
+  eventually "two members that swapped addresses rejoin" all_ready
+  eventually "all members reach each other" all_connected
+  lose_member 0
+  eventually "the second and the third form a majority" member_round_trip 1 2
+
+  lose_member 1
+  lose_member 2
+  pids=()
+  show_dotnet
+}
+
+check_compose() {
+  docker-compose -f "$root/config/compose.yaml" config --format json >"$work/compose.json"
+  echo "ok: docker-compose config"
+  check_deployment compose http 2379 <"$work/compose.json"
+}
+
+check_helm() {
+  local chart=$root/config/helm/paxosstore secret=$work/helm/secret
+  local values=(--set image.repository=paxosstore)
+  helm lint --strict "$chart" "${values[@]}"
+  values+=(--set 'tls.secretName=tls,tls.clientCertAuth=true,backups.enabled=true,ui.enabled=true')
+  values+=(--set 'consul.enabled=true,zookeeper.enabled=true')
+  helm lint --strict "$chart" "${values[@]}"
+  helm template demo "$chart" --namespace store "${values[@]}" >"$work/helm.yaml"
+
+  mkdir -p "$secret"
+  local request=(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1)
+  "${request[@]}" -subj /CN=authority -keyout "$work/ca.key" -out "$secret/ca.crt" 2>/dev/null
+  "${request[@]}" -subj /CN=member -keyout "$secret/tls.key" -out "$secret/tls.crt" \
+    -CA "$secret/ca.crt" -CAkey "$work/ca.key" -addext basicConstraints=CA:FALSE \
+    -addext 'subjectAltName=DNS:*.demo-paxosstore-members.store.svc.cluster.local' 2>/dev/null
+  local credentials=(--cacert "$secret/ca.crt" --cert "$secret/tls.crt" --key "$secret/tls.key")
+  check_deployment helm https 2381 <"$work/helm.yaml"
+}
+
+chmod 755 "$work"
+touch "$work/hosts"
+mount --bind "$work/hosts" /etc/hosts
+mount -t tmpfs tmpfs /run
+publish_names
+ip link set lo up
+ip link add br0 type bridge
+ip address add 10.77.0.1/24 dev br0
+ip link set br0 up
+
+(cd "$release" && sha256sum --check --quiet SHA256SUMS)
+runtime=linux-$(uname -m | sed 's/x86_64/x64/; s/aarch64/arm64/')
+mkdir "$work/install"
+tar -xzf "$release"/paxosstore-*-"$runtime".tar.gz --strip-components=1 -C "$work/install"
+echo "ok: checksums; $(env -i "$work/install/paxosstore" --version | sed -n 1p)"
+
+for check; do
+  echo "== $check"
+  case $check in
+    archive | tools | compose | helm) "check_$check" ;;
+    *) die "unknown check '$check'; choose from archive, tools, compose and helm" ;;
+  esac
+done
+echo "All checks passed."
