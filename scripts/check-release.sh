@@ -25,13 +25,13 @@ dotnet_root=$(dirname "$(readlink -f "$(command -v dotnet)")")
 user=$(sed -n 's/^USER \([0-9]*\).*/\1/p' "$root/config/Dockerfile")
 mapfile -t image_environment < <(sed -n 's/^ENV //p' "$root/config/Dockerfile")
 unset http_proxy https_proxy HTTP_PROXY HTTPS_PROXY
-pids=() hosts=() addresses=() credentials=()
+check=none pids=() hosts=() addresses=() credentials=()
 
 finish() {
   if [ $? = 0 ]; then
     rm -rf "$work"
   else
-    tail -n 15 "$work"/*.log >&2 || true
+    tail -n 10 "$work/$check"*.log "$work/last-command.log" >&2 || true
     echo "FAILED; logs and data are in $work" >&2
   fi
 }
@@ -83,7 +83,7 @@ check_tools() {
   for package in PaxosStore.Server PaxosStore.Cli; do
     (cd "$work" && dotnet tool install $package --tool-path tools --source "$release/packages" --prerelease)
   done
-  DOTNET_ROOT=$dotnet_root "$work/tools/paxosstore" --data-dir "$work/tool-data" 2>"$work/tool.log" &
+  DOTNET_ROOT=$dotnet_root "$work/tools/paxosstore" --data-dir "$work/tool-data" 2>"$work/tools.log" &
   pids=($!)
   eventually "the paxosstore tool serves" round_trip http://127.0.0.1:2379 http://127.0.0.1:2379
   eventually "its dashboard answers" curl -fsS http://127.0.0.1:2379/ui/
@@ -149,7 +149,7 @@ check_deployment() {
   hide_dotnet
   for i in 0 1 2; do start_member $i $((10 + i)); done
   for i in 0 1 2; do
-    eventually "${hosts[i]} waits for names that do not resolve yet" grep 'no connection to peer' "$deployment-$i.log"
+    eventually "${hosts[i]} waits for names that do not resolve yet" grep 'name does not resolve' "$deployment-$i.log"
     eventually "its liveness probe passes" probe $i /livez
   done
   ! probe 0 /readyz >/dev/null 2>&1 || die "a member without peers is ready"

@@ -127,6 +127,10 @@ internal static class AkkaConfig
                 # A stopping node has handed over, and Paxos tolerates lost messages.
                 flush-wait-on-shutdown = 100ms
                 retry-gate-closed-for = 500ms
+                # A failed machine closes no connection, and its member may return at another address. Only a new
+                # connection resolves the name again, so a silent one must end soon.
+                transport-failure-detector { heartbeat-interval = 1s, acceptable-heartbeat-pause = 6s }
+                handshake-timeout = 5s
                 # A quarantine protects system messages, which members never exchange. It ends at the next pruning.
                 prune-quarantine-marker-after = 1ms
                 # A peer can neither stop, watch nor deploy actors.

@@ -78,6 +78,9 @@ internal sealed class PeerConnection : AssociationHandle
     /// <summary>Gets or sets the receiver of the messages that the peer sends with <see cref="WriteBulk"/>.</summary>
     public Action<IReadOnlyList<byte[]>>? BulkReceived { get; set; }
 
+    /// <summary>Gets or sets a check of the first received message. The connection ends if it returns false.</summary>
+    public Func<byte[], bool>? AcceptsFirstMessage { get; set; }
+
     /// <summary>Sends a message. Returns false if the queue is full or the connection is closed.</summary>
     public override bool Write(ByteString payload) => Enqueue(payload, isBulk: false);
 
@@ -277,6 +280,12 @@ internal sealed class PeerConnection : AssociationHandle
     {
         if ((header & PieceFlag) == 0)
         {
+            if (AcceptsFirstMessage?.Invoke(frame.ToArray()) == false)
+            {
+                throw new IOException("The first message was refused.");
+            }
+
+            AcceptsFirstMessage = null;
             listener.Notify(new InboundPayload(ByteString.CopyFrom(frame)));
             return;
         }

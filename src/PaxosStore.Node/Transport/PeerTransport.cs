@@ -77,15 +77,14 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
                 : await _tls.SecureOutboundAsync(stream, host, limit.Token).ConfigureAwait(false);
             await PeerPreface.WriteAsync(secured, limit.Token).ConfigureAwait(false);
             var connection = Open(socket, secured, remoteAddress);
+            connection.AcceptsFirstMessage = handshake => IsDialedPeer(handshake, remoteAddress);
             _bulk?.Attach(connection);
             return connection;
         }
         catch (Exception e)
         {
             socket.Dispose();
-            throw new InvalidAssociationException(
-                e is OperationCanceledException ? "it did not answer in time" : e.GetBaseException().Message
-            );
+            throw new InvalidAssociationException(Describe(e));
         }
     }
 
@@ -112,6 +111,36 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
 
     private static IPAddress Resolve(string host) =>
         IPAddress.TryParse(host.Trim('[', ']'), out var address) ? address : Dns.GetHostAddresses(host)[0];
+
+    private static string Describe(Exception connectError) =>
+        connectError switch
+        {
+            OperationCanceledException => "it did not answer in time",
+            SocketException
+            {
+                SocketErrorCode: SocketError.HostNotFound or SocketError.TryAgain or SocketError.NoData
+            } => "its name does not resolve",
+            _ => connectError.GetBaseException().Message,
+        };
+
+    private bool IsDialedPeer(byte[] handshake, Address dialed)
+    {
+        if (AkkaHandshake.FindWrongOrigin(handshake, dialed) is not { } origin)
+        {
+            return true;
+        }
+
+        var address = $"{dialed.Host}:{dialed.Port}";
+        if (_logThrottle.ShouldLog(address))
+        {
+            _log.PeerUnreachable(
+                address,
+                $"the node that answers there advertises {origin}; check DNS and the peer URLs"
+            );
+        }
+
+        return false;
+    }
 
     private async Task AcceptAsync(Socket listener, Task<IAssociationEventListener> listening)
     {

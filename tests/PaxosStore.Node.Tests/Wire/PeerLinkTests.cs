@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
@@ -11,10 +12,10 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Tests.Wire;
 
-/// <summary>Tests races during peer reconnection.</summary>
+/// <summary>Tests how peers reconnect.</summary>
 public sealed class PeerLinkTests : IDisposable
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(45);
     private readonly string _directory = Directory.CreateTempSubdirectory("paxosstore-links-").FullName;
     private readonly int[] _ports = FreePorts.Take(4);
 
@@ -62,6 +63,37 @@ public sealed class PeerLinkTests : IDisposable
             first.Send,
             second.Send
         );
+    }
+
+    [Fact]
+    public async Task A_peer_replaces_a_connection_that_fell_silent()
+    {
+        using var toSecond = new DelayingProxy(_ports[2], _ports[3]);
+        await using var first = new Peer(Settings("first", _ports[0], _ports[0], _ports[2]), _directory);
+        await using var second = new Peer(Settings("second", _ports[2], _ports[3], _ports[0]), _directory);
+        await UntilAsync("the second peer receives messages", () => second.LastReceived is not null, first.Send);
+
+        toSecond.Silence();
+
+        var silenced = Stopwatch.GetTimestamp();
+        await UntilAsync("messages arrive again", () => second.LastReceived > silenced, first.Send);
+    }
+
+    [Fact]
+    public async Task A_peer_leaves_another_node_that_a_stale_name_led_to()
+    {
+        using var toSecond = new DelayingProxy(_ports[2], _ports[1]);
+        await using var stranger = new Peer(Settings("stranger", _ports[1], _ports[1], _ports[3]), _directory);
+        await using var first = new Peer(Settings("first", _ports[0], _ports[0], _ports[2]), _directory);
+        await using var second = new Peer(Settings("second", _ports[2], _ports[3], _ports[0]), _directory);
+        toSecond.Hold();
+        await UntilAsync("the first peer connects", () => toSecond.Waiting > 0, first.Send);
+        toSecond.Pass();
+        await UntilAsync("the stranger answers", () => toSecond.Answered, first.Send);
+
+        toSecond.Port = _ports[3];
+
+        await UntilAsync("the second peer receives messages", () => second.LastReceived is not null, first.Send);
     }
 
     private static NodeSettings Settings(string name, int advertised, int port, int other) =>
@@ -156,21 +188,24 @@ public sealed class PeerLinkTests : IDisposable
     private sealed class DelayingProxy : IDisposable
     {
         private readonly TcpListener _listener;
-        private readonly int _port;
         private readonly Lock _gate = new();
         private readonly List<Socket> _open = [];
+        private readonly ConcurrentBag<Socket> _silent = [];
         private TaskCompletionSource _pass = new(TaskCreationOptions.RunContinuationsAsynchronously);
         private int _waiting;
         private int _answered;
 
         public DelayingProxy(int advertised, int port)
         {
-            _port = port;
+            Port = port;
             _pass.SetResult();
             _listener = new TcpListener(IPAddress.Loopback, advertised);
             _listener.Start();
             _ = AcceptAsync();
         }
+
+        /// <summary>Gets or sets the port that new connections lead to.</summary>
+        public int Port { get; set; }
 
         /// <summary>Gets the number of connections that were delayed.</summary>
         public int Waiting => Volatile.Read(ref _waiting);
@@ -192,6 +227,15 @@ public sealed class PeerLinkTests : IDisposable
                 }
 
                 _open.Clear();
+            }
+        }
+
+        /// <summary>Drops all further bytes of the existing connections.</summary>
+        public void Silence()
+        {
+            lock (_gate)
+            {
+                _open.ForEach(_silent.Add);
             }
         }
 
@@ -239,7 +283,7 @@ public sealed class PeerLinkTests : IDisposable
             await pass;
             try
             {
-                await outgoing.ConnectAsync(IPAddress.Loopback, _port);
+                await outgoing.ConnectAsync(IPAddress.Loopback, Port);
                 await Task.WhenAny(PumpAsync(incoming, outgoing, () => { }), PumpAsync(outgoing, incoming, () =>
                     {
                         if (first)
@@ -254,15 +298,18 @@ public sealed class PeerLinkTests : IDisposable
             }
         }
 
-        private static async Task PumpAsync(Socket from, Socket to, Action passed)
+        private async Task PumpAsync(Socket from, Socket to, Action passed)
         {
             var buffer = new byte[65536];
             try
             {
                 while (await from.ReceiveAsync(buffer) is > 0 and var count)
                 {
-                    await to.SendAsync(buffer.AsMemory(0, count));
-                    passed();
+                    if (!_silent.Contains(from))
+                    {
+                        await to.SendAsync(buffer.AsMemory(0, count));
+                        passed();
+                    }
                 }
             }
             catch (Exception e) when (e is SocketException or ObjectDisposedException)
