@@ -20,6 +20,9 @@ RUN useradd --uid 10001 --user-group --home-dir /var/lib/paxosstore --shell /usr
     && ln -s /opt/paxosstore/paxosstore /opt/paxosstore/paxosctl /usr/local/bin/
 COPY --from=unpacked /opt/paxosstore /opt/paxosstore
 
+# .NET looks for certificates in the home directory, also when the container runs as another user.
+ENV HOME=/var/lib/paxosstore
+
 # Flags override these variables.
 ENV PAXOSSTORE_DATA_DIR=/var/lib/paxosstore/data
 ENV PAXOSSTORE_LISTEN_CLIENT_URLS=http://0.0.0.0:2379

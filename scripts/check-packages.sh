@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# Installs the packages from a local feed into new console projects outside the repository, and runs the first example
-# of each guide. The client's examples run on PaxosStore and on etcd, which must be on the PATH.
+# Installs the packages in artifacts/release into new console projects outside the repository, and runs the first
+# example of each guide. The client's examples run on PaxosStore and on etcd, which must be on the PATH.
 #   scripts/check-packages.sh [first of five free ports, default 23790]
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 port=${1:-23790}
 command -v etcd >/dev/null || { echo "Install etcd first (Debian: apt-get install etcd-server)." >&2; exit 1; }
+[ -d "$root/artifacts/release/packages" ] || { echo "Run 'dotnet cake --target=Pack' first." >&2; exit 1; }
 
 work=$(mktemp -d)
 trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$work"' EXIT
@@ -32,7 +33,6 @@ run() {
   sed -n 's|.*// prints: ||p' "$1/Program.cs" | diff - output.txt
 }
 
-(cd "$root" && dotnet tool restore >/dev/null && dotnet cake --target=Pack)
 cp -r "$root/artifacts/release/packages" "$work/feed"
 dotnet build "$root/src/PaxosStore.Server" --configuration Release --nologo --verbosity quiet
 cd "$work"
