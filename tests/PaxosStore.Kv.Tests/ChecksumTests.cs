@@ -24,7 +24,11 @@ public class ChecksumTests
                         machine.RunAll(commands);
                         var view = machine.View;
                         UInt128 sum = 0;
-                        KeyTree.ForEachHead(view.Root, head => sum += head.IsTombstone ? 0 : StateHash.Of(head));
+                        foreach (var head in KeyTree.Heads(view.Root))
+                        {
+                            sum += head.IsTombstone ? 0 : StateHash.Of(head);
+                        }
+
                         foreach (var lease in view.Leases.Values)
                         {
                             sum += StateHash.Of(lease);

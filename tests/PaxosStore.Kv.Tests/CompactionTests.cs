@@ -143,7 +143,11 @@ public class CompactionTests
     private static string StateOf(KvView view)
     {
         var writer = new ByteWriter(1024);
-        KeyTree.ForEachHead(view.Root, head => StateDigest.AppendKey(head, view.CompactRevision, writer));
+        foreach (var head in KeyTree.Heads(view.Root))
+        {
+            StateDigest.AppendKey(head, view.CompactRevision, writer);
+        }
+
         return Convert.ToHexString(writer.Written);
     }
 

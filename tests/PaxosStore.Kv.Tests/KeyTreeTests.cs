@@ -1,166 +1,139 @@
-using CsCheck;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
+using Model = System.Collections.Immutable.ImmutableSortedDictionary<
+    int,
+    System.Collections.Immutable.ImmutableList<(long Revision, bool IsTombstone)>
+>;
 
 namespace PaxosStore.Kv.Tests;
 
 public class KeyTreeTests
 {
-    private readonly struct Keys() : IKeyVisitor
+    /// <summary>
+    /// The tree grows and shrinks to nothing twice, in edits of random length, so that nodes split and merge on every
+    /// level. Each published root must still agree with its model at the end.
+    /// </summary>
+    [Theory]
+    [InlineData(5, 1)]
+    [InlineData(40, 1)]
+    [InlineData(300, 2)]
+    [InlineData(5_000, 3)]
+    public void Published_roots_agree_with_a_model_during_later_edits(int keys, int minHeight)
     {
-        public List<byte[]> Seen { get; } = [];
-
-        public bool Visit(KeyVersion version)
+        var random = new Random(keys);
+        KeyNode? root = null;
+        var model = Model.Empty;
+        var published = new List<(KeyNode? Root, Model Model)>();
+        var edit = 1L;
+        var revision = 0L;
+        for (var round = 0; round < 2; round++)
         {
-            Seen.Add(version.Key);
-            return true;
+            for (var i = 0; i < 2 * keys; i++)
+            {
+                Put(random.Next(keys));
+                PublishSometimes();
+            }
+
+            // The second round removes in key order, which empties nodes beside full ones.
+            foreach (var key in model.Keys.OrderBy(key => round == 0 ? random.Next() : key).ToArray())
+            {
+                root = KeyTree.Remove(root, Key(key), edit);
+                model = model.Remove(key);
+                PublishSometimes();
+            }
+
+            Assert.Null(root);
+        }
+
+        Assert.InRange(published.Max(tree => TreeChecks.AssertValid(tree.Root)), minHeight, minHeight + 1);
+        foreach (var tree in published)
+        {
+            for (var i = 0; i < 20; i++)
+            {
+                var at = i % 2 == 0 ? long.MaxValue : random.NextInt64(revision + 1);
+                AssertAgrees(tree.Root, tree.Model, DrawRange(random, keys), at);
+            }
+        }
+
+        void Put(int key)
+        {
+            var isTombstone = random.Next(4) == 0;
+            root = KeyTree.Put(root, new KeyVersion(Key(key), default, ++revision, isTombstone), edit);
+            model = model.SetItem(key, model.GetValueOrDefault(key, []).Add((revision, isTombstone)));
+        }
+
+        void PublishSometimes()
+        {
+            if (random.Next(1 + (keys / 10)) == 0)
+            {
+                published.Add((root, model));
+                edit++;
+            }
         }
     }
 
-    private static KeyVersion Version(byte key, long revision, bool tombstone) =>
-        new([key], default, revision, tombstone);
-
-    /// <summary>
-    /// Edits of random length with puts, tombstones and removals. Every published root must stay unchanged.
-    /// </summary>
     [Fact]
-    public void Published_roots_stay_valid_and_unchanged_during_later_edits() =>
-        Gen.Select(Gen.Byte, Gen.Int[0, 9])
-            .Array[0, 400]
-            .Sample(
-                steps =>
-                {
-                    KeyNode? root = null;
-                    var live = new SortedSet<byte>();
-                    var present = new SortedSet<byte>();
-                    var published = new List<(KeyNode? Root, byte[] Keys)>();
-                    var edit = 1L;
-                    for (var i = 0; i < steps.Length; i++)
-                    {
-                        var (key, kind) = steps[i];
-                        if (kind < 5)
-                        {
-                            root = KeyTree.Put(root, Version(key, i + 1, tombstone: false), edit);
-                        }
-                        else if (kind < 7)
-                        {
-                            root = KeyTree.Put(root, Version(key, i + 1, tombstone: true), edit);
-                        }
-                        else
-                        {
-                            root = KeyTree.Remove(root, [key], edit);
-                        }
-
-                        if (kind < 7)
-                        {
-                            present.Add(key);
-                        }
-                        else
-                        {
-                            present.Remove(key);
-                        }
-
-                        if (kind < 5)
-                        {
-                            live.Add(key);
-                        }
-                        else
-                        {
-                            live.Remove(key);
-                        }
-
-                        if (kind % 3 != 0)
-                        {
-                            continue;
-                        }
-
-                        edit++;
-                        published.Add((root, [.. live]));
-                    }
-
-                    foreach (var (old, keys) in published)
-                    {
-                        TreeChecks.AssertValid(old);
-                        Assert.Equal(keys, Walk(old, Bytes.AllKeys with { Start = default }, long.MaxValue));
-                        Assert.Equal(
-                            keys.Length,
-                            KeyTree.Count(old, Bytes.AllKeys with { Start = default }, long.MaxValue)
-                        );
-                    }
-
-                    for (var key = 0; key < 256; key++)
-                    {
-                        Assert.Equal(present.Contains((byte)key), KeyTree.Find(root, [(byte)key]) is not null);
-                    }
-                },
-                iter: 150,
-                threads: 2
-            );
-
-    [Fact]
-    public void Count_and_walk_agree_with_each_other_at_every_revision() =>
-        Gen.Select(Gen.Select(Gen.Int[0, 20], Gen.Bool).Array[0, 60], Gen.Byte[0, 22], Gen.Byte[0, 22], Gen.Int[0, 61])
-            .Sample(
-                (steps, start, end, revision) =>
-                {
-                    KeyNode? root = null;
-                    var expected = new SortedSet<byte>();
-                    for (var i = 0; i < steps.Length; i++)
-                    {
-                        var key = (byte)steps[i].Item1;
-                        var tombstone = steps[i].Item2;
-                        root = KeyTree.Put(root, Version(key, i + 1, tombstone), i / 7);
-                        if (i + 1 > revision)
-                        {
-                            continue;
-                        }
-
-                        if (tombstone)
-                        {
-                            expected.Remove(key);
-                        }
-                        else
-                        {
-                            expected.Add(key);
-                        }
-                    }
-
-                    foreach (
-                        var range in new[]
-                        {
-                            KeyRange.SingleKey(new[] { start }),
-                            new KeyRange(new[] { start }, new[] { end }),
-                            new KeyRange(new[] { start }, Array.Empty<byte>()),
-                        }
-                    )
-                    {
-                        var keys = expected.Where(key => range.Contains([key])).ToArray();
-                        Assert.Equal(keys, Walk(root, range, revision));
-                        Assert.Equal(keys.Length, KeyTree.Count(root, range, revision));
-                    }
-                },
-                iter: 3_000,
-                threads: 2
-            );
-
-    [Fact]
-    public void A_hundred_thousand_ascending_keys_make_a_shallow_tree()
+    public void A_tree_of_ascending_keys_is_shallow_and_shrinks_with_them()
     {
         KeyNode? root = null;
         for (var i = 0; i < 100_000; i++)
         {
-            byte[] key = [(byte)(i >> 16), (byte)(i >> 8), (byte)i];
-            root = KeyTree.Put(root, new KeyVersion(key, default, i + 1, isTombstone: false), i / 100);
+            root = KeyTree.Put(root, new KeyVersion(Key(i), default, i + 1, isTombstone: false), i / 100);
         }
 
-        TreeChecks.AssertValid(root);
-        Assert.InRange(root!.Height, 17, 24);
+        Assert.Equal(4, TreeChecks.AssertValid(root));
+
+        foreach (var key in Enumerable.Range(0, 100_000).Where(key => key % 10_000 != 0))
+        {
+            root = KeyTree.Remove(root, Key(key), edit: -1);
+        }
+
+        Assert.Equal(10, root!.Live);
+        Assert.InRange(TreeChecks.AssertValid(root), 1, 2);
     }
 
-    private static byte[] Walk(KeyNode? root, KeyRange range, long revision)
+    private static byte[] Key(int number) => [(byte)(number >> 16), (byte)(number >> 8), (byte)number];
+
+    private static KeyRange DrawRange(Random random, int keys)
     {
-        var keys = new Keys();
-        KeyTree.Walk(root, range, revision, ref keys);
-        return [.. keys.Seen.Select(key => key[0])];
+        var start = Key(random.Next(keys + 1));
+        var end = Key(random.Next(keys + 1));
+        return random.Next(5) switch
+        {
+            0 => KeyRange.SingleKey(start),
+            1 => new KeyRange(start, Array.Empty<byte>()),
+            2 => new KeyRange(Array.Empty<byte>(), end),
+            _ => new KeyRange(start, end),
+        };
+    }
+
+    private static void AssertAgrees(KeyNode? root, Model model, KeyRange range, long revision)
+    {
+        var inRange = model.Where(key => range.Contains(Key(key.Key))).Select(key => key.Value).ToArray();
+        var expected = inRange
+            .Select(versions => versions.FindLast(version => version.Revision <= revision))
+            .Where(version => version is { Revision: > 0, IsTombstone: false })
+            .Select(version => version.Revision)
+            .ToArray();
+        var collector = new Collector();
+        KeyTree.Walk(root, range, revision, ref collector);
+
+        Assert.Equal(expected, collector.Revisions);
+        Assert.Equal(expected.Length, KeyTree.Count(root, range, revision));
+        Assert.Equal(
+            inRange.Max(versions => (long?)versions[^1].Revision) ?? 0,
+            KeyTree.GetMaxModRevision(root, range)
+        );
+    }
+
+    private readonly struct Collector() : IKeyVisitor
+    {
+        public List<long> Revisions { get; } = [];
+
+        public bool Visit(KeyVersion version)
+        {
+            Revisions.Add(version.ModRevision);
+            return true;
+        }
     }
 }

@@ -33,7 +33,7 @@ public class SnapshotRefusalTests
         machine.Run(new AuthenticateCommand("root", machine.View.Auth.Revision, "t", 500) { Caller = Caller.Node });
         Assert.Equal(
             (AuthRevision, WrittenAtUnixMs),
-            (machine.View.Auth.Revision, machine.View.Root!.Head.CreatedAtUnixMs)
+            (machine.View.Auth.Revision, KeyTree.Heads(machine.View.Root).First().CreatedAtUnixMs)
         );
         return new SnapshotDraft(Bytes.Snapshot(machine.View));
     }

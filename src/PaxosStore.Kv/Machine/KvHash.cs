@@ -19,7 +19,7 @@ internal static class KvHash
         var writer = new ByteWriter(FlushAt + 4096);
         writer.Signed(view.CompactRevision);
         writer.Signed(revision);
-        KeyTree.ForEachHead(view.Root, head =>
+        foreach (var head in KeyTree.Heads(view.Root))
         {
             var newestVersion = head;
             while (newestVersion is not null && newestVersion.ModRevision > revision)
@@ -34,12 +34,13 @@ internal static class KvHash
 
             if (writer.Length < FlushAt)
             {
-                return;
+                continue;
             }
 
             crc = Crc32C.Compute(writer.Written, crc);
             writer.Clear();
-        });
+        }
+
         return Crc32C.Compute(writer.Written, crc);
     }
 }

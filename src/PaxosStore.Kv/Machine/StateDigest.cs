@@ -18,11 +18,12 @@ internal static class StateDigest
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         var writer = new ByteWriter(FlushAt + 4096);
         AppendCounters(view, writer);
-        KeyTree.ForEachHead(view.Root, head =>
+        foreach (var head in KeyTree.Heads(view.Root))
         {
             AppendKey(head, view.CompactRevision, writer);
             Flush(writer, hash, FlushAt);
-        });
+        }
+
         view.Trim.ThrowIfTrimmed(view.CompactRevision);
         writer.Flag(false);
         AppendLeases(view, writer, hash);

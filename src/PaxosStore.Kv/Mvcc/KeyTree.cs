@@ -2,65 +2,6 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Mvcc;
 
-/// <summary>
-/// A node of the persistent AVL tree of keys. Nodes are copy-on-write: only the batch (edit) that created a node
-/// modifies it in place, so a published tree never changes.
-/// </summary>
-internal sealed class KeyNode
-{
-    private readonly long _edit;
-
-    public KeyNode(KeyVersion head, long edit)
-    {
-        Key = head.Key;
-        Head = head;
-        Height = 1;
-        Live = head.IsTombstone ? 0 : 1;
-        MaxModRevision = head.ModRevision;
-        _edit = edit;
-    }
-
-    private KeyNode(KeyNode other, long edit)
-    {
-        Key = other.Key;
-        Head = other.Head;
-        Left = other.Left;
-        Right = other.Right;
-        Height = other.Height;
-        Live = other.Live;
-        MaxModRevision = other.MaxModRevision;
-        _edit = edit;
-    }
-
-    public byte[] Key { get; set; }
-
-    /// <summary>Newest version of the key. A tombstone stays here until it is compacted.</summary>
-    public KeyVersion Head { get; set; }
-
-    public KeyNode? Left { get; set; }
-
-    public KeyNode? Right { get; set; }
-
-    public int Height { get; set; }
-
-    /// <summary>Number of live keys in this subtree.</summary>
-    public long Live { get; set; }
-
-    /// <summary>Highest mod revision in this subtree.</summary>
-    public long MaxModRevision { get; set; }
-
-    public KeyNode OwnedBy(long edit) => _edit == edit ? this : new KeyNode(this, edit);
-
-    public void Refresh()
-    {
-        var left = Left;
-        var right = Right;
-        Height = 1 + Math.Max(left?.Height ?? 0, right?.Height ?? 0);
-        Live = (left?.Live ?? 0) + (right?.Live ?? 0) + (Head.IsTombstone ? 0 : 1);
-        MaxModRevision = Math.Max(Head.ModRevision, Math.Max(left?.MaxModRevision ?? 0, right?.MaxModRevision ?? 0));
-    }
-}
-
 /// <summary>Visits the keys of a range in order.</summary>
 internal interface IKeyVisitor
 {
@@ -68,168 +9,68 @@ internal interface IKeyVisitor
     bool Visit(KeyVersion version);
 }
 
-/// <summary>Operations on the tree of keys. Keys are ordered by unsigned bytes.</summary>
+/// <summary>Operations on the tree of keys. Keys are ordered by unsigned bytes, and an empty tree is null.</summary>
 internal static class KeyTree
 {
-    /// <summary>Returns the latest version of <paramref name="key"/>, which may be a tombstone.</summary>
-    public static KeyVersion? Find(KeyNode? node, ReadOnlySpan<byte> key)
+    /// <summary>Folds the entries of a range.</summary>
+    private interface IEntryVisitor
     {
-        while (node is not null)
-        {
-            var order = key.SequenceCompareTo(node.Key);
-            if (order == 0)
-            {
-                return node.Head;
-            }
+        /// <summary>
+        /// Handles a subtree that lies completely in the range. Returns false if its entries must be visited instead.
+        /// </summary>
+        bool TryTake(KeyNode node);
 
-            node = order < 0 ? node.Left : node.Right;
+        /// <summary>Handles the newest version of a key; returns false to end the walk.</summary>
+        bool Visit(KeyVersion head);
+    }
+
+    /// <summary>Returns the latest version of <paramref name="key"/>, which may be a tombstone.</summary>
+    public static KeyVersion? Find(KeyNode? root, ReadOnlySpan<byte> key)
+    {
+        KeyEntry? entry = root;
+        while (entry is KeyNode node)
+        {
+            var index = node.IndexOf(key);
+            entry = index < 0 ? null : node.Entries[index];
         }
 
-        return null;
+        return entry is KeyVersion head && key.SequenceEqual(head.Key) ? head : null;
     }
 
     /// <summary>
-    /// Adds <paramref name="version"/> at the head of its key's version chain, and reuses the existing key bytes. Its
-    /// mod revision must be the highest in the tree.
+    /// Adds a new <paramref name="version"/> at the head of its key's version chain, and reuses the existing key bytes.
     /// </summary>
     public static KeyNode Put(KeyNode? root, KeyVersion version, long edit)
     {
-        var liveDelta = 0;
-        var inserted = false;
-        return Put(root, version, edit, ref liveDelta, ref inserted);
-    }
-
-    private static KeyNode Put(KeyNode? node, KeyVersion version, long edit, ref int liveDelta, ref bool inserted)
-    {
-        if (node is null)
+        if (root is null)
         {
-            inserted = true;
-            liveDelta = version.IsTombstone ? 0 : 1;
-            return new KeyNode(version, edit);
+            return new KeyNode([version], edit);
         }
 
-        var order = version.Key.AsSpan().SequenceCompareTo(node.Key);
-        var own = node.OwnedBy(edit);
-        if (order == 0)
-        {
-            liveDelta = (version.IsTombstone ? 0 : 1) - (own.Head.IsTombstone ? 0 : 1);
-            version.Key = own.Key;
-            version.Previous = own.Head;
-            own.Head = version;
-        }
-        else if (order < 0)
-        {
-            own.Left = Put(own.Left, version, edit, ref liveDelta, ref inserted);
-        }
-        else
-        {
-            own.Right = Put(own.Right, version, edit, ref liveDelta, ref inserted);
-        }
-
-        if (inserted)
-        {
-            return Balance(own, edit);
-        }
-
-        // The tree shape is unchanged, so update the aggregates directly, without reading sibling nodes.
-        own.Live += liveDelta;
-        own.MaxModRevision = version.ModRevision;
-        return own;
+        root = root.OwnedBy(edit);
+        return root.Put(version) is { } upperHalf ? new KeyNode([root, upperHalf], edit) : root;
     }
 
     /// <summary>Removes <paramref name="key"/> from the tree.</summary>
-    public static KeyNode? Remove(KeyNode? node, ReadOnlySpan<byte> key, long edit)
+    public static KeyNode? Remove(KeyNode? root, ReadOnlySpan<byte> key, long edit)
     {
-        if (node is null)
+        if (Find(root, key) is not { } head)
+        {
+            return root;
+        }
+
+        root = root!.OwnedBy(edit);
+        if (!root.Remove(head))
         {
             return null;
         }
 
-        var order = key.SequenceCompareTo(node.Key);
-        if (order == 0 && node.Left is null)
+        while (root.Entries is [KeyNode only])
         {
-            return node.Right;
+            root = only;
         }
 
-        if (order == 0 && node.Right is null)
-        {
-            return node.Left;
-        }
-
-        var own = node.OwnedBy(edit);
-        if (order == 0)
-        {
-            var next = own.Right!;
-            while (next.Left is not null)
-            {
-                next = next.Left;
-            }
-
-            own.Key = next.Key;
-            own.Head = next.Head;
-            own.Right = Remove(own.Right, next.Key, edit);
-        }
-        else if (order < 0)
-        {
-            own.Left = Remove(own.Left, key, edit);
-        }
-        else
-        {
-            own.Right = Remove(own.Right, key, edit);
-        }
-
-        return Balance(own, edit);
-    }
-
-    private static KeyNode Balance(KeyNode own, long edit)
-    {
-        var balance = (own.Left?.Height ?? 0) - (own.Right?.Height ?? 0);
-        if (balance > 1)
-        {
-            var left = own.Left!.OwnedBy(edit);
-            if ((left.Left?.Height ?? 0) < (left.Right?.Height ?? 0))
-            {
-                left = RotateLeft(left, edit);
-            }
-
-            own.Left = left;
-            return RotateRight(own, edit);
-        }
-
-        if (balance < -1)
-        {
-            var right = own.Right!.OwnedBy(edit);
-            if ((right.Right?.Height ?? 0) < (right.Left?.Height ?? 0))
-            {
-                right = RotateRight(right, edit);
-            }
-
-            own.Right = right;
-            return RotateLeft(own, edit);
-        }
-
-        own.Refresh();
-        return own;
-    }
-
-    private static KeyNode RotateRight(KeyNode own, long edit)
-    {
-        var top = own.Left!.OwnedBy(edit);
-        own.Left = top.Right;
-        own.Refresh();
-        top.Right = own;
-        top.Refresh();
-        return top;
-    }
-
-    private static KeyNode RotateLeft(KeyNode own, long edit)
-    {
-        var top = own.Right!.OwnedBy(edit);
-        own.Right = top.Left;
-        own.Refresh();
-        top.Left = own;
-        top.Refresh();
-        return top;
+        return root;
     }
 
     /// <summary>
@@ -238,92 +79,20 @@ internal static class KeyTree
     /// </summary>
     public static long Count(KeyNode? root, in KeyRange range, long revision)
     {
-        if (range.End is not { } end)
-        {
-            return Find(root, range.Start.Span)?.LiveAt(revision) is null ? 0 : 1;
-        }
-
-        return CountBetween(root, range.Start.Span, end.Span, fromStart: true, toEnd: !end.IsEmpty, revision);
+        var counter = new Counter(revision);
+        Traverse(root, range, ref counter);
+        return counter.Count;
     }
 
     /// <summary>
     /// Revision of the last change of a key in <paramref name="range"/>, deletions included until they are compacted; 0
     /// when there is none. O(log n).
     /// </summary>
-    public static long GetMaxModRevision(KeyNode? root, in KeyRange range) =>
-        range.End is { } end
-            ? GetMaxModRevision(root, range.Start.Span, end.Span, fromStart: true, toEnd: !end.IsEmpty)
-            : Find(root, range.Start.Span)?.ModRevision ?? 0;
-
-    private static long GetMaxModRevision(
-        KeyNode? node,
-        ReadOnlySpan<byte> start,
-        ReadOnlySpan<byte> end,
-        bool fromStart,
-        bool toEnd
-    )
+    public static long GetMaxModRevision(KeyNode? root, in KeyRange range)
     {
-        while (node is not null)
-        {
-            if (!fromStart && !toEnd)
-            {
-                return node.MaxModRevision;
-            }
-
-            if (fromStart && start.SequenceCompareTo(node.Key) > 0)
-            {
-                node = node.Right;
-            }
-            else if (toEnd && end.SequenceCompareTo(node.Key) <= 0)
-            {
-                node = node.Left;
-            }
-            else
-            {
-                var below = Math.Max(
-                    GetMaxModRevision(node.Left, start, end, fromStart, toEnd: false),
-                    GetMaxModRevision(node.Right, start, end, fromStart: false, toEnd)
-                );
-                return Math.Max(node.Head.ModRevision, below);
-            }
-        }
-
-        return 0;
-    }
-
-    private static long CountBetween(
-        KeyNode? node,
-        ReadOnlySpan<byte> start,
-        ReadOnlySpan<byte> end,
-        bool fromStart,
-        bool toEnd,
-        long revision
-    )
-    {
-        while (node is not null)
-        {
-            if (!fromStart && !toEnd && node.MaxModRevision <= revision)
-            {
-                return node.Live;
-            }
-
-            if (fromStart && start.SequenceCompareTo(node.Key) > 0)
-            {
-                node = node.Right;
-            }
-            else if (toEnd && end.SequenceCompareTo(node.Key) <= 0)
-            {
-                node = node.Left;
-            }
-            else
-            {
-                return (node.Head.LiveAt(revision) is null ? 0 : 1)
-                    + CountBetween(node.Left, start, end, fromStart, toEnd: false, revision)
-                    + CountBetween(node.Right, start, end, fromStart: false, toEnd, revision);
-            }
-        }
-
-        return 0;
+        var finder = new LastChangeFinder();
+        Traverse(root, range, ref finder);
+        return finder.Revision;
     }
 
     /// <summary>
@@ -333,68 +102,124 @@ internal static class KeyTree
     public static bool Walk<TVisitor>(KeyNode? root, in KeyRange range, long revision, ref TVisitor visitor)
         where TVisitor : struct, IKeyVisitor, allows ref struct
     {
-        if (range.End is { } end)
-        {
-            return Walk(root, range.Start.Span, end.Span, !end.IsEmpty, revision, ref visitor);
-        }
-
-        return Find(root, range.Start.Span)?.LiveAt(revision) is not { } version || visitor.Visit(version);
+        var walker = new Walker<TVisitor>(revision, visitor);
+        var isComplete = Traverse(root, range, ref walker);
+        visitor = walker.Visitor;
+        return isComplete;
     }
 
-    private static bool Walk<TVisitor>(
-        KeyNode? node,
+    /// <summary>Enumerates the newest version of every key, tombstones too, in key order.</summary>
+    public static IEnumerable<KeyVersion> Heads(KeyNode? root)
+    {
+        var pending = new Stack<KeyEntry?>([root]);
+        while (pending.TryPop(out var entry))
+        {
+            if (entry is KeyVersion head)
+            {
+                yield return head;
+            }
+            else if (entry is KeyNode node)
+            {
+                for (var i = node.Entries.Length - 1; i >= 0; i--)
+                {
+                    pending.Push(node.Entries[i]);
+                }
+            }
+        }
+    }
+
+    private static bool Traverse<TVisitor>(KeyNode? root, in KeyRange range, ref TVisitor visitor)
+        where TVisitor : struct, IEntryVisitor, allows ref struct
+    {
+        if (range.End is { } end)
+        {
+            return root is null || Traverse(root, range.Start.Span, end.Span, ref visitor);
+        }
+
+        return Find(root, range.Start.Span) is not { } head || visitor.Visit(head);
+    }
+
+    /// <summary>Visits the keys from <paramref name="start"/> to <paramref name="end"/>. An empty bound is open.</summary>
+    private static bool Traverse<TVisitor>(
+        KeyNode node,
         ReadOnlySpan<byte> start,
         ReadOnlySpan<byte> end,
-        bool toEnd,
-        long revision,
         ref TVisitor visitor
     )
-        where TVisitor : struct, IKeyVisitor, allows ref struct
+        where TVisitor : struct, IEntryVisitor, allows ref struct
     {
-        while (node is not null)
+        if (start.IsEmpty && end.IsEmpty && visitor.TryTake(node))
         {
-            if (node.Live == 0 && node.MaxModRevision <= revision)
-            {
-                return true;
-            }
+            return true;
+        }
 
-            if (start.SequenceCompareTo(node.Key) > 0)
-            {
-                node = node.Right;
-                continue;
-            }
-
-            if (toEnd && end.SequenceCompareTo(node.Key) <= 0)
-            {
-                node = node.Left;
-                continue;
-            }
-
-            if (!Walk(node.Left, start, end, toEnd, revision, ref visitor))
+        // Only the first and the last entry can reach beyond the range.
+        var entries = node.Entries;
+        var first = start.IsEmpty ? 0 : Math.Max(0, node.IndexOf(start));
+        var last = end.IsEmpty ? entries.Length - 1 : node.IndexOf(end);
+        for (var i = first; i <= last; i++)
+        {
+            var lower = i == first ? start : default;
+            var upper = i == last ? end : default;
+            var continues = entries[i] is KeyNode child
+                ? Traverse(child, lower, upper, ref visitor)
+                : !IsBetween(entries[i], lower, upper) || visitor.Visit((KeyVersion)entries[i]);
+            if (!continues)
             {
                 return false;
             }
-
-            if (node.Head.LiveAt(revision) is { } version && !visitor.Visit(version))
-            {
-                return false;
-            }
-
-            node = node.Right;
         }
 
         return true;
     }
 
-    /// <summary>
-    /// Calls <paramref name="visit"/> with the newest version of every key, tombstones too, in key order.
-    /// </summary>
-    public static void ForEachHead(KeyNode? node, Action<KeyVersion> visit)
+    private static bool IsBetween(KeyEntry entry, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end) =>
+        (start.IsEmpty || start.SequenceCompareTo(entry.Key) <= 0)
+        && (end.IsEmpty || end.SequenceCompareTo(entry.Key) > 0);
+
+    private struct Counter(long revision) : IEntryVisitor
     {
-        for (; node is not null; node = node.Right)
+        public long Count { get; private set; }
+
+        public bool TryTake(KeyNode node)
         {
-            ForEachHead(node.Left, visit);
-            visit(node.Head);
+            var isUnchanged = node.MaxModRevision <= revision;
+            Count += isUnchanged ? node.Live : 0;
+            return isUnchanged;
         }
+
+        public bool Visit(KeyVersion head)
+        {
+            Count += head.LiveAt(revision) is null ? 0 : 1;
+            return true;
+        }
+    }
+
+    private struct LastChangeFinder : IEntryVisitor
+    {
+        public long Revision { get; private set; }
+
+        public bool TryTake(KeyNode node) => Take(node);
+
+        public bool Visit(KeyVersion head) => Take(head);
+
+        private bool Take(KeyEntry entry)
+        {
+            Revision = Math.Max(Revision, entry.MaxModRevision);
+            return true;
+        }
+    }
+
+    private ref struct Walker<TVisitor>(long revision, TVisitor visitor) : IEntryVisitor
+        where TVisitor : struct, IKeyVisitor, allows ref struct
+    {
+        private TVisitor _visitor = visitor;
+
+        public readonly TVisitor Visitor => _visitor;
+
+        // A subtree of old tombstones has nothing to visit.
+        public readonly bool TryTake(KeyNode node) => node.Live == 0 && node.MaxModRevision <= revision;
+
+        public bool Visit(KeyVersion head) => head.LiveAt(revision) is not { } version || _visitor.Visit(version);
     }
 }

@@ -6,7 +6,7 @@ namespace PaxosStore.Kv.Mvcc;
 /// <summary>
 /// A version of a key. It is immutable after its transaction, except that compaction clears <see cref="Previous"/>.
 /// </summary>
-internal sealed class KeyVersion
+internal sealed class KeyVersion : KeyEntry
 {
     /// <summary>The accounting overhead per version, in addition to the internal key and the value.</summary>
     private const int Overhead = 63;
@@ -14,15 +14,16 @@ internal sealed class KeyVersion
     private KeyVersion? _previous;
 
     public KeyVersion(byte[] key, ReadOnlyMemory<byte> value, long modRevision, bool isTombstone)
+        : base(key)
     {
-        Key = key;
         Value = value;
         ModRevision = modRevision;
         IsTombstone = isTombstone;
     }
 
-    /// <summary>The internal key: the key space byte followed by the client-visible key.</summary>
-    public byte[] Key { get; set; }
+    public override long Live => IsTombstone ? 0 : 1;
+
+    public override long MaxModRevision => ModRevision;
 
     public KeySpace Space => (KeySpace)Key[0];
 

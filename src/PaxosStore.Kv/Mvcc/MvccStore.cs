@@ -229,17 +229,17 @@ internal sealed class MvccStore
     {
         var byLease = new Dictionary<long, ImmutableSortedSet<byte[]>.Builder>();
         var orphans = new List<KeyVersion>();
-        KeyTree.ForEachHead(Root, head =>
+        foreach (var head in KeyTree.Heads(Root))
         {
             if (head.Lease == 0)
             {
-                return;
+                continue;
             }
 
             if (!Leases.Contains(head.Lease))
             {
                 orphans.Add(head);
-                return;
+                continue;
             }
 
             if (!byLease.TryGetValue(head.Lease, out var keys))
@@ -248,7 +248,8 @@ internal sealed class MvccStore
             }
 
             keys.Add(head.Key);
-        });
+        }
+
         foreach (var (id, keys) in byLease)
         {
             Leases.AttachAll(id, keys.ToImmutable());

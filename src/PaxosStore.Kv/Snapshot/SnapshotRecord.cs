@@ -233,23 +233,12 @@ internal static class SnapshotVersions
             yield break;
         }
 
-        var above = new Stack<KeyNode>();
-        for (var node = view.Root; node is not null || above.Count > 0; )
+        foreach (var head in KeyTree.Heads(view.Root))
         {
-            if (node is not null)
-            {
-                above.Push(node);
-                node = node.Left;
-                continue;
-            }
-
-            node = above.Pop();
-            if (node.Head.LiveAt(compactRevision) is { } version && version.ModRevision < compactRevision)
+            if (head.LiveAt(compactRevision) is { } version && version.ModRevision < compactRevision)
             {
                 yield return version;
             }
-
-            node = node.Right;
         }
     }
 

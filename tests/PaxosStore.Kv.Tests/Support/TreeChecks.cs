@@ -4,28 +4,29 @@ namespace PaxosStore.Kv.Tests;
 
 internal static class TreeChecks
 {
-    /// <summary>Checks the key order, balance and aggregates of every tree node.</summary>
-    public static void AssertValid(KeyNode? root) => Check(root, null, null);
-
-    private static (int Height, long Live, long MaxModRevision) Check(KeyNode? node, byte[]? above, byte[]? below)
+    /// <summary>Checks the key order, depth and aggregates of every tree node. Returns the height.</summary>
+    public static int AssertValid(KeyNode? root)
     {
-        if (node is null)
+        var keys = KeyTree.Heads(root).Select(head => head.Key).ToArray();
+        Assert.True(
+            keys.Zip(keys.Skip(1)).All(pair => pair.First.AsSpan().SequenceCompareTo(pair.Second) < 0),
+            "order"
+        );
+        return Check(root);
+    }
+
+    private static int Check(KeyEntry? entry)
+    {
+        if (entry is not KeyNode node)
         {
-            return (0, 0, 0);
+            return 0;
         }
 
-        Assert.Same(node.Key, node.Head.Key);
-        Assert.True(above is null || node.Key.AsSpan().SequenceCompareTo(above) > 0, "order");
-        Assert.True(below is null || node.Key.AsSpan().SequenceCompareTo(below) < 0, "order");
-        var left = Check(node.Left, above, node.Key);
-        var right = Check(node.Right, node.Key, below);
-        Assert.InRange(left.Height - right.Height, -1, 1);
-        Assert.Equal(1 + Math.Max(left.Height, right.Height), node.Height);
-        Assert.Equal(left.Live + right.Live + (node.Head.IsTombstone ? 0 : 1), node.Live);
-        Assert.Equal(
-            Math.Max(node.Head.ModRevision, Math.Max(left.MaxModRevision, right.MaxModRevision)),
-            node.MaxModRevision
-        );
-        return (node.Height, node.Live, node.MaxModRevision);
+        var entries = node.Entries.ToArray();
+        Assert.InRange(entries.Length, 1, KeyNode.Capacity - 1);
+        Assert.Same(entries[0].Key, node.Key);
+        Assert.Equal(entries.Sum(child => child.Live), node.Live);
+        Assert.Equal(entries.Max(child => child.MaxModRevision), node.MaxModRevision);
+        return 1 + Assert.Single(entries.Select(Check).Distinct());
     }
 }

@@ -1,0 +1,225 @@
+using System.Runtime.CompilerServices;
+
+namespace PaxosStore.Kv.Mvcc;
+
+/// <summary>An entry of the key tree: a <see cref="KeyNode"/>, or the newest <see cref="KeyVersion"/> of a key.</summary>
+internal abstract class KeyEntry(byte[] key)
+{
+    /// <summary>The lowest internal key: the key space byte followed by the client-visible key.</summary>
+    public byte[] Key { get; set; } = key;
+
+    /// <summary>The number of live keys.</summary>
+    public abstract long Live { get; }
+
+    /// <summary>The highest mod revision.</summary>
+    public abstract long MaxModRevision { get; }
+}
+
+/// <summary>
+/// A node of the persistent B+ tree of keys. A leaf holds the newest version of each key; a tombstone stays there until
+/// it is compacted. Nodes are copy-on-write: only the batch (edit) that created a node modifies it in place, so a
+/// published tree never changes. A node is never empty.
+/// </summary>
+internal sealed class KeyNode : KeyEntry
+{
+    /// <summary>A node splits when it reaches this number of entries.</summary>
+    public const int Capacity = 32;
+
+    // A node with fewer entries merges with a neighbour that has room for them.
+    private const int MinEntries = Capacity / 4;
+
+    private readonly long _edit;
+    private EntryArray _entries;
+    private int _count;
+    private long _live;
+    private long _maxModRevision;
+
+    public KeyNode(ReadOnlySpan<KeyEntry> entries, long edit)
+        : base(entries[0].Key)
+    {
+        _edit = edit;
+        Append(entries);
+    }
+
+    private KeyNode(KeyNode other, long edit)
+        : base(other.Key)
+    {
+        _edit = edit;
+        _entries = other._entries;
+        _count = other._count;
+        _live = other._live;
+        _maxModRevision = other._maxModRevision;
+    }
+
+    /// <summary>The children or versions, in key order.</summary>
+    public ReadOnlySpan<KeyEntry> Entries => Slots[.._count];
+
+    public override long Live => _live;
+
+    public override long MaxModRevision => _maxModRevision;
+
+    private Span<KeyEntry> Slots => _entries;
+
+    public KeyNode OwnedBy(long edit) => _edit == edit ? this : new KeyNode(this, edit);
+
+    /// <summary>Returns the index of the last entry that starts at or before a key, or -1 if there is none.</summary>
+    public int IndexOf(ReadOnlySpan<byte> key)
+    {
+        var entries = Entries;
+        var low = 0;
+        var high = entries.Length;
+        while (low < high)
+        {
+            var middle = (low + high) >> 1;
+            if (key.SequenceCompareTo(entries[middle].Key) >= 0)
+            {
+                low = middle + 1;
+            }
+            else
+            {
+                high = middle;
+            }
+        }
+
+        return low - 1;
+    }
+
+    /// <summary>Adds a version below this node, which the current edit must own.</summary>
+    /// <returns>The upper half of this node if it had to split, or null.</returns>
+    public KeyNode? Put(KeyVersion version)
+    {
+        var index = IndexOf(version.Key);
+        if (Slots[0] is KeyNode)
+        {
+            index = Math.Max(index, 0);
+            if (OwnChild(index).Put(version) is { } upperHalf)
+            {
+                Insert(index + 1, upperHalf);
+            }
+        }
+        else if (index >= 0 && Slots[index].Key.AsSpan().SequenceEqual(version.Key))
+        {
+            version.Key = Slots[index].Key;
+            version.Previous = (KeyVersion)Slots[index];
+            Slots[index] = version;
+        }
+        else
+        {
+            Insert(index + 1, version);
+        }
+
+        Key = Slots[0].Key;
+        _live += version.Live - (version.Previous?.Live ?? 0);
+        _maxModRevision = Math.Max(_maxModRevision, version.ModRevision);
+        return _count == Capacity ? Split() : null;
+    }
+
+    /// <summary>Removes the key whose newest version is <paramref name="head"/>. The edit must own this node.</summary>
+    /// <returns>Whether the node has entries left. If not, the caller must discard it.</returns>
+    public bool Remove(KeyVersion head)
+    {
+        var index = IndexOf(head.Key);
+        if (Slots[index] is KeyNode && OwnChild(index).Remove(head))
+        {
+            MergeIfSmall(index);
+        }
+        else
+        {
+            RemoveAt(index);
+        }
+
+        if (_count == 0)
+        {
+            return false;
+        }
+
+        Key = Slots[0].Key;
+        _live -= head.Live;
+        if (head.ModRevision == _maxModRevision)
+        {
+            Summarize();
+        }
+
+        return true;
+    }
+
+    private KeyNode Child(int index) => (KeyNode)Slots[index];
+
+    private KeyNode OwnChild(int index)
+    {
+        var child = Child(index).OwnedBy(_edit);
+        Slots[index] = child;
+        return child;
+    }
+
+    private void Insert(int index, KeyEntry entry)
+    {
+        Slots[index.._count].CopyTo(Slots[(index + 1)..]);
+        Slots[index] = entry;
+        _count++;
+    }
+
+    private void RemoveAt(int index)
+    {
+        Slots[(index + 1).._count].CopyTo(Slots[index..]);
+        Truncate(_count - 1);
+    }
+
+    private void Append(ReadOnlySpan<KeyEntry> entries)
+    {
+        entries.CopyTo(Slots[_count..]);
+        _count += entries.Length;
+        Summarize();
+    }
+
+    private void Truncate(int count)
+    {
+        Slots[count.._count].Clear();
+        _count = count;
+    }
+
+    private KeyNode Split()
+    {
+        var upperHalf = new KeyNode(Entries[(Capacity / 2)..], _edit);
+        Truncate(Capacity / 2);
+        Summarize();
+        return upperHalf;
+    }
+
+    private void MergeIfSmall(int index)
+    {
+        if (Child(index)._count < MinEntries && !TryMergeWithNext(index))
+        {
+            TryMergeWithNext(index - 1);
+        }
+    }
+
+    private bool TryMergeWithNext(int index)
+    {
+        if (index < 0 || index + 1 == _count || Child(index)._count + Child(index + 1)._count >= Capacity)
+        {
+            return false;
+        }
+
+        OwnChild(index).Append(Child(index + 1).Entries);
+        RemoveAt(index + 1);
+        return true;
+    }
+
+    private void Summarize()
+    {
+        _live = 0;
+        _maxModRevision = 0;
+        foreach (var entry in Entries)
+        {
+            _live += entry.Live;
+            _maxModRevision = Math.Max(_maxModRevision, entry.MaxModRevision);
+        }
+    }
+
+    [InlineArray(Capacity)]
+    private struct EntryArray
+    {
+        private KeyEntry _first;
+    }
+}
