@@ -30,11 +30,18 @@ public abstract record CatalogCommand : KvCommand
 
     internal sealed override KvErrorCode Check(in Authorizer caller) => caller.CheckUser();
 
+    internal sealed override KvErrorCode Check(in Authorizer caller, KvView view)
+    {
+        var error = Check(caller);
+        return error != KvErrorCode.None || MayRun(caller, new CatalogEdit(view.Reader, new WorkBudget()))
+            ? error
+            : KvErrorCode.PermissionDenied;
+    }
+
     internal sealed override KvResult Apply(KvState state)
     {
         var edit = new CatalogEdit(state);
-        var caller = state.AuthorizerFor(Caller);
-        if (!caller.IsRoot && !IsAllowed(new CatalogRights(edit, caller)))
+        if (!MayRun(state.AuthorizerFor(Caller), edit))
         {
             return new RefusedResult(KvErrorCode.PermissionDenied);
         }
@@ -53,6 +60,9 @@ public abstract record CatalogCommand : KvCommand
 
     /// <summary>Stages the change and returns the result, which may be an error.</summary>
     internal abstract KvResult Change(CatalogEdit edit);
+
+    private bool MayRun(in Authorizer caller, CatalogEdit edit) =>
+        caller.IsRoot || IsAllowed(new CatalogRights(edit, caller));
 }
 
 /// <summary>Registers a node, an optional service, and checks.</summary>

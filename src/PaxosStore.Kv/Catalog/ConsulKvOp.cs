@@ -65,9 +65,9 @@ public sealed record ConsulKvOp(
     long Session = 0
 ) : ConsulOp(Verb)
 {
-    private bool Reads => Verb is >= ConsulVerb.Get and <= ConsulVerb.CheckNotExists;
+    internal bool Reads => Verb is >= ConsulVerb.Get and <= ConsulVerb.CheckNotExists;
 
-    private KeyRange Range =>
+    internal KeyRange Range =>
         Verb is ConsulVerb.GetTree or ConsulVerb.DeleteTree ? KeyRange.Prefix(Key) : KeyRange.SingleKey(Key);
 
     internal override long AddedBytes() => Verb <= ConsulVerb.Unlock ? new PutOp(Key, Value).AddedBytes() : 0;

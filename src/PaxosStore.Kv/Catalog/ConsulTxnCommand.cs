@@ -25,6 +25,10 @@ public sealed record ConsulTxnCommand(ImmutableArray<ConsulKvOp> Ops) : KvComman
     /// </summary>
     internal override KvErrorCode Check(in Authorizer caller) => caller.CheckUser();
 
+    /// <summary>Denies a single write without permission, which would fail as a whole.</summary>
+    internal override KvErrorCode Check(in Authorizer caller, KvView view) =>
+        Ops is [{ Reads: false } write] ? caller.Check(Access.Write, write.Range) : Check(caller);
+
     internal override KvResult Apply(KvState state)
     {
         var result = CatalogTxnCommand.Run(state, Caller, Ops);

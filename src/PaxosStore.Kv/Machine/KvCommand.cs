@@ -51,6 +51,12 @@ public abstract record KvCommand
     internal virtual KvErrorCode Check(in Authorizer caller) => caller.CheckAdmin();
 
     /// <summary>
+    /// Authorizes the caller against a view, before the command is proposed. It may read the records that the command
+    /// refers to, and it denies only a command that would be denied if it were applied to that view.
+    /// </summary>
+    internal virtual KvErrorCode Check(in Authorizer caller, KvView view) => Check(caller);
+
+    /// <summary>
     /// Checks alarms, permissions and the quota. Returns <see cref="KvErrorCode.None"/> if the command may run.
     /// </summary>
     internal virtual KvErrorCode Validate(KvState state)

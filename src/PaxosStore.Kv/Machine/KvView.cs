@@ -141,7 +141,8 @@ public sealed class KvView
     internal List<KeyVersion> Under(byte[] prefix) => _reader.LiveUnder(prefix);
 
     /// <summary>Checks that the caller may run <paramref name="command"/> in this state.</summary>
-    public KvErrorCode Check(Caller? caller, KvCommand command) => command.Check(new Authorizer(Auth, Leases, caller));
+    public KvErrorCode Check(Caller? caller, KvCommand command) =>
+        command.Check(new Authorizer(Auth, Leases, caller), this);
 
     /// <summary>
     /// Checks that the caller has <paramref name="access"/> to all keys of a lease. If the lease does not exist, any

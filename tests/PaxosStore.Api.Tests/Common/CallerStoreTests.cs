@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using PaxosStore.Api.Common;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
@@ -117,6 +118,32 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
             KvErrorCode.None,
             await CodeAsync(() => StoreFor(new Credentials(CertifiedUser: "root")).AdmitAsync(rule))
         );
+    }
+
+    [Theory]
+    [InlineData(null, KvErrorCode.UserEmpty)]
+    [InlineData("ann", KvErrorCode.PermissionDenied)]
+    public async Task A_denied_command_does_not_reach_the_log(string? user, KvErrorCode expected)
+    {
+        var key = "b"u8.ToArray();
+        KvCommand[] commands =
+        [
+            new WriteCommand(new PutOp(key, key)),
+            new CompactCommand(1),
+            new UserAddCommand("eve", null),
+            new ConsulTxnCommand([new ConsulKvOp(ConsulVerb.Set, key)]),
+            new FireEventCommand(new CatalogEvent("name", key, "", "", "")),
+        ];
+        var proposed = new List<KvCommand>();
+        _store.BeforeCommand = proposed.Add;
+        var store = StoreFor(new Credentials(CertifiedUser: user));
+
+        foreach (var command in commands)
+        {
+            Assert.Equal(expected, await CodeAsync(async () => await store.ExecuteAsync(command, default)));
+        }
+
+        Assert.Empty(proposed);
     }
 
     private CallerStore StoreFor(Credentials credentials) =>

@@ -99,9 +99,7 @@ internal sealed class CallerStore(
         for (var attempt = 1; ; attempt++)
         {
             var caller =
-                renews && _renewsWithoutAuth
-                    ? view.Auth.ThisNode
-                    : (await IdentifyAsync(view, isFresh: false, cancellation)).Caller;
+                renews && _renewsWithoutAuth ? view.Auth.ThisNode : await AuthorizeAsync(command, view, cancellation);
             try
             {
                 var result = await store.ExecuteAsync(
@@ -190,6 +188,29 @@ internal sealed class CallerStore(
         return auth.Refresh(user) is { } current
             ? auth.Check(current, Access.Read, range)
             : KvErrorCode.PermissionDenied;
+    }
+
+    /// <summary>
+    /// Returns the caller of a command. A denied command must not reach the log, because a client without permissions
+    /// could otherwise make every member write to its disk. The state machine checks the command again.
+    /// </summary>
+    private async ValueTask<Caller?> AuthorizeAsync(KvCommand command, KvView view, CancellationToken cancellation)
+    {
+        var seen = await IdentifyAsync(view, isFresh: false, cancellation);
+        if (!seen.View.Auth.Enabled || seen.View.Check(seen.Caller, command) == KvErrorCode.None)
+        {
+            return seen.Caller;
+        }
+
+        // Another member may have granted the permission a moment ago.
+        var latest = await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
+        if (latest.Auth.Revision != seen.View.Auth.Revision || !latest.Auth.Enabled)
+        {
+            seen = await IdentifyAsync(latest, isFresh: true, cancellation);
+        }
+
+        GuardedStore.ThrowIfError(latest.Check(seen.Caller, command));
+        return seen.Caller;
     }
 
     private async ValueTask TrySignInAsync()
