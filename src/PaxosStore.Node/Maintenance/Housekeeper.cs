@@ -27,7 +27,7 @@ internal sealed partial class Housekeeper(
 )
 {
     private readonly CompactionSchedule _compaction = new();
-    private readonly long _quotaBytes = FitQuotaToDisk(node.Settings, log);
+    private readonly long _quotaBytes = FitQuota(node.Settings, log);
     private ClusterSettings _loggedSettings;
     private bool _hasLoggedFull;
 
@@ -76,18 +76,31 @@ internal sealed partial class Housekeeper(
         }
     }
 
-    /// <summary>Lowers the default quota on a small disk. Any other quota stays, with a warning.</summary>
-    private static long FitQuotaToDisk(NodeSettings settings, ILogger log)
+    /// <summary>
+    /// Lowers the default quota to what the disk and the memory can hold. Any other quota stays, with a warning.
+    /// </summary>
+    private static long FitQuota(NodeSettings settings, ILogger log)
     {
         // Some file systems report no size.
-        var maxBytes = DiskSpace.MaxQuota(new DriveInfo(settings.DataDirectory).TotalSize);
-        if (maxBytes == 0 || settings.QuotaBytes <= maxBytes)
+        var onDisk = DiskSpace.MaxQuota(new DriveInfo(settings.DataDirectory).TotalSize) is > 0 and var bytes
+            ? bytes
+            : long.MaxValue;
+        var heapBytes = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
+        var inMemory = MemoryLimit.MaxQuota(heapBytes);
+        var quotaBytes =
+            settings.QuotaBytes == NodeSettings.DefaultQuotaBytes
+                ? Math.Min(settings.QuotaBytes, Math.Min(onDisk, inMemory))
+                : settings.QuotaBytes;
+        if (settings.QuotaBytes > onDisk)
         {
-            return settings.QuotaBytes;
+            LogSmallDisk(log, onDisk, quotaBytes);
         }
 
-        var quotaBytes = settings.QuotaBytes == NodeSettings.DefaultQuotaBytes ? maxBytes : settings.QuotaBytes;
-        LogSmallDisk(log, maxBytes, quotaBytes);
+        if (settings.QuotaBytes > inMemory)
+        {
+            LogLittleMemory(log, heapBytes, inMemory, quotaBytes);
+        }
+
         return quotaBytes;
     }
 
@@ -205,6 +218,14 @@ internal sealed partial class Housekeeper(
             + "To store more, use a disk six times the size of the quota"
     )]
     private static partial void LogSmallDisk(ILogger log, long maxBytes, long quotaBytes);
+
+    [LoggerMessage(
+        116,
+        LogLevel.Warning,
+        "the heap limit of {HeapBytes} bytes has room for only {MaxBytes} bytes of data in small keys; using "
+            + "quota={QuotaBytes}. To store more, raise the memory limit"
+    )]
+    private static partial void LogLittleMemory(ILogger log, long heapBytes, long maxBytes, long quotaBytes);
 
     [LoggerMessage(113, LogLevel.Information, "alarm NOSPACE ended: the store accepts new data")]
     private static partial void LogNoLongerFull(ILogger log);
