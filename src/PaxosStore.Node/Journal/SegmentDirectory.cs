@@ -33,7 +33,7 @@ internal sealed class SegmentDirectory : ISegmentDisk
         }
 
         Durable.FlushDirectory(_path);
-        return Open(name);
+        return new Segment(Path.Combine(_path, name), _access, isNew: true);
     }
 
     public void Rename(string from, string to) => Durable.Rename(Path.Combine(_path, from), Path.Combine(_path, to));
@@ -42,14 +42,20 @@ internal sealed class SegmentDirectory : ISegmentDisk
 
     private sealed class Segment : ISegment
     {
+        private static readonly byte[] Zeros = new byte[256 << 10];
+
         private readonly string _path;
         private readonly SafeFileHandle _file;
 
-        public Segment(string path, FileAccess access)
+        // The blocks from this offset on are allocated, but have never been written.
+        private long _unwrittenFrom;
+
+        public Segment(string path, FileAccess access, bool isNew = false)
         {
             _path = path;
-            _file = File.OpenHandle(path, FileMode.Open, access, FileShare.Read);
+            _file = File.OpenHandle(path, FileMode.Open, access, FileShare.ReadWrite | FileShare.Delete);
             Length = RandomAccess.GetLength(_file);
+            _unwrittenFrom = isNew ? 0 : Length;
         }
 
         public long Length { get; }
@@ -69,7 +75,22 @@ internal sealed class SegmentDirectory : ISegmentDisk
             }
         }
 
-        public void Write(long offset, ReadOnlySpan<byte> bytes) => RandomAccess.Write(_file, bytes, offset);
+        public void Write(long offset, ReadOnlySpan<byte> bytes)
+        {
+            RandomAccess.Write(_file, bytes, offset);
+            var end = offset + bytes.Length;
+            if (end <= _unwrittenFrom)
+            {
+                return;
+            }
+
+            // The first write to a block makes the flush write file system metadata too. Zeros after a small record
+            // pay that cost once for many records.
+            var isSmall = bytes.Length is > SegmentFormat.HeaderBytes and < 16 << 10;
+            var zeros = Zeros.AsSpan(0, isSmall ? (int)Math.Min(Zeros.Length, Length - end) : 0);
+            RandomAccess.Write(_file, zeros, end);
+            _unwrittenFrom = end + zeros.Length;
+        }
 
         public void Flush() => Durable.FlushContent(_file, _path);
 
