@@ -103,6 +103,9 @@ public sealed class Acceptor
     /// <summary>Gets the last truncated slot.</summary>
     public Slot Base => _log.Base;
 
+    /// <summary>Gets the last slot whose value is no longer in memory. It is at least <see cref="Base"/>.</summary>
+    public Slot Evicted => _log.Evicted;
+
     /// <summary>Whether the node may vote; see <see cref="Hello"/>.</summary>
     public bool IsAdmitted => _admission.IsAdmitted;
 
@@ -188,6 +191,10 @@ public sealed class Acceptor
     /// </summary>
     /// <exception cref="InvariantViolationException">A chosen value is missing from the journal.</exception>
     public IEnumerable<Message> GetRecoveredLog(Slot learned) => _log.After(learned);
+
+    /// <summary>Frees the memory of old values, which the journal must hold as chosen.</summary>
+    /// <param name="durableChosen">The highest chosen watermark that is durable in the journal.</param>
+    internal void Evict(Slot durableChosen) => _log.Evict(_rules.MayEvictThrough(durableChosen, _log.Chosen));
 
     /// <summary>Handles one input and returns all its effects.</summary>
     /// <exception cref="InvariantViolationException">The node must stop.</exception>
@@ -392,7 +399,7 @@ public sealed class Acceptor
     {
         // Reject a proposer that is too far behind to be sent all missing votes. Send entries so that the proposer can
         // catch up, because its node may not know a leader to ask.
-        var tooFarBehind = _log.Chosen - m.Held > _options.LearnerWindow || !_rules.ReportsAll(m.Held, _log.Base);
+        var tooFarBehind = _log.Chosen - m.Held > _options.LearnerWindow || !_rules.ReportsAll(m.Held, _log.Evicted);
         if (tooFarBehind || !_rules.MayPromise(m.Ballot, _promisedBallot))
         {
             _effects.Send(from, Role.Proposer, new PrepareRejected(m.Ballot, _promisedBallot));
@@ -532,9 +539,9 @@ public sealed class Acceptor
 
     private void Vote(Slot slot, Ballot ballot, Value value)
     {
-        // The slot is chosen and truncated. A leader that still proposes for it has adopted the chosen value, and this
-        // node's promises no longer cover the slot.
-        if (slot <= _log.Base)
+        // The slot is chosen, and truncated or evicted. A leader that still proposes for it has adopted the chosen
+        // value, and this node's promises never report an older vote for it.
+        if (slot <= _log.Evicted)
         {
             return;
         }
@@ -600,6 +607,10 @@ public sealed class Acceptor
             _effects.AfterDurable.Add(
                 new Outgoing(from, Role.Learner, new NotMember(governing[^1].Configuration.Version))
             );
+        }
+        else if (first <= _log.Evicted)
+        {
+            _effects.FetchFromJournal = (from, first);
         }
         else
         {

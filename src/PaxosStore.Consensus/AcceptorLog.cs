@@ -4,7 +4,7 @@ using static PaxosStore.Consensus.InvariantViolationException;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// The acceptor's in-memory log: the votes and chosen values after the base, and their configurations.
+/// The acceptor's in-memory log: the votes and chosen values after <see cref="Evicted"/>, and their configurations.
 /// </summary>
 internal sealed class AcceptorLog
 {
@@ -32,6 +32,12 @@ internal sealed class AcceptorLog
     /// Gets the last truncated slot, which a local snapshot covers. Never exceeds <see cref="Chosen"/>.
     /// </summary>
     public Slot Base { get; private set; }
+
+    /// <summary>
+    /// Gets the last slot that is not in memory. The values after <see cref="Base"/> and through this slot are only in
+    /// the journal. Invariant: <see cref="Base"/> ≤ Evicted ≤ <see cref="Chosen"/>.
+    /// </summary>
+    public Slot Evicted => _votes.First + -1;
 
     /// <summary>Gets the slot through which all values are chosen and stored locally. Never decreases.</summary>
     public Slot Chosen { get; private set; }
@@ -86,6 +92,15 @@ internal sealed class AcceptorLog
 
         Chosen = Base;
         _configurations = new ConfigurationHistory(start.Configurations);
+    }
+
+    /// <summary>Evicts the oldest values, none after <paramref name="limit"/>, until the log fits its memory.</summary>
+    public void Evict(Slot limit)
+    {
+        while (_votes.Bytes > _options.LogMemoryBytes && Evicted < limit)
+        {
+            _votes.DropThrough(_votes.First);
+        }
     }
 
     /// <summary>Marks all slots through <paramref name="chosen"/> as chosen.</summary>

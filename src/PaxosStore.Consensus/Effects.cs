@@ -144,8 +144,12 @@ public sealed class Effects
     /// <summary>Gets the reason, if any, why the node must stop and never restart with this ID.</summary>
     public StopReason Stop { get; internal set; }
 
+    /// <summary>Gets a peer's request for values that are only in the journal, or null.</summary>
+    internal (NodeId Peer, Slot First)? FetchFromJournal { get; set; }
+
     internal void Clear()
     {
+        FetchFromJournal = null;
         Records.Clear();
         ImmediateMessages.Clear();
         AfterDurable.Clear();

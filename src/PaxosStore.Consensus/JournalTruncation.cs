@@ -10,17 +10,19 @@ internal sealed class JournalTruncation(SafetyRules rules)
 {
     // The writes not yet deleted, oldest first.
     private readonly Queue<(long Number, Slot Highest)> _writes = new();
-    private long _last;
     private Slot _base;
     private long _baseAt;
 
+    /// <summary>Gets the number of the last durable write.</summary>
+    public long LastWrite { get; private set; }
+
     /// <summary>Records that the next write is durable.</summary>
-    public void OnWritten(ImmutableArray<JournalRecord> records) => OnWritten(_last + 1, records);
+    public void OnWritten(ImmutableArray<JournalRecord> records) => OnWritten(LastWrite + 1, records);
 
     /// <summary>Records a write that was read from the journal.</summary>
     public void OnWritten(long number, ImmutableArray<JournalRecord> records)
     {
-        _last = number;
+        LastWrite = number;
         var highest = Slot.Zero;
         foreach (var record in records)
         {

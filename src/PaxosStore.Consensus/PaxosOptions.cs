@@ -71,6 +71,12 @@ public sealed record PaxosOptions
     /// </summary>
     public int BacklogBytes { get; init; } = 64 << 20;
 
+    /// <summary>
+    /// Number of bytes of the log that an acceptor keeps in memory. It evicts older chosen values, and reads them from
+    /// the journal for a peer that needs them.
+    /// </summary>
+    public int LogMemoryBytes { get; init; } = 16 << 20;
+
     /// <summary>Maximum number of slots that a learner holds before it can deliver them.</summary>
     public int LearnerWindow { get; init; } = 4096;
 

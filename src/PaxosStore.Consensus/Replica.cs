@@ -59,6 +59,7 @@ public sealed class Replica
     private readonly PaxosOptions _options;
     private readonly JournalQueue _journal;
     private readonly JournalTruncation _truncation;
+    private readonly JournalIndex _index;
     private readonly ReplicaOutput[] _outputs = [new(), new(), new()];
     private readonly List<Outgoing> _releasedMessages = [];
     private readonly Slot _minSlotToLead;
@@ -105,6 +106,12 @@ public sealed class Replica
             rules
         );
         Acceptor.Recover(records);
+        _index = new JournalIndex(Acceptor.Base, options.MessageBytes);
+        foreach (var write in start.Journal)
+        {
+            _index.Add(write);
+        }
+
         QueueStartupRecords(start, logBase, joinedAt, rules);
 
         var snapshotSlot = start.Snapshot?.Through ?? Slot.Zero;
@@ -118,6 +125,7 @@ public sealed class Replica
 
         Learner = new Learner(_self, learnerBase, options, memberSince: joinedAt ?? 0, rules);
         _recoveredMessages = [.. Acceptor.GetRecoveredLog(Learner.LastDeliveredSlot)];
+        Acceptor.Evict(_index.Chosen);
 
         Proposer = new Proposer(
             _self,
@@ -233,7 +241,10 @@ public sealed class Replica
     public ReplicaOutput OnWritten()
     {
         var output = Clear(Role.Acceptor);
-        _truncation.OnWritten(_journal.OnWritten());
+        var records = _journal.OnWritten();
+        _truncation.OnWritten(records);
+        _index.Add(new JournalWrite(_truncation.LastWrite, records));
+        Acceptor.Evict(_index.Chosen);
         if (_isStopped)
         {
             return output;
@@ -311,6 +322,11 @@ public sealed class Replica
         if (Dispatch(output, effects).Stop != StopReason.None)
         {
             return output;
+        }
+
+        if (effects.FetchFromJournal is var (peer, first))
+        {
+            output.EntriesToServe = _index.Locate(peer, first, Acceptor.Evicted, Acceptor.Chosen);
         }
 
         _journal.Add(effects.Records, effects.AfterDurable);

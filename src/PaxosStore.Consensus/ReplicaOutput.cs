@@ -25,6 +25,9 @@ public sealed class ReplicaOutput
     /// <summary>Chosen values for the state machine, contiguous.</summary>
     public IReadOnlyList<ChosenValue> ValuesToApply { get; internal set; } = [];
 
+    /// <summary>A peer's request for values that are only in the journal. The host may drop it.</summary>
+    public JournalRead? EntriesToServe { get; internal set; }
+
     /// <summary>A peer's request for a snapshot piece.</summary>
     public (NodeId To, SnapshotRequest Request)? PieceToServe { get; internal set; }
 
@@ -42,6 +45,7 @@ public sealed class ReplicaOutput
         DeleteThroughWrite = 0;
         MessagesToSend = [];
         ValuesToApply = [];
+        EntriesToServe = null;
         PieceToServe = null;
         PieceToStore = null;
         Stop = StopReason.None;

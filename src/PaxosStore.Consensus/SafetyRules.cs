@@ -170,7 +170,14 @@ internal class SafetyRules
     public virtual bool MayTruncate(Slot through, Slot chosen) => through <= chosen;
 
     /// <summary>
-    /// A promise must report all requested slots. An acceptor that has truncated any of them rejects the request.
+    /// The acceptor evicts a value from memory only after the journal holds it as chosen. Until then the journal may
+    /// hold an older vote for the slot, or none.
+    /// </summary>
+    public virtual Slot MayEvictThrough(Slot durableChosen, Slot chosen) => durableChosen;
+
+    /// <summary>
+    /// A promise must report all requested slots. An acceptor that has truncated or evicted any of them rejects the
+    /// request.
     /// </summary>
     public virtual bool ReportsAll(Slot held, Slot truncatedThrough) => held >= truncatedThrough;
 

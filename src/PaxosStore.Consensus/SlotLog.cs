@@ -3,6 +3,9 @@ namespace PaxosStore.Consensus;
 /// <summary>A list of votes indexed by slot, starting at <see cref="First"/>. Slots may be empty.</summary>
 internal sealed class SlotLog
 {
+    // The array header and the slice of a command.
+    private const int CommandOverhead = 40;
+
     private readonly List<(Ballot Ballot, Value? Value)> _entries = [];
 
     private int _droppedCount;
@@ -12,6 +15,9 @@ internal sealed class SlotLog
 
     /// <summary>Highest slot that may hold a vote; the slot before <see cref="First"/> when empty.</summary>
     public Slot Last => First + (_entries.Count - _droppedCount - 1);
+
+    /// <summary>Gets the approximate memory that the votes use.</summary>
+    public long Bytes { get; private set; }
 
     public bool TryGet(Slot slot, out Ballot ballot, out Value value)
     {
@@ -54,6 +60,7 @@ internal sealed class SlotLog
             _entries.Add(default);
         }
 
+        Bytes += SizeOf(value) - SizeOf(_entries[index].Value);
         _entries[index] = (ballot, value);
     }
 
@@ -70,6 +77,7 @@ internal sealed class SlotLog
         var count = (int)Math.Min(slot - First + 1, _entries.Count - _droppedCount);
         for (var i = 0; i < count; i++)
         {
+            Bytes -= SizeOf(_entries[_droppedCount + i].Value);
             _entries[_droppedCount + i] = default;
         }
 
@@ -84,4 +92,7 @@ internal sealed class SlotLog
         _entries.TrimExcess();
         _droppedCount = 0;
     }
+
+    private static int SizeOf(Value? value) =>
+        value is null ? 0 : JournalRecord.Overhead + value.Size + (CommandOverhead * value.Commands.Length);
 }

@@ -71,6 +71,13 @@ internal static partial class Log
     )]
     public static partial void JournalTruncationFailed(this ILogger log, string reason);
 
+    [LoggerMessage(
+        140,
+        LogLevel.Warning,
+        "failed to read journal records for a member that lags; it asks another member: {Reason}"
+    )]
+    public static partial void JournalReadFailed(this ILogger log, string reason);
+
     [LoggerMessage(16, LogLevel.Warning, "disk full={Full}: while it is full, the node serves reads but does not vote")]
     public static partial void DiskFullChanged(this ILogger log, bool full);
 

@@ -27,6 +27,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
     private readonly Func<long, bool> _hasRoom;
     private readonly ILogger _log;
 
+    private IActorRef _catchUp = ActorRefs.Nobody;
     private Replica? _replica;
     private JournalBatch? _unwritten;
     private bool _isWriting;
@@ -64,6 +65,8 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
         {
             case StartAcceptor m:
                 _replica = m.Replica;
+                var journal = Journal;
+                _catchUp = Context.ActorOf(Props.Create(() => new CatchUpActor(_node, journal, _log)), "catch-up");
                 Timers.StartPeriodicTimer("tick", Tick.Instance, _node.Settings.HeartbeatInterval);
                 _node.MayVote = _replica.Acceptor.IsAdmitted;
                 if (!_node.MayVote)
@@ -147,6 +150,11 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
                     : output.RecordsToWrite
             );
             Write();
+        }
+
+        if (output.EntriesToServe is { } read)
+        {
+            _catchUp.Tell(read);
         }
 
         if (output.DeleteThroughWrite > 0)

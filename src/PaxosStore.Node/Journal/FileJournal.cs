@@ -40,7 +40,10 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         return Task.FromResult(_log.Last);
     }
 
-    /// <summary>Not supported. Startup reads the files through <see cref="JournalContents.ReadFiles"/>.</summary>
+    /// <summary>
+    /// Reads durable writes on the thread pool, so that new writes do not wait. Startup reads the files through
+    /// <see cref="JournalContents.ReadFiles"/> instead.
+    /// </summary>
     public override Task ReplayMessagesAsync(
         IActorContext context,
         string persistenceId,
@@ -48,7 +51,15 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         long toSequenceNr,
         long max,
         Action<IPersistentRepresentation> recoveryCallback
-    ) => throw new NotSupportedException("The file journal is not replayed through Akka.Persistence.");
+    ) =>
+        Task.Run(() =>
+        {
+            var disk = new SegmentDirectory(DataDirectory.GetJournalPath(_directory.Path), FileAccess.Read);
+            var count = Math.Min(toSequenceNr - fromSequenceNr + 1, max);
+            SegmentLog.ReadRange(disk, fromSequenceNr, fromSequenceNr + count - 1, (number, bytes) =>
+                recoveryCallback(new Persistent(JournalCodec.Decode(bytes.Span), number, persistenceId))
+            );
+        });
 
     protected override Task<IImmutableList<Exception>> WriteMessagesAsync(
         IEnumerable<AtomicWrite> messages,

@@ -79,6 +79,38 @@ internal sealed class SegmentLog : IDisposable
         log.Replay(onRecord);
     }
 
+    /// <summary>
+    /// Reads durable records while another thread appends. Reads nothing if the first record has been truncated.
+    /// </summary>
+    /// <exception cref="JournalCorruptException">A record is damaged.</exception>
+    /// <exception cref="IOException">A file can't be read, or was truncated during the call.</exception>
+    public static void ReadRange(
+        ISegmentDisk disk,
+        long from,
+        long through,
+        Action<long, ReadOnlyMemory<byte>> onRecord
+    )
+    {
+        using var log = new SegmentLog(disk);
+        for (var number = log._segments.FindLast(first => first <= from); number > 0 && number <= through; )
+        {
+            using var file = disk.Open(GetFileName(number));
+            var reader = new SegmentReader(file, new SegmentFormat(number));
+            for (; number <= through && reader.TryRead(number); number++)
+            {
+                if (number >= from)
+                {
+                    onRecord(number, reader.Record);
+                }
+            }
+
+            if (number <= through && (reader.Position == 0 || !log._segments.Contains(number)))
+            {
+                throw new JournalCorruptException($"record {number} is damaged");
+            }
+        }
+    }
+
     /// <summary>Returns the length of each file, by the number of its first record.</summary>
     public static Dictionary<long, long> Lengths(ISegmentDisk disk)
     {

@@ -68,6 +68,21 @@ internal sealed partial class ProtocolChecker
         }
     }
 
+    /// <summary>Checks that the journal holds every value that an acceptor has evicted, and marks it as chosen.</summary>
+    public void OnEvicted(int node, Slot through)
+    {
+        var facts = _nodes[node];
+        if (through > facts.DurableChosen)
+        {
+            throw new ViolationException(
+                "evicted before durable",
+                $"n{node + 1} evicts {through}, on disk {facts.DurableChosen} is chosen"
+            );
+        }
+
+        facts.Evicted = Slot.Max(facts.Evicted, through);
+    }
+
     private void OnAnnounced(int node, Slot chosen)
     {
         for (; _announcedSlot < chosen; _announcedSlot = _announcedSlot.Next)
@@ -180,7 +195,7 @@ internal sealed partial class ProtocolChecker
         var facts = _nodes[node];
         for (var slot = m.First; slot < m.First + m.Count; slot = slot.Next)
         {
-            if (slot <= facts.Base)
+            if (slot <= facts.Base || slot <= facts.Evicted)
             {
                 continue;
             }

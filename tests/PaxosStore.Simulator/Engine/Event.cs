@@ -64,6 +64,7 @@ internal sealed class Counters
     public long Snapshots { get; set; }
     public long Installed { get; set; }
     public long Cuts { get; set; }
+    public long JournalReads { get; set; }
     public long Damaged { get; set; }
     public long Wiped { get; set; }
     public long Changes { get; set; }
@@ -99,6 +100,7 @@ internal sealed class Counters
         Snapshots = Snapshots + o.Snapshots;
         Installed = Installed + o.Installed;
         Cuts = Cuts + o.Cuts;
+        JournalReads = JournalReads + o.JournalReads;
         Damaged = Damaged + o.Damaged;
         Wiped = Wiped + o.Wiped;
         Changes = Changes + o.Changes;
@@ -119,7 +121,7 @@ internal sealed class Counters
                 WatchEvents > 0 ? $", events watched {WatchEvents:N0}" : ""
             )}
             faults: crashes {Crashes:N0} (records lost {RecordsLost:N0}), pauses {Pauses:N0}, partitions {Partitions:N0}, disk {DiskFaults:N0}, clock {ClockFaults:N0}
-            snapshots: taken {Snapshots:N0}, installed {Installed:N0}, log cut {Cuts:N0}; storage: damaged {Damaged:N0} (readmitted {Readmitted:N0}), wiped {Wiped:N0} (stopped {JournalsLost:N0}), quorums lost {QuorumsLost:N0}
+            snapshots: taken {Snapshots:N0}, installed {Installed:N0}, log cut {Cuts:N0}, journal reads {JournalReads:N0}; storage: damaged {Damaged:N0} (readmitted {Readmitted:N0}), wiped {Wiped:N0} (stopped {JournalsLost:N0}), quorums lost {QuorumsLost:N0}
             members: changes {Changes:N0}, void {Void:N0}, joined {Joined:N0}, removed {Removed:N0}
             messages {Messages:N0}: dropped {Dropped:N0}, duplicated {Duplicated:N0}, late {Late:N0}, cut off {Cut:N0}, while a disk was behind {DroppedByBacklog:N0}
             """;

@@ -132,6 +132,9 @@ internal sealed class NodeFacts
     /// <summary>Gets or sets the slot up to which the node's disk records all slots as chosen.</summary>
     public Slot DurableChosen { get; set; }
 
+    /// <summary>The highest slot that the acceptor has evicted from memory since its journal began.</summary>
+    public Slot Evicted { get; set; }
+
     /// <summary>Gets the smallest lag, in chosen slots, that the node reported to the leader of each ballot.</summary>
     public Dictionary<Ballot, long> MinLag { get; } = [];
 
@@ -183,6 +186,7 @@ internal sealed class NodeFacts
         Admitted = false;
         Base = Slot.Zero;
         DurableChosen = Slot.Zero;
+        Evicted = Slot.Zero;
     }
 }
 

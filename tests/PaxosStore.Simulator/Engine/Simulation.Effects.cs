@@ -16,6 +16,11 @@ internal sealed partial class Simulation
             _workload.OnProposer(node);
         }
 
+        if (role == Role.Acceptor && node.Acceptor.Evicted > node.Acceptor.Base)
+        {
+            _checker.OnEvicted(node.Index, node.Acceptor.Evicted);
+        }
+
         if (!node.AdmissionNoted && node.Acceptor.IsAdmissionRecorded)
         {
             RecordAdmission(node);
@@ -57,6 +62,12 @@ internal sealed partial class Simulation
         if (ready.DeleteThroughWrite > 0)
         {
             DeleteWrites(node, ready.DeleteThroughWrite);
+        }
+
+        if (ready.EntriesToServe is { } read && node.Journal.Serve(read) is { } entries)
+        {
+            Counters.JournalReads++;
+            Send(node, Role.Acceptor, entries);
         }
 
         if (ready.PieceToServe is var (to, request))

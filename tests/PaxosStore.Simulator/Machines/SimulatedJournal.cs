@@ -52,6 +52,15 @@ internal sealed class SimulatedJournal
         _writes.Add(new JournalWrite(_log.Last, records));
     }
 
+    /// <summary>Reads values for a peer from the files. Returns null if they have been deleted.</summary>
+    public Outgoing? Serve(JournalRead read)
+    {
+        SegmentLog.ReadRange(_disk, read.FirstWrite, read.LastWrite, (number, bytes) =>
+            read.Add(new JournalWrite(number, Records(bytes)))
+        );
+        return read.Complete();
+    }
+
     /// <summary>Deletes the files that hold only writes up to a number; returns their records.</summary>
     public IEnumerable<JournalRecord> Delete(long through)
     {

@@ -152,6 +152,11 @@ internal sealed partial record Mutant
         public override bool MayTruncate(Slot through, Slot chosen) => true;
     }
 
+    private sealed class EvictsTooEarly : SafetyRules
+    {
+        public override Slot MayEvictThrough(Slot durableChosen, Slot chosen) => chosen;
+    }
+
     private sealed class ReportsCutLog : SafetyRules
     {
         public override bool ReportsAll(Slot held, Slot cut) => true;

@@ -269,6 +269,12 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
             "recovery skips a torn record and takes those after it",
             new Defects { Journal = JournalDefect.SkipsTornRecord }
         ),
+        CreateRuleMutant(
+            "evicts-before-durable",
+            48,
+            "a value leaves memory before the journal holds it as chosen",
+            new EvictsTooEarly()
+        ),
         .. OfDriver,
         .. OfWholeStore,
     ];

@@ -126,8 +126,20 @@ internal sealed record Plan
         {
             FaultsEnd = end,
             Extras = extras,
-            Options = plan.Options with { SnapshotPause = extras.SnapshotPause, BacklogBytes = BacklogOf(seed) },
+            Options = plan.Options with
+            {
+                SnapshotPause = extras.SnapshotPause,
+                BacklogBytes = BacklogOf(seed),
+                LogMemoryBytes = LogMemoryOf(seed),
+            },
         };
+    }
+
+    /// <summary>Picks the memory of the log. In a quarter of the runs it is small, so that acceptors evict values.</summary>
+    private static int LogMemoryOf(ulong seed)
+    {
+        var r = new SplitMix(Mix(seed, 61));
+        return r.Below(4) == 0 ? Pick(r, 0, 1_000, 5_000) : new PaxosOptions().LogMemoryBytes;
     }
 
     /// <summary>

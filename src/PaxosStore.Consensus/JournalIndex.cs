@@ -1,0 +1,108 @@
+namespace PaxosStore.Consensus;
+
+/// <summary>
+/// Maps each slot to the durable journal write that holds its newest value. The acceptor writes nothing more for a slot
+/// once it is chosen, so for a slot through <see cref="Chosen"/> that value is the chosen one.
+/// </summary>
+/// <param name="logBase">The last truncated slot.</param>
+/// <param name="maxBytes">The size limit of the values in one read, unless a single value is larger.</param>
+internal sealed class JournalIndex(Slot logBase, int maxBytes)
+{
+    // A read ends where the next value lies more writes ahead, so that it reads few writes in vain.
+    private const int MaxWriteGap = 8;
+
+    private readonly List<Location> _locations = [];
+    private Slot _base = logBase;
+
+    /// <summary>Gets the highest durable chosen watermark.</summary>
+    public Slot Chosen { get; private set; }
+
+    /// <summary>Records a durable write.</summary>
+    public void Add(JournalWrite write)
+    {
+        foreach (var record in write.Records)
+        {
+            switch (record)
+            {
+                case AcceptRecord r:
+                    Set(r.Slot, new Location(write.Number, r.Value.Size));
+                    break;
+                case LearnRecord r:
+                    Set(r.Slot, new Location(write.Number, r.Value.Size));
+                    break;
+                case ChosenRecord r:
+                    Chosen = Slot.Max(Chosen, r.Chosen);
+                    break;
+                case BaseRecord r:
+                    Chosen = Slot.Max(Chosen, r.Chosen);
+                    DropThrough(r.Base.Through);
+                    break;
+            }
+        }
+    }
+
+    /// <summary>Plans a read of as many values as fit in one message. Returns null if the first is unknown.</summary>
+    /// <param name="peer">The node that needs the values.</param>
+    /// <param name="first">The first slot to read.</param>
+    /// <param name="last">The last slot that may be read.</param>
+    /// <param name="chosen">The acceptor's chosen watermark.</param>
+    public JournalRead? Locate(NodeId peer, Slot first, Slot last, Slot chosen)
+    {
+        if (Find(first) is not { } start)
+        {
+            return null;
+        }
+
+        var count = 1;
+        var bytes = start.Bytes;
+        var lastWrite = start.Write;
+        while (first + count <= last && Find(first + count) is { } next)
+        {
+            if (next.Write - lastWrite is < 0 or > MaxWriteGap || bytes + next.Bytes > maxBytes)
+            {
+                break;
+            }
+
+            count++;
+            bytes += next.Bytes;
+            lastWrite = next.Write;
+        }
+
+        return new JournalRead(peer, first, count, chosen, start.Write, lastWrite);
+    }
+
+    private Location? Find(Slot slot)
+    {
+        var index = slot - _base - 1;
+        return index >= 0 && index < _locations.Count && _locations[(int)index] is { Write: > 0 } location
+            ? location
+            : null;
+    }
+
+    private void Set(Slot slot, Location location)
+    {
+        if (slot <= _base)
+        {
+            return;
+        }
+
+        var index = (int)(slot - _base - 1);
+        while (_locations.Count <= index)
+        {
+            _locations.Add(default);
+        }
+
+        _locations[index] = location;
+    }
+
+    private void DropThrough(Slot slot)
+    {
+        if (slot > _base)
+        {
+            _locations.RemoveRange(0, (int)Math.Min(slot - _base, _locations.Count));
+            _base = slot;
+        }
+    }
+
+    private readonly record struct Location(long Write, int Bytes);
+}
