@@ -157,7 +157,7 @@ check_deployment() {
   eventually "the members form a cluster by name" all_ready
   eventually "one reads what another wrote" member_round_trip 0 2
   eventually "each has a backup" all_have_backups
-  eventually "the dashboard answers" curl -fsS "${credentials[@]}" "$scheme://${hosts[0]}:2379/ui/"
+  eventually "the dashboard answers" curl -fsS "${credentials[@]}" -H 'Host: localhost' "$scheme://${hosts[0]}:2379/ui/"
 
   lose_member 2
   eventually "two members serve" member_round_trip 0 1

@@ -42,7 +42,7 @@ backups:
   size: 64Gi
   storageClass: ""
 
-# The dashboard, at /ui/ on the client port.
+# The dashboard, at /ui/ on the client port. Without TLS, open it through "kubectl port-forward".
 ui:
   enabled: false
 
