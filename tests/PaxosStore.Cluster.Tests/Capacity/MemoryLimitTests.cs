@@ -1,0 +1,89 @@
+using Etcdserverpb;
+using Google.Protobuf;
+using Grpc.Core;
+using PaxosStore.Testing.Processes;
+using Xunit.Abstractions;
+
+namespace PaxosStore.Cluster.Tests.Capacity;
+
+/// <summary>A node with the default quota refuses writes before it reaches its memory limit.</summary>
+[Collection(ProcessCollection.Name)]
+[Trait("Suite", "Long")]
+public class MemoryLimitTests(ITestOutputHelper output)
+{
+    private const long LimitMegabytes = 512;
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
+
+    /// <summary>Empty values take the most memory for their quota cost, and large ones the most journal.</summary>
+    [SkippableTheory]
+    [InlineData(0, 2_000)]
+    [InlineData(100_000, 5)]
+    public async Task A_full_node_stays_within_its_limit_restarts_and_takes_writes_after_deletes(
+        int valueBytes,
+        int putsPerTxn
+    )
+    {
+        Skip.If(Target.UnderTest.IsEtcd, "etcd does not know its memory limit");
+
+        // The runtime derives this heap limit from a container's limit. Setting it directly needs no cgroup.
+        var heapLimit = $"DOTNET_GCHeapHardLimit={(LimitMegabytes << 20) / 4 * 3:x}";
+        var plan = new ClusterPlan("memory-limit", 1, "--auto-compaction-retention=5m", "--max-txn-ops=2000")
+        {
+            Wrapper = _ => ["env", heapLimit],
+        };
+        await using var cluster = await TestCluster.StartAsync(plan);
+        await cluster.RunAsync(async () =>
+        {
+            var node = cluster.Nodes[0];
+            var kv = cluster.Clients[0].Kv;
+            var value = ByteString.CopyFrom(new byte[valueBytes]);
+            var keys = await FillAsync(kv, value, putsPerTxn);
+            var peakWhenFull = GetPeakMegabytes(node);
+
+            node.Kill();
+            node.Start();
+            await cluster.WaitServingAsync(node, Timeout);
+            var all = new DeleteRangeRequest { Key = Key(0), RangeEnd = Key(int.MaxValue) };
+            var deleted = await kv.DeleteRangeAsync(all, deadline: NodeClient.Within(Timeout));
+            await kv.PutAsync(new PutRequest { Key = Key(0), Value = value }, deadline: NodeClient.Within(Timeout));
+
+            var peakAfterRestart = GetPeakMegabytes(node);
+            Measurements.Report(
+                output,
+                $"limit {LimitMegabytes} MB: refused after {keys} keys of {valueBytes} bytes, peak {peakWhenFull} MB; "
+                    + $"peak {peakAfterRestart} MB after a restart and a delete of all"
+            );
+            Assert.Equal(keys, deleted.Deleted);
+            Assert.InRange(Math.Max(peakWhenFull, peakAfterRestart), 1, LimitMegabytes);
+        });
+    }
+
+    private static ByteString Key(int number) => ByteString.CopyFromUtf8($"{number:x8}");
+
+    /// <summary>Writes new keys until the node refuses, and returns their number.</summary>
+    private static async Task<int> FillAsync(KV.KVClient kv, ByteString value, int putsPerTxn)
+    {
+        var keys = 0;
+        var error = await Assert.ThrowsAsync<RpcException>(async () =>
+        {
+            for (; (long)keys * (value.Length + 64) < LimitMegabytes << 20; keys += putsPerTxn)
+            {
+                var puts = Enumerable
+                    .Range(keys, putsPerTxn)
+                    .Select(number => new RequestOp
+                    {
+                        RequestPut = new PutRequest { Key = Key(number), Value = value },
+                    });
+                await kv.TxnAsync(new TxnRequest { Success = { puts } }, deadline: NodeClient.Within(Timeout));
+            }
+        });
+        Assert.Equal("etcdserver: mvcc: database space exceeded", error.Status.Detail);
+        return keys;
+    }
+
+    private static long GetPeakMegabytes(NodeProcess node)
+    {
+        using var process = System.Diagnostics.Process.GetProcessById(node.Pid);
+        return process.PeakWorkingSet64 >> 20;
+    }
+}
