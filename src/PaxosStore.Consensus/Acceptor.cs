@@ -196,6 +196,9 @@ public sealed class Acceptor
     /// <param name="durableChosen">The highest chosen watermark that is durable in the journal.</param>
     internal void Evict(Slot durableChosen) => _log.Evict(_rules.MayEvictThrough(durableChosen, _log.Chosen));
 
+    /// <summary>Frees the memory of all values through a slot that the recovered journal marks as chosen.</summary>
+    internal void EvictThrough(Slot slot) => _log.EvictThrough(slot);
+
     /// <summary>Handles one input and returns all its effects.</summary>
     /// <exception cref="InvariantViolationException">The node must stop.</exception>
     public Effects Step(NodeId from, Message message, TimeSpan now)

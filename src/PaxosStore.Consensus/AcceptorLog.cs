@@ -99,9 +99,11 @@ internal sealed class AcceptorLog
     {
         while (_votes.Bytes > _options.LogMemoryBytes && Evicted < limit)
         {
-            _votes.DropThrough(_votes.First);
+            EvictThrough(_votes.First);
         }
     }
+
+    public void EvictThrough(Slot slot) => _votes.DropThrough(slot);
 
     /// <summary>Marks all slots through <paramref name="chosen"/> as chosen.</summary>
     public void MoveChosen(Slot chosen)

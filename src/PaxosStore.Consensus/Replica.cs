@@ -17,6 +17,12 @@ public sealed record ReplicaStart(NodeId Self, LogBase Log, ulong Incarnation)
     public IReadOnlyList<JournalWrite> Journal { get; init; } = [];
 
     /// <summary>
+    /// The slot through which the values in <see cref="Journal"/> lack their commands, to save memory. The snapshot
+    /// must cover it. The acceptor evicts these values before its first step.
+    /// </summary>
+    public Slot OmittedThrough { get; init; }
+
+    /// <summary>
     /// The highest round in the stored state, which may come from another cluster's backup. The node uses only higher
     /// rounds.
     /// </summary>
@@ -115,6 +121,11 @@ public sealed class Replica
         QueueStartupRecords(start, logBase, joinedAt, rules);
 
         var snapshotSlot = start.Snapshot?.Through ?? Slot.Zero;
+        InvariantViolationException.ThrowUnless(
+            start.OmittedThrough <= snapshotSlot,
+            "no snapshot covers the omitted values"
+        );
+        Acceptor.EvictThrough(start.OmittedThrough);
         LacksState = snapshotSlot < Acceptor.Base;
         var learnerBase = start.Snapshot ?? logBase;
         if (LacksState)

@@ -42,7 +42,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
         _log = log;
     }
 
-    public override string PersistenceId => _node.Identity.PersistenceId;
+    public override string PersistenceId => field ??= _node.Identity.PersistenceId;
 
     /// <summary>
     /// Disables replay. Startup has already read the journal, so the actor needs only the last sequence number.

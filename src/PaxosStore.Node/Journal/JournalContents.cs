@@ -21,6 +21,9 @@ internal sealed record JournalContents
     /// <summary>The length of each file, by the number of its first write.</summary>
     public IReadOnlyDictionary<long, long> Segments { get; init; } = ImmutableDictionary<long, long>.Empty;
 
+    /// <summary>The slot through which the values lack their commands, because a snapshot covers them.</summary>
+    public Slot OmittedThrough { get; init; }
+
     /// <summary>Whether a journal exists, even a damaged one.</summary>
     public bool Exists => Writes.Count > 0 || Segments.Count > 0 || Damage is not null;
 
@@ -39,8 +42,10 @@ internal sealed record JournalContents
         };
 
     /// <summary>Reads the journal in a directory of segment files. Modifies no file.</summary>
+    /// <param name="path">The directory.</param>
+    /// <param name="omitThrough">The slot of a snapshot that has been loaded. Its commands are not kept.</param>
     /// <exception cref="FormatException">A record has a valid checksum but an unsupported format.</exception>
-    public static JournalContents ReadFiles(string path)
+    public static JournalContents ReadFiles(string path, Slot omitThrough = default)
     {
         if (!Directory.Exists(path))
         {
@@ -52,15 +57,16 @@ internal sealed record JournalContents
         var writes = new List<JournalWrite>();
         try
         {
-            SegmentLog.Read(disk, (number, bytes) => writes.Add(new JournalWrite(number, Decode(bytes))));
-            return From(writes) with { Segments = segments };
+            SegmentLog.Read(disk, (number, bytes) => writes.Add(new JournalWrite(number, Decode(bytes, omitThrough))));
+            return From(writes) with { Segments = segments, OmittedThrough = omitThrough };
         }
         catch (JournalCorruptException e)
         {
-            var salvaged = SegmentLog.Salvage(disk).SelectMany(bytes => Decode(bytes)).ToList();
+            var salvaged = SegmentLog.Salvage(disk).SelectMany(bytes => Decode(bytes, omitThrough)).ToList();
             return From(writes) with
             {
                 Segments = segments,
+                OmittedThrough = omitThrough,
                 Damage = e.Message,
                 Salvaged = salvaged,
                 Owners = GetOwners(salvaged),
@@ -71,11 +77,11 @@ internal sealed record JournalContents
     private static NodeIdentity[] GetOwners(IEnumerable<JournalRecord> records) =>
         [.. records.OfType<IdentityRecord>().Select(NodeIdentity.From).Distinct()];
 
-    private static ImmutableArray<JournalRecord> Decode(ReadOnlyMemory<byte> bytes)
+    private static ImmutableArray<JournalRecord> Decode(ReadOnlyMemory<byte> bytes, Slot omitThrough)
     {
         try
         {
-            return JournalCodec.Decode(bytes.Span).Records;
+            return [.. JournalCodec.Decode(bytes.Span).Records.Select(record => record.OmitCommands(omitThrough))];
         }
         catch (JournalCorruptException e)
         {

@@ -38,12 +38,19 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
                 return new DirectorySurvey(facts, snapshots);
             }
 
+            // The snapshot comes first, so that the part of the journal that it covers takes no memory.
+            reading = "a snapshot";
+            if (facts.Identity is { } identity)
+            {
+                snapshots = SnapshotSurvey.Read(files, identity.Node.Incarnation, log);
+            }
+
             reading = "the journal";
-            facts = facts with { Journal = ReadJournal(settings, facts.Identity ?? flags.Founder) };
+            var covered = snapshots.LatestSnapshot?.Base.Through ?? Slot.Zero;
+            facts = facts with { Journal = ReadJournal(settings, facts.Identity ?? flags.Founder, covered) };
 
             reading = "a snapshot";
-            var owner = facts.Identity?.Node ?? (facts.Journal.Owners is [var only] ? only : null);
-            if (owner is not null)
+            if (facts is { Identity: null, Journal.Owners: [var owner] })
             {
                 snapshots = SnapshotSurvey.Read(files, owner.Incarnation, log);
             }
@@ -86,9 +93,9 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
 
     private static bool Has(string directory, string entry) => Path.Exists(Path.Combine(directory, entry));
 
-    private static JournalContents ReadJournal(NodeSettings settings, DirectoryIdentity identity)
+    private static JournalContents ReadJournal(NodeSettings settings, DirectoryIdentity identity, Slot covered)
     {
-        var inFiles = JournalContents.ReadFiles(DataDirectory.GetJournalPath(settings.DataDirectory));
+        var inFiles = JournalContents.ReadFiles(DataDirectory.GetJournalPath(settings.DataDirectory), covered);
         if (inFiles.Exists || settings.Sql is null || identity.Storage != JournalKind.Sql)
         {
             return inFiles;

@@ -105,6 +105,7 @@ internal sealed class NodeStart
         node.SetIdentity(plan.Identity.Node);
         var start = plan.ToReplicaStart(snapshots.LatestSnapshot?.Base) with
         {
+            OmittedThrough = plan.Journal.Count > 0 ? survey.Facts.Journal.OmittedThrough : Slot.Zero,
             UsedRound = (long)(snapshots.State?.View.Term ?? 0),
             Nonce = NodeIdentity.CreateRandomId(),
             Seed = NodeIdentity.CreateRandomId(),

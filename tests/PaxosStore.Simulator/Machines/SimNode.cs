@@ -160,6 +160,11 @@ internal sealed class SimNode
         };
         _startedAs = identity.Incarnation;
         var start = plan.ToReplicaStart(snapshot?.Base) with { Nonce = (ulong)Incarnation, Seed = _seeds.Next() };
+        if (snapshot is not null && _plan.Options.LogMemoryBytes < new PaxosOptions().LogMemoryBytes)
+        {
+            start = OmitCommands(start, snapshot.Slot);
+        }
+
         if (_defects.HidesLoss)
         {
             start = start with { HasLostRecords = false };
@@ -219,4 +224,20 @@ internal sealed class SimNode
         _clockAt = now;
         _rate = rate;
     }
+
+    /// <summary>Drops the commands that a snapshot covers, as the journal of files does.</summary>
+    private static ReplicaStart OmitCommands(ReplicaStart start, Slot through) =>
+        start with
+        {
+            OmittedThrough = through,
+            Journal =
+            [
+                .. start.Journal.Select(write =>
+                    write with
+                    {
+                        Records = [.. write.Records.Select(record => record.OmitCommands(through))],
+                    }
+                ),
+            ],
+        };
 }
