@@ -21,7 +21,7 @@ internal sealed class MemberHealth
 
     public void SetReport(NodeId member, MemberReport report, TimeSpan now) => _reports[member] = (report, now);
 
-    /// <summary>Returns a peer's last report, or null. The peer's backup keeps aging while the peer is silent.</summary>
+    /// <summary>Returns a peer's last report, or null. Its backup keeps aging while it is silent.</summary>
     public MemberReport? GetReport(NodeId member, TimeSpan now)
     {
         var (report, at) = _reports.GetValueOrDefault(member);

@@ -9,7 +9,7 @@ using PaxosStore.Node.Facade;
 
 namespace PaxosStore.Node.Maintenance;
 
-/// <summary>Takes this member's scheduled backups. A failure is logged, counted and retried; the node continues.</summary>
+/// <summary>Takes this member's scheduled backups. A failure is logged, counted and retried.</summary>
 internal sealed partial class BackupScheduler
 {
     private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMinutes(1);
