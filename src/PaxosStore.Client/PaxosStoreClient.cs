@@ -109,6 +109,19 @@ public sealed class PaxosStoreClient : IPaxosStoreClient, IDisposable
         return ResumingWatch.RunAsync(_connection, request, cancellationToken);
     }
 
+    /// <summary>
+    /// Returns the newest changes of a range up to the current revision, including deletes. After a compaction, the
+    /// history starts with the entries that existed at the compacted revision.
+    /// </summary>
+    /// <param name="range">The keys.</param>
+    /// <param name="limit">The maximum number of changes.</param>
+    /// <param name="cancellationToken">Cancels the request.</param>
+    public Task<KeyHistory> GetHistoryAsync(KeyRange range, int limit, CancellationToken cancellationToken = default)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(limit);
+        return new HistoryReader(this, _connection, range, limit).ReadAsync(cancellationToken);
+    }
+
     /// <inheritdoc/>
     public async Task<LeaseGrant> GrantLeaseAsync(TimeSpan timeToLive, CancellationToken cancellationToken = default)
     {

@@ -1,3 +1,6 @@
+using System.Net.Security;
+using PaxosStore.Client.Transport;
+
 namespace PaxosStore.Client;
 
 /// <summary>Options for a <see cref="PaxosStoreClient"/>. They can be bound from configuration.</summary>
@@ -35,6 +38,18 @@ public sealed class PaxosStoreClientOptions
     /// </summary>
     public TimeSpan AttemptTimeout { get; set; } = TimeSpan.FromSeconds(2);
 
+    /// <summary>
+    /// Whether a request fails as soon as the connection to every endpoint has failed. By default the client keeps
+    /// trying until <see cref="RequestTimeout"/>.
+    /// </summary>
+    public bool FailFast { get; set; }
+
     /// <summary>Adjusts the HTTP handler, for example to use a proxy or certificates from another source.</summary>
     public Action<SocketsHttpHandler>? ConfigureHandler { get; set; }
+
+    /// <summary>Loads the certificate files, for use on another connection to the same members.</summary>
+    /// <exception cref="ArgumentException">The CA file has no certificate, or a key has no certificate.</exception>
+    /// <exception cref="System.Security.Cryptography.CryptographicException">A file is not valid PEM.</exception>
+    /// <exception cref="IOException">A file can't be read.</exception>
+    public SslClientAuthenticationOptions CreateSslOptions() => HttpSetup.CreateSslOptions(this);
 }

@@ -20,6 +20,11 @@ public sealed class PaxosStoreException(
     /// <summary>Whether the request may have changed the store.</summary>
     public Outcome Outcome { get; } = outcome;
 
+    /// <summary>
+    /// The store's or the network's own description of the error, without advice, such as <c>permission denied</c>.
+    /// </summary>
+    public string Reason { get; init; } = message;
+
     /// <summary>The oldest available revision, if a watch failed because of compaction; otherwise 0.</summary>
     public long CompactRevision { get; init; }
 

@@ -24,6 +24,12 @@ public sealed record WatchBatch(long Revision, IReadOnlyList<WatchEvent> Events)
 /// <param name="Previous">The entry before the change, if there was one and the request asked for it.</param>
 public sealed record WatchEvent(WatchEventKind Kind, Entry Entry, Entry? Previous = null);
 
+/// <summary>The stored changes of a range of keys.</summary>
+/// <param name="CompactRevision">The revision at which the stored history starts; 0 if none was removed.</param>
+/// <param name="Events">The changes, oldest first.</param>
+/// <param name="HasMore">Whether the limit left older changes out.</param>
+public sealed record KeyHistory(long CompactRevision, IReadOnlyList<WatchEvent> Events, bool HasMore);
+
 /// <summary>The kind of a <see cref="WatchEvent"/>.</summary>
 public enum WatchEventKind
 {

@@ -17,12 +17,20 @@ public enum KeyAccess
     ReadWrite,
 }
 
+/// <summary>A permission of a role.</summary>
+/// <param name="Range">The keys.</param>
+/// <param name="Access">The access to these keys.</param>
+public sealed record KeyPermission(KeyRange Range, KeyAccess Access);
+
 /// <summary>Manages users and roles. While authentication is enabled, this needs the role <c>root</c>.</summary>
 public sealed class AuthClient
 {
     private readonly Connection _connection;
 
     internal AuthClient(Connection connection) => _connection = connection;
+
+    /// <summary>Whether the store ignored the client's user at the last sign-in, as authentication was off.</summary>
+    public bool IsUserIgnored => _connection.Identity.IsIgnored;
 
     /// <summary>Returns whether authentication is enabled.</summary>
     public async Task<bool> IsEnabledAsync(CancellationToken cancellationToken = default)
@@ -64,6 +72,43 @@ public sealed class AuthClient
             )
             .ConfigureAwait(false);
         return [.. reply.Roles];
+    }
+
+    /// <summary>Returns the roles of a user.</summary>
+    public async Task<IReadOnlyList<string>> GetRolesAsync(string user, CancellationToken cancellationToken = default)
+    {
+        var reply = await _connection
+            .CallAsync(
+                CallKind.Read,
+                new AuthUserGetRequest { Name = user },
+                static (member, request, options) => member.Auth.UserGetAsync(request, options),
+                cancellationToken
+            )
+            .ConfigureAwait(false);
+        return [.. reply.Roles];
+    }
+
+    /// <summary>Returns the permissions of a role.</summary>
+    public async Task<IReadOnlyList<KeyPermission>> GetPermissionsAsync(
+        string role,
+        CancellationToken cancellationToken = default
+    )
+    {
+        var reply = await _connection
+            .CallAsync(
+                CallKind.Read,
+                new AuthRoleGetRequest { Role = role },
+                static (member, request, options) => member.Auth.RoleGetAsync(request, options),
+                cancellationToken
+            )
+            .ConfigureAwait(false);
+        return
+        [
+            .. reply.Perm.Select(permission => new KeyPermission(
+                new KeyRange(permission.Key.Memory, permission.RangeEnd.Memory),
+                (KeyAccess)permission.PermType
+            )),
+        ];
     }
 
     /// <summary>Enables authentication. The user <c>root</c> must exist and have the role <c>root</c>.</summary>

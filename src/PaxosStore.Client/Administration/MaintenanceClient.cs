@@ -31,6 +31,8 @@ public sealed class MaintenanceClient
             LeaderId = reply.Leader,
             Version = reply.Version,
             Revision = reply.Header.Revision,
+            Term = reply.RaftTerm,
+            ChosenSlot = reply.RaftIndex,
             AppliedSlot = reply.RaftAppliedIndex,
             SizeBytes = reply.DbSize,
             QuotaBytes = reply.DbSizeQuota,
@@ -38,6 +40,10 @@ public sealed class MaintenanceClient
             Errors = [.. reply.Errors],
         };
     }
+
+    /// <summary>Returns the current member's metrics in Prometheus's text format. The request is not retried.</summary>
+    public Task<string> GetMetricsAsync(CancellationToken cancellationToken = default) =>
+        _connection.GetPageAsync("/metrics", cancellationToken);
 
     /// <summary>
     /// Returns a checksum of the connected member's keys up to a revision. Pass 0 for the current revision.
@@ -91,7 +97,7 @@ public sealed class MaintenanceClient
     public Task CompactAsync(long revision, CancellationToken cancellationToken = default) =>
         _connection.CallAsync(
             CallKind.Write,
-            new CompactionRequest { Revision = revision },
+            new CompactionRequest { Revision = revision, Physical = true },
             static (member, request, options) => member.Kv.CompactAsync(request, options),
             cancellationToken
         );
@@ -118,7 +124,7 @@ public sealed class MaintenanceClient
     /// Writes a backup in etcd's snapshot format. The request timeout covers only the start of the transfer.
     /// </summary>
     /// <exception cref="PaxosStoreException">The transfer failed. Discard what was written.</exception>
-    public async Task SaveSnapshotAsync(Stream destination, CancellationToken cancellationToken = default)
+    public async Task SaveSnapshotAsync(Stream destination, IProgress<SnapshotProgress>? progress = null, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(destination);
         var (member, call) = await _connection
@@ -126,11 +132,13 @@ public sealed class MaintenanceClient
             .ConfigureAwait(false);
         try
         {
+            long received = 0;
             do
             {
-                await destination
-                    .WriteAsync(call.ResponseStream.Current.Blob.Memory, cancellationToken)
-                    .ConfigureAwait(false);
+                var chunk = call.ResponseStream.Current;
+                await destination.WriteAsync(chunk.Blob.Memory, cancellationToken).ConfigureAwait(false);
+                received += chunk.Blob.Length;
+                progress?.Report(new SnapshotProgress(received, long.CreateSaturating(chunk.RemainingBytes)));
             } while (await call.ResponseStream.MoveNext(cancellationToken).ConfigureAwait(false));
         }
         catch (RpcException e)

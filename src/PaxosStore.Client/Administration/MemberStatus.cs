@@ -18,6 +18,12 @@ public sealed record MemberStatus
     /// <summary>The member's current revision.</summary>
     public long Revision { get; init; }
 
+    /// <summary>The number of the leader's ballot, which etcd calls the term.</summary>
+    public ulong Term { get; init; }
+
+    /// <summary>The last log position that the member knows to be chosen.</summary>
+    public ulong ChosenSlot { get; init; }
+
     /// <summary>The last log position that the member has applied.</summary>
     public ulong AppliedSlot { get; init; }
 
@@ -38,6 +44,11 @@ public sealed record MemberStatus
 /// <param name="Hash">The checksum.</param>
 /// <param name="CompactRevision">The revision at which the member's history starts.</param>
 public sealed record KeyHash(uint Hash, long CompactRevision);
+
+/// <summary>The progress of a backup's transfer.</summary>
+/// <param name="ReceivedBytes">The bytes written so far.</param>
+/// <param name="RemainingBytes">The member's estimate of the bytes that follow.</param>
+public readonly record struct SnapshotProgress(long ReceivedBytes, long RemainingBytes);
 
 /// <summary>An active alarm.</summary>
 /// <param name="MemberId">The member that it concerns.</param>

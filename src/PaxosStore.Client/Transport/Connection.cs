@@ -23,6 +23,7 @@ internal sealed class Connection : IDisposable
         ArgumentOutOfRangeException.ThrowIfGreaterThan(options.AttemptTimeout, MaxTimeout);
         RequestTimeout = options.RequestTimeout;
         AttemptTimeout = options.AttemptTimeout;
+        FailFast = options.FailFast;
         Identity = new Identity(options.User, options.Password);
         var addresses = HttpSetup.ParseEndpoints(options);
         _http = HttpSetup.CreateClient(options);
@@ -33,6 +34,10 @@ internal sealed class Connection : IDisposable
     internal TimeSpan RequestTimeout { get; }
 
     internal TimeSpan AttemptTimeout { get; }
+
+    internal bool FailFast { get; }
+
+    internal int EndpointCount => _endpoints.Length;
 
     internal Identity Identity { get; }
 
@@ -58,6 +63,25 @@ internal sealed class Connection : IDisposable
     {
         var next = _endpoints[(Array.IndexOf(_endpoints, failed) + 1) % _endpoints.Length];
         Interlocked.CompareExchange(ref _current, next, failed);
+    }
+
+    /// <summary>Gets an HTTP page from the current endpoint, without credentials or retries.</summary>
+    internal async Task<string> GetPageAsync(string path, CancellationToken cancellationToken)
+    {
+        var url = new Uri(Current.Address, path);
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        deadline.CancelAfter(RequestTimeout);
+        try
+        {
+            return await _http.GetStringAsync(url, deadline.Token).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is HttpRequestException or IOException or OperationCanceledException)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            var code = e is OperationCanceledException ? StatusCode.DeadlineExceeded : StatusCode.Unavailable;
+            var failure = new Failure(new RpcException(new Status(code, e.Message, e)), url);
+            throw failure.ToException($"GET {path}", Outcome.DidNotHappen);
+        }
     }
 
     /// <summary>Runs a unary call with retries.</summary>

@@ -7,6 +7,16 @@ internal sealed class Failure(RpcException cause, Uri address)
 {
     private string Text => cause.Status.Detail.Replace("etcdserver: ", "", StringComparison.Ordinal);
 
+    internal Uri Address => address;
+
+    /// <summary>Whether the connection failed, as opposed to a refusal or a missing reply.</summary>
+    internal bool IsConnectionFailure => WasNotSent || (cause.Status.DebugException is not null && !TimedOut);
+
+    private bool TimedOut => cause.StatusCode is StatusCode.Cancelled or StatusCode.DeadlineExceeded;
+
+    private string Reason =>
+        TimedOut ? "no reply in time" : (cause.Status.DebugException?.GetBaseException().Message ?? Text).TrimEnd('.');
+
     /// <summary>Whether signing in again can help.</summary>
     internal bool NeedsNewToken =>
         Text is "invalid auth token" or "revision of auth store is old" or "user name is empty";
@@ -84,17 +94,17 @@ internal sealed class Failure(RpcException cause, Uri address)
             _ => false,
         };
 
-    internal PaxosStoreException ToException(string operation, Outcome outcome)
+    internal PaxosStoreException ToException(string operation, Outcome outcome) =>
+        new(Error, outcome, $"{operation} failed at {address.Authority}: {Reason}.{Advice}", cause) { Reason = Reason };
+
+    /// <summary>Creates one exception for the failed connections to all endpoints.</summary>
+    internal PaxosStoreException ToException(string operation, Outcome outcome, IEnumerable<Failure> all)
     {
-        var timedOut = cause.StatusCode is StatusCode.Cancelled or StatusCode.DeadlineExceeded;
-        var detail = cause.Status.DebugException?.GetBaseException().Message ?? Text;
-        var reason = timedOut ? "no reply in time" : detail.TrimEnd('.');
-        return new PaxosStoreException(
-            Error,
-            outcome,
-            $"{operation} failed at {address.Authority}: {reason}.{Advice}",
-            cause
-        );
+        var reason = "can't connect to " + string.Join(", ", all.Select(f => $"{f.Address.Authority} ({f.Reason})"));
+        return new PaxosStoreException(Error, outcome, $"{operation} failed: {reason}.{Advice}", cause)
+        {
+            Reason = reason,
+        };
     }
 
     private static StoreError FromStatusCode(StatusCode code) =>

@@ -19,17 +19,13 @@ internal static class HttpSetup
 
     internal static HttpClient CreateClient(PaxosStoreClientOptions options)
     {
-        if (options.KeyFile is not null && options.CertificateFile is null)
-        {
-            throw new ArgumentException("KeyFile is set without a certificate. Set CertificateFile too.");
-        }
-
         var handler = new SocketsHttpHandler
         {
             UseProxy = false,
             AllowAutoRedirect = false,
             EnableMultipleHttp2Connections = true,
             ConnectTimeout = TimeSpan.FromSeconds(5),
+            SslOptions = CreateSslOptions(options),
 
             // Pings detect an unresponsive member during a watch. Send them sparingly, because etcd disconnects clients
             // that ping too often or without an active call.
@@ -37,18 +33,29 @@ internal static class HttpSetup
             KeepAlivePingTimeout = TimeSpan.FromSeconds(5),
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
         };
+        options.ConfigureHandler?.Invoke(handler);
+        return new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
+    }
+
+    internal static SslClientAuthenticationOptions CreateSslOptions(PaxosStoreClientOptions options)
+    {
+        if (options.KeyFile is not null && options.CertificateFile is null)
+        {
+            throw new ArgumentException("KeyFile is set without a certificate. Set CertificateFile too.");
+        }
+
+        var ssl = new SslClientAuthenticationOptions();
         if (options.CaFile is not null)
         {
-            handler.SslOptions.CertificateChainPolicy = LoadAuthorities(options.CaFile);
+            ssl.CertificateChainPolicy = LoadAuthorities(options.CaFile);
         }
 
         if (options.CertificateFile is not null)
         {
-            handler.SslOptions.ClientCertificateContext = LoadCertificate(options.CertificateFile, options.KeyFile);
+            ssl.ClientCertificateContext = LoadCertificate(options.CertificateFile, options.KeyFile);
         }
 
-        options.ConfigureHandler?.Invoke(handler);
-        return new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
+        return ssl;
     }
 
     private static Uri Parse(string endpoint, bool needsTls)
@@ -77,6 +84,7 @@ internal static class HttpSetup
         {
             TrustMode = X509ChainTrustMode.CustomRootTrust,
             RevocationMode = X509RevocationMode.NoCheck,
+            DisableCertificateDownloads = true,
         };
         policy.CustomTrustStore.ImportFromPemFile(file);
         return policy.CustomTrustStore.Count > 0

@@ -24,6 +24,9 @@ internal sealed class Identity
 
     internal bool HasPassword => _login is not null;
 
+    /// <summary>Whether the last attempt to sign in found authentication disabled.</summary>
+    internal bool IsIgnored { get; private set; }
+
     /// <summary>
     /// Gets the token. Returns null if no user is configured, or an empty string if authentication is disabled.
     /// </summary>
@@ -43,10 +46,12 @@ internal sealed class Identity
         try
         {
             var reply = await member.Auth.AuthenticateAsync(_login, options).ConfigureAwait(false);
+            IsIgnored = false;
             return reply.Token;
         }
         catch (RpcException e) when (e.Status.Detail == "etcdserver: authentication is not enabled")
         {
+            IsIgnored = true;
             return "";
         }
     }

@@ -11,6 +11,7 @@ namespace PaxosStore.Client.Transport;
 internal sealed class ResumingWatch(Connection connection, WatchRequest request) : IDisposable
 {
     private static readonly TimeSpan ReopenDelay = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan ProgressInterval = TimeSpan.FromMilliseconds(100);
 
     private AsyncDuplexStreamingCall<Wire.WatchRequest, Wire.WatchResponse>? _call;
     private long _nextRevision = request.FromRevision;
@@ -34,6 +35,32 @@ internal sealed class ResumingWatch(Connection connection, WatchRequest request)
 
             await Task.Delay(ReopenDelay, cancellationToken).ConfigureAwait(false);
             await Outages.RetryAsync(() => watch.OpenAsync(cancellationToken), cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Yields the changes up to and including a revision that the store has reached.</summary>
+    internal static async IAsyncEnumerable<WatchEvent> ReplayAsync(
+        Connection connection,
+        WatchRequest request,
+        long lastRevision,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        using var watch = new ResumingWatch(connection, request);
+        await watch.OpenAsync(cancellationToken).ConfigureAwait(false);
+        while (watch._nextRevision <= lastRevision)
+        {
+            var batch = await watch.TryReadWithProgressAsync(cancellationToken).ConfigureAwait(false);
+            if (batch is null)
+            {
+                await Task.Delay(ReopenDelay, cancellationToken).ConfigureAwait(false);
+                batch = await watch.OpenAsync(cancellationToken).ConfigureAwait(false);
+            }
+
+            foreach (var change in batch.Events.Where(change => change.Entry.ModRevision <= lastRevision))
+            {
+                yield return change;
+            }
         }
     }
 
@@ -80,6 +107,22 @@ internal sealed class ResumingWatch(Connection connection, WatchRequest request)
         }
 
         return new WatchBatch(_nextRevision - 1, []);
+    }
+
+    // A member may drop a progress request while the watch catches up, so the request is repeated.
+    private async Task<WatchBatch?> TryReadWithProgressAsync(CancellationToken cancellationToken)
+    {
+        var read = TryReadAsync(cancellationToken);
+        while (!read.IsCompleted)
+        {
+            // If the write fails, the read reports the reason.
+            await _call!
+                .RequestStream.WriteAsync(new Wire.WatchRequest { ProgressRequest = new() }, cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.WhenAny(read, Task.Delay(ProgressInterval, CancellationToken.None)).ConfigureAwait(false);
+        }
+
+        return await read.ConfigureAwait(false);
     }
 
     /// <summary>

@@ -20,6 +20,7 @@ internal sealed class RetryingCall<T>(
     private int _signInCount;
     private Registration? _registration;
     private long _sequenceNumber;
+    private Dictionary<Endpoint, Failure>? _connectionFailures;
 
     // Whether the current attempt got past signing in and registering.
     private bool _wasSent;
@@ -67,6 +68,8 @@ internal sealed class RetryingCall<T>(
             }
 
             RecordOutcome(failure);
+            cancellationToken.ThrowIfCancellationRequested();
+            ThrowIfAllUnreachable(member, failure);
             var shouldRetry = PrepareRetry(failure);
             if (shouldRetry)
             {
@@ -141,6 +144,21 @@ internal sealed class RetryingCall<T>(
         }
 
         return headers;
+    }
+
+    private void ThrowIfAllUnreachable(Endpoint member, Failure failure)
+    {
+        if (!connection.FailFast || !failure.IsConnectionFailure)
+        {
+            return;
+        }
+
+        _connectionFailures ??= [];
+        _connectionFailures[member] = failure;
+        if (_connectionFailures.Count == connection.EndpointCount)
+        {
+            throw failure.ToException(name, _outcome, _connectionFailures.Values);
+        }
     }
 
     private void RecordOutcome(Failure failure)
