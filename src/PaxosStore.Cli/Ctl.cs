@@ -1,5 +1,6 @@
-using Grpc.Core;
-using PaxosStore.Cli.Commands;
+using System.CommandLine;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Client;
 
 namespace PaxosStore.Cli;
 
@@ -15,7 +16,13 @@ public static class Ctl
     /// <summary>The arguments are invalid.</summary>
     public const int Usage = 2;
 
+    /// <summary><c>doctor</c> found no problem, but could not make every check.</summary>
+    public const int Inconclusive = 3;
+
+    private const int BrokenPipe = 32;
+
     /// <summary>Parses the arguments and runs the command.</summary>
+    /// <returns>The exit code.</returns>
     public static async Task<int> RunAsync(
         IReadOnlyList<string> arguments,
         IReadOnlyDictionary<string, string> environment,
@@ -26,49 +33,66 @@ public static class Ctl
         ArgumentNullException.ThrowIfNull(arguments);
         ArgumentNullException.ThrowIfNull(environment);
         ArgumentNullException.ThrowIfNull(terminal);
+        var parsed = CommandTree.Parse(arguments);
+        using var session = new Session(parsed, environment, terminal, cancellation);
         try
         {
-            if (HelpText.ForArguments(arguments) is { } help)
-            {
-                await terminal.Output.WriteAsync(help);
-                return Success;
-            }
-
-            var invocation = Invocation.Parse(arguments, environment);
-            var session = new Session(invocation, terminal, cancellation);
-            if (invocation.Command.Online)
-            {
-                await Member.SignInAsync(session);
-            }
-
-            return await invocation.Command.Run(session);
+            return await RunAsync(parsed, session);
         }
         catch (UsageException e)
         {
-            await terminal.Error.WriteLineAsync($"error: {e.Message}");
-            await terminal.Error.WriteLineAsync($"Run 'paxosctl {e.Help}--help' for usage.");
+            session.Output.Warn($"error: {e.Message}");
+            session.Output.Warn($"Run '{CommandTree.GetPath(parsed.CommandResult)} --help' for usage.");
             return Usage;
         }
-        catch (Exception e)
-            when (cancellation.IsCancellationRequested
-                && e is OperationCanceledException or RpcException { StatusCode: StatusCode.Cancelled }
-            )
+        catch (IOException e) when (e.HResult == BrokenPipe)
         {
-            await terminal.Error.WriteLineAsync("error: interrupted");
+            // The reader of the output has left, as 'head' does.
             return Failure;
         }
-        catch (Exception e) when (GetReason(e) is { } reason)
+        catch (Exception e) when (GetReason(e, cancellation) is { } reason)
         {
-            await terminal.Error.WriteLineAsync($"error: {reason}");
+            session.Output.Warn($"error: {reason}");
             return Failure;
         }
     }
 
-    private static string? GetReason(Exception failure) =>
+    private static async Task<int> RunAsync(ParseResult parsed, Session session)
+    {
+        if (parsed.GetResult(CommandTree.Help) is not null || parsed.Tokens.Count == 0)
+        {
+            HelpPage.Print(parsed.CommandResult, session);
+            return parsed.Tokens.Count == 0 ? Usage : Success;
+        }
+
+        if (parsed.GetResult(CommandTree.Version) is not null)
+        {
+            session.Output.Result($"paxosctl {CommandTree.ProgramVersion}", new { Version = CommandTree.ProgramVersion });
+            return Success;
+        }
+
+        UsageErrors.ThrowIfAny(parsed);
+        var command = (CtlCommand)parsed.CommandResult.Command;
+        if (command.IsOnline)
+        {
+            await session.Cluster.ReadCredentialsAsync();
+        }
+
+        var code = await command.Run(session);
+        if (session.Cluster.IsUserIgnored && session.Get(CommonOptions.User) is not null)
+        {
+            session.Output.Warn("warning: --user has no effect while authentication is disabled");
+        }
+
+        return code;
+    }
+
+    private static string? GetReason(Exception failure, CancellationToken cancellation) =>
         failure switch
         {
+            OperationCanceledException when cancellation.IsCancellationRequested => "interrupted",
             CtlException or IOException or UnauthorizedAccessException => failure.Message,
-            RpcException refused => Hints.Explain(refused),
+            PaxosStoreException refused => Hints.Explain(refused),
             _ => null,
         };
 }
@@ -77,10 +101,4 @@ public static class Ctl
 internal sealed class CtlException(string message) : Exception(message);
 
 /// <summary>Thrown for an invalid argument. The message names the argument and the expected value.</summary>
-/// <param name="message">The error message.</param>
-/// <param name="command">The command whose help to suggest, or null.</param>
-internal sealed class UsageException(string message, Command? command = null) : Exception(message)
-{
-    /// <summary>Gets the command name to insert into the <c>--help</c> hint.</summary>
-    internal string Help { get; } = command is null ? "" : command.Words + " ";
-}
+internal sealed class UsageException(string message) : Exception(message);

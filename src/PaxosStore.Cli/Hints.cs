@@ -1,17 +1,24 @@
-using Grpc.Core;
+using PaxosStore.Client;
 
 namespace PaxosStore.Cli;
 
-/// <summary>Adds a suggested action to error messages from the cluster.</summary>
+/// <summary>Adds the next step to an error from the cluster.</summary>
 internal static class Hints
 {
-    private const string Prefix = "etcdserver: ";
-
+    // The first match applies.
     private static readonly (string Text, string NextStep)[] KnownErrors =
     [
+        ("errors in the certificate chain", "specify the members' CA with --cacert, and check the expiry dates"),
+        ("RemoteCertificateNameMismatch", "use an address that the member's certificate contains"),
+        ("Connection refused", "check that the members are running, or specify others with --endpoints or PAXOSCTL_ENDPOINTS"),
+        (
+            "can't connect to",
+            "check --endpoints or PAXOSCTL_ENDPOINTS. A member with TLS needs https:// and --cacert, and may need "
+                + "--cert and --key"
+        ),
         (
             "not enough started members",
-            "start the members that are down ('paxosctl status' shows which) or add a member before removing one"
+            "start the members that are down ('paxosctl doctor' shows which) or add a member before removing one"
         ),
         (
             "in sync with leader",
@@ -24,15 +31,12 @@ internal static class Hints
                 + "with a higher --max-learners"
         ),
         ("Peer URLs already exists", "'paxosctl member list' shows which member uses the URL"),
-        ("member not found", "'paxosctl member list' shows the member IDs"),
+        ("member not found", "'paxosctl member list' shows the members"),
         ("given member URLs are invalid", "one address of the form http://host:port or https://host:port is expected"),
         ("bad leader transferee", "only a voting member can become the leader; see 'paxosctl member list'"),
         ("not leader", "the leader has just changed: try again"),
         ("another membership change", "wait a moment and try again"),
-        (
-            "database space exceeded",
-            "delete keys and compact ('paxosctl compact REVISION'), then 'paxosctl alarm disarm'"
-        ),
+        ("database space exceeded", "delete keys and compact ('paxosctl compact REVISION'), or raise the quota"),
         ("corrupt cluster", "'paxosctl hashkv' shows which member differs: replace it, then 'paxosctl alarm disarm'"),
         ("rpc not supported for learner", "this member is non-voting: specify a voting member with --endpoints"),
         ("user name is empty", "authentication is enabled: specify a user with --user NAME:PASSWORD or PAXOSCTL_USER"),
@@ -40,49 +44,35 @@ internal static class Hints
             "invalid user ID or password",
             "check the user name and password. To reset the root password, see 'paxosctl auth-off --help'"
         ),
-        ("permission denied", "this command requires a user with the root role: specify one with --user"),
-        ("no leader", "a majority of the members must be running and connected; check 'paxosctl status'"),
         (
-            "request timed out",
-            "the request may have been applied, so check before you retry; 'paxosctl status' shows the state "
-                + "of the members"
+            "permission denied",
+            "keys need a role that covers them ('paxosctl role grant-permission'), and other requests need the "
+                + "root role. Specify another user with --user"
         ),
+        ("root user does not exist", "run 'paxosctl user add root' first"),
+        ("root user does not have root role", "run 'paxosctl user grant-role root root' first"),
+        ("user name already exists", "change its password with 'paxosctl user passwd'"),
+        ("user name not found", "'paxosctl user list' shows the users"),
+        ("role name not found", "create it with 'paxosctl role add'; 'paxosctl role list' shows the roles"),
+        ("role name already exists", "'paxosctl role list' shows its permissions"),
+        ("is not granted to the user", "'paxosctl user list' shows the roles of each user"),
+        ("is not granted to the role", "give the range exactly as 'paxosctl role list' shows it"),
+        ("invalid auth management", "the user root and its role must remain while authentication is enabled"),
+        ("request is too large", "store a smaller value, or raise --max-request-bytes on every member"),
+        ("no leader", "a majority of the members must be running and connected; run 'paxosctl doctor'"),
+        ("no reply in time", "'paxosctl doctor' shows the state of the members; increase --timeout to wait longer"),
+        ("request timed out", "'paxosctl doctor' shows the state of the members"),
         ("has been compacted", "'paxosctl status' shows the current revision"),
         ("is a future revision", "'paxosctl status' shows the current revision"),
     ];
 
-    internal static string Explain(RpcException refused)
+    internal static string Explain(PaxosStoreException refused)
     {
-        var detail = refused.Status.Detail;
-        if (refused.StatusCode == StatusCode.Unimplemented)
-        {
-            return $"the server does not support this request ({detail}): check that its version matches paxosctl";
-        }
-
-        if (refused.StatusCode == StatusCode.DeadlineExceeded)
-        {
-            return "request timed out: 'paxosctl status' shows the state of the members; increase --timeout to wait "
-                + "longer";
-        }
-
-        var text = detail.StartsWith(Prefix, StringComparison.Ordinal) ? detail[Prefix.Length..] : detail;
-        var known = KnownErrors.FirstOrDefault(hint => text.Contains(hint.Text, StringComparison.Ordinal));
-        return known.NextStep is null ? $"{text} ({refused.StatusCode})" : $"{text}: {known.NextStep}";
+        var reason = refused.Reason;
+        var known = KnownErrors.FirstOrDefault(hint => reason.Contains(hint.Text, StringComparison.Ordinal));
+        var text = known.NextStep is null ? reason : $"{reason}: {known.NextStep}";
+        return refused.Outcome == Outcome.Unknown
+            ? $"{text}. The request may have been applied, so check before you retry"
+            : text;
     }
-
-    /// <summary>Returns true if the member is unavailable, or false if it rejected the request.</summary>
-    internal static bool IsUnreachable(RpcException failure) =>
-        failure.StatusCode
-            is not (StatusCode.InvalidArgument or StatusCode.PermissionDenied or StatusCode.Unauthenticated);
-
-    /// <summary>Returns a short description of a connection failure.</summary>
-    internal static string ExplainUnreachable(RpcException failure) =>
-        failure.StatusCode switch
-        {
-            StatusCode.DeadlineExceeded => "request timed out",
-            _ when failure.Status.DebugException?.GetBaseException() is OperationCanceledException =>
-                "connection timed out",
-            _ when failure.Status.DebugException is { } cause => cause.GetBaseException().Message,
-            _ => failure.Status.Detail,
-        };
 }

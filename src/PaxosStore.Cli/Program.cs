@@ -9,17 +9,11 @@ var environment = Environment
     .GetEnvironmentVariables()
     .Cast<DictionaryEntry>()
     .ToDictionary(entry => (string)entry.Key, entry => (string?)entry.Value ?? "", StringComparer.Ordinal);
-var terminal = new Terminal(
-    Console.In,
-    Console.Out,
-    Console.Error,
-    !Console.IsInputRedirected && !Console.IsErrorRedirected
-);
-return await Ctl.RunAsync(args, environment, terminal, stop.Token);
+return await Ctl.RunAsync(args, environment, Terminal.Open(), stop.Token);
 
 void Stop(PosixSignalContext context)
 {
     // The first signal lets the command clean up; a second one ends the process.
-    context.Cancel = !stop.IsCancellationRequested;
+    context.Cancel |= !stop.IsCancellationRequested;
     stop.Cancel();
 }

@@ -173,6 +173,10 @@ public sealed class PaxosNode : IAsyncDisposable
         try
         {
             var tls = PeerTls.Open(_settings, _log, TimeProvider.System);
+            tls?.RegisterMetrics(_context.Metrics.Meter);
+            _context.Metrics.Gauge("paxosstore_disk_free_bytes", "Free space on the disk of the data directory.", () =>
+                new DriveInfo(_settings.DataDirectory).AvailableFreeSpace
+            );
             return AkkaConfig.Start(_settings, _log, tls, _isThrottlingEnabled, _directory, _context.Metrics, bulk);
         }
         catch (Exception e) when (e is not NodeStartupException && e.GetBaseException() is SocketException socket)

@@ -1,57 +1,63 @@
-using Etcdserverpb;
+using System.CommandLine;
+using PaxosStore.Cli.Connections;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Client.Administration;
 
 namespace PaxosStore.Cli.Commands;
 
 /// <summary>Commands for the cluster's alarms.</summary>
 internal static class AlarmCommands
 {
-    internal static async Task<int> ListAsync(Session session)
-    {
-        using var member = await Member.ConnectToAnyAsync(session);
-        var reply = await member.Maintenance.AlarmAsync(new AlarmRequest(), member.OptionsWithDeadline);
-        var table = new Table("member", "alarm");
-        foreach (var alarm in reply.Alarms)
-        {
-            table.Add(Id(alarm), Name(alarm));
-        }
+    private const string NoAlarms = "no active alarms";
 
-        if (reply.Alarms.Count > 0 || session.Json)
+    internal static Command Create() =>
+        CtlCommand.Group(
+            "alarm",
+            "List and disarm alarms.",
+            CtlCommand.Online("list", "Show the active alarms.", ListAsync, []),
+            CtlCommand.Online("disarm", "Disarm all alarms. Fix their cause first.", DisarmAsync, [])
+        );
+
+    private static async Task<int> ListAsync(Session session)
+    {
+        var rows = await DescribeAsync(session, await session.Client.Maintenance.ListAlarmsAsync(session.Cancellation));
+        if (rows.Length == 0)
         {
-            await session.Terminal.Output.WriteAsync(table.Render(session.Json));
+            session.Output.Result(NoAlarms, rows);
         }
         else
         {
-            await session.PrintAsync("no active alarms");
+            session.Output.Table(rows, new("member", row => row.Member), new("alarm", row => row.Alarm));
         }
 
         return Ctl.Success;
     }
 
-    internal static async Task<int> DisarmAsync(Session session)
+    private static async Task<int> DisarmAsync(Session session)
     {
-        using var member = await Member.ConnectToAnyAsync(session);
-        var reply = await member.Maintenance.AlarmAsync(new AlarmRequest(), member.OptionsWithDeadline);
-        foreach (var alarm in reply.Alarms)
+        var alarms = await session.Client.Maintenance.ListAlarmsAsync(session.Cancellation);
+        var rows = await DescribeAsync(session, alarms);
+        foreach (var alarm in alarms)
         {
-            var request = new AlarmRequest
-            {
-                Action = AlarmRequest.Types.AlarmAction.Deactivate,
-                MemberID = alarm.MemberID,
-                Alarm = alarm.Alarm,
-            };
-            await member.Maintenance.AlarmAsync(request, member.OptionsWithDeadline);
-            await session.PrintAsync($"disarmed {Name(alarm)} of {Id(alarm)}");
+            await session.Client.Maintenance.DisarmAsync(alarm, session.Cancellation);
         }
 
-        if (reply.Alarms.Count == 0)
-        {
-            await session.PrintAsync("no active alarms");
-        }
-
+        var lines = rows.Select(row => $"disarmed {row.Alarm} of {row.Member}").DefaultIfEmpty(NoAlarms);
+        session.Output.Result(string.Join('\n', lines), rows);
         return Ctl.Success;
     }
 
-    private static string Id(AlarmMember alarm) => alarm.MemberID == 0 ? "all" : alarm.MemberID.ToString("x");
+    private static async Task<Row[]> DescribeAsync(Session session, IEnumerable<Alarm> alarms)
+    {
+        var directory = await MemberDirectory.ReadLocalAsync(session, session.Cluster.Endpoints);
+        return
+        [
+            .. alarms.Select(alarm => new Row(
+                alarm.MemberId == 0 ? "all" : directory.GetName(alarm.MemberId),
+                alarm.Kind.ToString().ToUpperInvariant()
+            )),
+        ];
+    }
 
-    private static string Name(AlarmMember alarm) => alarm.Alarm.ToString().ToUpperInvariant();
+    private sealed record Row(string Member, string Alarm);
 }

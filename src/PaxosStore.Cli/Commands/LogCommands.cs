@@ -1,3 +1,6 @@
+using System.CommandLine;
+using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Snapshots;
 using PaxosStore.Formats;
 using PaxosStore.Node;
@@ -8,35 +11,54 @@ namespace PaxosStore.Cli.Commands;
 /// <summary>Commands that read the log of a stopped node.</summary>
 internal static class LogCommands
 {
-    internal static async Task<int> ListAsync(Session session)
-    {
-        var log = await ReadAsync(session);
-        var table = new Table("slot", "status", "bytes", "commands");
-        foreach (var entry in log.Entries)
-        {
-            var status = entry.Slot <= log.ChosenSlot ? "chosen" : "voted";
-            table.Add(entry.Slot, status, entry.Commands.Sum(command => (long)command.Length), entry.Describe());
-        }
+    private static readonly Argument<string> Backup = Symbols.Operand("FILE", "The backup to write.");
+    private static readonly Option<long?> Slot = Symbols.Integer("--slot", "N", "The last slot to read (default: the end of the log).", min: 0);
 
-        await session.Terminal.Output.WriteAsync(table.Render(session.Json, single: false));
-        return Ctl.Success;
+    internal static Command Create() =>
+        CtlCommand.Group(
+            "log",
+            "Read the log of a stopped node.",
+            CtlCommand.Offline("list", "List the log entries since the last snapshot.", List, [CommonOptions.DataDirectory, Slot]),
+            CtlCommand.Offline("export", "Back up the state as of a log position.", ExportAsync, [Backup, CommonOptions.DataDirectory, Slot])
+        );
+
+    private static Task<int> List(Session session)
+    {
+        var log = Read(session);
+        var rows = log
+            .Entries.Select(entry => new
+            {
+                entry.Slot,
+                Status = entry.Slot <= log.ChosenSlot ? "chosen" : "voted",
+                Bytes = entry.Commands.Sum(command => (long)command.Length),
+                Commands = entry.Describe(),
+            })
+            .ToArray();
+        session.Output.Table(
+            rows,
+            new("slot", row => row.Slot),
+            new("status", row => row.Status),
+            new("size", row => Format.Size(row.Bytes)),
+            new("commands", row => row.Commands)
+        );
+        return Task.FromResult(Ctl.Success);
     }
 
-    internal static async Task<int> ExportAsync(Session session)
+    private static async Task<int> ExportAsync(Session session)
     {
-        var file = Path.GetFullPath(session.Operand(0));
+        var file = Path.GetFullPath(session.Get(Backup));
         if (Path.Exists(file))
         {
             throw new CtlException($"{file} exists: choose another name");
         }
 
-        var log = await ReadAsync(session);
+        var log = Read(session);
         if (log.LastSlot == 0)
         {
             throw new CtlException("there is no log entry to export: restore a backup instead");
         }
 
-        if (log.LastSlot < session.GetNumberOption("slot", 0, 0, long.MaxValue))
+        if (log.LastSlot < session.Get(Slot))
         {
             throw new CtlException(
                 $"the log ends at slot {log.LastSlot}: choose that slot or another member's directory"
@@ -45,7 +67,7 @@ internal static class LogCommands
 
         if (log.LastSlot > log.ChosenSlot)
         {
-            await session.WarnAsync(
+            session.Output.Warn(
                 $"warning: slots after {log.ChosenSlot} may contain writes that were reported as failed"
             );
         }
@@ -73,21 +95,21 @@ internal static class LogCommands
             File.Delete(part);
         }
 
-        await session.PrintAsync(
-            $"{file}: saved the state at slot {log.LastSlot}; restore it with 'paxosctl snapshot restore'"
+        session.Output.Result(
+            $"{file}: saved the state at slot {log.LastSlot}; restore it with 'paxosctl snapshot restore'",
+            new { File = file, Slot = log.LastSlot }
         );
         return Ctl.Success;
     }
 
-    private static async Task<OfflineLog> ReadAsync(Session session)
+    private static OfflineLog Read(Session session)
     {
-        var directory = session.Option("data-dir")
-            ?? throw session.Usage("--data-dir is required: a stopped node's directory");
-        var through = session.GetNumberOption("slot", long.MaxValue, 0, long.MaxValue);
+        var directory = session.GetRequired(CommonOptions.DataDirectory);
+        var through = session.Get(Slot) ?? long.MaxValue;
         var log = TranslateErrors(() => OfflineLog.Read(Path.GetFullPath(directory), through));
         if (log.Damage is { } damage)
         {
-            await session.WarnAsync($"warning: the log ends early: {damage}");
+            session.Output.Warn($"warning: the log ends early: {damage}");
         }
 
         return log;

@@ -1,106 +1,116 @@
-using Etcdserverpb;
-using PaxosStore.Node.Options;
+using System.CommandLine;
+using PaxosStore.Cli.Connections;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Client.Administration;
 
 namespace PaxosStore.Cli.Commands;
 
 /// <summary>Commands that list and change the members.</summary>
 internal static class MemberCommands
 {
-    internal static async Task<int> ListAsync(Session session)
-    {
-        using var member = await Member.ConnectToAnyAsync(session);
-        var reply = await member.Cluster.MemberListAsync(
-            new MemberListRequest { Linearizable = true },
-            member.OptionsWithDeadline
+    internal static readonly Argument<string> Member = Symbols.Operand("MEMBER", "The member's name or hexadecimal ID.");
+
+    private static readonly Argument<string?> PeerUrl = Symbols.PeerUrl("The URL at which other members reach the member.", ArgumentArity.ExactlyOne);
+    private static readonly Option<bool> Learner = Symbols.Switch("--learner", "Keep the new member non-voting until 'member promote'.");
+    private static readonly Option<string> Name = Symbols.Text("--name", "NAME", "The name for the start command.");
+
+    internal static Command Create() =>
+        CtlCommand.Group(
+            "member",
+            "List, add, replace and remove members.",
+            CtlCommand.Online("list", "List the members.", ListAsync, []),
+            CtlCommand.Online(
+                "add",
+                "Add a member and print the command that starts it.",
+                AddAsync,
+                [PeerUrl, Learner, Name, .. StartCommand.Options],
+                "Add the member first, then start it. It is promoted to a voting member automatically once it has "
+                    + "caught up; with --learner it waits for 'member promote'. To replace a running member, add the "
+                    + "new one first."
+            ),
+            ReplaceCommand.Create(),
+            CtlCommand.Online("promote", "Promote a non-voting member to a voting member.", PromoteAsync, [Member]),
+            CtlCommand.Online("update", "Change the peer URL of a member.", UpdateAsync, [Member, PeerUrl]),
+            CtlCommand.Online(
+                "remove",
+                "Remove a member; its node shuts down automatically.",
+                RemoveAsync,
+                [Member],
+                "Fails if too few running voting members would remain. The removed node's data directory cannot be "
+                    + "reused."
+            )
         );
-        var table = new Table("id", "name", "peer urls", "client urls", "votes", "started");
-        foreach (var m in reply.Members)
+
+    private static async Task<int> ListAsync(Session session)
+    {
+        var directory = await MemberDirectory.ReadAsync(session);
+        var rows = directory
+            .Members.Select(member => new
+            {
+                Id = $"{member.Id:x}",
+                member.Name,
+                member.PeerUrls,
+                member.ClientUrls,
+                Votes = member.IsVoting,
+                Started = member.Name.Length > 0,
+            })
+            .ToArray();
+        session.Output.Table(
+            rows,
+            new("id", row => row.Id),
+            new("name", row => row.Name),
+            new("peer urls", row => string.Join(',', row.PeerUrls)),
+            new("client urls", row => string.Join(',', row.ClientUrls)),
+            new("votes", row => row.Votes),
+            new("started", row => row.Started) { IsDetail = true }
+        );
+        return Ctl.Success;
+    }
+
+    private static async Task<int> AddAsync(Session session)
+    {
+        var url = session.Get(PeerUrl)!;
+        var name = session.Get(Name);
+        var directory = await MemberDirectory.ReadAsync(session);
+        if (directory.Members.Any(member => member.Name == name))
         {
-            table.Add(
-                m.ID.ToString("x"),
-                m.Name,
-                string.Join(',', m.PeerURLs),
-                string.Join(',', m.ClientURLs),
-                !m.IsLearner,
-                m.Name.Length > 0
-            );
+            throw new CtlException($"a member is already named {name}: choose another name, or use 'member replace'");
         }
 
-        await session.Terminal.Output.WriteAsync(table.Render(session.Json));
-        return Ctl.Success;
-    }
-
-    internal static async Task<int> AddAsync(Session session)
-    {
-        var url = GetPeerUrl(session, 0);
-        var learner = session.Has("learner");
-        using var member = await Member.ConnectToAnyAsync(session);
-        var reply = await member.Cluster.MemberAddAsync(
-            new MemberAddRequest { PeerURLs = { url }, IsLearner = learner },
-            member.OptionsWithDeadline
-        );
-        var others = reply
-            .Members.Where(m => m.ID != reply.Member.ID)
-            .Select(m => $"{(m.Name.Length > 0 ? m.Name : "<NAME>")}={m.PeerURLs[0]}");
-        var promotion = learner
-            ? $"It stays non-voting until you run: paxosctl member promote {reply.Member.ID:x}"
-            : "It is promoted to a voting member automatically once it has caught up; see 'paxosctl member list'.";
-        await session.PrintAsync(
-            $"""
-            added member {reply.Member.ID:x} at {url}; it is not a voting member yet
-
-            Start it with an empty data directory. Replace <NAME> with a unique name, and add
-            --initial-cluster-token if the other members use it:
-
-              PaxosStore.Server --name <NAME> --data-dir <DIR> --initial-cluster-state existing \
-                --initial-advertise-peer-urls {url} --listen-client-urls http://<ADDRESS>:2379 \
-                --initial-cluster {string.Join(',', others)},<NAME>={url}
-
-            {promotion}
-            """
+        var added = await session.Client.Members.AddAsync(url, isVoting: !session.Get(Learner), session.Cancellation);
+        var start = new StartCommand(session, name, added, directory.Members, clientUrls: []);
+        var promotion = session.Get(Learner)
+            ? $"It stays non-voting until you run: paxosctl member promote {name ?? $"{added.Id:x}"}"
+            : StartCommand.AutomaticPromotion;
+        session.Output.Result(
+            $"added member {added.Id:x} at {url}; it is not a voting member yet\n\n{start.Instructions}\n\n{promotion}",
+            new { Id = $"{added.Id:x}", PeerUrl = url, StartCommand = start.Words }
         );
         return Ctl.Success;
     }
 
-    internal static async Task<int> PromoteAsync(Session session)
-    {
-        var id = session.MemberId(0);
-        using var member = await Member.ConnectToAnyAsync(session);
-        await member.Cluster.MemberPromoteAsync(new MemberPromoteRequest { ID = id }, member.OptionsWithDeadline);
-        await session.PrintAsync($"member {id:x} is now a voting member");
-        return Ctl.Success;
-    }
-
-    internal static async Task<int> UpdateAsync(Session session)
-    {
-        var id = session.MemberId(0);
-        var url = GetPeerUrl(session, 1);
-        using var member = await Member.ConnectToAnyAsync(session);
-        await member.Cluster.MemberUpdateAsync(
-            new MemberUpdateRequest { ID = id, PeerURLs = { url } },
-            member.OptionsWithDeadline
+    private static Task<int> PromoteAsync(Session session) =>
+        ChangeAsync(session, (members, id) => members.PromoteAsync(id, session.Cancellation), name =>
+            $"member {name} is now a voting member"
         );
-        await session.PrintAsync($"member {id:x} now has the peer URL {url}");
-        return Ctl.Success;
-    }
 
-    internal static async Task<int> RemoveAsync(Session session)
-    {
-        var id = session.MemberId(0);
-        using var member = await Member.ConnectToAnyAsync(session);
-        await member.Cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = id }, member.OptionsWithDeadline);
-        await session.PrintAsync($"removed member {id:x}; its data directory can be deleted");
-        return Ctl.Success;
-    }
+    private static Task<int> UpdateAsync(Session session) =>
+        ChangeAsync(session, (members, id) => members.UpdateAsync(id, session.Get(PeerUrl)!, session.Cancellation), name =>
+            $"member {name} now has the peer URL {session.Get(PeerUrl)}"
+        );
 
-    private static string GetPeerUrl(Session session, int index)
+    private static Task<int> RemoveAsync(Session session) =>
+        ChangeAsync(session, (members, id) => members.RemoveAsync(id, session.Cancellation), name =>
+            $"removed member {name}; its data directory can be deleted"
+        );
+
+    private static async Task<int> ChangeAsync(Session session, Func<MemberClient, ulong, Task> change, Func<string, string> describe)
     {
-        var text = session.Operand(index).TrimEnd('/');
-        return OptionValue.ParseUrl(text) is not null
-            ? text
-            : throw session.Usage(
-                $"PEER-URL: '{session.Operand(index)}' is invalid; expected an address such as "
-                    + "http://10.0.0.4:2380 or https://10.0.0.4:2380"
-            );
+        var directory = await MemberDirectory.ReadAsync(session);
+        var id = directory.Resolve(session.Get(Member));
+        await change(session.Client.Members, id);
+        var name = directory.GetName(id);
+        session.Output.Result(describe(name), new { Id = $"{id:x}", Name = name });
+        return Ctl.Success;
     }
 }

@@ -1,3 +1,5 @@
+using System.CommandLine;
+using PaxosStore.Cli.Parsing;
 using PaxosStore.Formats;
 
 namespace PaxosStore.Cli.Commands;
@@ -7,12 +9,22 @@ internal static class RecoverCommand
 {
     private const string Confirmation = "accept";
 
-    internal static async Task<int> RunAsync(Session session)
-    {
-        var directory = Path.GetFullPath(
-            session.Option("data-dir")
-                ?? throw session.Usage("--data-dir is required: the directory of the surviving member")
+    private static readonly Option<bool> AcceptDataLoss = Symbols.Switch("--i-accept-data-loss", "Skip the confirmation prompt.");
+
+    internal static CtlCommand Create() =>
+        CtlCommand.Offline(
+            "recover",
+            "Create a single-member cluster from a surviving node after quorum is lost.",
+            RunAsync,
+            [CommonOptions.DataDirectory, AcceptDataLoss],
+            "Use this only if you cannot restart a majority of the members. Writes that did not reach the surviving "
+                + "node are lost. Stop all members first, and choose the member with the highest applied slot. Never "
+                + "restart the other members with their old data directories."
         );
+
+    private static async Task<int> RunAsync(Session session)
+    {
+        var directory = Path.GetFullPath(session.GetRequired(CommonOptions.DataDirectory));
         if (!Directory.Exists(directory))
         {
             throw new CtlException($"{directory} does not exist: specify the data directory of the surviving member");
@@ -29,14 +41,15 @@ internal static class RecoverCommand
 
         // Hold the directory lock, so that no node can start during this command.
         using var directoryLock = LockDirectory(directory);
-        await session.WarnAsync(FormatWarning(directory));
-        if (!session.Has("i-accept-data-loss"))
+        session.Output.Warn(FormatWarning(directory));
+        if (!session.Get(AcceptDataLoss))
         {
             await ConfirmAsync(session);
         }
 
-        Durable.WriteFile(Path.Combine(directory, "recover.json"), """{"version":1}""");
-        await session.PrintAsync(FormatNextSteps(directory));
+        var marker = Path.Combine(directory, "recover.json");
+        Durable.WriteFile(marker, """{"version":1}""");
+        session.Output.Result(FormatNextSteps(directory), new { Marker = marker });
         return Ctl.Success;
     }
 
@@ -56,14 +69,13 @@ internal static class RecoverCommand
 
     private static async Task ConfirmAsync(Session session)
     {
-        if (!session.Terminal.Interactive)
+        if (!session.Prompts.CanAsk)
         {
-            throw session.Usage("no changes were made; to continue, add --i-accept-data-loss");
+            throw new UsageException("no changes were made; to continue, add --i-accept-data-loss");
         }
 
-        await session.Terminal.Error.WriteAsync($"Type '{Confirmation}' to continue: ");
-        var answer = await session.Terminal.Input.ReadLineAsync(session.Cancellation);
-        if (answer?.Trim() != Confirmation)
+        var answer = await session.Prompts.AskAsync($"Type '{Confirmation}' to continue:");
+        if (answer.Trim() != Confirmation)
         {
             throw new CtlException("no changes were made");
         }
@@ -73,7 +85,7 @@ internal static class RecoverCommand
         $"""
             {directory} is marked. At its next start, the node forms a single-member cluster with a new cluster ID:
 
-              PaxosStore.Server --data-dir {directory} <ALL OTHER FLAGS AS BEFORE>
+              paxosstore --data-dir {directory} <ALL OTHER FLAGS AS BEFORE>
 
             It keeps the old journal and snapshots as *.replaced-N; delete them once the new cluster has a backup.
             When it is ready, add the other members one at a time, each with an empty data directory:

@@ -1,4 +1,7 @@
 using System.Collections.Immutable;
+using System.CommandLine;
+using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Parsing;
 using PaxosStore.Formats.ZooKeeper;
 using PaxosStore.Kv.Znodes;
 using PaxosStore.Node.Options;
@@ -17,8 +20,13 @@ internal sealed class TreeCopy(Session session, string? digest)
     // No znode has this path, so a write to it has no effect.
     private const string ProbePath = "/zookeeper/config/paxosctl/probe";
 
-    private readonly TreeAddress _from = TreeAddress.Parse(session, 0, "FROM");
-    private readonly TreeAddress _to = TreeAddress.Parse(session, 1, "TO");
+    private static readonly Argument<string> From = Symbols.Operand("FROM", "The tree in ZooKeeper.");
+    private static readonly Argument<string> To = Symbols.Operand("TO", "The tree in PaxosStore.");
+    private static readonly Option<bool> Sasl = Symbols.Switch("--sasl", "Authenticate --user with SASL DIGEST-MD5 instead of the digest scheme.");
+    private static readonly Option<bool> DryRun = Symbols.Switch("--dry-run", "Check both servers and print the warnings, but write nothing.");
+
+    private readonly TreeAddress _from = TreeAddress.Parse(session, From);
+    private readonly TreeAddress _to = TreeAddress.Parse(session, To);
 
     // Parents precede their children.
     private readonly List<SourceZnode> _nodes = [];
@@ -30,49 +38,67 @@ internal sealed class TreeCopy(Session session, string? digest)
     private long _lastZxid;
     private int _ephemerals;
 
-    internal static async Task<int> RunAsync(Session session)
+    internal static Command Create() =>
+        CtlCommand.Group(
+            "zookeeper",
+            "Migrate from ZooKeeper.",
+            CtlCommand.Offline(
+                "copy",
+                "Copy a tree of znodes from ZooKeeper to PaxosStore.",
+                RunAsync,
+                [From, To, Sasl, DryRun, .. CommonOptions.Connection.Except([CommonOptions.Endpoints])],
+                "FROM and TO are ZooKeeper addresses of the form [tls://]HOST:PORT[/PATH], such as zk1:2181/kafka. "
+                    + "Stop all writers first. The copy preserves data, ACLs, versions, zxids, times and sequence "
+                    + "numbers. It skips ephemeral znodes and /zookeeper, and never overwrites a znode. --user is an "
+                    + "identity for both servers. On FROM it needs the READ and ADMIN permissions, which ZooKeeper's "
+                    + "super user always has."
+            )
+        );
+
+    private static async Task<int> RunAsync(Session session)
     {
-        var digest = await session.UserAsync() is { } user ? $"{user.Name}:{user.Password}" : null;
-        if (digest is null && session.Has("sasl"))
+        await session.Cluster.ReadCredentialsAsync();
+        var digest = session.Cluster.Credentials is { } user ? $"{user.Name}:{user.Password}" : null;
+        if (digest is null && session.Get(Sasl))
         {
-            throw session.Usage("--sasl needs --user");
+            throw new UsageException("--sasl needs --user");
         }
 
         var copy = new TreeCopy(session, digest);
-        await copy.ReadAsync();
+        await session.Prompts.ShowProgressAsync($"reading {copy._from}", copy.ReadAsync);
 
         using var destination = new ZooKeeperClient(session, copy._to.Server);
-        await destination.ConnectAsync(digest);
+        await destination.ConnectAsync(digest, session.Get(Sasl));
         await copy.CheckDestinationAsync(destination);
         await copy.CheckSizeAsync(destination);
         await copy.CheckAclsAsync(destination);
         foreach (var warning in copy._warnings)
         {
-            await session.WarnAsync($"warning: {warning}");
+            session.Output.Warn($"warning: {warning}");
         }
 
-        var isDryRun = session.Has("dry-run");
+        var isDryRun = session.Get(DryRun);
         if (!isDryRun)
         {
-            await copy.WriteAsync(destination);
+            await session.Prompts.ShowProgressAsync($"writing {copy._to}", report => copy.WriteAsync(destination, report));
         }
 
         var verb = isDryRun ? "would have copied" : "copied";
-        await session.PrintAsync(
-            $"{verb} {copy._nodes.Count} znodes with {copy._nodes.Sum(node => (long)node.Stat.DataLength)} "
-                + $"bytes from {copy._from} to {copy._to}; skipped {copy._ephemerals} ephemeral znodes, which their "
-                + "clients must recreate"
+        var bytes = copy._nodes.Sum(node => (long)node.Stat.DataLength);
+        session.Output.Result(
+            $"{verb} {copy._nodes.Count} znodes with {Format.Size(bytes)} from {copy._from} to {copy._to}; skipped "
+                + $"{copy._ephemerals} ephemeral znodes, which their clients must recreate",
+            new { Znodes = copy._nodes.Count, Bytes = bytes, SkippedEphemerals = copy._ephemerals, DryRun = isDryRun }
         );
         return Ctl.Success;
     }
 
     private static ZnodeRequest Read(OpCode type, string path) => new(type, path, request => request.Bool(false));
 
-    private async Task ReadAsync()
+    private async Task ReadAsync(Action<string> report)
     {
-        using var progress = new Progress(session.Terminal);
         using var client = new ZooKeeperClient(session, _from.Server);
-        await client.ConnectAsync(digest);
+        await client.ConnectAsync(digest, session.Get(Sasl));
         var before = await client.SendAsync(
             new ZnodeRequest(OpCode.Sync, "/"),
             Read(OpCode.GetChildren, "/zookeeper/quota")
@@ -83,7 +109,7 @@ internal sealed class TreeCopy(Session session, string? digest)
         }
 
         List<string> found = [""];
-        for (var done = 0; done < found.Count; progress.Report($"read {done} of at least {found.Count} znodes"))
+        for (var done = 0; done < found.Count; report($"read {done} of at least {found.Count} znodes"))
         {
             var batch = found[done..Math.Min(done + BatchSize, found.Count)];
             var replies = await client.SendAsync(
@@ -171,15 +197,15 @@ internal sealed class TreeCopy(Session session, string? digest)
             .Where(child => _from.Path(child) != "/zookeeper");
     }
 
-    private async Task WriteAsync(ZooKeeperClient client)
+    private async Task WriteAsync(ZooKeeperClient client, Action<string> report)
     {
         // An ACL may forbid creating children, so the final ACLs are set last. The temporary ACL is open only if the
         // source was read without credentials.
         ImmutableArray<AclEntry> temporaryAcl =
-            digest is null && !session.Has("cert") ? ZnodeAcl.Open : [new(ZnodeRights.All, new AclId("auth", ""))];
+            digest is null && session.GetSetting(CommonOptions.Cert) is null ? ZnodeAcl.Open : [new(ZnodeRights.All, new AclId("auth", ""))];
         try
         {
-            await WriteBatchesAsync(client, "created", (node, path) =>
+            await WriteBatchesAsync(client, report, "created", (node, path) =>
             {
                 if (path != "/")
                 {
@@ -196,7 +222,7 @@ internal sealed class TreeCopy(Session session, string? digest)
                     ? [new(OpCode.SetData, path, request => request.Buffer(node.Data).Int(0))]
                     : [];
             });
-            await WriteBatchesAsync(client, "finished", (node, path) =>
+            await WriteBatchesAsync(client, report, "finished", (node, path) =>
                 Finish(node, path, currentAcl: path == "/" ? ZnodeAcl.Open : temporaryAcl)
             );
         }
@@ -300,11 +326,11 @@ internal sealed class TreeCopy(Session session, string? digest)
 
     private async Task WriteBatchesAsync(
         ZooKeeperClient client,
+        Action<string> report,
         string verb,
         Func<SourceZnode, string, ZnodeRequest[]> createRequests
     )
     {
-        using var progress = new Progress(session.Terminal);
         var done = 0;
         var maxBytes = Math.Max(1, _nodes.Max(node => node.Stat.DataLength));
         foreach (var batch in _nodes.Chunk(Math.Clamp(BatchBytes / maxBytes, 1, BatchSize)))
@@ -318,7 +344,7 @@ internal sealed class TreeCopy(Session session, string? digest)
                 }
             }
 
-            progress.Report($"{verb} {done += batch.Length} of {_nodes.Count} znodes");
+            report($"{verb} {done += batch.Length} of {_nodes.Count} znodes");
         }
     }
 
@@ -346,9 +372,9 @@ internal sealed class TreeCopy(Session session, string? digest)
     /// <param name="Root">The root of the copied tree; empty for <c>/</c>.</param>
     private sealed record TreeAddress(Uri Server, string Root)
     {
-        public static TreeAddress Parse(Session session, int operand, string name)
+        public static TreeAddress Parse(Session session, Argument<string> argument)
         {
-            var text = session.Operand(operand);
+            var text = session.Get(argument);
             var (scheme, rest) = text.Split("://", 2) switch
             {
                 ["tls", var after] => ("https", after),
@@ -357,7 +383,7 @@ internal sealed class TreeCopy(Session session, string? digest)
             };
             var address = rest.Split('/')[0];
             var server = OptionValue.ParseUrl($"{scheme}://{address}")
-                ?? throw session.Usage($"{name}: '{text}' is invalid; expected one server, such as zk1:2181/kafka");
+                ?? throw new UsageException($"{argument.Name}: '{text}' is invalid; expected one server, such as zk1:2181/kafka");
             return new TreeAddress(server, rest[address.Length..].TrimEnd('/'));
         }
 

@@ -26,20 +26,21 @@ internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
     private int _xid;
 
     /// <param name="digest">The credentials as <c>user:password</c>, or null.</param>
-    internal Task ConnectAsync(string? digest) =>
+    /// <param name="useSasl">Whether to send the credentials by SASL instead of the digest scheme.</param>
+    internal Task ConnectAsync(string? digest, bool useSasl) =>
         WithTimeoutAsync(async limit =>
         {
             await _socket.ConnectAsync(server.DnsSafeHost, server.Port, limit.Token);
             _stream = server.Scheme == Uri.UriSchemeHttps ? new SslStream(_socket.GetStream()) : _socket.GetStream();
             if (_stream is SslStream tls)
             {
-                session.Tls.TargetHost = server.DnsSafeHost;
-                await tls.AuthenticateAsClientAsync(session.Tls, limit.Token);
+                session.Cluster.Tls.TargetHost = server.DnsSafeHost;
+                await tls.AuthenticateAsClientAsync(session.Cluster.Tls, limit.Token);
             }
 
             _output.Begin().Int(0).Long(0).Int(40_000).Long(0).Buffer(new byte[16]).End();
             await ExchangeAsync(limit);
-            if (session.Has("sasl"))
+            if (useSasl)
             {
                 await AuthenticateAsync(digest!.Split(':', 2), limit);
             }
@@ -110,7 +111,7 @@ internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
         for (var i = 0; i < frames.Length; i++)
         {
             frames[i] = await ReadAsync((await ReadAsync(4, limit.Token)).Int(), limit.Token);
-            limit.CancelAfter(session.Timeout);
+            limit.CancelAfter(session.Cluster.Timeout);
         }
 
         await sending;
@@ -130,7 +131,7 @@ internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
     private async Task<T> WithTimeoutAsync<T>(Func<CancellationTokenSource, Task<T>> step)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(session.Cancellation);
-        limit.CancelAfter(session.Timeout);
+        limit.CancelAfter(session.Cluster.Timeout);
         try
         {
             return await step(limit);

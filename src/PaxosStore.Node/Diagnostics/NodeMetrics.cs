@@ -49,6 +49,8 @@ internal sealed class NodeMetrics
         ProposalsPending.Add(0);
     }
 
+    public Meter Meter => _meter;
+
     public Counter<long> LeaderChanges { get; }
 
     public UpDownCounter<long> ProposalsPending { get; }

@@ -40,6 +40,9 @@ internal sealed partial class BackupScheduler
             "Age of the newest verified backup; without one, the time since the member started.",
             () => (node.Elapsed - progress.LastBackupAt.GetValueOrDefault()).TotalSeconds
         );
+        node.Metrics.Gauge("paxosstore_has_backup", "Whether this member has a verified backup.", () =>
+            progress.LastBackupAt is null ? 0 : 1
+        );
         node.Metrics.Gauge("paxosstore_backup_interval_seconds", "Time between two scheduled backups.", () =>
             settings.Interval.TotalSeconds
         );

@@ -1,3 +1,4 @@
+using System.Diagnostics.Metrics;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
@@ -44,6 +45,8 @@ internal sealed class PeerTls
 
         return new PeerTls(TlsFiles.Open(tls, log, time), settings.PeerTls.IsSelfSigned, log, time);
     }
+
+    public void RegisterMetrics(Meter meter) => _files.RegisterMetrics(meter, "peer");
 
     /// <summary>Secures a connection that a peer has opened.</summary>
     public Task<Stream> SecureInboundAsync(Stream connection, string caller, CancellationToken cancellation) =>

@@ -27,6 +27,15 @@ public sealed class TlsMaterial
     /// <summary>The certificate with its intermediates, as handshakes send it.</summary>
     public SslStreamCertificateContext Context { get; }
 
+    /// <summary>The time at which the first certificate of this node's chain expires.</summary>
+    internal DateTimeOffset Expiry => Intermediates.Append(Certificate).Min(certificate => certificate.NotAfter);
+
+    /// <summary>
+    /// The time at which the CA of this node's certificate expires, or else the last trusted CA; null without CAs.
+    /// </summary>
+    internal DateTimeOffset? AuthorityExpiry =>
+        Authorities?.MaxBy(authority => (authority.Subject == (Intermediates.LastOrDefault() ?? Certificate).Issuer, authority.NotAfter))?.NotAfter;
+
     /// <summary>The intermediate certificates of this node's chain.</summary>
     internal X509Certificate2Collection Intermediates { get; }
 

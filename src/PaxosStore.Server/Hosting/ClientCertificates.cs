@@ -1,3 +1,4 @@
+using System.Diagnostics.Metrics;
 using System.Net;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
@@ -50,6 +51,9 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
         _files = TlsFiles.Open(settings, logger, time);
         _suites = Suites();
     }
+
+    /// <summary>Reports the expiry of the certificates, if <see cref="Open"/> loaded any.</summary>
+    internal void RegisterMetrics(Meter meter) => _files?.RegisterMetrics(meter, "client");
 
     /// <inheritdoc/>
     protected override void ConfigureHandshake(SslServerAuthenticationOptions tls)

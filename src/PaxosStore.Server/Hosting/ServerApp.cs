@@ -1,3 +1,4 @@
+using System.Diagnostics.Metrics;
 using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -70,6 +71,8 @@ internal static class ServerApp
     {
         // The exporter must listen before the node records its first measurements.
         app.Services.GetRequiredService<MeterProvider>();
+        var meter = app.Services.GetRequiredService<IMeterFactory>().Create("PaxosStore.Server");
+        app.Services.GetRequiredService<ClientCertificates>().RegisterMetrics(meter);
         HttpAccessControl.Use(app, options);
         if (options.ConsulUrls.Count > 0)
         {

@@ -1,4 +1,5 @@
 using System.Diagnostics.Metrics;
+using System.Reflection;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
@@ -23,6 +24,9 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions o
         Info("etcd_server_version", "The etcd version that this member reports.", "server_version", () =>
             options.ReportedVersion
         );
+        var build = typeof(StoreMetrics).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>();
+        var version = build?.InformationalVersion.Split('+')[0];
+        Info("paxosstore_build_info", "The version of PaxosStore.", "version", () => version);
         Info("etcd_server_id", "The id of this member.", "server_id", () => $"{store.Status.MemberId:x}");
 
         Flag("etcd_server_has_leader", "Whether a leader is known.", status => status.LeaderId != 0);

@@ -1,0 +1,207 @@
+using System.CommandLine;
+using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Client;
+
+namespace PaxosStore.Cli.Commands;
+
+/// <summary>Commands that read, write and delete keys.</summary>
+internal static class KeyCommands
+{
+    private const int PageSize = 500;
+
+    // Above the largest --max-request-bytes, so the cluster decides about smaller values.
+    private const int MaxValueBytes = 8 << 20;
+
+    private static readonly Option<long?> Revision = Symbols.Integer("--rev", "REVISION", "Read at an earlier revision.", min: 1);
+    private static readonly Option<long?> Limit = Symbols.Integer("--limit", "N", "Print at most N keys.", min: 1);
+    private static readonly Option<bool> KeysOnly = Symbols.Switch("--keys-only", "Print the keys without values.");
+    private static readonly Option<bool> CountOnly = Symbols.Switch("--count-only", "Print the number of keys.");
+    private static readonly Option<bool> Serializable = Symbols.Switch("--serializable", "Read without a quorum. The result can be stale.");
+
+    private static readonly Argument<string> Key = Symbols.Operand("KEY", "The key.");
+    private static readonly Argument<string?> Value = new("VALUE")
+    {
+        Description = "The value (default: standard input, byte for byte).",
+        Arity = ArgumentArity.ZeroOrOne,
+    };
+    private static readonly Option<long?> TimeToLive = Symbols.Integer("--ttl", "SECONDS", "Delete the key after this time.", min: 1, max: int.MaxValue);
+    private static readonly Option<long?> IfRevision = Symbols.Integer(
+        "--if-revision",
+        "REVISION",
+        "Write only if the key last changed at this revision; 0 means that it must not exist.",
+        min: 0
+    );
+
+    private static readonly Option<bool> Yes = Symbols.Switch("--yes", "Confirm that an empty prefix deletes all keys.");
+
+    internal static CtlCommand CreateGet() =>
+        CtlCommand.Online(
+            "get",
+            "Print a key's value, or the keys with a prefix.",
+            GetAsync,
+            [KeySelection.Key, KeySelection.Prefix, Revision, Limit, KeysOnly, CountOnly, Serializable],
+            "A pipe receives the value byte for byte, without a final line feed. A terminal shows control characters "
+                + @"as \xNN. With --prefix, each key and each value has its own line. Exits with code 1 if a single "
+                + "key does not exist."
+        );
+
+    internal static CtlCommand CreatePut() =>
+        CtlCommand.Online(
+            "put",
+            "Set the value of a key.",
+            PutAsync,
+            [Key, Value, TimeToLive, IfRevision],
+            "Put -- before a key or a value that starts with a dash."
+        );
+
+    internal static CtlCommand CreateDelete() =>
+        CtlCommand.Online("del", "Delete a key, or the keys with a prefix.", DeleteAsync, [KeySelection.Key, KeySelection.Prefix, Yes]);
+
+    private static async Task<int> GetAsync(Session session)
+    {
+        var request = new RangeOperation(KeySelection.GetRange(session))
+        {
+            Revision = session.Get(Revision) ?? 0,
+            KeysOnly = session.Get(KeysOnly),
+            CountOnly = session.Get(CountOnly),
+            Serializable = session.Get(Serializable),
+        };
+        if (session.Get(KeySelection.Prefix) && !request.CountOnly)
+        {
+            await PrintListAsync(session, request);
+            return Ctl.Success;
+        }
+
+        var result = await session.Client.RangeAsync(request, session.Cancellation);
+        if (request.CountOnly)
+        {
+            session.Output.Result($"{result.Count}", new { result.Count });
+        }
+        else if (result.Entries is not [var entry])
+        {
+            throw new CtlException($"the key {request.Range.Start} does not exist; --prefix lists the keys that start with it");
+        }
+        else if (session.Output.IsJson)
+        {
+            session.Output.Json(EntryJson.From(entry, withValue: !request.KeysOnly));
+        }
+        else
+        {
+            session.Output.Bytes(request.KeysOnly ? entry.Key : entry.Value, endLine: request.KeysOnly);
+        }
+
+        return Ctl.Success;
+    }
+
+    private static async Task PrintListAsync(Session session, RangeOperation request)
+    {
+        var entries = ListAsync(session, request);
+        if (session.Output.IsJson)
+        {
+            var items = entries.Select(entry => EntryJson.From(entry, withValue: !request.KeysOnly));
+            await session.Output.JsonArrayAsync(items, session.Cancellation);
+            return;
+        }
+
+        await foreach (var entry in entries)
+        {
+            session.Output.Bytes(entry.Key);
+            if (!request.KeysOnly)
+            {
+                session.Output.Bytes(entry.Value);
+            }
+        }
+    }
+
+    /// <summary>Reads a range in pages, all at the same revision.</summary>
+    private static async IAsyncEnumerable<Entry> ListAsync(Session session, RangeOperation request)
+    {
+        for (var remaining = session.Get(Limit) ?? long.MaxValue; remaining > 0; remaining -= PageSize)
+        {
+            var page = await session.Client.RangeAsync(request with { Limit = Math.Min(remaining, PageSize) }, session.Cancellation);
+            foreach (var entry in page.Entries)
+            {
+                yield return entry;
+            }
+
+            if (!page.HasMore)
+            {
+                yield break;
+            }
+
+            byte[] nextKey = [.. page.Entries[^1].Key.Memory.Span, 0];
+            request = request with
+            {
+                Range = request.Range with { Start = nextKey },
+                Revision = request.Revision > 0 ? request.Revision : page.Revision,
+            };
+        }
+    }
+
+    private static async Task<int> PutAsync(Session session)
+    {
+        var key = session.Get(Key);
+        var put = new PutOperation(key, session.Get(Value) is { } text ? text : await ReadValueAsync(session));
+        if (session.Get(TimeToLive) is { } seconds)
+        {
+            var lease = await session.Client.GrantLeaseAsync(TimeSpan.FromSeconds(seconds), session.Cancellation);
+            put = put with { LeaseId = lease.Id };
+        }
+
+        var revision = session.Get(IfRevision) is { } expected
+            ? await PutIfAsync(session, put, expected)
+            : (await session.Client.PutAsync(put, session.Cancellation)).Revision;
+        session.Output.Result($"wrote {key} at revision {revision}", new { Key = key, Revision = revision });
+        return Ctl.Success;
+    }
+
+    private static async Task<long> PutIfAsync(Session session, PutOperation put, long expected)
+    {
+        var transaction = Transaction
+            .If(Condition.ModRevision(put.Key, expected))
+            .Then(put)
+            .Else(new RangeOperation(put.Key) { KeysOnly = true });
+        var result = await session.Client.CommitAsync(transaction, session.Cancellation);
+        if (result.Succeeded)
+        {
+            return result.Revision;
+        }
+
+        var state = result.Results is [RangeResult { Entries: [var current] }]
+            ? $"last changed at revision {current.ModRevision}"
+            : "does not exist";
+        throw new CtlException($"nothing was written, because {put.Key} {state}: read it again");
+    }
+
+    private static async Task<Bytes> ReadValueAsync(Session session)
+    {
+        if (session.Prompts.CanAsk)
+        {
+            throw new UsageException("missing VALUE: give it as an argument, or pipe it in");
+        }
+
+        var buffer = new byte[MaxValueBytes];
+        var length = await session
+            .Terminal.Input.ReadAtLeastAsync(buffer, buffer.Length, throwOnEndOfStream: false, session.Cancellation)
+            .AsTask()
+            .WaitAsync(session.Cancellation);
+        return length < buffer.Length
+            ? new Bytes(buffer.AsMemory(0, length))
+            : throw new CtlException($"the value has more than {Format.Size(MaxValueBytes)}: store a smaller value");
+    }
+
+    private static async Task<int> DeleteAsync(Session session)
+    {
+        var range = KeySelection.GetRange(session);
+        if (range == KeyRange.All && !session.Get(Yes))
+        {
+            // An unset shell variable must not empty the store.
+            throw new UsageException("an empty prefix selects all keys; to delete them, add --yes");
+        }
+
+        var result = await session.Client.DeleteAsync(range, session.Cancellation);
+        session.Output.Result($"deleted {Format.Count(result.Deleted, "key")}", new { result.Deleted, result.Revision });
+        return Ctl.Success;
+    }
+}

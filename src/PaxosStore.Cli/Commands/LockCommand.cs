@@ -1,0 +1,118 @@
+using System.CommandLine;
+using System.ComponentModel;
+using System.Diagnostics;
+using System.Runtime.InteropServices;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Client;
+
+namespace PaxosStore.Cli.Commands;
+
+/// <summary>Holds a lock, optionally while another program runs.</summary>
+internal static class LockCommand
+{
+    private const int DefaultTimeToLiveSeconds = 15;
+    private static readonly TimeSpan InterruptGrace = TimeSpan.FromSeconds(5);
+
+    private static readonly Argument<string> Name = Symbols.Operand("NAME", "The name of the lock.");
+    private static readonly Argument<string[]> Program = new("COMMAND")
+    {
+        Description = "After --, the program to run and its arguments (default: hold the lock until interrupted).",
+    };
+    private static readonly Option<bool> NoWait = Symbols.Switch("--no-wait", "Fail if the lock is taken.");
+    private static readonly Option<long?> TimeToLive = Symbols.Integer(
+        "--ttl",
+        "SECONDS",
+        $"How long the lock outlives a crashed holder (default {DefaultTimeToLiveSeconds}).",
+        min: 2,
+        max: 86_400
+    );
+
+    internal static CtlCommand Create() =>
+        CtlCommand.Online(
+            "lock",
+            "Run a command while holding a lock.",
+            RunAsync,
+            [Name, Program, TimeToLive, NoWait],
+            "Example: paxosctl lock nightly-report -- ./report.sh\n\n"
+                + "The command gets PAXOSCTL_FENCING_TOKEN, which increases with each holder, and PAXOSCTL_LOCK_KEY. "
+                + "paxosctl exits with the command's exit code. If the lock is lost, paxosctl kills the command and "
+                + "its child processes, and exits with code 1. After an interrupt, the command has "
+                + $"{InterruptGrace.TotalSeconds} seconds to end before it is killed."
+        );
+
+    private static async Task<int> RunAsync(Session session)
+    {
+        await using var held = await AcquireAsync(session);
+        if (session.Get(Program) is [var program, .. var arguments])
+        {
+            return await RunProgramAsync(session, held, new ProcessStartInfo(program, arguments));
+        }
+
+        session.Output.Result($"holding {held.Key} with fencing token {held.FencingToken}", new { held.Key, held.FencingToken });
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(held.Lost, session.Cancellation);
+        await Task.Delay(Timeout.Infinite, end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return held.IsHeld ? Ctl.Success : throw CreateLostError(session, "");
+    }
+
+    private static async Task<StoreLock> AcquireAsync(Session session)
+    {
+        var name = session.Get(Name);
+        var seconds = session.Get(TimeToLive) ?? DefaultTimeToLiveSeconds;
+        var options = new LeaseOptions { TimeToLive = TimeSpan.FromSeconds(seconds) };
+        if (session.Get(NoWait))
+        {
+            return await session.Client.TryLockAsync(name, options, session.Cancellation)
+                ?? throw new CtlException($"the lock {name} is taken: try again later, or omit --no-wait");
+        }
+
+        StoreLock? held = null;
+        await session.Prompts.ShowProgressAsync($"waiting for the lock {name}", async _ =>
+            held = await session.Client.LockAsync(name, options, session.Cancellation)
+        );
+        return held!;
+    }
+
+    private static async Task<int> RunProgramAsync(Session session, StoreLock held, ProcessStartInfo start)
+    {
+        start.Environment["PAXOSCTL_FENCING_TOKEN"] = $"{held.FencingToken}";
+        start.Environment["PAXOSCTL_LOCK_KEY"] = held.Key;
+
+        // No repeated signal may end paxosctl, because the program would then run without the lock.
+        using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, signal => signal.Cancel = true);
+        using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, signal => signal.Cancel = true);
+        using var kill = CancellationTokenSource.CreateLinkedTokenSource(held.Lost);
+        using var grace = session.Cancellation.Register(() => kill.CancelAfter(InterruptGrace));
+        using var process = Start(start);
+        await process.WaitForExitAsync(kill.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        var mustKill = !process.HasExited;
+        if (mustKill)
+        {
+            // The next holder may start at any moment, so the program gets no time to clean up.
+            process.Kill(entireProcessTree: true);
+            await process.WaitForExitAsync(CancellationToken.None);
+        }
+
+        if (!held.IsHeld)
+        {
+            throw CreateLostError(session, mustKill ? ", so the command was killed" : " before the command ended");
+        }
+
+        return mustKill ? throw new CtlException("interrupted; the command was killed") : process.ExitCode;
+    }
+
+    private static Process Start(ProcessStartInfo start)
+    {
+        try
+        {
+            return Process.Start(start)!;
+        }
+        catch (Exception e) when (e is Win32Exception or InvalidOperationException)
+        {
+            var reason = e is Win32Exception native ? Marshal.GetPInvokeErrorMessage(native.NativeErrorCode) : e.Message;
+            throw new CtlException($"can't run '{start.FileName}' ({reason}): for a shell command, use -- sh -c '...'");
+        }
+    }
+
+    private static CtlException CreateLostError(Session session, string effect) =>
+        new($"the lock {session.Get(Name)} was lost{effect}: its key was deleted, or no majority renewed it within --ttl");
+}

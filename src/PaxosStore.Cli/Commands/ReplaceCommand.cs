@@ -1,0 +1,133 @@
+using System.CommandLine;
+using System.Diagnostics;
+using PaxosStore.Cli.Connections;
+using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Client.Administration;
+
+namespace PaxosStore.Cli.Commands;
+
+/// <summary>
+/// Replaces a member that lost its disk. Each step follows from the member list, so a second run continues the first.
+/// </summary>
+internal static class ReplaceCommand
+{
+    // Members give up on a ping after five seconds, so a node that just stopped still counts as reachable.
+    private static readonly TimeSpan MaxPingDelay = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
+
+    private static readonly Argument<string?> PeerUrl = Symbols.PeerUrl(
+        "The peer URL of the new member (default: that of the old one).",
+        ArgumentArity.ZeroOrOne
+    );
+
+    internal static CtlCommand Create() =>
+        CtlCommand.Online(
+            "replace",
+            "Replace a member that lost its disk, and print the command that starts the new one.",
+            RunAsync,
+            [MemberCommands.Member, PeerUrl, .. StartCommand.Options],
+            "Removes the old member and adds a new one under the same name. It refuses a member that is running, and "
+                + "needs a majority. It is safe to run again: a second run only does the steps that are missing."
+        );
+
+    private static async Task<int> RunAsync(Session session)
+    {
+        var directory = await MemberDirectory.ReadAsync(session);
+        var old = directory.Find(session.Get(MemberCommands.Member));
+        if (old is { Name: "" })
+        {
+            throw new CtlException($"member {old.Id:x} has never started, so it has no data to lose: start it, or use 'member remove'");
+        }
+
+        var name = old?.Name ?? session.Get(MemberCommands.Member);
+        var peerUrl = session.Get(PeerUrl) ?? old?.PeerUrls[0] ?? FindPendingUrl(directory, name);
+        var others = directory.Members.Where(member => member != old).ToArray();
+        var added = Array.Find(others, member => member.PeerUrls.Any(url => new Uri(url) == new Uri(peerUrl)));
+        if (added is { Name.Length: > 0 })
+        {
+            throw new CtlException($"{peerUrl} belongs to the member {added.Name}: specify another PEER-URL");
+        }
+
+        var steps = new List<string>();
+        if (old is not null)
+        {
+            await RequireDownAsync(session, old);
+            string[] again = [Format.Quote(name), peerUrl, .. StartCommand.RepeatOptions(session, old.ClientUrls)];
+            session.Output.Warn($"If this is interrupted, run: paxosctl member replace {string.Join(' ', again)}");
+
+            // An interrupt must not fall between the two changes, because the removal forgets the peer URL.
+            session.Cancellation.ThrowIfCancellationRequested();
+            await session.Client.Members.RemoveAsync(old.Id, CancellationToken.None);
+            steps.Add($"removed the old member {name} ({old.Id:x})");
+        }
+
+        var verb = added is null ? "added" : "found";
+        added ??= await session.Client.Members.AddAsync(peerUrl, isVoting: true, CancellationToken.None);
+        steps.Add($"{verb} the new member {added.Id:x} at {peerUrl}; it is not a voting member yet");
+
+        var keepsAddress = old is not null && old.PeerUrls[0] == peerUrl;
+        var start = new StartCommand(session, name, added, others, keepsAddress ? old!.ClientUrls : []);
+        session.Output.Result(
+            $"{string.Join('\n', steps)}\n\n{start.Instructions}\n\n{StartCommand.AutomaticPromotion}",
+            new
+            {
+                Name = name,
+                RemovedId = old?.Id.ToString("x"),
+                Id = $"{added.Id:x}",
+                PeerUrl = peerUrl,
+                StartCommand = start.Words,
+            }
+        );
+        return Ctl.Success;
+    }
+
+    /// <summary>Returns the URL of the member that an earlier run added. It has no name until it starts.</summary>
+    private static string FindPendingUrl(MemberDirectory directory, string name) =>
+        directory.Members.Where(member => member.Name.Length == 0).ToArray() is [var pending]
+            ? pending.PeerUrls[0]
+            : throw new CtlException(
+                $"{directory.DescribeUnknown(name)}. If an interrupted run removed it, add its peer URL: "
+                    + $"paxosctl member replace {Format.Quote(name)} PEER-URL"
+            );
+
+    private static async Task RequireDownAsync(Session session, ClusterMember member)
+    {
+        var serves =
+            MemberDirectory.GetEndpoint(member) is { } endpoint
+            && (await MemberProbe.SendAsync(session, endpoint)).Status is { LeaderId: not 0 } status
+            && status.MemberId == member.Id;
+        if (serves || await AnswersPeersAsync(session, member))
+        {
+            throw new CtlException($"{member.Name} is running, so nothing was changed: stop it first if you want to replace it");
+        }
+    }
+
+    // A firewall can hide a running member from paxosctl, but not from the other members.
+    private static async Task<bool> AnswersPeersAsync(Session session, ClusterMember member)
+    {
+        var witness = await MemberProbe.FindServingAsync(session);
+        if (witness.Status!.MemberId == member.Id)
+        {
+            return true;
+        }
+
+        for (var waited = Stopwatch.StartNew(); waited.Elapsed < MaxPingDelay; )
+        {
+            var (metrics, failure) = await MetricsPage.ReadAsync(witness.Client, session.Cancellation).TryAsync();
+            if (failure is not null)
+            {
+                session.Output.Warn($"warning: can't ask the other members whether they reach {member.Name}: {failure.Reason}");
+            }
+
+            if (metrics?.Reaches(member.Id) != true)
+            {
+                return false;
+            }
+
+            await Task.Delay(PollInterval, session.Cancellation);
+        }
+
+        return true;
+    }
+}

@@ -1,0 +1,101 @@
+using System.CommandLine;
+using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Client;
+using PaxosStore.Client.Administration;
+
+namespace PaxosStore.Cli.Commands;
+
+/// <summary>Commands that manage roles.</summary>
+internal static class RoleCommands
+{
+    internal static readonly Argument<string> Role = Symbols.Operand("ROLE", "The role's name.");
+
+    private static readonly Argument<string> Access = new Argument<string>("ACCESS")
+    {
+        Description = "The access to the keys.",
+    }.AcceptOnlyFromAmong("read", "write", "readwrite");
+
+    internal static Command Create() =>
+        CtlCommand.Group(
+            "role",
+            "Manage roles and their permissions.",
+            CtlCommand.Online("list", "List the roles and their permissions.", ListAsync, []),
+            CtlCommand.Online("add", "Add a role without permissions.", AddAsync, [Role]),
+            CtlCommand.Online("delete", "Delete a role.", DeleteAsync, [Role]),
+            CtlCommand.Online(
+                "grant-permission",
+                "Give a role access to a key or a prefix.",
+                GrantAsync,
+                [Role, Access, KeySelection.Key, KeySelection.Prefix],
+                "Example: paxosctl role grant-permission app readwrite /app/ --prefix"
+            ),
+            CtlCommand.Online("revoke-permission", "Revoke a permission from a role.", RevokeAsync, [Role, KeySelection.Key, KeySelection.Prefix])
+        );
+
+    private static async Task<int> ListAsync(Session session)
+    {
+        var rows = new List<Row>();
+        foreach (var role in await session.Client.Auth.ListRolesAsync(session.Cancellation))
+        {
+            var permissions = await session.Client.Auth.GetPermissionsAsync(role, session.Cancellation);
+            rows.AddRange(
+                permissions
+                    .Select(permission => new Row(role, permission.Access.ToString().ToLowerInvariant(), Describe(permission.Range)))
+                    .DefaultIfEmpty(new Row(role, null, null))
+            );
+        }
+
+        session.Output.Table(rows, new("role", row => row.Role), new("access", row => row.Access), new("keys", row => row.Keys));
+        return Ctl.Success;
+    }
+
+    private static async Task<int> AddAsync(Session session)
+    {
+        var role = session.Get(Role);
+        await session.Client.Auth.AddRoleAsync(role, session.Cancellation);
+        session.Output.Result($"added the role {role}", new { Role = role });
+        return Ctl.Success;
+    }
+
+    private static async Task<int> DeleteAsync(Session session)
+    {
+        var role = session.Get(Role);
+        await session.Client.Auth.DeleteRoleAsync(role, session.Cancellation);
+        session.Output.Result($"deleted the role {role}", new { Role = role });
+        return Ctl.Success;
+    }
+
+    private static async Task<int> GrantAsync(Session session)
+    {
+        var range = KeySelection.GetRange(session);
+        var row = new Row(session.Get(Role), session.Get(Access), Describe(range));
+        var access = Enum.Parse<KeyAccess>(row.Access!, ignoreCase: true);
+        await session.Client.Auth.GrantPermissionAsync(row.Role, range, access, session.Cancellation);
+        session.Output.Result($"the role {row.Role} has {row.Access} access to {row.Keys}", row);
+        return Ctl.Success;
+    }
+
+    private static async Task<int> RevokeAsync(Session session)
+    {
+        var range = KeySelection.GetRange(session);
+        var row = new Row(session.Get(Role), null, Describe(range));
+        await session.Client.Auth.RevokePermissionAsync(row.Role, range, session.Cancellation);
+        session.Output.Result($"revoked the permission of {row.Role} for {row.Keys}", row);
+        return Ctl.Success;
+    }
+
+    private static string Describe(KeyRange range)
+    {
+        var start = Format.Escape(range.Start.Memory.Span);
+        return range switch
+        {
+            _ when range == KeyRange.All => "all keys",
+            { End.Length: 0 } => $"key {start}",
+            _ when range == KeyRange.Prefix(range.Start) => $"prefix {start}",
+            _ => $"range [{start}, {Format.Escape(range.End.Memory.Span)})",
+        };
+    }
+
+    private sealed record Row(string Role, string? Access, string? Keys);
+}

@@ -1,0 +1,122 @@
+using System.CommandLine;
+using PaxosStore.Cli.Parsing;
+
+namespace PaxosStore.Cli.Commands;
+
+/// <summary>Commands that manage users.</summary>
+internal static class UserCommands
+{
+    private const string Root = "root";
+    private const string PasswordSources =
+        "The password comes from PAXOSCTL_NEW_PASSWORD, or else from a prompt or the first line of standard input.";
+
+    private static readonly Argument<string> User = Symbols.Operand("NAME", "The user's name.");
+    private static readonly Option<string[]> Roles = new("--role") { Description = "A role to grant; may be repeated.", HelpName = "ROLE" };
+    private static readonly Option<bool> NoPassword = Symbols.Switch("--no-password", "Sign in only by a client certificate with this name.");
+
+    internal static Command Create() =>
+        CtlCommand.Group(
+            "user",
+            "Manage users.",
+            CtlCommand.Online("list", "List the users and their roles.", ListAsync, []),
+            CtlCommand.Online("add", "Add a user.", AddAsync, [User, Roles, NoPassword], $"{PasswordSources} The user root gets the role root."),
+            CtlCommand.Online("passwd", "Change a user's password.", ChangePasswordAsync, [User], PasswordSources),
+            CtlCommand.Online("delete", "Delete a user.", DeleteAsync, [User]),
+            CtlCommand.Online("grant-role", "Grant a role to a user.", GrantAsync, [User, RoleCommands.Role]),
+            CtlCommand.Online("revoke-role", "Revoke a role from a user.", RevokeAsync, [User, RoleCommands.Role])
+        );
+
+    private static async Task<int> ListAsync(Session session)
+    {
+        var rows = new List<Row>();
+        foreach (var user in await session.Client.Auth.ListUsersAsync(session.Cancellation))
+        {
+            rows.Add(new Row(user, await session.Client.Auth.GetRolesAsync(user, session.Cancellation)));
+        }
+
+        session.Output.Table(rows, new("user", row => row.User), new("roles", row => string.Join(',', row.Roles)));
+        return Ctl.Success;
+    }
+
+    private static async Task<int> AddAsync(Session session)
+    {
+        var user = session.Get(User);
+        if (user.Contains(':', StringComparison.Ordinal))
+        {
+            throw new UsageException($"NAME must not contain a colon. {PasswordSources}");
+        }
+
+        // Check the roles first, so that a typo does not leave a user without them.
+        string[] roles = [.. (session.Get(Roles) ?? []).Union(user == Root ? [Root] : [])];
+        var known = await session.Client.Auth.ListRolesAsync(session.Cancellation);
+        if (roles.Except([.. known, Root]).FirstOrDefault() is { } missing)
+        {
+            throw new CtlException($"the role {missing} does not exist: create it with 'paxosctl role add'");
+        }
+
+        var password = session.Get(NoPassword) ? null : await ReadPasswordAsync(session, user);
+        await session.Client.Auth.AddUserAsync(user, password, session.Cancellation);
+        foreach (var role in roles)
+        {
+            await session.Client.Auth.GrantRoleAsync(user, role, session.Cancellation);
+        }
+
+        var granted = roles.Length == 0 ? "no role" : $"the role{(roles.Length > 1 ? "s" : "")} {string.Join(", ", roles)}";
+        session.Output.Result($"added the user {user} with {granted}", new Row(user, roles));
+        return Ctl.Success;
+    }
+
+    private static async Task<int> ChangePasswordAsync(Session session)
+    {
+        var user = session.Get(User);
+        await session.Client.Auth.ChangePasswordAsync(user, await ReadPasswordAsync(session, user), session.Cancellation);
+        session.Output.Result($"changed the password of {user}", new { User = user });
+        return Ctl.Success;
+    }
+
+    private static async Task<int> DeleteAsync(Session session)
+    {
+        var user = session.Get(User);
+        await session.Client.Auth.DeleteUserAsync(user, session.Cancellation);
+        session.Output.Result($"deleted the user {user}", new { User = user });
+        return Ctl.Success;
+    }
+
+    private static async Task<int> GrantAsync(Session session)
+    {
+        var grant = new { User = session.Get(User), Role = session.Get(RoleCommands.Role) };
+        await session.Client.Auth.GrantRoleAsync(grant.User, grant.Role, session.Cancellation);
+        session.Output.Result($"granted the role {grant.Role} to {grant.User}", grant);
+        return Ctl.Success;
+    }
+
+    private static async Task<int> RevokeAsync(Session session)
+    {
+        var grant = new { User = session.Get(User), Role = session.Get(RoleCommands.Role) };
+        await session.Client.Auth.RevokeRoleAsync(grant.User, grant.Role, session.Cancellation);
+        session.Output.Result($"revoked the role {grant.Role} from {grant.User}", grant);
+        return Ctl.Success;
+    }
+
+    private static async Task<string> ReadPasswordAsync(Session session, string user)
+    {
+        var password = session.GetVariable("PAXOSCTL_NEW_PASSWORD");
+        if (password is null && session.Prompts.CanAsk)
+        {
+            password = await session.Prompts.AskSecretAsync($"New password for {user}:");
+            if (password != await session.Prompts.AskSecretAsync("Repeat the password:"))
+            {
+                throw new CtlException("the passwords differ, so nothing was changed: try again");
+            }
+        }
+        else if (password is null)
+        {
+            using var input = new StreamReader(session.Terminal.Input, leaveOpen: true);
+            password = await input.ReadLineAsync(session.Cancellation).AsTask().WaitAsync(session.Cancellation);
+        }
+
+        return string.IsNullOrEmpty(password) ? throw new UsageException($"the password is empty. {PasswordSources}") : password;
+    }
+
+    private sealed record Row(string User, IReadOnlyList<string> Roles);
+}

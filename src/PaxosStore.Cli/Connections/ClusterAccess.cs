@@ -1,0 +1,143 @@
+using System.Net.Security;
+using System.Security.Cryptography;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Client;
+using PaxosStore.Node.Options;
+
+namespace PaxosStore.Cli.Connections;
+
+/// <summary>Creates clients from the connection options, and disposes them when the command ends.</summary>
+internal sealed class ClusterAccess(Session session) : IDisposable
+{
+    private const string DefaultEndpoint = "127.0.0.1:2379";
+
+    private readonly List<PaxosStoreClient> _clients = [];
+    private PaxosStoreClient? _client;
+    private SslClientAuthenticationOptions? _tls;
+
+    /// <summary>Gets the user and the password, or null. <see cref="ReadCredentialsAsync"/> sets them.</summary>
+    internal (string Name, string Password)? Credentials { get; private set; }
+
+    internal TimeSpan Timeout => TimeSpan.FromSeconds(session.Get(CommonOptions.Timeout) ?? CommonOptions.DefaultTimeoutSeconds);
+
+    /// <summary>Gets the client for all endpoints.</summary>
+    internal PaxosStoreClient Client => _client ??= Create(Endpoints, Timeout, Credentials);
+
+    /// <summary>Whether a member ignored the user because authentication is disabled.</summary>
+    internal bool IsUserIgnored => _clients.Exists(client => client.Auth.IsUserIgnored);
+
+    /// <summary>Gets the TLS settings for https endpoints. The files are read once.</summary>
+    internal SslClientAuthenticationOptions Tls => _tls ??= ReadTls();
+
+    /// <summary>Gets the addresses of the members, in the order to try them.</summary>
+    internal IReadOnlyList<Uri> Endpoints
+    {
+        get
+        {
+            var texts = (session.GetSetting(CommonOptions.Endpoints) ?? DefaultEndpoint).Split(
+                ',',
+                StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries
+            );
+            return texts.Length > 0
+                ? [.. texts.Select(ParseEndpoint)]
+                : throw new UsageException("--endpoints: specify at least one address, such as 127.0.0.1:2379");
+        }
+    }
+
+    /// <summary>Reads the user. A missing password comes from the environment or from a prompt.</summary>
+    internal async Task ReadCredentialsAsync()
+    {
+        if (session.GetSetting(CommonOptions.User)?.Split(':', 2) is not [var name, .. var rest])
+        {
+            return;
+        }
+
+        var password = rest.FirstOrDefault() ?? session.GetVariable("PAXOSCTL_PASSWORD");
+        if (password is null && session.Prompts.CanAsk)
+        {
+            password = await session.Prompts.AskSecretAsync($"Password for {name}:");
+        }
+
+        if (name.Length == 0)
+        {
+            throw new UsageException("--user: missing name; specify NAME or NAME:PASSWORD");
+        }
+
+        Credentials = string.IsNullOrEmpty(password)
+            ? throw new UsageException("--user: missing password; set PAXOSCTL_PASSWORD, or specify NAME:PASSWORD")
+            : (name, password);
+    }
+
+    /// <summary>Creates a client for one member.</summary>
+    /// <param name="endpoint">The member's client URL.</param>
+    /// <param name="timeout">The request timeout; null for that of <c>--timeout</c>.</param>
+    internal PaxosStoreClient Connect(Uri endpoint, TimeSpan? timeout = null) =>
+        Create([endpoint], timeout ?? Timeout, Credentials);
+
+    internal PaxosStoreClient Connect(IEnumerable<Uri> endpoints) => Create(endpoints, Timeout, Credentials);
+
+    /// <summary>Creates a client that does not sign in, because signing in needs a quorum.</summary>
+    internal PaxosStoreClient ConnectAnonymously(IEnumerable<Uri> endpoints) => Create(endpoints, Timeout, null);
+
+    public void Dispose() => _clients.ForEach(client => client.Dispose());
+
+    private PaxosStoreClient Create(IEnumerable<Uri> endpoints, TimeSpan timeout, (string Name, string Password)? user)
+    {
+        lock (_clients)
+        {
+            var tls = endpoints.Any(url => url.Scheme == Uri.UriSchemeHttps) ? Tls : new();
+            var options = new PaxosStoreClientOptions
+            {
+                Endpoints = [.. endpoints.Select(url => url.AbsoluteUri)],
+                User = user?.Name,
+                Password = user?.Password,
+                RequestTimeout = timeout,
+                FailFast = true,
+                ConfigureHandler = handler => handler.SslOptions = tls,
+            };
+            var client = new PaxosStoreClient(options);
+            _clients.Add(client);
+            return client;
+        }
+    }
+
+    private Uri ParseEndpoint(string text)
+    {
+        // As in etcdctl, an address without a scheme means http, unless certificates are given.
+        var hasCertificates =
+            (session.GetSetting(CommonOptions.CaCert) ?? session.GetSetting(CommonOptions.Cert)) is not null;
+        var scheme = hasCertificates ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
+        var url = text.Contains("://", StringComparison.Ordinal) ? text : $"{scheme}://{text}";
+        return OptionValue.ParseUrl(url.TrimEnd('/'))
+            ?? throw new UsageException(
+                $"--endpoints: '{text}' is invalid; expected addresses such as 10.0.0.1:2379,10.0.0.2:2379 or "
+                    + "https://10.0.0.1:2379"
+            );
+    }
+
+    private SslClientAuthenticationOptions ReadTls()
+    {
+        var files = new PaxosStoreClientOptions
+        {
+            CaFile = session.GetSetting(CommonOptions.CaCert),
+            CertificateFile = session.GetSetting(CommonOptions.Cert),
+            KeyFile = session.GetSetting(CommonOptions.Key),
+        };
+        if (files.CertificateFile is null != files.KeyFile is null)
+        {
+            throw new UsageException(files.KeyFile is null ? "--cert requires --key" : "--key requires --cert");
+        }
+
+        try
+        {
+            return files.CreateSslOptions();
+        }
+        catch (Exception e) when (e is CryptographicException or ArgumentException or NotSupportedException)
+        {
+            throw new CtlException(
+                "--cacert must name PEM certificates, and --cert and --key a PEM certificate and its unencrypted "
+                    + $"PEM key ({e.Message})"
+            );
+        }
+    }
+}

@@ -1,0 +1,74 @@
+using System.Globalization;
+using PaxosStore.Client;
+using PaxosStore.Client.Administration;
+using PaxosStore.Node.Options;
+
+namespace PaxosStore.Cli.Connections;
+
+/// <summary>Translates between the names and the IDs of members.</summary>
+internal sealed class MemberDirectory(IReadOnlyList<ClusterMember> members)
+{
+    internal IReadOnlyList<ClusterMember> Members => members;
+
+    /// <summary>Reads the current members. This needs a quorum.</summary>
+    internal static async Task<MemberDirectory> ReadAsync(Session session) =>
+        new(await session.Client.Members.ListAsync(serializable: false, session.Cancellation));
+
+    /// <summary>Reads the members that one of the endpoints knows. This needs neither a quorum nor a user.</summary>
+    internal static async Task<MemberDirectory> ReadLocalAsync(Session session, IEnumerable<Uri> endpoints)
+    {
+        var client = session.Cluster.ConnectAnonymously(endpoints);
+        return new(await client.Members.ListAsync(serializable: true, session.Cancellation));
+    }
+
+    /// <summary>Reads the members for their names. If no probe reached a voter, all members show as IDs.</summary>
+    internal static async Task<MemberDirectory> ReadNamesAsync(Session session, IEnumerable<MemberProbe> probes)
+    {
+        Uri[] voters = [.. probes.Where(probe => probe.Status is { IsVoting: true }).Select(probe => probe.Endpoint)];
+        try
+        {
+            return voters.Length > 0 ? await ReadLocalAsync(session, voters) : new([]);
+        }
+        catch (PaxosStoreException e)
+        {
+            session.Output.Warn($"warning: the names of the members are unavailable: {e.Reason}");
+            return new([]);
+        }
+    }
+
+    /// <summary>Returns a member's first TCP client URL, or null if it has published none.</summary>
+    internal static Uri? GetEndpoint(ClusterMember member) =>
+        member.ClientUrls.Select(url => OptionValue.ParseUrl(url.TrimEnd('/'))).FirstOrDefault(url => url is not null);
+
+    /// <summary>Returns a member's name, or its ID if it has no name yet.</summary>
+    internal string GetName(ulong id) => Find(id) is { Name: { Length: > 0 } name } ? name : $"{id:x}";
+
+    internal ClusterMember? Find(ulong id) => members.FirstOrDefault(member => member.Id == id);
+
+    /// <summary>Returns the member with this name or hexadecimal ID, or null.</summary>
+    /// <exception cref="CtlException">Several members have the name.</exception>
+    internal ClusterMember? Find(string nameOrId) =>
+        members.Where(member => member.Name == nameOrId).ToArray() switch
+        {
+            [] => ParseId(nameOrId) is { } id ? Find(id) : null,
+            [var member] => member,
+            _ => throw new CtlException(
+                $"several members are named {nameOrId}: specify an ID from 'paxosctl member list'"
+            ),
+        };
+
+    /// <summary>Returns the ID for a name. An unknown ID is left for the cluster to refuse.</summary>
+    /// <exception cref="CtlException">The text is neither a member's name nor an ID.</exception>
+    internal ulong Resolve(string nameOrId) =>
+        Find(nameOrId)?.Id ?? ParseId(nameOrId) ?? throw new CtlException(DescribeUnknown(nameOrId));
+
+    internal string DescribeUnknown(string name) =>
+        $"no member is named {name}; the members are {string.Join(", ", members.Select(m => GetName(m.Id)))}";
+
+    private static ulong? ParseId(string text)
+    {
+        var digits = text.StartsWith("0x", StringComparison.OrdinalIgnoreCase) ? text[2..] : text;
+        var isNumber = ulong.TryParse(digits, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id);
+        return isNumber && id != 0 ? id : null;
+    }
+}

@@ -1,0 +1,101 @@
+using System.CommandLine;
+using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Parsing;
+using Spectre.Console;
+
+namespace PaxosStore.Cli.Doctor;
+
+/// <summary>Checks a cluster and says what to do about each problem.</summary>
+internal static class DoctorCommand
+{
+    private const int LabelWidth = 23;
+    private const int MinTextWidth = 30;
+
+    private static readonly (string Name, Func<ClusterFacts, IEnumerable<Finding>> Run)[] Checks =
+    [
+        ("quorum", ConsensusChecks.CheckQuorum),
+        ("lag", ConsensusChecks.CheckLag),
+        ("versions", ConsensusChecks.CheckVersions),
+        ("flush", StorageChecks.CheckFlushes),
+        ("space", StorageChecks.CheckSpace),
+        ("alarms", StorageChecks.CheckAlarms),
+        ("certificates", SecurityChecks.CheckCertificates),
+        ("access", SecurityChecks.CheckAccess),
+        ("backup", StorageChecks.CheckBackups),
+    ];
+
+    private static readonly Option<string[]> Skip = new Option<string[]>("--skip")
+    {
+        Description = "Checks to leave out, separated by spaces.",
+        HelpName = "CHECK",
+        AllowMultipleArgumentsPerToken = true,
+    }.AcceptOnlyFromAmong([.. Checks.Select(check => check.Name)]);
+
+    internal static CtlCommand Create() =>
+        CtlCommand.Online(
+            "doctor",
+            "Check the cluster, and say what to do about each problem.",
+            RunAsync,
+            [Skip],
+            $"The checks are {string.Join(", ", Checks.Select(check => check.Name))}. One endpoint is enough to find "
+                + "all members. The command changes nothing. It exits with code 0 if every check passes, 1 if it "
+                + "finds a problem, and 3 if it finds none but could not make a check."
+        );
+
+    private static async Task<int> RunAsync(Session session)
+    {
+        ClusterFacts? facts = null;
+        await session.Prompts.ShowProgressAsync("examining the cluster", async _ => facts = await new Examination(session).RunAsync());
+        var skipped = session.Get(Skip) ?? [];
+        var rows = Checks
+            .Where(check => !skipped.Contains(check.Name))
+            .SelectMany(check => check.Run(facts!), (check, finding) => new Row(check.Name, finding.Status, finding.Message, finding.Advice))
+            .ToArray();
+        var problems = rows.Count(row => row.Status == Verdict.Problem);
+        var unknown = rows.Where(row => row.Status == Verdict.Unknown).DistinctBy(row => row.Check).Count();
+        if (session.Output.IsJson)
+        {
+            session.Output.Json(rows);
+        }
+        else
+        {
+            Print(session, rows);
+            var incomplete = unknown > 0 ? $"; {Format.Count(unknown, "check")} incomplete" : "";
+            var omitted = skipped.Length > 0 ? $"; skipped {string.Join(", ", skipped)}" : "";
+            session.Output.Line($"\n{(problems > 0 ? Format.Count(problems, "problem") : "no problem")} found{incomplete}{omitted}");
+        }
+
+        return (problems, unknown) switch
+        {
+            ( > 0, _) => Ctl.Failure,
+            (_, > 0) => Ctl.Inconclusive,
+            _ => Ctl.Success,
+        };
+    }
+
+    private static void Print(Session session, Row[] rows)
+    {
+        var grid = new Grid();
+        grid.AddColumn(new GridColumn { NoWrap = true, Padding = new Padding(0, 0, 2, 0) });
+        grid.AddColumn(new GridColumn { NoWrap = true, Padding = new Padding(0, 0, 2, 0) });
+        grid.AddColumn(new GridColumn { Padding = new Padding(0) });
+        foreach (var row in rows)
+        {
+            var (label, color) = row.Status switch
+            {
+                Verdict.Ok => ("ok", Color.Green),
+                Verdict.Unknown => ("unknown", Color.Yellow),
+                _ => ("PROBLEM", Color.Red),
+            };
+            grid.AddRow(new Text(label, new Style(color)), new Text(row.Check), new Text(Format.Escape(row.Message)));
+            if (row.Advice is not null)
+            {
+                grid.AddRow(Text.Empty, Text.Empty, new Text($"-> {Format.Escape(row.Advice)}"));
+            }
+        }
+
+        session.Output.Render(grid, Math.Max(session.Terminal.Width ?? short.MaxValue, LabelWidth + MinTextWidth));
+    }
+
+    private sealed record Row(string Check, Verdict Status, string Message, string? Advice);
+}

@@ -1,0 +1,119 @@
+using PaxosStore.Cli.Output;
+
+namespace PaxosStore.Cli.Doctor;
+
+/// <summary>Checks certificates and access to the ports.</summary>
+internal static class SecurityChecks
+{
+    private const string ClientCertificate = "paxosstore_client_certificate_expiry_timestamp_seconds";
+    private const string PeerCertificate = "paxosstore_peer_certificate_expiry_timestamp_seconds";
+    private const string ClientAuthority = "paxosstore_client_ca_expiry_timestamp_seconds";
+    private const string PeerAuthority = "paxosstore_peer_ca_expiry_timestamp_seconds";
+
+    private const string RenewAdvice =
+        "Renew it, for example with 'paxosctl tls renew', and copy it over the old file. Members need no restart.";
+
+    private const string RotateAdvice =
+        "Create a new CA, trust both CAs on every member, and then replace all certificates.";
+
+    private static readonly TimeSpan ExpiryWarning = TimeSpan.FromDays(30);
+
+    private static readonly (string Metric, string Flag, string Advice)[] Files =
+    [
+        (ClientCertificate, "--cert-file", RenewAdvice),
+        (PeerCertificate, "--peer-cert-file", RenewAdvice),
+        (ClientAuthority, "--trusted-ca-file", RotateAdvice),
+        (PeerAuthority, "--peer-trusted-ca-file", RotateAdvice),
+    ];
+
+    internal static IEnumerable<Finding> CheckCertificates(ClusterFacts facts)
+    {
+        var now = facts.Now.ToUnixTimeSeconds();
+        var certificates = Files
+            .SelectMany(file =>
+                facts
+                    .With(file.Metric)
+                    .Select(sample => (Name: $"{file.Flag} of {sample.Member.Name}", Seconds: sample.Value - now, file.Advice))
+            )
+            .ToList();
+        if (facts.OwnCertificate is { } own)
+        {
+            certificates.Add(("--cert of paxosctl", (new DateTimeOffset(own.NotAfter) - facts.Now).TotalSeconds, RenewAdvice));
+        }
+
+        var expiring = certificates
+            .Where(certificate => certificate.Seconds < ExpiryWarning.TotalSeconds)
+            .Select(certificate => Finding.Problem($"{certificate.Name} {DescribeExpiry(certificate.Seconds)}", certificate.Advice));
+
+        // An expired certificate ends the handshake, so the member can't report its date.
+        var expired = facts.Started.Where(member => member.Failure?.Contains("NotTimeValid", StringComparison.Ordinal) == true).ToArray();
+        var summary =
+            certificates.Count == 0
+                ? "no member uses TLS"
+                : $"the first certificate {DescribeExpiry(certificates.Min(certificate => certificate.Seconds))}";
+        return expired
+            .Select(member => Finding.Problem($"the certificate of {member.Name} is expired or not valid yet", RenewAdvice))
+            .Concat(expiring)
+            .Concat(Finding.NotChecked(facts.Started.Except(expired).Where(LacksExpiry)))
+            .DefaultIfEmpty(Finding.Ok(summary));
+    }
+
+    internal static IEnumerable<Finding> CheckAccess(ClusterFacts facts)
+    {
+        var findings = new List<Finding>();
+        if (facts.IsAuthEnabled.Failure is { } failure)
+        {
+            findings.Add(Finding.Unknown("the state of authentication can't be read", Hints.Explain(failure)));
+        }
+        else if (!facts.IsAuthEnabled.Value)
+        {
+            findings.Add(
+                Finding.Problem(
+                    "authentication is disabled, so every client that can connect has full access",
+                    "Run 'paxosctl user add root' and 'paxosctl auth enable'. If you trust every client, use --skip access."
+                )
+            );
+        }
+
+        Report(
+            member => member.Entry?.ClientUrls.Any(IsCleartext) == true,
+            "client traffic crosses the network unencrypted at",
+            "Create certificates with 'paxosctl tls init', and use https:// in --listen-client-urls."
+        );
+        Report(
+            member => member.Entry?.PeerUrls.Any(IsCleartext) == true,
+            "the peer port accepts any unencrypted connection at",
+            "Restrict the peer ports to the members, or restore a backup into a cluster with TLS (docs/tls.md)."
+        );
+        Report(
+            member => member[PeerCertificate] is not null && member[PeerAuthority] is null,
+            "the peer port does not check certificates at",
+            "Set --peer-trusted-ca-file, so that only members can vote."
+        );
+        findings.AddRange(Finding.NotChecked(facts.Started.Where(member => member.Entry is null || LacksPeerExpiry(member))));
+        return findings.DefaultIfEmpty(Finding.Ok("authentication is enabled, and every published URL uses TLS or loopback"));
+
+        void Report(Func<MemberFacts, bool> isAffected, string problem, string advice)
+        {
+            if (facts.Started.Where(isAffected).Select(member => member.Name).ToArray() is [_, ..] names)
+            {
+                findings.Add(Finding.Problem($"{problem} {string.Join(", ", names)}", advice));
+            }
+        }
+    }
+
+    private static bool LacksExpiry(MemberFacts member) =>
+        member.Metrics is null
+        || LacksPeerExpiry(member)
+        || (member.Endpoint?.Scheme == Uri.UriSchemeHttps && member[ClientCertificate] is null);
+
+    private static bool LacksPeerExpiry(MemberFacts member) =>
+        member.Entry?.PeerUrls.Any(url => url.StartsWith("https:", StringComparison.Ordinal)) == true
+        && member[PeerCertificate] is null;
+
+    private static bool IsCleartext(string url) =>
+        Uri.TryCreate(url, UriKind.Absolute, out var address) && address is { Scheme: "http", IsLoopback: false };
+
+    private static string DescribeExpiry(double seconds) =>
+        seconds > 0 ? $"expires in {Format.Duration(seconds)}" : $"expired {Format.Duration(-seconds)} ago";
+}

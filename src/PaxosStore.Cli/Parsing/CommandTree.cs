@@ -1,0 +1,78 @@
+using System.CommandLine;
+using System.CommandLine.Help;
+using System.CommandLine.Parsing;
+using System.Reflection;
+using PaxosStore.Cli.Commands;
+using PaxosStore.Cli.Doctor;
+using PaxosStore.Cli.Tls;
+using PaxosStore.Cli.ZooKeeper;
+
+namespace PaxosStore.Cli.Parsing;
+
+/// <summary>All commands of <c>paxosctl</c>, in the order of the help.</summary>
+internal static class CommandTree
+{
+    // The default aliases /h and /? are valid keys.
+    internal static readonly HelpOption Help = new("--help", "-h") { Description = "Show help." };
+
+    internal static readonly Option<bool> Version = Symbols.Switch("--version", "Show the version of paxosctl.");
+
+    // A value may start with @, so that must not name a response file.
+    private static readonly ParserConfiguration Configuration = new()
+    {
+        EnablePosixBundling = false,
+        ResponseFileTokenReplacer = null,
+    };
+
+    private static readonly Command Root = CreateRoot();
+
+    internal static string ProgramVersion =>
+        typeof(CommandTree).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!.InformationalVersion;
+
+    internal static ParseResult Parse(IReadOnlyList<string> arguments) =>
+        Root.Parse(arguments is ["help", ..] ? [.. arguments.Skip(1), Help.Name] : arguments, Configuration);
+
+    internal static ParseResult Parse(string commandLine) => Root.Parse(commandLine, Configuration);
+
+    /// <summary>Returns the words that name a command, such as <c>paxosctl member list</c>.</summary>
+    internal static string GetPath(CommandResult command) =>
+        command.Parent is CommandResult parent ? $"{GetPath(parent)} {command.Command.Name}" : command.Command.Name;
+
+    private static Command CreateRoot()
+    {
+        var root = new Command("paxosctl", "Reads and writes keys, and operates a PaxosStore cluster.")
+        {
+            KeyCommands.CreateGet(),
+            KeyCommands.CreatePut(),
+            KeyCommands.CreateDelete(),
+            ChangeCommands.CreateWatch(),
+            ChangeCommands.CreateHistory(),
+            LockCommand.Create(),
+            StatusCommand.Create(),
+            DoctorCommand.Create(),
+            MemberCommands.Create(),
+            MoveLeaderCommand.Create(),
+            UserCommands.Create(),
+            RoleCommands.Create(),
+            AuthCommands.Create(),
+            TlsCommands.Create(),
+            SnapshotCommands.Create(),
+            AlarmCommands.Create(),
+            StorageCommands.CreateCompact(),
+            StorageCommands.CreateDefrag(),
+            HashCommand.Create(),
+            TreeCopy.Create(),
+            LogCommands.Create(),
+            RecoverCommand.Create(),
+            AuthOffCommand.Create(),
+            CompletionCommands.Create(),
+            CompletionCommands.CreateSuggest(),
+        };
+        foreach (var option in (Option[])[.. CommonOptions.Connection, CommonOptions.WriteOut, Help, Version])
+        {
+            root.Add(option);
+        }
+
+        return root;
+    }
+}

@@ -1,0 +1,36 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
+using Spectre.Console;
+
+namespace PaxosStore.Cli.Parsing;
+
+/// <summary>Prints the generated help of a command, followed by its details.</summary>
+internal static class HelpPage
+{
+    private const int MaxTextWidth = 100;
+
+    private const string RootDetails = """
+        Examples:
+          paxosctl put greeting hello
+          paxosctl get greeting
+          paxosctl --endpoints 10.0.0.1:2379 doctor
+
+        Exit codes: 0 success, 1 failure, 2 invalid arguments.
+        Run 'paxosctl COMMAND --help' for details.
+        """;
+
+    internal static void Print(CommandResult command, Session session)
+    {
+        using var page = new StringWriter();
+        CommandTree
+            .Parse([.. CommandTree.GetPath(command).Split(' '), CommandTree.Help.Name])
+            .Invoke(new InvocationConfiguration { Output = page });
+        session.Output.Line(page.ToString().ReplaceLineEndings("\n").TrimEnd());
+        var details = command.Parent is null ? RootDetails : (command.Command as CtlCommand)?.Details;
+        if (details is { Length: > 0 })
+        {
+            session.Output.Line("");
+            session.Output.Render(new Text(details), Math.Min(session.Terminal.Width ?? MaxTextWidth, MaxTextWidth));
+        }
+    }
+}

@@ -1,0 +1,200 @@
+using System.Net;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using PaxosStore.Formats;
+
+namespace PaxosStore.Cli.Tls;
+
+/// <summary>A CA and its certificates, as <c>NAME.crt</c> and <c>NAME.key</c> in one directory.</summary>
+internal sealed class CertificateAuthority : IDisposable
+{
+    internal const string Name = "ca";
+
+    /// <summary>A host name that only members' certificates have, so that a client can't pose as a peer.</summary>
+    internal const string MemberHost = "member.paxosstore.internal";
+
+    private const int AuthorityDays = 3650;
+    private const string ServerAuth = "1.3.6.1.5.5.7.3.1";
+    private const string ClientAuth = "1.3.6.1.5.5.7.3.2";
+
+    // Certificates are valid a little earlier, for machines whose clocks are behind.
+    private static readonly TimeSpan ClockSkew = TimeSpan.FromHours(1);
+
+    private readonly string _directory;
+    private readonly X509Certificate2 _certificate;
+
+    private CertificateAuthority(string directory)
+    {
+        _directory = directory;
+        _certificate = Load(Name);
+    }
+
+    /// <exception cref="CtlException">The directory already has a CA.</exception>
+    internal static CertificateAuthority Create(string directory)
+    {
+        RequireUnused(directory, Name, "use 'paxosctl tls issue' for more certificates, or choose another --dir");
+        Durable.CreateDirectory(directory);
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+
+        // The subject is unique, so that an old and a new CA can share a file during a rotation.
+        var request = CreateRequest($"PaxosStore CA {RandomNumberGenerator.GetHexString(8, lowercase: true)}", key);
+        request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForCertificateAuthority(0));
+        request.CertificateExtensions.Add(
+            new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign | X509KeyUsageFlags.CrlSign, critical: true)
+        );
+        var now = TimeProvider.System.GetUtcNow();
+        using var certificate = request.CreateSelfSigned(now - ClockSkew, now.AddDays(AuthorityDays));
+        Write(Path.Combine(directory, Name + ".key"), key.ExportPkcs8PrivateKeyPem(), isPublic: false);
+        Write(Path.Combine(directory, Name + ".crt"), certificate.ExportCertificatePem(), isPublic: true);
+        return new CertificateAuthority(directory);
+    }
+
+    /// <exception cref="CtlException">The directory has no usable CA.</exception>
+    internal static CertificateAuthority Open(string directory) =>
+        File.Exists(Path.Combine(directory, Name + ".key"))
+            ? new CertificateAuthority(directory)
+            : throw new CtlException($"{directory} has no ca.key: specify the directory of 'paxosctl tls init' with --dir");
+
+    /// <exception cref="CtlException">A certificate or a key with this name exists.</exception>
+    internal static void RequireUnused(string directory, string name, string advice)
+    {
+        var stem = Path.Combine(directory, name);
+        if (Array.Find([stem + ".crt", stem + ".key"], Path.Exists) is { } file)
+        {
+            throw new CtlException($"{file} exists, so nothing was written: {advice}");
+        }
+    }
+
+    /// <summary>Creates a key and a certificate: for a member if hosts are given, and otherwise for a client.</summary>
+    internal IssuedCertificate Issue(string name, IReadOnlyList<string> hosts, long days)
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var request = CreateRequest(name, key);
+        var uses = new OidCollection { new Oid(ClientAuth) };
+        if (hosts.Count > 0)
+        {
+            uses.Add(new Oid(ServerAuth));
+            request.CertificateExtensions.Add(CreateAlternativeNames(hosts.Union(["localhost", "127.0.0.1", MemberHost])));
+        }
+
+        request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForEndEntity());
+        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true));
+        request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension(uses, critical: false));
+        request.CertificateExtensions.Add(
+            X509AuthorityKeyIdentifierExtension.CreateFromCertificate(_certificate, includeKeyIdentifier: true, includeIssuerAndSerial: false)
+        );
+        using var certificate = Sign(request, days);
+        Write(GetPath(name, ".key"), key.ExportPkcs8PrivateKeyPem(), isPublic: false);
+        return Save(name, certificate);
+    }
+
+    /// <summary>Signs a certificate again. The key stays, so a member never sees a pair that does not match.</summary>
+    internal IssuedCertificate Renew(string name, long days)
+    {
+        using var old = Load(name, withKey: false);
+        if (old.Issuer != _certificate.Subject)
+        {
+            throw new CtlException($"another CA issued {GetPath(name, ".crt")}: delete it and its key, then run 'paxosctl tls issue'");
+        }
+
+        var request = new CertificateRequest(old.SubjectName, old.PublicKey, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
+        foreach (var extension in old.Extensions)
+        {
+            request.CertificateExtensions.Add(extension);
+        }
+
+        using var certificate = Sign(request, days);
+        return Save(name, certificate);
+    }
+
+    public void Dispose() => _certificate.Dispose();
+
+    private static CertificateRequest CreateRequest(string commonName, ECDsa key)
+    {
+        var subject = new X500DistinguishedNameBuilder();
+        subject.AddCommonName(commonName);
+        var request = new CertificateRequest(subject.Build(), key, HashAlgorithmName.SHA256);
+        request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, critical: false));
+        return request;
+    }
+
+    private static X509Extension CreateAlternativeNames(IEnumerable<string> hosts)
+    {
+        var names = new SubjectAlternativeNameBuilder();
+        foreach (var host in hosts)
+        {
+            if (IPAddress.TryParse(host, out var address))
+            {
+                names.AddIpAddress(address);
+            }
+            else
+            {
+                names.AddDnsName(host);
+            }
+        }
+
+        return names.Build();
+    }
+
+    private static void Write(string path, string pem, bool isPublic)
+    {
+        // The new file has mode 0600.
+        Durable.WriteFile(path, pem + "\n");
+        if (isPublic && !OperatingSystem.IsWindows())
+        {
+            File.SetUnixFileMode(path, File.GetUnixFileMode(path) | UnixFileMode.GroupRead | UnixFileMode.OtherRead);
+        }
+    }
+
+    private X509Certificate2 Sign(CertificateRequest request, long days)
+    {
+        var now = TimeProvider.System.GetUtcNow();
+        DateTimeOffset[] ends = [now.AddDays(days), _certificate.NotAfter];
+        DateTimeOffset[] starts = [now - ClockSkew, _certificate.NotBefore];
+        if (ends.Min() <= now)
+        {
+            throw new CtlException($"{GetPath(Name, ".crt")} has expired: run 'paxosctl tls init' with a new --dir");
+        }
+
+        using var ecdsa = _certificate.GetECDsaPrivateKey();
+        using var rsa = _certificate.GetRSAPrivateKey();
+        var signer = ecdsa is null
+            ? X509SignatureGenerator.CreateForRSA(rsa!, RSASignaturePadding.Pkcs1)
+            : X509SignatureGenerator.CreateForECDsa(ecdsa);
+        return request.Create(_certificate.SubjectName, signer, starts.Max(), ends.Min(), RandomNumberGenerator.GetBytes(16));
+    }
+
+    private IssuedCertificate Save(string name, X509Certificate2 certificate)
+    {
+        Write(GetPath(name, ".crt"), certificate.ExportCertificatePem(), isPublic: true);
+        var hosts = certificate
+            .Extensions.OfType<X509SubjectAlternativeNameExtension>()
+            .SelectMany(names => names.EnumerateIPAddresses().Select(address => $"{address}").Concat(names.EnumerateDnsNames()));
+        return new(name, GetPath(name, ".crt"), GetPath(name, ".key"), certificate.NotAfter.ToUniversalTime(), [.. hosts]);
+    }
+
+    private X509Certificate2 Load(string name, bool withKey = true)
+    {
+        var path = GetPath(name, ".crt");
+        try
+        {
+            return withKey
+                ? X509Certificate2.CreateFromPemFile(path, GetPath(name, ".key"))
+                : X509Certificate2.CreateFromPem(File.ReadAllText(path));
+        }
+        catch (Exception e) when (e is CryptographicException or ArgumentException or FileNotFoundException)
+        {
+            throw new CtlException($"can't load {path} ({e.Message}): check the name and --dir");
+        }
+    }
+
+    private string GetPath(string name, string extension) => Path.Combine(_directory, name + extension);
+}
+
+/// <summary>A certificate that was just written.</summary>
+/// <param name="Name">The common name.</param>
+/// <param name="Certificate">The path of the certificate.</param>
+/// <param name="Key">The path of the key.</param>
+/// <param name="Expires">The end of the validity, in UTC.</param>
+/// <param name="Hosts">The addresses and host names; empty for a client.</param>
+internal sealed record IssuedCertificate(string Name, string Certificate, string Key, DateTime Expires, IReadOnlyList<string> Hosts);
