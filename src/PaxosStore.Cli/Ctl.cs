@@ -59,13 +59,13 @@ public static class Ctl
 
     private static async Task<int> RunAsync(ParseResult parsed, Session session)
     {
-        if (parsed.GetResult(CommandTree.Help) is not null || parsed.Tokens.Count == 0)
+        if (parsed.GetResult(CommandTree.Help) is { Implicit: false } || parsed.Tokens.Count == 0)
         {
             HelpPage.Print(parsed.CommandResult, session);
             return parsed.Tokens.Count == 0 ? Usage : Success;
         }
 
-        if (parsed.GetResult(CommandTree.Version) is not null)
+        if (parsed.GetResult(CommandTree.Version) is { Implicit: false })
         {
             session.Output.Result($"paxosctl {CommandTree.ProgramVersion}", new { Version = CommandTree.ProgramVersion });
             return Success;

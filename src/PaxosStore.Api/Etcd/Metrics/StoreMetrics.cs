@@ -72,7 +72,7 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions o
     private void State(string name, string description, Func<KvView, double> observe) =>
         meter.Gauge(name, description, () => store.HasState ? observe(store.View) : null);
 
-    private void Peers(string name, string description, Func<MemberInfo, bool> isSet)
+    private void Peers(string name, string description, Func<Kv.MemberInfo, bool> isSet)
     {
         meter.CreateObservableGauge(name, Observe, description: description);
 
