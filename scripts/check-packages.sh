@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# Installs the packages from a local feed into new console projects outside the repository, and runs the first example
-# of each guide. The client's examples run on PaxosStore and on etcd, which must be on the PATH.
+# Installs the packages in artifacts/release into new console projects outside the repository, and runs the first
+# example of each guide. The client's examples run on PaxosStore and on etcd, which must be on the PATH.
 #   scripts/check-packages.sh [first of five free ports, default 23790]
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 port=${1:-23790}
 command -v etcd >/dev/null || { echo "Install etcd first (Debian: apt-get install etcd-server)." >&2; exit 1; }
+[ -d "$root/artifacts/release/packages" ] || { echo "Run 'dotnet cake --target=Pack' first." >&2; exit 1; }
 
 work=$(mktemp -d)
 trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$work"' EXIT
@@ -13,13 +14,14 @@ url() { echo "http://127.0.0.1:$((port + $1))"; }
 
 # create <guide> <package>...
 create() {
-  local guide=$1 package
+  local guide=$1 package prerelease
   shift
   dotnet new console --output "$guide" --no-restore >/dev/null
   awk '/^```csharp/ { inside = 1; next } inside && /^```/ { exit } inside' "$root/docs/dotnet/$guide.md" |
     sed 's|"http://localhost:2379"|args[0]|' >"$guide/Program.cs"
   for package; do
-    dotnet add "$guide" package "$package" >add.log || { cat add.log; exit 1; }
+    case $package in PaxosStore.*) prerelease=--prerelease ;; *) prerelease= ;; esac
+    dotnet add "$guide" package "$package" $prerelease >add.log || { cat add.log; exit 1; }
   done
   dotnet build "$guide" --output "$guide/out" --nologo --verbosity quiet -clp:ErrorsOnly
 }
@@ -31,7 +33,7 @@ run() {
   sed -n 's|.*// prints: ||p' "$1/Program.cs" | diff - output.txt
 }
 
-"$root/scripts/pack.sh" "$work/feed"
+cp -r "$root/artifacts/release/packages" "$work/feed"
 dotnet build "$root/src/PaxosStore.Server" --configuration Release --nologo --verbosity quiet
 cd "$work"
 
