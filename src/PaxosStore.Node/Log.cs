@@ -126,7 +126,7 @@ internal static partial class Log
     [LoggerMessage(
         40,
         LogLevel.Warning,
-        "authentication was disabled by 'paxosctl auth-off': all clients have full access until 'etcdctl auth enable'"
+        "authentication was disabled by 'paxosctl auth-off': all clients have full access until 'paxosctl auth enable'"
     )]
     public static partial void AuthSwitchedOff(this ILogger log);
 

@@ -251,7 +251,7 @@ public sealed class EtcdFlagTests
             TestOptions.With(environment).Notices
         );
         Assert.Contains(
-            "etcdctl auth enable",
+            "paxosctl auth enable",
             Assert.Single(TestOptions.With(new() { ["ETCD_ROOT_PASSWORD"] = "x" }).Notices),
             StringComparison.Ordinal
         );

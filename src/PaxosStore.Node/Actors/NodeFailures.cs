@@ -7,8 +7,8 @@ internal static class NodeFailures
         new(
             $"member {node.Self} ('{node.Settings.Name}') has voted before, but {node.Settings.DataDirectory} "
                 + "does not contain the member's journal, so the member must not vote again. Restore the original "
-                + $"directory, or remove the member (etcdctl member remove {node.Self}), add it again (etcdctl "
-                + "member add) and start it on an empty directory with --initial-cluster-state existing. If the "
+                + $"directory, or run 'paxosctl member replace {node.Settings.Name}' and start the node on an empty "
+                + "directory with --initial-cluster-state existing. If the "
                 + "other members do not form a majority, first run 'paxosctl recover' on one of them. To create a "
                 + "separate cluster, use a different --initial-cluster-token"
         );
@@ -16,14 +16,14 @@ internal static class NodeFailures
     public static NodeFailure Removed(NodeContext node) =>
         new(
             $"member {node.Self} ('{node.Settings.Name}') was removed from the cluster. To rejoin, add it "
-                + "again (etcdctl member add) and start it on an empty directory with --initial-cluster-state "
+                + "again (paxosctl member add) and start it on an empty directory with --initial-cluster-state "
                 + "existing"
         );
 
     public static NodeFailure Corrupt(NodeContext node, long slot) =>
         new(
             $"the state of member {node.Self} ('{node.Settings.Name}') differs from that of the other members "
-                + $"at slot {slot}. This member stops serving its data and raises the CORRUPT alarm. Remove the "
-                + "member, add it again on an empty directory, and disarm the alarm (etcdctl alarm disarm)"
+                + $"at slot {slot}. This member stops serving its data and raises the CORRUPT alarm. Replace the "
+                + "member (paxosctl member replace), and disarm the alarm (paxosctl alarm disarm)"
         );
 }

@@ -180,8 +180,8 @@ internal sealed class NodeSupervisor : UntypedActor
         else if (member is null)
         {
             refusal =
-                $"no member of the cluster has the peer URL {request.PeerUrl}: add it first (etcdctl member "
-                + $"add NAME --peer-urls={request.PeerUrl})";
+                $"no member of the cluster has the peer URL {request.PeerUrl}: add it first (paxosctl member "
+                + $"add {request.PeerUrl})";
         }
         else if (
             _services.Progress.View.Members.TryGetValue(member.Id.Value, out var knownMember)

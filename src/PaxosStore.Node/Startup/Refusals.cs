@@ -4,8 +4,8 @@ namespace PaxosStore.Node.Startup;
 internal static class Refusals
 {
     private const string Replace =
-        "If the other members are a majority, remove this one (etcdctl member remove), add it again (etcdctl "
-        + "member add) and start it on an empty directory with --initial-cluster-state existing.";
+        "If the other members are a majority, replace this one (paxosctl member replace) and start it on an "
+        + "empty directory with --initial-cluster-state existing.";
 
     private const string Restore = "restore a backup into an empty directory (paxosctl snapshot restore)";
     private const string ReplaceOrRestore = $"{Replace} Otherwise {Restore}";
@@ -39,7 +39,7 @@ internal static class Refusals
         new(
             $"{flags.Directory} belongs to member {identity.Node.Self} ('{identity.Name}') at {address}, but "
                 + $"this node is '{flags.Founder.Name}' at {flags.PeerUrl}: start it with that --name and peer URL, "
-                + "or with another --data-dir. If the member has moved (etcdctl member update), keep its name and "
+                + "or with another --data-dir. If the member has moved (paxosctl member update), keep its name and "
                 + "add --initial-cluster-state existing"
         );
 

@@ -278,7 +278,7 @@ internal static class StartDecision
         var mayHaveMoved = isAlone || flags.Joins || log.MembersMayHaveChanged;
         var moved = plan with
         {
-            Warning = $"the member list here has {address}, not {flags.PeerUrl}; 'etcdctl member update' changes it",
+            Warning = $"the member list here has {address}, not {flags.PeerUrl}; 'paxosctl member update' changes it",
         };
         if (mayHaveMoved)
         {

@@ -238,7 +238,8 @@ internal static class Lifecycle
             cluster: status.ClusterId.ToString("x"),
             startMs: (long)sinceStart.TotalMilliseconds
         );
-        logger.Hint($"etcdctl --endpoints={Reachable(options.EtcdUrls[0])} put hello world");
+        var tool = OptionValue.IsUnix(options.EtcdUrls[0]) ? "etcdctl" : "paxosctl";
+        logger.Hint($"{tool} --endpoints={Reachable(options.EtcdUrls[0])} put hello world");
         if (options.ZooKeeperUrls is [var url, ..] && !NodeSettings.IsTls(url))
         {
             logger.Hint($"zkCli.sh -server {Reachable(url)} create /hello world");

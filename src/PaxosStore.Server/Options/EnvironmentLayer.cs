@@ -12,8 +12,7 @@ internal static class EnvironmentLayer
         ["ETCD_UNSUPPORTED_ARCH"] = "",
         ["ETCD_ROOT_PASSWORD"] =
             "environment variable ETCD_ROOT_PASSWORD is ignored: anyone who can reach this node can "
-            + "read and write until you run 'etcdctl user add root', 'etcdctl user grant-role root root' and "
-            + "'etcdctl auth enable'",
+            + "read and write until you run 'paxosctl user add root' and 'paxosctl auth enable'",
     };
 
     /// <exception cref="Node.NodeStartupException">A value is invalid.</exception>

@@ -165,7 +165,7 @@ public class DamagedDataTests(ITestOutputHelper output)
             Assert.NotEqual(0, code);
         }
 
-        var expectedMessage = Target.UnderTest.IsEtcd ? "has already been bootstrapped" : "member remove";
+        var expectedMessage = Target.UnderTest.IsEtcd ? "has already been bootstrapped" : "member replace";
         Assert.Contains(expectedMessage, victim.LogSinceStart, StringComparison.Ordinal);
         await membership.AddAsync();
     }

@@ -15,7 +15,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
     // Expected outcomes: the node serves, or its startup error contains one of the other strings.
     private const string Serves = "serves";
     private const string Restore = "paxosctl snapshot restore";
-    private const string Replace = "etcdctl member remove";
+    private const string Replace = "paxosctl member replace";
     private const string Upgrade = "start the version that wrote it";
 
     private static readonly bool RunsAll = Environment.GetEnvironmentVariable("PAXOSSTORE_DAMAGE_MATRIX") == "all";
