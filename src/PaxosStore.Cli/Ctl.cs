@@ -67,7 +67,10 @@ public static class Ctl
 
         if (parsed.GetResult(CommandTree.Version) is { Implicit: false })
         {
-            session.Output.Result($"paxosctl {CommandTree.ProgramVersion}", new { Version = CommandTree.ProgramVersion });
+            session.Output.Result(
+                $"paxosctl {CommandTree.ProgramVersion}",
+                new { Version = CommandTree.ProgramVersion }
+            );
             return Success;
         }
 

@@ -10,7 +10,10 @@ internal static class Hints
     [
         ("errors in the certificate chain", "specify the members' CA with --cacert, and check the expiry dates"),
         ("RemoteCertificateNameMismatch", "use an address that the member's certificate contains"),
-        ("Connection refused", "check that the members are running, or specify others with --endpoints or PAXOSCTL_ENDPOINTS"),
+        (
+            "Connection refused",
+            "check that the members are running, or specify others with --endpoints or PAXOSCTL_ENDPOINTS"
+        ),
         (
             "can't connect to",
             "check --endpoints or PAXOSCTL_ENDPOINTS. A member with TLS needs https:// and --cacert, and may need "

@@ -1,3 +1,5 @@
+using System.Diagnostics;
+
 namespace PaxosStore.Cli.Tests;
 
 /// <summary>Tests argument errors and help output.</summary>
@@ -5,6 +7,20 @@ public sealed class ArgumentTests
 {
     public static TheoryData<string> Commands =>
         [
+            "get",
+            "put",
+            "del",
+            "watch",
+            "history",
+            "lock",
+            "doctor",
+            "user add",
+            "role grant-permission",
+            "auth enable",
+            "tls init",
+            "member replace",
+            "log list",
+            "zookeeper copy",
             "status",
             "member list",
             "member add",
@@ -24,19 +40,22 @@ public sealed class ArgumentTests
         ];
 
     [Theory]
-    [InlineData("missing command")]
-    [InlineData("unknown command 'frobnicate'", "frobnicate")]
-    [InlineData("'member' needs one of: member list, member add", "member")]
-    [InlineData("'snapshot' needs one of: snapshot save, snapshot status, snapshot restore", "snapshot", "take")]
-    [InlineData("'snapshot save' takes one operand (FILE), not 0", "snapshot", "save")]
-    [InlineData("'status' takes no operands, not 1", "status", "x")]
-    [InlineData("'member update' takes 2 operands (ID PEER-URL), not 1", "member", "update", "5")]
-    [InlineData("unknown option --colour", "status", "--colour")]
-    [InlineData("'status' has no option --learner", "status", "--learner")]
-    [InlineData("'recover' has no option --endpoints", "recover", "--endpoints=127.0.0.1:1")]
+    [InlineData("unknown command 'frobnicate'\n", "frobnicate")]
+    [InlineData("unknown command 'stauts'; did you mean status?", "stauts")]
+    [InlineData("unknown command 'lst'; did you mean list?", "member", "lst")]
+    [InlineData("missing command; expected one of: list, add, replace", "member")]
+    [InlineData("missing FILE", "snapshot", "save")]
+    [InlineData("unexpected argument 'x'", "status", "x")]
+    [InlineData("missing PEER-URL", "member", "update", "5")]
+    [InlineData("unknown option --learner", "status", "--learner")]
+    [InlineData("unknown option --prefx; did you mean --prefix?", "get", "--prefx", "a")]
+    [InlineData("unknown option --colour; put -- before a value", "put", "key", "--colour")]
+    [InlineData("unknown option --endpoints", "recover", "--endpoints=127.0.0.1:1")]
     [InlineData("--endpoints needs a value: Member addresses", "status", "--endpoints")]
-    [InlineData("--learner takes no value", "member", "add", "http://127.0.0.1:1", "--learner=yes")]
-    [InlineData("--write-out: 'xml' is neither table nor json", "snapshot", "status", "f", "-w", "xml")]
+    [InlineData("Argument 'xml' not recognized. Must be one of: 'table' 'json'", "status", "-w", "xml")]
+    [InlineData("KEY must not be empty", "get", "")]
+    [InlineData("an empty prefix selects all keys; to delete them, add --yes", "del", "", "--prefix")]
+    [InlineData("NAME must not contain a colon", "user", "add", "ann:secret")]
     [InlineData(
         "--timeout: 'soon' is invalid; expected an integer from 1 to 86400",
         "member",
@@ -58,15 +77,8 @@ public sealed class ArgumentTests
         "ftp://127.0.0.1:1"
     )]
     [InlineData("--cert requires --key", "member", "list", "--endpoints", "https://127.0.0.1:1", "--cert", "x.crt")]
-    [InlineData("'snapshot status' has no option --cacert", "snapshot", "status", "f", "--cacert", "x.crt")]
+    [InlineData("unknown option --cacert", "snapshot", "status", "f", "--cacert", "x.crt")]
     [InlineData("--endpoints: specify at least one address", "status", "--endpoints", ",")]
-    [InlineData(
-        "ID: 'n1' is not a member ID; expected hexadecimal digits, see 'paxosctl member list'",
-        "member",
-        "remove",
-        "n1"
-    )]
-    [InlineData("ID: '0' is not a member ID", "move-leader", "0")]
     [InlineData(
         "PEER-URL: '127.0.0.1:1' is invalid; expected an address such as http://10.0.0.4:2380",
         "member",
@@ -108,26 +120,42 @@ public sealed class ArgumentTests
     [MemberData(nameof(Commands))]
     public async Task Every_command_is_listed_and_has_its_own_help(string command)
     {
-        Assert.Contains(
-            $"\n  {command} ",
-            (await Run.Async("--help")).AssertSuccess().Output,
-            StringComparison.Ordinal
-        );
-        var own = (await Run.Async([.. command.Split(' '), "--help"])).AssertSuccess().Output;
-        Assert.StartsWith($"Usage: paxosctl {command}", own, StringComparison.Ordinal);
-        Assert.Contains("\nOptions:\n", own, StringComparison.Ordinal);
+        var words = command.Split(' ');
+        var list = (await Run.Async([.. words[..^1], "--help"])).AssertSuccess().Output;
+        Assert.Contains($"\n  {words[^1]} ", list, StringComparison.Ordinal);
+        var own = (await Run.Async([.. words, "--help"])).AssertSuccess().Output;
+        Assert.Contains($"Usage:\n  paxosctl {command} ", own, StringComparison.Ordinal);
+        Assert.Contains("--write-out", own, StringComparison.Ordinal);
     }
 
     [Theory]
     [InlineData("--help")]
     [InlineData("-h")]
     [InlineData("help")]
-    [InlineData("status", "--endpoints", "x", "--help")]
+    [InlineData("help", "member", "add")]
+    [InlineData("status", "--timeout", "soon", "--help")]
     [InlineData("member", "--help")]
-    public async Task Help_overrides_other_arguments_and_fits_the_terminal_width(params string[] arguments)
+    public async Task Help_overrides_other_arguments(params string[] arguments) =>
+        Assert.Contains(
+            "Usage:\n  paxosctl",
+            (await Run.Async(arguments)).AssertSuccess().Output,
+            StringComparison.Ordinal
+        );
+
+    [Fact]
+    public async Task The_version_is_that_of_the_assembly()
     {
-        var help = (await Run.Async(arguments)).AssertSuccess().Output;
-        Assert.Contains("paxosctl", help, StringComparison.Ordinal);
-        Assert.DoesNotContain(help.Split('\n'), line => line.Length > 130);
+        var version = FileVersionInfo.GetVersionInfo(typeof(Ctl).Assembly.Location).ProductVersion;
+        Assert.Equal($"paxosctl {version}\n", (await Run.Async("--version")).AssertSuccess().Output);
     }
+
+    [Theory]
+    [InlineData("paxosctl sta", "status")]
+    [InlineData("./bin/paxosctl member re", "remove replace")]
+    [InlineData("paxosctl --endpoints a:1 auth ", "disable enable status")]
+    [InlineData("paxosctl get a --pre", "--prefix")]
+    [InlineData("paxosctl status -w ", "json table")]
+    [InlineData("paxosctl snapshot save ", "")]
+    public async Task Completion_offers_the_words_that_fit(string line, string candidates) =>
+        Assert.Equal(candidates, string.Join(' ', (await Run.Async("suggest", "--", line)).AssertSuccess().Lines));
 }

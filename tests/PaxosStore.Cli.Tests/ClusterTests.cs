@@ -19,7 +19,10 @@ public sealed class ClusterTests : IAsyncLifetime
     public async Task Status_includes_unreachable_endpoints()
     {
         var lines = (await Run.Async(_api, "status")).AssertSuccess().Lines;
-        Assert.Equal($"127.0.0.1:{_api.Port} 22 3.5.33 leader 22 7 1 1 1 4096 4096 -1 -", lines[1]);
+        var version = (await Run.Async("--version", "-w", "json")).Json.GetProperty("version").GetString()!.Split('+')[
+            0
+        ];
+        Assert.Equal($"127.0.0.1:{_api.Port} one {version} leader one 7 1 1 1 4 KiB - -", lines[1]);
 
         var down = FreePorts.One();
         var run = await Run.Async("status", "--endpoints", $"127.0.0.1:{down},127.0.0.1:{_api.Port}");
@@ -32,7 +35,7 @@ public sealed class ClusterTests : IAsyncLifetime
         Assert.Equal(Ctl.Failure, run.Code);
         var row = Assert.Single(JsonDocument.Parse(run.Output).RootElement.EnumerateArray());
         Assert.Equal(("22", 1L), (row.GetProperty("id").GetString(), row.GetProperty("revision").GetInt64()));
-        Assert.Equal("memberID:34 alarm:NOSPACE", row.GetProperty("errors").GetString());
+        Assert.Equal("member:one alarm:NOSPACE", row.GetProperty("errors")[0].GetString());
     }
 
     [Fact]
@@ -46,7 +49,7 @@ public sealed class ClusterTests : IAsyncLifetime
             "22 one http://127.0.0.1:2380 http://127.0.0.1:2379 yes yes",
             (await Run.WithAsync(environment, null, "member", "list")).AssertSuccess().Lines[1]
         );
-        (await Run.Async(nonVoting, "member", "list")).AssertFailure(
+        (await Run.Async(nonVoting, "member", "list", "--timeout=2")).AssertFailure(
             Ctl.Failure,
             "this member is non-voting: specify a voting member with --endpoints"
         );
@@ -59,8 +62,8 @@ public sealed class ClusterTests : IAsyncLifetime
         var run = await Run.Async("member", "list", "--endpoints", $"127.0.0.1:{ports[0]},127.0.0.1:{ports[1]}");
         run.AssertFailure(
             Ctl.Failure,
-            $"no member is reachable (127.0.0.1:{ports[0]}: Connection refused; 127.0.0.1:{ports[1]}: "
-                + "Connection refused): check that the members are running."
+            $"can't connect to 127.0.0.1:{ports[0]} (Connection refused), 127.0.0.1:{ports[1]} "
+                + "(Connection refused): check that the members are running"
         );
     }
 
@@ -76,7 +79,7 @@ public sealed class ClusterTests : IAsyncLifetime
         Assert.StartsWith("added member 100 at http://127.0.0.1:2390", output, StringComparison.Ordinal);
         Assert.Contains("--initial-cluster-state existing", output, StringComparison.Ordinal);
         Assert.Contains(
-            "--initial-cluster one=http://127.0.0.1:2380,<NAME>=http://127.0.0.1:2390",
+            "--initial-cluster 'one=http://127.0.0.1:2380,<NAME>=http://127.0.0.1:2390'",
             output,
             StringComparison.Ordinal
         );
@@ -101,16 +104,21 @@ public sealed class ClusterTests : IAsyncLifetime
             Ctl.Failure,
             "too many learner members in cluster: promote or remove an existing non-voting member"
         );
-        (await Run.Async(_api, "member", "remove", "22")).AssertFailure(
+        (await Run.Async(_api, "member", "remove", "one")).AssertFailure(
             Ctl.Failure,
             "not enough started members: start the members that are down"
         );
         (await Run.Async(_api, "member", "remove", "5")).AssertFailure(
             Ctl.Failure,
-            "member not found: 'paxosctl member list' shows the member IDs"
+            "member not found: 'paxosctl member list' shows the members"
+        );
+        (await Run.Async(_api, "member", "remove", "two")).AssertFailure(
+            Ctl.Failure,
+            "no member is named two; the members are one, 100"
         );
         _api.Store.Members = [.. _api.Store.Members.Select(m => m with { Name = "started" })];
         (await Run.Async(_api, "member", "promote", "100")).AssertSuccess();
+        (await Run.Async(_api, "member", "remove", "started")).AssertFailure(Ctl.Failure, "several members are named");
         (await Run.Async(_api, "member", "remove", "100")).AssertSuccess();
         Assert.Single(_api.Store.Members);
     }
@@ -131,11 +139,14 @@ public sealed class ClusterTests : IAsyncLifetime
             new MemberInfo(0x33, "lead", ["http://127.0.0.1:2"], [leader.Endpoint], false),
         ];
         Assert.Equal(
-            "leadership moved from 33 to 44\n",
+            "leadership moved from lead to 44\n",
             (await Run.Async(_api, "move-leader", "44")).AssertSuccess().Output
         );
         Assert.Equal(0x44ul, leader.Store.LeaderId);
-        Assert.Equal("33 is already the leader\n", (await Run.Async(_api, "move-leader", "33")).AssertSuccess().Output);
+        Assert.Equal(
+            "lead is already the leader\n",
+            (await Run.Async(_api, "move-leader", "lead")).AssertSuccess().Output
+        );
         (await Run.Async(leader, "move-leader", "55")).AssertFailure(Ctl.Failure, "has not published a client URL");
         leader.Store.LeaderId = InMemoryKvStore.Self;
         (await Run.Async(leader, "move-leader", "55")).AssertFailure(
@@ -149,8 +160,8 @@ public sealed class ClusterTests : IAsyncLifetime
     {
         Assert.Equal("no active alarms\n", (await Run.Async(_api, "alarm", "list")).AssertSuccess().Output);
         await AlarmAsync();
-        Assert.Equal(["member alarm", "22 NOSPACE"], (await Run.Async(_api, "alarm", "list")).AssertSuccess().Lines);
-        Assert.Equal("disarmed NOSPACE of 22\n", (await Run.Async(_api, "alarm", "disarm")).AssertSuccess().Output);
+        Assert.Equal(["member alarm", "one NOSPACE"], (await Run.Async(_api, "alarm", "list")).AssertSuccess().Lines);
+        Assert.Equal("disarmed NOSPACE of one\n", (await Run.Async(_api, "alarm", "disarm")).AssertSuccess().Output);
         Assert.Empty(_api.Store.View.Alarms);
         Assert.Equal("[]\n", (await Run.Async(_api, "alarm", "list", "-w", "json")).AssertSuccess().Output);
     }
@@ -192,8 +203,73 @@ public sealed class ClusterTests : IAsyncLifetime
     public async Task A_request_without_a_response_times_out()
     {
         _api.Store.Stall = new TaskCompletionSource();
-        (await Run.Async(_api, "compact", "1", "--timeout", "1")).AssertFailure(Ctl.Failure, "request timed out");
+        (await Run.Async(_api, "compact", "1", "--timeout", "1")).AssertFailure(Ctl.Failure, "may have been applied");
         _api.Store.Stall.SetResult();
+    }
+
+    [Fact]
+    public async Task A_table_is_wrapped_only_on_a_terminal()
+    {
+        var name = new string('n', 100);
+        _api.Store.Members = [_api.Store.Members[0] with { Name = name }];
+        var piped = (await Run.Async(_api, "member", "list")).AssertSuccess();
+        Assert.Equal($"22 {name} http://127.0.0.1:2380 http://127.0.0.1:2379 yes yes", piped.Lines[1]);
+        Assert.DoesNotContain('\e', piped.Output);
+
+        _api.Store.Members = [_api.Store.Members[0] with { Name = "[red]\e]0;" }];
+        var shown = (await Run.OnTerminalAsync(_api, "status")).AssertSuccess();
+        Assert.Contains(@"[red]\x1b]0;", shown.Output, StringComparison.Ordinal);
+        Assert.InRange(shown.Output.Split('\n')[1].Length, 1, 80);
+    }
+
+    [Theory]
+    [InlineData("put a b")]
+    [InlineData("get a")]
+    [InlineData("get a --prefix")]
+    [InlineData("get a --count-only")]
+    [InlineData("watch a --rev 2 --count 1")]
+    [InlineData("history a")]
+    [InlineData("del a")]
+    [InlineData("member list")]
+    [InlineData("member add http://127.0.0.1:1")]
+    [InlineData("member update one http://127.0.0.1:1")]
+    [InlineData("move-leader one")]
+    [InlineData("user add ann --no-password")]
+    [InlineData("user list")]
+    [InlineData("role add app")]
+    [InlineData("role list")]
+    [InlineData("auth status")]
+    [InlineData("alarm disarm")]
+    [InlineData("compact 2")]
+    [InlineData("defrag")]
+    [InlineData("hashkv")]
+    public async Task A_command_prints_one_json_value(string command)
+    {
+        await PutAsync(_api, "a");
+        var run = (await Run.Async(_api, [.. command.Split(' '), "-w", "json"])).AssertSuccess();
+        Assert.True(run.Json.ValueKind is JsonValueKind.Object or JsonValueKind.Array);
+    }
+
+    [Fact]
+    public async Task Doctor_reports_cleartext_and_passes_no_check_that_it_could_not_make()
+    {
+        _api.Store.Members =
+        [
+            new MemberInfo(InMemoryKvStore.Self, "one", ["http://10.0.0.1:2380"], [_api.Endpoint], false),
+        ];
+        var run = await Run.Async(_api, "doctor");
+        Assert.Equal(Ctl.Failure, run.Code);
+        Assert.Contains("PROBLEM access the peer port accepts any unencrypted connection at one", run.Lines);
+        Assert.Contains("PROBLEM backup no member has a backup schedule", run.Lines);
+
+        // The host has no journal, so it reports no flushes.
+        run = await Run.Async(_api, "doctor", "--skip", "access", "backup");
+        Assert.Equal(Ctl.Inconclusive, run.Code);
+        Assert.Contains("unknown flush not checked on one: /metrics lacks the data", run.Lines);
+
+        run = await Run.Async("doctor", $"--endpoints=127.0.0.1:{FreePorts.One()}");
+        Assert.Equal((Ctl.Failure, "PROBLEM quorum no member answers"), (run.Code, run.Lines[0]));
+        Assert.DoesNotContain(run.Lines, line => line.StartsWith("ok", StringComparison.Ordinal));
     }
 
     private async Task AlarmAsync() =>

@@ -20,7 +20,7 @@ public sealed class RecoverTests : IDisposable
         );
         Assert.Contains("ARE LOST", run.Error, StringComparison.Ordinal);
         Assert.Contains(
-            $"PaxosStore.Server --data-dir {_folder.Path} <ALL OTHER FLAGS AS BEFORE>",
+            $"paxosstore --data-dir {_folder.Path} <ALL OTHER FLAGS AS BEFORE>",
             run.Output,
             StringComparison.Ordinal
         );

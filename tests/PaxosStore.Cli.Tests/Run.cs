@@ -1,19 +1,23 @@
+using System.Text;
+using System.Text.Json;
 using PaxosStore.Testing;
+using Spectre.Console.Testing;
 
 namespace PaxosStore.Cli.Tests;
 
 /// <summary>The result of one <c>paxosctl</c> invocation.</summary>
-internal sealed record Run(int Code, string Output, string Error)
+internal sealed record Run(int Code, byte[] OutputBytes, string Error)
 {
     /// <summary>Runs <c>paxosctl</c> non-interactively.</summary>
     internal static Task<Run> Async(params string[] arguments) => WithAsync([], null, arguments);
 
     /// <summary>Runs <c>paxosctl</c> against an API host.</summary>
     internal static Task<Run> Async(ApiHost api, params string[] arguments) =>
-        WithAsync([], null, [.. arguments, $"--endpoints=127.0.0.1:{api.Port}"]);
+        WithAsync([], null, [GetEndpoints(api), .. arguments]);
 
     /// <summary>
-    /// Runs <c>paxosctl</c> with environment variables. The terminal is interactive if input is given.
+    /// Runs <c>paxosctl</c> with environment variables. The terminal is interactive if input is given, and the prompts
+    /// then count as error output.
     /// </summary>
     internal static async Task<Run> WithAsync(
         Dictionary<string, string> environment,
@@ -21,12 +25,45 @@ internal sealed record Run(int Code, string Output, string Error)
         params string[] arguments
     )
     {
-        using var input = new StringReader(typed ?? "");
-        using var output = new StringWriter();
-        using var error = new StringWriter();
-        var code = await Ctl.RunAsync(arguments, environment, new Terminal(input, output, error, typed is not null));
-        return new Run(code, output.ToString().ReplaceLineEndings("\n"), error.ToString().ReplaceLineEndings("\n"));
+        using var console = new TestConsole().Interactive();
+        foreach (var line in (typed ?? "").TrimEnd('\n').Split('\n'))
+        {
+            console.Input.PushTextWithEnter(line);
+        }
+
+        var run = await OnAsync(
+            terminal => terminal with { Interactive = typed is null ? null : console },
+            environment,
+            arguments
+        );
+        return run with { Error = console.Output + run.Error };
     }
+
+    /// <summary>Runs <c>paxosctl</c> against an API host, with bytes on its standard input.</summary>
+    internal static Task<Run> PipeAsync(byte[] input, ApiHost api, params string[] arguments) =>
+        OnAsync(terminal => terminal with { Input = new MemoryStream(input) }, [], [GetEndpoints(api), .. arguments]);
+
+    /// <summary>Runs <c>paxosctl</c> against an API host, with its output on a terminal of 80 columns.</summary>
+    internal static Task<Run> OnTerminalAsync(ApiHost api, params string[] arguments) =>
+        OnAsync(terminal => terminal with { Width = 80 }, [], [GetEndpoints(api), .. arguments]);
+
+    internal static string GetEndpoints(ApiHost api) => $"--endpoints=127.0.0.1:{api.Port}";
+
+    private static async Task<Run> OnAsync(
+        Func<Terminal, Terminal> adjust,
+        Dictionary<string, string> environment,
+        string[] arguments
+    )
+    {
+        using var output = new MemoryStream();
+        using var error = new StringWriter();
+        var code = await Ctl.RunAsync(arguments, environment, adjust(new Terminal(Stream.Null, output, error)));
+        return new Run(code, output.ToArray(), error.ToString().ReplaceLineEndings("\n"));
+    }
+
+    internal string Output => Encoding.UTF8.GetString(OutputBytes);
+
+    internal JsonElement Json => JsonSerializer.Deserialize<JsonElement>(OutputBytes);
 
     /// <summary>Gets the output lines, with repeated spaces collapsed.</summary>
     internal string[] Lines =>

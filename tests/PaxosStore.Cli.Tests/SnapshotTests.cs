@@ -41,7 +41,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         var file = _folder.At("backup");
         var run = (await Run.Async(_api, "snapshot", "save", file)).AssertSuccess();
         Assert.Contains(
-            $"{file}: revision 4, 0.3 MiB, from 127.0.0.1:{_api.Port}",
+            $"{file}: revision 4, {new FileInfo(file).Length / 1024} KiB, from one",
             run.Output,
             StringComparison.Ordinal
         );
@@ -165,15 +165,11 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
             StringComparison.Ordinal
         );
         Assert.Contains(
-            $"PaxosStore.Server --name n1 --data-dir {directory} --initial-cluster-token restored-{sha256[..12]}",
+            $"paxosstore --name n1 --data-dir {directory} --initial-cluster-token restored-{sha256[..12]}",
             run.Output,
             StringComparison.Ordinal
         );
-        Assert.Contains(
-            "PaxosStore.Server --name n2 --data-dir <DIRECTORY OF n2>",
-            run.Output,
-            StringComparison.Ordinal
-        );
+        Assert.Contains("paxosstore --name n2 --data-dir <DIRECTORY OF n2>", run.Output, StringComparison.Ordinal);
         Assert.Contains(
             "--initial-cluster n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380",
             run.Output,
@@ -213,7 +209,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     [Fact]
     public async Task An_interrupted_restore_leaves_an_empty_directory()
     {
-        var terminal = new Terminal(TextReader.Null, TextWriter.Null, TextWriter.Null, Interactive: false);
+        var terminal = new Terminal(Stream.Null, Stream.Null, TextWriter.Null);
         string[] restore = ["snapshot", "restore", await SavedAsync(), "--data-dir", _folder.At("n1")];
         Assert.Equal(
             Ctl.Failure,

@@ -38,7 +38,7 @@ public sealed class TreeCopyTests
         (await CopyAsync($"{host.Port}", $"{real.Port}")).AssertFailure(Ctl.Failure, "is not a PaxosStore server");
         var run = (await CopyAsync($"{real.Port}", $"{host.Port}", "--user", Ann)).AssertSuccess();
 
-        Assert.StartsWith("copied 453 znodes with 455 bytes", run.Output, StringComparison.Ordinal);
+        Assert.StartsWith("copied 453 znodes with 455 B", run.Output, StringComparison.Ordinal);
         Assert.Contains("skipped 1 ephemeral", run.Output, StringComparison.Ordinal);
         Assert.Matches(@"\Awarning: containers and TTL nodes .*\s*\z", run.Error);
         await theirs.DoAsync(Delete("/owner"));

@@ -27,7 +27,6 @@ public sealed class UserTests : IAsyncLifetime
 
     [Theory]
     [InlineData("status")]
-    [InlineData("member list")]
     [InlineData("alarm list")]
     [InlineData("alarm disarm")]
     [InlineData("compact 1")]
@@ -50,7 +49,7 @@ public sealed class UserTests : IAsyncLifetime
         (await Run.Async(_api, "snapshot", "save", folder.At("b"), "--user", "root:p:w")).AssertSuccess();
         (await Run.Async(_api, "snapshot", "save", folder.At("c"), "--user", "ann:p:w")).AssertFailure(
             Ctl.Failure,
-            "this command requires a user with the root role"
+            "other requests need the root role"
         );
     }
 
@@ -59,15 +58,59 @@ public sealed class UserTests : IAsyncLifetime
     {
         var environment = new Dictionary<string, string> { ["PAXOSCTL_USER"] = "root:p:w" };
         (await Run.WithAsync(environment, null, "status", $"--endpoints=127.0.0.1:{_api.Port}")).AssertSuccess();
+        environment = new() { ["PAXOSCTL_PASSWORD"] = "p:w" };
+        (await Run.WithAsync(environment, null, "status", "--user=root", Run.GetEndpoints(_api))).AssertSuccess();
         var asked = (
             await Run.WithAsync([], "p:w\n", "status", "--user", "root", $"--endpoints=127.0.0.1:{_api.Port}")
         ).AssertSuccess();
         Assert.Contains("Password for root: ", asked.Error, StringComparison.Ordinal);
+        Assert.DoesNotContain("p:w", asked.Error, StringComparison.Ordinal);
         (await Run.Async(_api, "status", "--user", "root")).AssertFailure(Ctl.Usage, "--user: missing password");
         (await Run.Async(_api, "status", "--user", "root:wrong")).AssertFailure(
             Ctl.Failure,
             "check the user name and password."
         );
+    }
+
+    [Fact]
+    public async Task A_new_cluster_gets_users_whose_roles_limit_them()
+    {
+        await using var api = await ApiHost.StartAsync();
+        (await Run.Async(api, "auth", "enable")).AssertFailure(Ctl.Failure, "run 'paxosctl user add root' first");
+        (await Run.Async(api, "user", "add", "root")).AssertFailure(Ctl.Usage, "the password is empty");
+        (await Run.PipeAsync("one\n"u8.ToArray(), api, "user", "add", "root")).AssertSuccess();
+        (await Run.Async(api, "user", "add", "app", "--role=app")).AssertFailure(
+            Ctl.Failure,
+            "role app does not exist"
+        );
+        (await Run.Async(api, "role", "add", "app")).AssertSuccess();
+        (await Run.Async(api, "role", "grant-permission", "app", "readwrite", "/app/", "--prefix")).AssertSuccess();
+        string[] add = ["user", "add", "app", "--role=app", Run.GetEndpoints(api)];
+        (await Run.WithAsync([], "two\ntow\n", add)).AssertFailure(Ctl.Failure, "the passwords differ");
+        (await Run.WithAsync([], "two\ntwo\n", add)).AssertSuccess();
+        Assert.Equal(["user roles", "app app", "root root"], (await Run.Async(api, "user", "list")).Lines);
+        Assert.Equal("app readwrite prefix /app/", (await Run.Async(api, "role", "list")).Lines[1]);
+        (await Run.Async(api, "auth", "enable")).AssertSuccess();
+
+        Assert.True((await Run.Async(api, "auth", "status", "-w", "json")).Json.GetProperty("enabled").GetBoolean());
+        (await Run.Async(api, "put", "/app/a", "1", "--user=app:two")).AssertSuccess();
+        (await Run.Async(api, "put", "/other", "1", "--user=app:two")).AssertFailure(Ctl.Failure, "permission denied");
+        (await Run.Async(api, "history", "/other", "--user=app:two")).AssertFailure(Ctl.Failure, "permission denied");
+
+        var environment = new Dictionary<string, string> { ["PAXOSCTL_NEW_PASSWORD"] = "three" };
+        (
+            await Run.WithAsync(environment, null, "user", "passwd", "app", "--user=root:one", Run.GetEndpoints(api))
+        ).AssertSuccess();
+        (await Run.Async(api, "get", "/app/a", "--user=app:three")).AssertSuccess();
+        (
+            await Run.Async(api, "role", "revoke-permission", "app", "/app/", "--prefix", "--user=root:one")
+        ).AssertSuccess();
+        (await Run.Async(api, "get", "/app/a", "--user=app:three")).AssertFailure(Ctl.Failure, "permission denied");
+        (await Run.Async(api, "user", "revoke-role", "app", "app", "--user=root:one")).AssertSuccess();
+        (await Run.Async(api, "role", "delete", "app", "--user=root:one")).AssertSuccess();
+        (await Run.Async(api, "user", "delete", "app", "--user=root:one")).AssertSuccess();
+        (await Run.Async(api, "auth", "disable", "--user=root:one")).AssertSuccess();
+        Assert.Equal(["user roles", "root root"], (await Run.Async(api, "user", "list")).Lines);
     }
 
     [Fact]
@@ -89,7 +132,7 @@ public sealed class UserTests : IAsyncLifetime
         (await Run.Async("auth-off", "--data-dir", folder.At("x"))).AssertFailure(Ctl.Failure, "does not exist");
         var run = (await Run.Async("auth-off", "--data-dir", folder.Path)).AssertSuccess();
         Assert.Equal("""{"version":1}""", await File.ReadAllTextAsync(folder.At("auth-off.json")));
-        Assert.Contains("etcdctl auth enable", run.Output, StringComparison.Ordinal);
+        Assert.Contains("paxosctl auth enable", run.Output, StringComparison.Ordinal);
         using var held = new FileStream(folder.At("LOCK"), FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
         (await Run.Async("auth-off", "--data-dir", folder.Path)).AssertFailure(
             Ctl.Failure,

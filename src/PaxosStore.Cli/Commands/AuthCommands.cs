@@ -11,7 +11,13 @@ internal static class AuthCommands
             "auth",
             "Enable or disable authentication.",
             CtlCommand.Online("status", "Show whether authentication is enabled.", StatusAsync, []),
-            CtlCommand.Online("enable", "Require a user for every request.", EnableAsync, [], "Run 'paxosctl user add root' first."),
+            CtlCommand.Online(
+                "enable",
+                "Require a user for every request.",
+                EnableAsync,
+                [],
+                "Run 'paxosctl user add root' first."
+            ),
             CtlCommand.Online("disable", "Give every client full access. Users and roles remain.", DisableAsync, [])
         );
 

@@ -11,7 +11,12 @@ internal static class ChangeCommands
     private const int DefaultLimit = 100;
     private const int PreviewBytes = 200;
 
-    private static readonly Option<long?> Revision = Symbols.Integer("--rev", "REVISION", "Start at this revision (default: now).", min: 1);
+    private static readonly Option<long?> Revision = Symbols.Integer(
+        "--rev",
+        "REVISION",
+        "Start at this revision (default: now).",
+        min: 1
+    );
     private static readonly Option<long?> Count = Symbols.Integer("--count", "N", "Exit after N changes.", min: 1);
     private static readonly Option<long?> Limit = Symbols.Integer(
         "--limit",
@@ -46,7 +51,11 @@ internal static class ChangeCommands
     private static async Task<int> WatchAsync(Session session)
     {
         var remaining = session.Get(Count) ?? long.MaxValue;
-        var changes = session.Client.WatchAsync(KeySelection.GetRange(session), session.Get(Revision) ?? 0, session.Cancellation);
+        var changes = session.Client.WatchAsync(
+            KeySelection.GetRange(session),
+            session.Get(Revision) ?? 0,
+            session.Cancellation
+        );
         try
         {
             await foreach (var change in changes)
@@ -58,7 +67,8 @@ internal static class ChangeCommands
                 }
             }
         }
-        catch (OperationCanceledException) when (session.Cancellation.IsCancellationRequested && session.Get(Count) is null)
+        catch (OperationCanceledException)
+            when (session.Cancellation.IsCancellationRequested && session.Get(Count) is null)
         {
             // An interrupt is the normal end of a watch.
         }
@@ -79,11 +89,13 @@ internal static class ChangeCommands
         var history = await session.Client.GetHistoryAsync(KeySelection.GetRange(session), limit, session.Cancellation);
         if (history.HasMore)
         {
-            session.Output.Warn($"note: these are the newest {limit} changes; raise --limit to see more");
+            session.Output.Warn($"note: there are older changes; raise --limit to see them");
         }
         else if (history.CompactRevision > 0)
         {
-            session.Output.Warn($"note: compaction removed the older versions before revision {history.CompactRevision}");
+            session.Output.Warn(
+                $"note: compaction removed the older versions before revision {history.CompactRevision}"
+            );
         }
 
         if (session.Output.IsJson)

@@ -33,7 +33,10 @@ internal static class CompletionCommands
             """,
     };
 
-    private static readonly Argument<string> Shell = new Argument<string>("SHELL") { Description = "The shell." }.AcceptOnlyFromAmong([.. Scripts.Keys]);
+    private static readonly Argument<string> Shell = new Argument<string>("SHELL")
+    {
+        Description = "The shell.",
+    }.AcceptOnlyFromAmong([.. Scripts.Keys]);
 
     private static readonly Argument<string> Line = new("LINE") { Description = "The command line up to the cursor." };
 

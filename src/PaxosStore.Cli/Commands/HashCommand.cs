@@ -58,7 +58,12 @@ internal static class HashCommand
         return rows.All(row => row.Error is null) ? Ctl.Success : Ctl.Failure;
     }
 
-    private static async Task<Row> HashAsync(Session session, MemberProbe probe, MemberDirectory directory, long revision)
+    private static async Task<Row> HashAsync(
+        Session session,
+        MemberProbe probe,
+        MemberDirectory directory,
+        long revision
+    )
     {
         var row = new Row(probe.Endpoint.Authority, null, revision, null, null, probe.Failure?.Reason);
         if (probe.Status is null)

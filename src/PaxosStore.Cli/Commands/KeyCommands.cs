@@ -13,11 +13,19 @@ internal static class KeyCommands
     // Above the largest --max-request-bytes, so the cluster decides about smaller values.
     private const int MaxValueBytes = 8 << 20;
 
-    private static readonly Option<long?> Revision = Symbols.Integer("--rev", "REVISION", "Read at an earlier revision.", min: 1);
+    private static readonly Option<long?> Revision = Symbols.Integer(
+        "--rev",
+        "REVISION",
+        "Read at an earlier revision.",
+        min: 1
+    );
     private static readonly Option<long?> Limit = Symbols.Integer("--limit", "N", "Print at most N keys.", min: 1);
     private static readonly Option<bool> KeysOnly = Symbols.Switch("--keys-only", "Print the keys without values.");
     private static readonly Option<bool> CountOnly = Symbols.Switch("--count-only", "Print the number of keys.");
-    private static readonly Option<bool> Serializable = Symbols.Switch("--serializable", "Read without a quorum. The result can be stale.");
+    private static readonly Option<bool> Serializable = Symbols.Switch(
+        "--serializable",
+        "Read without a quorum. The result can be stale."
+    );
 
     private static readonly Argument<string> Key = Symbols.Operand("KEY", "The key.");
     private static readonly Argument<string?> Value = new("VALUE")
@@ -25,7 +33,13 @@ internal static class KeyCommands
         Description = "The value (default: standard input, byte for byte).",
         Arity = ArgumentArity.ZeroOrOne,
     };
-    private static readonly Option<long?> TimeToLive = Symbols.Integer("--ttl", "SECONDS", "Delete the key after this time.", min: 1, max: int.MaxValue);
+    private static readonly Option<long?> TimeToLive = Symbols.Integer(
+        "--ttl",
+        "SECONDS",
+        "Delete the key after this time.",
+        min: 1,
+        max: int.MaxValue
+    );
     private static readonly Option<long?> IfRevision = Symbols.Integer(
         "--if-revision",
         "REVISION",
@@ -33,7 +47,10 @@ internal static class KeyCommands
         min: 0
     );
 
-    private static readonly Option<bool> Yes = Symbols.Switch("--yes", "Confirm that an empty prefix deletes all keys.");
+    private static readonly Option<bool> Yes = Symbols.Switch(
+        "--yes",
+        "Confirm that an empty prefix deletes all keys."
+    );
 
     internal static CtlCommand CreateGet() =>
         CtlCommand.Online(
@@ -56,7 +73,12 @@ internal static class KeyCommands
         );
 
     internal static CtlCommand CreateDelete() =>
-        CtlCommand.Online("del", "Delete a key, or the keys with a prefix.", DeleteAsync, [KeySelection.Key, KeySelection.Prefix, Yes]);
+        CtlCommand.Online(
+            "del",
+            "Delete a key, or the keys with a prefix.",
+            DeleteAsync,
+            [KeySelection.Key, KeySelection.Prefix, Yes]
+        );
 
     private static async Task<int> GetAsync(Session session)
     {
@@ -80,7 +102,9 @@ internal static class KeyCommands
         }
         else if (result.Entries is not [var entry])
         {
-            throw new CtlException($"the key {request.Range.Start} does not exist; --prefix lists the keys that start with it");
+            throw new CtlException(
+                $"the key {request.Range.Start} does not exist; --prefix lists the keys that start with it"
+            );
         }
         else if (session.Output.IsJson)
         {
@@ -119,7 +143,13 @@ internal static class KeyCommands
     {
         for (var remaining = session.Get(Limit) ?? long.MaxValue; remaining > 0; remaining -= PageSize)
         {
-            var page = await session.Client.RangeAsync(request with { Limit = Math.Min(remaining, PageSize) }, session.Cancellation);
+            var page = await session.Client.RangeAsync(
+                request with
+                {
+                    Limit = Math.Min(remaining, PageSize),
+                },
+                session.Cancellation
+            );
             foreach (var entry in page.Entries)
             {
                 yield return entry;
@@ -201,7 +231,10 @@ internal static class KeyCommands
         }
 
         var result = await session.Client.DeleteAsync(range, session.Cancellation);
-        session.Output.Result($"deleted {Format.Count(result.Deleted, "key")}", new { result.Deleted, result.Revision });
+        session.Output.Result(
+            $"deleted {Format.Count(result.Deleted, "key")}",
+            new { result.Deleted, result.Revision }
+        );
         return Ctl.Success;
     }
 }

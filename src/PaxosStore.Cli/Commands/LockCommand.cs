@@ -48,7 +48,10 @@ internal static class LockCommand
             return await RunProgramAsync(session, held, new ProcessStartInfo(program, arguments));
         }
 
-        session.Output.Result($"holding {held.Key} with fencing token {held.FencingToken}", new { held.Key, held.FencingToken });
+        session.Output.Result(
+            $"holding {held.Key} with fencing token {held.FencingToken}",
+            new { held.Key, held.FencingToken }
+        );
         using var end = CancellationTokenSource.CreateLinkedTokenSource(held.Lost, session.Cancellation);
         await Task.Delay(Timeout.Infinite, end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return held.IsHeld ? Ctl.Success : throw CreateLostError(session, "");
@@ -108,11 +111,15 @@ internal static class LockCommand
         }
         catch (Exception e) when (e is Win32Exception or InvalidOperationException)
         {
-            var reason = e is Win32Exception native ? Marshal.GetPInvokeErrorMessage(native.NativeErrorCode) : e.Message;
+            var reason = e is Win32Exception native
+                ? Marshal.GetPInvokeErrorMessage(native.NativeErrorCode)
+                : e.Message;
             throw new CtlException($"can't run '{start.FileName}' ({reason}): for a shell command, use -- sh -c '...'");
         }
     }
 
     private static CtlException CreateLostError(Session session, string effect) =>
-        new($"the lock {session.Get(Name)} was lost{effect}: its key was deleted, or no majority renewed it within --ttl");
+        new(
+            $"the lock {session.Get(Name)} was lost{effect}: its key was deleted, or no majority renewed it within --ttl"
+        );
 }

@@ -12,14 +12,29 @@ namespace PaxosStore.Cli.Commands;
 internal static class LogCommands
 {
     private static readonly Argument<string> Backup = Symbols.Operand("FILE", "The backup to write.");
-    private static readonly Option<long?> Slot = Symbols.Integer("--slot", "N", "The last slot to read (default: the end of the log).", min: 0);
+    private static readonly Option<long?> Slot = Symbols.Integer(
+        "--slot",
+        "N",
+        "The last slot to read (default: the end of the log).",
+        min: 0
+    );
 
     internal static Command Create() =>
         CtlCommand.Group(
             "log",
             "Read the log of a stopped node.",
-            CtlCommand.Offline("list", "List the log entries since the last snapshot.", List, [CommonOptions.DataDirectory, Slot]),
-            CtlCommand.Offline("export", "Back up the state as of a log position.", ExportAsync, [Backup, CommonOptions.DataDirectory, Slot])
+            CtlCommand.Offline(
+                "list",
+                "List the log entries since the last snapshot.",
+                List,
+                [CommonOptions.DataDirectory, Slot]
+            ),
+            CtlCommand.Offline(
+                "export",
+                "Back up the state as of a log position.",
+                ExportAsync,
+                [Backup, CommonOptions.DataDirectory, Slot]
+            )
         );
 
     private static Task<int> List(Session session)

@@ -8,10 +8,19 @@ namespace PaxosStore.Cli.Commands;
 /// <summary>Commands that list and change the members.</summary>
 internal static class MemberCommands
 {
-    internal static readonly Argument<string> Member = Symbols.Operand("MEMBER", "The member's name or hexadecimal ID.");
+    internal static readonly Argument<string> Member = Symbols.Operand(
+        "MEMBER",
+        "The member's name or hexadecimal ID."
+    );
 
-    private static readonly Argument<string?> PeerUrl = Symbols.PeerUrl("The URL at which other members reach the member.", ArgumentArity.ExactlyOne);
-    private static readonly Option<bool> Learner = Symbols.Switch("--learner", "Keep the new member non-voting until 'member promote'.");
+    private static readonly Argument<string?> PeerUrl = Symbols.PeerUrl(
+        "The URL at which other members reach the member.",
+        ArgumentArity.ExactlyOne
+    );
+    private static readonly Option<bool> Learner = Symbols.Switch(
+        "--learner",
+        "Keep the new member non-voting until 'member promote'."
+    );
     private static readonly Option<string> Name = Symbols.Text("--name", "NAME", "The name for the start command.");
 
     internal static Command Create() =>
@@ -84,27 +93,42 @@ internal static class MemberCommands
             : StartCommand.AutomaticPromotion;
         session.Output.Result(
             $"added member {added.Id:x} at {url}; it is not a voting member yet\n\n{start.Instructions}\n\n{promotion}",
-            new { Id = $"{added.Id:x}", PeerUrl = url, StartCommand = start.Words }
+            new
+            {
+                Id = $"{added.Id:x}",
+                PeerUrl = url,
+                StartCommand = start.Words,
+            }
         );
         return Ctl.Success;
     }
 
     private static Task<int> PromoteAsync(Session session) =>
-        ChangeAsync(session, (members, id) => members.PromoteAsync(id, session.Cancellation), name =>
-            $"member {name} is now a voting member"
+        ChangeAsync(
+            session,
+            (members, id) => members.PromoteAsync(id, session.Cancellation),
+            name => $"member {name} is now a voting member"
         );
 
     private static Task<int> UpdateAsync(Session session) =>
-        ChangeAsync(session, (members, id) => members.UpdateAsync(id, session.Get(PeerUrl)!, session.Cancellation), name =>
-            $"member {name} now has the peer URL {session.Get(PeerUrl)}"
+        ChangeAsync(
+            session,
+            (members, id) => members.UpdateAsync(id, session.Get(PeerUrl)!, session.Cancellation),
+            name => $"member {name} now has the peer URL {session.Get(PeerUrl)}"
         );
 
     private static Task<int> RemoveAsync(Session session) =>
-        ChangeAsync(session, (members, id) => members.RemoveAsync(id, session.Cancellation), name =>
-            $"removed member {name}; its data directory can be deleted"
+        ChangeAsync(
+            session,
+            (members, id) => members.RemoveAsync(id, session.Cancellation),
+            name => $"removed member {name}; its data directory can be deleted"
         );
 
-    private static async Task<int> ChangeAsync(Session session, Func<MemberClient, ulong, Task> change, Func<string, string> describe)
+    private static async Task<int> ChangeAsync(
+        Session session,
+        Func<MemberClient, ulong, Task> change,
+        Func<string, string> describe
+    )
     {
         var directory = await MemberDirectory.ReadAsync(session);
         var id = directory.Resolve(session.Get(Member));

@@ -16,7 +16,9 @@ internal static class MoveLeaderCommand
         var leader = probe.Status!.LeaderId;
         if (leader == 0)
         {
-            throw new CtlException($"{probe.Endpoint.Authority} has no leader: a majority of the members must be running and connected");
+            throw new CtlException(
+                $"{probe.Endpoint.Authority} has no leader: a majority of the members must be running and connected"
+            );
         }
 
         var directory = await MemberDirectory.ReadAsync(session);

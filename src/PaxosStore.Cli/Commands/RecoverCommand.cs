@@ -9,7 +9,10 @@ internal static class RecoverCommand
 {
     private const string Confirmation = "accept";
 
-    private static readonly Option<bool> AcceptDataLoss = Symbols.Switch("--i-accept-data-loss", "Skip the confirmation prompt.");
+    private static readonly Option<bool> AcceptDataLoss = Symbols.Switch(
+        "--i-accept-data-loss",
+        "Skip the confirmation prompt."
+    );
 
     internal static CtlCommand Create() =>
         CtlCommand.Offline(

@@ -37,7 +37,9 @@ internal static class ReplaceCommand
         var old = directory.Find(session.Get(MemberCommands.Member));
         if (old is { Name: "" })
         {
-            throw new CtlException($"member {old.Id:x} has never started, so it has no data to lose: start it, or use 'member remove'");
+            throw new CtlException(
+                $"member {old.Id:x} has never started, so it has no data to lose: start it, or use 'member remove'"
+            );
         }
 
         var name = old?.Name ?? session.Get(MemberCommands.Member);
@@ -99,7 +101,9 @@ internal static class ReplaceCommand
             && status.MemberId == member.Id;
         if (serves || await AnswersPeersAsync(session, member))
         {
-            throw new CtlException($"{member.Name} is running, so nothing was changed: stop it first if you want to replace it");
+            throw new CtlException(
+                $"{member.Name} is running, so nothing was changed: stop it first if you want to replace it"
+            );
         }
     }
 
@@ -117,7 +121,9 @@ internal static class ReplaceCommand
             var (metrics, failure) = await MetricsPage.ReadAsync(witness.Client, session.Cancellation).TryAsync();
             if (failure is not null)
             {
-                session.Output.Warn($"warning: can't ask the other members whether they reach {member.Name}: {failure.Reason}");
+                session.Output.Warn(
+                    $"warning: can't ask the other members whether they reach {member.Name}: {failure.Reason}"
+                );
             }
 
             if (metrics?.Reaches(member.Id) != true)

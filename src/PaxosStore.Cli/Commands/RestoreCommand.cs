@@ -12,8 +12,16 @@ internal static class RestoreCommand
     private const long DefaultRevisionBump = 1_000_000_000;
     private const long MaxRevisionBump = long.MaxValue / 4;
 
-    private static readonly Argument<string> Source = Symbols.Operand("FILE", "A backup, an etcd snapshot, or the data directory of a stopped etcd member.");
-    private static readonly Option<string> DataDirectory = Symbols.Text("--data-dir", "DIR", "The new or empty directory of the new node.", required: true);
+    private static readonly Argument<string> Source = Symbols.Operand(
+        "FILE",
+        "A backup, an etcd snapshot, or the data directory of a stopped etcd member."
+    );
+    private static readonly Option<string> DataDirectory = Symbols.Text(
+        "--data-dir",
+        "DIR",
+        "The new or empty directory of the new node.",
+        required: true
+    );
     private static readonly Option<long?> RevisionBump = Symbols.Integer(
         "--revision-bump",
         "N",
@@ -26,7 +34,10 @@ internal static class RestoreCommand
         "MEMBERS",
         "Members of the new cluster (name=http://host:port,...), used to print their start commands."
     );
-    private static readonly Option<bool> IgnoreLog = Symbols.Switch("--ignore-log", "Discard writes that are in etcd's WAL but not in its database.");
+    private static readonly Option<bool> IgnoreLog = Symbols.Switch(
+        "--ignore-log",
+        "Discard writes that are in etcd's WAL but not in its database."
+    );
 
     internal static CtlCommand Create() =>
         CtlCommand.Offline(
@@ -83,12 +94,17 @@ internal static class RestoreCommand
                 ? $"{directory} holds the backup at revision {view.Revision}; the restored node starts above "
                     + $"revision {view.Revision + bump}"
                 : $"{directory} holds revision {view.Revision} with its history; if clients wrote after it was "
-                    + $"saved, empty {directory} and add --revision-bump {DefaultRevisionBump}"
-        ;
+                    + $"saved, empty {directory} and add --revision-bump {DefaultRevisionBump}";
         var token = $"restored-{sha256[..12]}";
         session.Output.Result(
             $"{summary}\n\n{StartInstructions(session, directory, members, token)}",
-            new { DataDir = directory, view.Revision, RevisionBump = bump, InitialClusterToken = token }
+            new
+            {
+                DataDir = directory,
+                view.Revision,
+                RevisionBump = bump,
+                InitialClusterToken = token,
+            }
         );
         return Ctl.Success;
     }
@@ -147,6 +163,8 @@ internal static class RestoreCommand
             members.Add((name, $"{url.Scheme}://{url.Authority}"));
         }
 
-        return members.Count > 0 ? members : throw new UsageException("--initial-cluster must list at least one member");
+        return members.Count > 0
+            ? members
+            : throw new UsageException("--initial-cluster must list at least one member");
     }
 }

@@ -30,7 +30,12 @@ internal static class RoleCommands
                 [Role, Access, KeySelection.Key, KeySelection.Prefix],
                 "Example: paxosctl role grant-permission app readwrite /app/ --prefix"
             ),
-            CtlCommand.Online("revoke-permission", "Revoke a permission from a role.", RevokeAsync, [Role, KeySelection.Key, KeySelection.Prefix])
+            CtlCommand.Online(
+                "revoke-permission",
+                "Revoke a permission from a role.",
+                RevokeAsync,
+                [Role, KeySelection.Key, KeySelection.Prefix]
+            )
         );
 
     private static async Task<int> ListAsync(Session session)
@@ -41,12 +46,21 @@ internal static class RoleCommands
             var permissions = await session.Client.Auth.GetPermissionsAsync(role, session.Cancellation);
             rows.AddRange(
                 permissions
-                    .Select(permission => new Row(role, permission.Access.ToString().ToLowerInvariant(), Describe(permission.Range)))
+                    .Select(permission => new Row(
+                        role,
+                        permission.Access.ToString().ToLowerInvariant(),
+                        Describe(permission.Range)
+                    ))
                     .DefaultIfEmpty(new Row(role, null, null))
             );
         }
 
-        session.Output.Table(rows, new("role", row => row.Role), new("access", row => row.Access), new("keys", row => row.Keys));
+        session.Output.Table(
+            rows,
+            new("role", row => row.Role),
+            new("access", row => row.Access),
+            new("keys", row => row.Keys)
+        );
         return Ctl.Success;
     }
 

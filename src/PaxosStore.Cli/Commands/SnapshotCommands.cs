@@ -57,14 +57,24 @@ internal static class SnapshotCommands
             await session.Prompts.ShowProgressAsync($"receiving a backup from {member}", async report =>
             {
                 await using var target = Durable.Create(part);
-                await probe.Client.Maintenance.SaveSnapshotAsync(target, new ProgressLine(report), session.Cancellation);
+                await probe.Client.Maintenance.SaveSnapshotAsync(
+                    target,
+                    new ProgressLine(report),
+                    session.Cancellation
+                );
                 Durable.Flush(target);
             });
             var (revision, size) = Verify(part, member);
             Durable.Rename(part, file);
             session.Output.Result(
                 $"{file}: revision {revision}, {Format.Size(size)}, from {member}",
-                new { File = file, Revision = revision, Size = size, Member = member }
+                new
+                {
+                    File = file,
+                    Revision = revision,
+                    Size = size,
+                    Member = member,
+                }
             );
             return Ctl.Success;
         }
@@ -122,6 +132,8 @@ internal static class SnapshotCommands
     private sealed class ProgressLine(Action<string> report) : IProgress<SnapshotProgress>
     {
         public void Report(SnapshotProgress value) =>
-            report($"{Format.Size(value.ReceivedBytes)} of about {Format.Size((double)value.ReceivedBytes + value.RemainingBytes)}");
+            report(
+                $"{Format.Size(value.ReceivedBytes)} of about {Format.Size((double)value.ReceivedBytes + value.RemainingBytes)}"
+            );
     }
 }

@@ -15,10 +15,26 @@ internal sealed class StartCommand
     private const string NamePlaceholder = "<NAME>";
     private const int DefaultClientPort = 2379;
 
-    private static readonly Option<string> ConfigFile = Symbols.Text("--config-file", "FILE", "The member's configuration file, for the start command.");
-    private static readonly Option<string> DataDirectory = Symbols.Text("--data-dir", "DIR", "The member's empty data directory, for the start command.");
-    private static readonly Option<string> Token = Symbols.Text("--initial-cluster-token", "TOKEN", "The cluster's token, for the start command.");
-    private static readonly Option<string> ClientUrls = Symbols.Text("--listen-client-urls", "URLS", "The member's client URLs, for the start command.");
+    private static readonly Option<string> ConfigFile = Symbols.Text(
+        "--config-file",
+        "FILE",
+        "The member's configuration file, for the start command."
+    );
+    private static readonly Option<string> DataDirectory = Symbols.Text(
+        "--data-dir",
+        "DIR",
+        "The member's empty data directory, for the start command."
+    );
+    private static readonly Option<string> Token = Symbols.Text(
+        "--initial-cluster-token",
+        "TOKEN",
+        "The cluster's token, for the start command."
+    );
+    private static readonly Option<string> ClientUrls = Symbols.Text(
+        "--listen-client-urls",
+        "URLS",
+        "The member's client URLs, for the start command."
+    );
 
     private readonly List<(string Flag, string Value)> _flags = [];
     private readonly List<string> _notes = [];
@@ -57,6 +73,11 @@ internal sealed class StartCommand
             _notes.Add($"Replace {NamePlaceholder} with a unique name.");
         }
 
+        if (configFile is null && session.Get(ClientUrls) is null && clientUrls.Count == 0)
+        {
+            _notes.Add($"Check {ClientUrls.Name}: it assumes the host of the peer URL and the default port.");
+        }
+
         if (configFile is null)
         {
             var needsTls = $"{peerUrl},{listenUrls}".Contains("https://", StringComparison.Ordinal);
@@ -73,7 +94,8 @@ internal sealed class StartCommand
     internal static Option[] Options => [ConfigFile, DataDirectory, Token, ClientUrls];
 
     /// <summary>Gets the program and its arguments.</summary>
-    internal IReadOnlyList<string> Words => ["paxosstore", .. _flags.SelectMany(flag => new[] { flag.Flag, flag.Value })];
+    internal IReadOnlyList<string> Words =>
+        ["paxosstore", .. _flags.SelectMany(flag => new[] { flag.Flag, flag.Value })];
 
     /// <summary>Gets the command for a POSIX shell, with an explanation.</summary>
     internal string Instructions

@@ -62,7 +62,11 @@ internal static class StatusCommand
             _ when status.LeaderId == status.MemberId => "leader",
             _ => "voter",
         };
-        return new Row(probe.Endpoint.Authority, role, [.. status.Errors.Select(error => NameMembers(error, directory))])
+        return new Row(
+            probe.Endpoint.Authority,
+            role,
+            [.. status.Errors.Select(error => NameMembers(error, directory))]
+        )
         {
             Id = $"{status.MemberId:x}",
             Name = directory.GetName(status.MemberId),
@@ -82,7 +86,11 @@ internal static class StatusCommand
     internal static string NameMembers(string error, MemberDirectory directory) =>
         directory
             .Members.Aggregate(error, (text, member) =>
-                text.Replace($"memberID:{member.Id} ", $"member:{directory.GetName(member.Id)} ", StringComparison.Ordinal)
+                text.Replace(
+                    $"memberID:{member.Id} ",
+                    $"member:{directory.GetName(member.Id)} ",
+                    StringComparison.Ordinal
+                )
             )
             .Trim();
 

@@ -10,13 +10,22 @@ internal static class StorageCommands
 {
     private static readonly TimeSpan DefragTimeout = TimeSpan.FromDays(1);
 
-    private static readonly Argument<long> Revision = Symbols.IntegerOperand("REVISION", "The oldest revision to keep.", min: 0);
+    private static readonly Argument<long> Revision = Symbols.IntegerOperand(
+        "REVISION",
+        "The oldest revision to keep.",
+        min: 0
+    );
 
     internal static CtlCommand CreateCompact() =>
         CtlCommand.Online("compact", "Discard the key history before a revision.", CompactAsync, [Revision]);
 
     internal static CtlCommand CreateDefrag() =>
-        CtlCommand.Online("defrag", "Release unused space on each endpoint.", DefragAsync, [CommonOptions.WholeCluster]);
+        CtlCommand.Online(
+            "defrag",
+            "Release unused space on each endpoint.",
+            DefragAsync,
+            [CommonOptions.WholeCluster]
+        );
 
     private static async Task<int> CompactAsync(Session session)
     {

@@ -11,15 +11,28 @@ internal static class UserCommands
         "The password comes from PAXOSCTL_NEW_PASSWORD, or else from a prompt or the first line of standard input.";
 
     private static readonly Argument<string> User = Symbols.Operand("NAME", "The user's name.");
-    private static readonly Option<string[]> Roles = new("--role") { Description = "A role to grant; may be repeated.", HelpName = "ROLE" };
-    private static readonly Option<bool> NoPassword = Symbols.Switch("--no-password", "Sign in only by a client certificate with this name.");
+    private static readonly Option<string[]> Roles = new("--role")
+    {
+        Description = "A role to grant; may be repeated.",
+        HelpName = "ROLE",
+    };
+    private static readonly Option<bool> NoPassword = Symbols.Switch(
+        "--no-password",
+        "Sign in only by a client certificate with this name."
+    );
 
     internal static Command Create() =>
         CtlCommand.Group(
             "user",
             "Manage users.",
             CtlCommand.Online("list", "List the users and their roles.", ListAsync, []),
-            CtlCommand.Online("add", "Add a user.", AddAsync, [User, Roles, NoPassword], $"{PasswordSources} The user root gets the role root."),
+            CtlCommand.Online(
+                "add",
+                "Add a user.",
+                AddAsync,
+                [User, Roles, NoPassword],
+                $"{PasswordSources} The user root gets the role root."
+            ),
             CtlCommand.Online("passwd", "Change a user's password.", ChangePasswordAsync, [User], PasswordSources),
             CtlCommand.Online("delete", "Delete a user.", DeleteAsync, [User]),
             CtlCommand.Online("grant-role", "Grant a role to a user.", GrantAsync, [User, RoleCommands.Role]),
@@ -61,7 +74,8 @@ internal static class UserCommands
             await session.Client.Auth.GrantRoleAsync(user, role, session.Cancellation);
         }
 
-        var granted = roles.Length == 0 ? "no role" : $"the role{(roles.Length > 1 ? "s" : "")} {string.Join(", ", roles)}";
+        var granted =
+            roles.Length == 0 ? "no role" : $"the role{(roles.Length > 1 ? "s" : "")} {string.Join(", ", roles)}";
         session.Output.Result($"added the user {user} with {granted}", new Row(user, roles));
         return Ctl.Success;
     }
@@ -69,7 +83,11 @@ internal static class UserCommands
     private static async Task<int> ChangePasswordAsync(Session session)
     {
         var user = session.Get(User);
-        await session.Client.Auth.ChangePasswordAsync(user, await ReadPasswordAsync(session, user), session.Cancellation);
+        await session.Client.Auth.ChangePasswordAsync(
+            user,
+            await ReadPasswordAsync(session, user),
+            session.Cancellation
+        );
         session.Output.Result($"changed the password of {user}", new { User = user });
         return Ctl.Success;
     }
@@ -115,7 +133,9 @@ internal static class UserCommands
             password = await input.ReadLineAsync(session.Cancellation).AsTask().WaitAsync(session.Cancellation);
         }
 
-        return string.IsNullOrEmpty(password) ? throw new UsageException($"the password is empty. {PasswordSources}") : password;
+        return string.IsNullOrEmpty(password)
+            ? throw new UsageException($"the password is empty. {PasswordSources}")
+            : password;
     }
 
     private sealed record Row(string User, IReadOnlyList<string> Roles);

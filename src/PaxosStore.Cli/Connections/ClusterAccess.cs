@@ -18,7 +18,8 @@ internal sealed class ClusterAccess(Session session) : IDisposable
     /// <summary>Gets the user and the password, or null. <see cref="ReadCredentialsAsync"/> sets them.</summary>
     internal (string Name, string Password)? Credentials { get; private set; }
 
-    internal TimeSpan Timeout => TimeSpan.FromSeconds(session.Get(CommonOptions.Timeout) ?? CommonOptions.DefaultTimeoutSeconds);
+    internal TimeSpan Timeout =>
+        TimeSpan.FromSeconds(session.Get(CommonOptions.Timeout) ?? CommonOptions.DefaultTimeoutSeconds);
 
     /// <summary>Gets the client for all endpoints.</summary>
     internal PaxosStoreClient Client => _client ??= Create(Endpoints, Timeout, Credentials);

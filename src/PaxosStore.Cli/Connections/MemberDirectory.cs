@@ -8,7 +8,8 @@ namespace PaxosStore.Cli.Connections;
 /// <summary>Translates between the names and the IDs of members.</summary>
 internal sealed class MemberDirectory(IReadOnlyList<ClusterMember> members)
 {
-    internal IReadOnlyList<ClusterMember> Members => members;
+    internal IReadOnlyList<ClusterMember> Members { get; } =
+    [.. members.OrderBy(member => member.Name.Length == 0).ThenBy(member => member.Name, StringComparer.Ordinal)];
 
     /// <summary>Reads the current members. This needs a quorum.</summary>
     internal static async Task<MemberDirectory> ReadAsync(Session session) =>
@@ -43,12 +44,12 @@ internal sealed class MemberDirectory(IReadOnlyList<ClusterMember> members)
     /// <summary>Returns a member's name, or its ID if it has no name yet.</summary>
     internal string GetName(ulong id) => Find(id) is { Name: { Length: > 0 } name } ? name : $"{id:x}";
 
-    internal ClusterMember? Find(ulong id) => members.FirstOrDefault(member => member.Id == id);
+    internal ClusterMember? Find(ulong id) => Members.FirstOrDefault(member => member.Id == id);
 
     /// <summary>Returns the member with this name or hexadecimal ID, or null.</summary>
     /// <exception cref="CtlException">Several members have the name.</exception>
     internal ClusterMember? Find(string nameOrId) =>
-        members.Where(member => member.Name == nameOrId).ToArray() switch
+        Members.Where(member => member.Name == nameOrId).ToArray() switch
         {
             [] => ParseId(nameOrId) is { } id ? Find(id) : null,
             [var member] => member,
@@ -63,7 +64,7 @@ internal sealed class MemberDirectory(IReadOnlyList<ClusterMember> members)
         Find(nameOrId)?.Id ?? ParseId(nameOrId) ?? throw new CtlException(DescribeUnknown(nameOrId));
 
     internal string DescribeUnknown(string name) =>
-        $"no member is named {name}; the members are {string.Join(", ", members.Select(m => GetName(m.Id)))}";
+        $"no member is named {name}; the members are {string.Join(", ", Members.Select(m => GetName(m.Id)))}";
 
     private static ulong? ParseId(string text)
     {

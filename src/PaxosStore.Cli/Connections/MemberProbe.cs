@@ -8,7 +8,12 @@ namespace PaxosStore.Cli.Connections;
 /// <param name="Client">A client for this endpoint alone.</param>
 /// <param name="Status">The status; null if the endpoint is unavailable.</param>
 /// <param name="Failure">The reason why the endpoint is unavailable; null if it answered.</param>
-internal sealed record MemberProbe(Uri Endpoint, PaxosStoreClient Client, MemberStatus? Status, PaxosStoreException? Failure)
+internal sealed record MemberProbe(
+    Uri Endpoint,
+    PaxosStoreClient Client,
+    MemberStatus? Status,
+    PaxosStoreException? Failure
+)
 {
     /// <exception cref="PaxosStoreException">The member refused the request.</exception>
     internal static async Task<MemberProbe> SendAsync(Session session, Uri endpoint)
@@ -58,7 +63,10 @@ internal sealed record MemberProbe(Uri Endpoint, PaxosStoreClient Client, Member
 
     internal static CtlException CreateNoneAvailable(IReadOnlyList<MemberProbe> probes)
     {
-        var reasons = probes.SkipLast(1).Select(probe => probe.Failure!.Reason).Append(Hints.Explain(probes[^1].Failure!));
+        var reasons = probes
+            .SkipLast(1)
+            .Select(probe => probe.Failure!.Reason)
+            .Append(Hints.Explain(probes[^1].Failure!));
         return new CtlException($"no member is available: {string.Join("; ", reasons)}");
     }
 }

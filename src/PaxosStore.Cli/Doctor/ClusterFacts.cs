@@ -39,7 +39,13 @@ internal sealed record ClusterFacts(
 /// <param name="Endpoint">The client URL; null if the member has published none.</param>
 /// <param name="Metrics">The latest metrics; null if the member did not answer.</param>
 /// <param name="Failure">The reason why the metrics are missing.</param>
-internal sealed record MemberFacts(string Name, ClusterMember? Entry, Uri? Endpoint, MetricsPage? Metrics, string? Failure)
+internal sealed record MemberFacts(
+    string Name,
+    ClusterMember? Entry,
+    Uri? Endpoint,
+    MetricsPage? Metrics,
+    string? Failure
+)
 {
     /// <summary>Gets the metrics of at least one second before <see cref="Metrics"/>.</summary>
     internal MetricsPage? Earlier { get; init; }

@@ -34,10 +34,12 @@ internal static class ConsensusChecks
         }
         else if (facts.Directory.Failure is { } refused)
         {
-            findings.Add(Finding.Unknown("the member list is unavailable", Hints.Explain(refused)));
+            findings.Add(Finding.Unknown("the member list is unavailable", refused));
         }
 
-        return findings.DefaultIfEmpty(Finding.Ok($"{summary}; the cluster tolerates {Format.Count(tolerance, "failure")}"));
+        return findings.DefaultIfEmpty(
+            Finding.Ok($"{summary}; the cluster tolerates {Format.Count(tolerance, "failure")}")
+        );
     }
 
     internal static IEnumerable<Finding> CheckLag(ClusterFacts facts) =>
@@ -97,7 +99,10 @@ internal static class ConsensusChecks
         if (member.Metrics is null)
         {
             var risk = tolerance == 0 ? "; the cluster tolerates no further failure" : "";
-            var replace = member.Entry is null ? "" : $" If its disk is lost, run 'paxosctl member replace {Format.Quote(member.Name)}'.";
+            var replace =
+                tolerance < 0
+                    ? ""
+                    : $" If its disk is lost, run 'paxosctl member replace {Format.Quote(member.Name)}'.";
             return Finding.Problem(
                 $"{member.Name} does not answer ({member.Failure}){risk}",
                 $"Start it, or check its log and the route to {member.Endpoint?.Authority ?? "it"}.{replace}"
@@ -106,6 +111,9 @@ internal static class ConsensusChecks
 
         return member.HasLeader
             ? null
-            : Finding.Problem($"{member.Name} has no leader", "Check that a majority runs, and that its peer ports are reachable both ways.");
+            : Finding.Problem(
+                $"{member.Name} has no leader",
+                "Check that a majority runs, and that its peer ports are reachable both ways."
+            );
     }
 }

@@ -45,11 +45,16 @@ internal static class DoctorCommand
     private static async Task<int> RunAsync(Session session)
     {
         ClusterFacts? facts = null;
-        await session.Prompts.ShowProgressAsync("examining the cluster", async _ => facts = await new Examination(session).RunAsync());
+        await session.Prompts.ShowProgressAsync("examining the cluster", async _ =>
+            facts = await new Examination(session).RunAsync()
+        );
         var skipped = session.Get(Skip) ?? [];
         var rows = Checks
             .Where(check => !skipped.Contains(check.Name))
-            .SelectMany(check => check.Run(facts!), (check, finding) => new Row(check.Name, finding.Status, finding.Message, finding.Advice))
+            .SelectMany(
+                check => check.Run(facts!),
+                (check, finding) => new Row(check.Name, finding.Status, finding.Message, finding.Advice)
+            )
             .ToArray();
         var problems = rows.Count(row => row.Status == Verdict.Problem);
         var unknown = rows.Where(row => row.Status == Verdict.Unknown).DistinctBy(row => row.Check).Count();
@@ -62,12 +67,14 @@ internal static class DoctorCommand
             Print(session, rows);
             var incomplete = unknown > 0 ? $"; {Format.Count(unknown, "check")} incomplete" : "";
             var omitted = skipped.Length > 0 ? $"; skipped {string.Join(", ", skipped)}" : "";
-            session.Output.Line($"\n{(problems > 0 ? Format.Count(problems, "problem") : "no problem")} found{incomplete}{omitted}");
+            session.Output.Line(
+                $"\n{(problems > 0 ? Format.Count(problems, "problem") : "no problem")} found{incomplete}{omitted}"
+            );
         }
 
         return (problems, unknown) switch
         {
-            ( > 0, _) => Ctl.Failure,
+            (> 0, _) => Ctl.Failure,
             (_, > 0) => Ctl.Inconclusive,
             _ => Ctl.Success,
         };

@@ -48,12 +48,15 @@ internal sealed class Examination(Session session)
         var found = await Task.WhenAll(
             endpoints.Union(published).Select(url => SampleAsync(new MemberFacts(url.Authority, null, url, null, null)))
         );
-        return directory is null ? found : [.. directory.Members.Select(Match).OrderBy(m => m.Name, StringComparer.Ordinal)];
+        return directory is null ? found : [.. directory.Members.Select(Match)];
 
         MemberFacts Match(ClusterMember entry)
         {
             var name = directory.GetName(entry.Id);
-            if (Array.Find(found, page => page.Metrics?.GetLabel("etcd_server_id", "server_id") == $"{entry.Id:x}") is { } match)
+            if (
+                Array.Find(found, page => page.Metrics?.GetLabel("etcd_server_id", "server_id") == $"{entry.Id:x}") is
+                { } match
+            )
             {
                 return match with { Name = name, Entry = entry };
             }

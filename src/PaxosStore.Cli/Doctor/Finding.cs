@@ -1,3 +1,5 @@
+using PaxosStore.Client;
+
 namespace PaxosStore.Cli.Doctor;
 
 /// <summary>The result of a check.</summary>
@@ -14,14 +16,20 @@ internal enum Verdict
 /// <summary>One result of a check.</summary>
 /// <param name="Status">The verdict.</param>
 /// <param name="Message">The observation.</param>
-/// <param name="Advice">The next step; null if the check passed.</param>
+/// <param name="Advice">The next step; null if the check passed, or if the quorum check has the next step.</param>
 internal sealed record Finding(Verdict Status, string Message, string? Advice)
 {
     internal static Finding Ok(string message) => new(Verdict.Ok, message, null);
 
     internal static Finding Problem(string message, string advice) => new(Verdict.Problem, message, advice);
 
-    internal static Finding Unknown(string message, string advice) => new(Verdict.Unknown, message, advice);
+    internal static Finding Unknown(string message, string? advice = null) => new(Verdict.Unknown, message, advice);
+
+    /// <summary>Reports a request that a check needed.</summary>
+    internal static Finding Unknown(string message, PaxosStoreException failure) =>
+        failure.Error == StoreError.Unavailable
+            ? Unknown($"{message}: no answer")
+            : Unknown(message, Hints.Explain(failure));
 
     /// <summary>Returns one finding that names the members on which a check lacked its data, if there are any.</summary>
     internal static IEnumerable<Finding> NotChecked(IEnumerable<MemberFacts> members) =>
@@ -29,7 +37,7 @@ internal sealed record Finding(Verdict Status, string Message, string? Advice)
             .GroupBy(member => member.Metrics is null, member => member.Name)
             .Select(names =>
                 names.Key
-                    ? Unknown($"not checked on {string.Join(", ", names)}: no answer", "See the quorum check.")
+                    ? Unknown($"not checked on {string.Join(", ", names)}: no answer")
                     : Unknown(
                         $"not checked on {string.Join(", ", names)}: /metrics lacks the data",
                         "Run doctor again once the member serves requests. Another version may not report the data."

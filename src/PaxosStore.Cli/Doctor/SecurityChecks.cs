@@ -33,26 +33,36 @@ internal static class SecurityChecks
             .SelectMany(file =>
                 facts
                     .With(file.Metric)
-                    .Select(sample => (Name: $"{file.Flag} of {sample.Member.Name}", Seconds: sample.Value - now, file.Advice))
+                    .Select(sample =>
+                        (Name: $"{file.Flag} of {sample.Member.Name}", Seconds: sample.Value - now, file.Advice)
+                    )
             )
             .ToList();
         if (facts.OwnCertificate is { } own)
         {
-            certificates.Add(("--cert of paxosctl", (new DateTimeOffset(own.NotAfter) - facts.Now).TotalSeconds, RenewAdvice));
+            certificates.Add(
+                ("--cert of paxosctl", (new DateTimeOffset(own.NotAfter) - facts.Now).TotalSeconds, RenewAdvice)
+            );
         }
 
         var expiring = certificates
             .Where(certificate => certificate.Seconds < ExpiryWarning.TotalSeconds)
-            .Select(certificate => Finding.Problem($"{certificate.Name} {DescribeExpiry(certificate.Seconds)}", certificate.Advice));
+            .Select(certificate =>
+                Finding.Problem($"{certificate.Name} {DescribeExpiry(certificate.Seconds)}", certificate.Advice)
+            );
 
         // An expired certificate ends the handshake, so the member can't report its date.
-        var expired = facts.Started.Where(member => member.Failure?.Contains("NotTimeValid", StringComparison.Ordinal) == true).ToArray();
+        var expired = facts
+            .Started.Where(member => member.Failure?.Contains("NotTimeValid", StringComparison.Ordinal) == true)
+            .ToArray();
         var summary =
             certificates.Count == 0
                 ? "no member uses TLS"
                 : $"the first certificate {DescribeExpiry(certificates.Min(certificate => certificate.Seconds))}";
         return expired
-            .Select(member => Finding.Problem($"the certificate of {member.Name} is expired or not valid yet", RenewAdvice))
+            .Select(member =>
+                Finding.Problem($"the certificate of {member.Name} is expired or not valid yet", RenewAdvice)
+            )
             .Concat(expiring)
             .Concat(Finding.NotChecked(facts.Started.Except(expired).Where(LacksExpiry)))
             .DefaultIfEmpty(Finding.Ok(summary));
@@ -63,7 +73,7 @@ internal static class SecurityChecks
         var findings = new List<Finding>();
         if (facts.IsAuthEnabled.Failure is { } failure)
         {
-            findings.Add(Finding.Unknown("the state of authentication can't be read", Hints.Explain(failure)));
+            findings.Add(Finding.Unknown("the state of authentication can't be read", failure));
         }
         else if (!facts.IsAuthEnabled.Value)
         {
@@ -90,8 +100,12 @@ internal static class SecurityChecks
             "the peer port does not check certificates at",
             "Set --peer-trusted-ca-file, so that only members can vote."
         );
-        findings.AddRange(Finding.NotChecked(facts.Started.Where(member => member.Entry is null || LacksPeerExpiry(member))));
-        return findings.DefaultIfEmpty(Finding.Ok("authentication is enabled, and every published URL uses TLS or loopback"));
+        findings.AddRange(
+            Finding.NotChecked(facts.Started.Where(member => member.Entry is null || LacksPeerExpiry(member)))
+        );
+        return findings.DefaultIfEmpty(
+            Finding.Ok("authentication is enabled, and every published URL uses TLS or loopback")
+        );
 
         void Report(Func<MemberFacts, bool> isAffected, string problem, string advice)
         {

@@ -28,7 +28,9 @@ internal static class StorageChecks
             .Concat(Finding.NotChecked(facts.Without(Flushes + "_count")))
             .ToList();
         var slowest = measured.Max(sample => sample.Member[Flushes + "_sum"] / sample.Value) ?? 0;
-        return findings.DefaultIfEmpty(Finding.Ok($"a flush takes {Format.Duration(slowest)} on average on the slowest disk"));
+        return findings.DefaultIfEmpty(
+            Finding.Ok($"a flush takes {Format.Duration(slowest)} on average on the slowest disk")
+        );
     }
 
     internal static IEnumerable<Finding> CheckSpace(ClusterFacts facts)
@@ -36,7 +38,8 @@ internal static class StorageChecks
         var findings = new List<Finding>();
         var size = facts.Started.Max(member => member[Size]) ?? 0;
         var quota = facts.Started.Min(member => member[Quota]) ?? double.PositiveInfinity;
-        var usage = $"the data takes {Format.Size(size)}"
+        var usage =
+            $"the data takes {Format.Size(size)}"
             + (double.IsFinite(quota) ? $" of a quota of {Format.Size(quota)}" : " and has no quota");
         if (size > quota * MaxQuotaShare)
         {
@@ -71,7 +74,7 @@ internal static class StorageChecks
     {
         if (facts.Status.Failure is { } failure)
         {
-            return [Finding.Unknown("the alarms can't be read", Hints.Explain(failure))];
+            return [Finding.Unknown("the alarms can't be read", failure)];
         }
 
         var directory = facts.Directory.Value ?? new MemberDirectory([]);
@@ -149,7 +152,10 @@ internal static class StorageChecks
         if (member["paxosstore_has_backup"] == 0)
         {
             return failures > 0 || isOverdue
-                ? Finding.Problem($"{member.Name} has no backup, after {Format.Count(failures, "failed attempt")}", Advice)
+                ? Finding.Problem(
+                    $"{member.Name} has no backup, after {Format.Count(failures, "failed attempt")}",
+                    Advice
+                )
                 : Finding.Unknown($"{member.Name} has not finished its first backup", "Run doctor again later.");
         }
 

@@ -41,7 +41,8 @@ internal static partial class Format
         PlainWordRegex().IsMatch(word) ? word : $"'{word.Replace("'", @"'\''", StringComparison.Ordinal)}'";
 
     /// <inheritdoc cref="Escape(ReadOnlySpan{byte}, bool)"/>
-    internal static string Escape(string text, bool keepLines = false) => Escape(Encoding.UTF8.GetBytes(text), keepLines);
+    internal static string Escape(string text, bool keepLines = false) =>
+        Escape(Encoding.UTF8.GetBytes(text), keepLines);
 
     /// <summary>Writes invalid UTF-8 and every character that could control a terminal as <c>\xNN</c>.</summary>
     /// <param name="text">The text.</param>

@@ -23,14 +23,19 @@ internal sealed class Printer(Terminal terminal, bool isJson)
         Converters = { new JsonStringEnumConverter(JsonNamingPolicy.SnakeCaseLower) },
     };
 
-    private static readonly JsonSerializerOptions JsonOptions = new(JsonLineOptions) { WriteIndented = true, NewLine = "\n" };
+    private static readonly JsonSerializerOptions JsonOptions = new(JsonLineOptions)
+    {
+        WriteIndented = true,
+        NewLine = "\n",
+    };
 
     internal bool IsJson => isJson;
 
     internal bool IsTerminal => terminal.Width is not null;
 
     /// <summary>Writes a line to standard error.</summary>
-    internal void Warn(string text) => terminal.Error.WriteLine(Format.Escape(text.ReplaceLineEndings("\n"), keepLines: true));
+    internal void Warn(string text) =>
+        terminal.Error.WriteLine(Format.Escape(text.ReplaceLineEndings("\n"), keepLines: true));
 
     internal void Line(string text) => Write(Format.Escape(text.ReplaceLineEndings("\n"), keepLines: true) + "\n");
 
@@ -83,8 +88,9 @@ internal sealed class Printer(Terminal terminal, bool isJson)
             return;
         }
 
-        var widths = columns.ToDictionary(column => column, column =>
-            rows.Select(column.GetText).Append(column.Header).Max(text => text.GetCellWidth())
+        var widths = columns.ToDictionary(
+            column => column,
+            column => rows.Select(column.GetText).Append(column.Header).Max(text => text.GetCellWidth())
         );
         int GetStart() => columns.SkipLast(1).Sum(column => widths[column] + ColumnGap);
         int GetMinWidth() => GetStart() + Math.Min(widths[columns[^1]], MinLastColumnWidth);

@@ -19,11 +19,23 @@ internal static class CommonOptions
         "The user (env PAXOSCTL_USER). A missing password comes from PAXOSCTL_PASSWORD or a prompt."
     );
 
-    internal static readonly Option<string> CaCert = Symbols.Text("--cacert", "FILE", "CA of the members' certificates (env PAXOSCTL_CACERT).");
+    internal static readonly Option<string> CaCert = Symbols.Text(
+        "--cacert",
+        "FILE",
+        "CA of the members' certificates (env PAXOSCTL_CACERT)."
+    );
 
-    internal static readonly Option<string> Cert = Symbols.Text("--cert", "FILE", "Client certificate (env PAXOSCTL_CERT).");
+    internal static readonly Option<string> Cert = Symbols.Text(
+        "--cert",
+        "FILE",
+        "Client certificate (env PAXOSCTL_CERT)."
+    );
 
-    internal static readonly Option<string> Key = Symbols.Text("--key", "FILE", "Key of the client certificate (env PAXOSCTL_KEY).");
+    internal static readonly Option<string> Key = Symbols.Text(
+        "--key",
+        "FILE",
+        "Key of the client certificate (env PAXOSCTL_KEY)."
+    );
 
     internal static readonly Option<long?> Timeout = Symbols.Integer(
         "--timeout",
@@ -42,7 +54,15 @@ internal static class CommonOptions
         Recursive = true,
     }.AcceptOnlyFromAmong("table", "json");
 
-    internal static readonly Option<bool> WholeCluster = Symbols.Switch("--cluster", "Use all members, not only the endpoints.");
+    internal static readonly Option<bool> WholeCluster = Symbols.Switch(
+        "--cluster",
+        "Use all members, not only the endpoints."
+    );
 
-    internal static readonly Option<string> DataDirectory = Symbols.Text("--data-dir", "DIR", "Data directory of a stopped node.", required: true);
+    internal static readonly Option<string> DataDirectory = Symbols.Text(
+        "--data-dir",
+        "DIR",
+        "Data directory of a stopped node.",
+        required: true
+    );
 }

@@ -20,7 +20,13 @@ internal static class Symbols
             CustomParser = result => ParseText(result, name),
         };
 
-    internal static Option<long?> Integer(string name, string placeholder, string description, long min, long max = long.MaxValue) =>
+    internal static Option<long?> Integer(
+        string name,
+        string placeholder,
+        string description,
+        long min,
+        long max = long.MaxValue
+    ) =>
         new(name)
         {
             Description = description,
@@ -33,7 +39,11 @@ internal static class Symbols
         new(name) { Description = description, CustomParser = result => ParseText(result, name) };
 
     internal static Argument<long> IntegerOperand(string name, string description, long min) =>
-        new(name) { Description = description, CustomParser = result => ParseInteger(result, name, min, long.MaxValue) };
+        new(name)
+        {
+            Description = description,
+            CustomParser = result => ParseInteger(result, name, min, long.MaxValue),
+        };
 
     internal static Argument<string?> PeerUrl(string description, ArgumentArity arity) =>
         new("PEER-URL")

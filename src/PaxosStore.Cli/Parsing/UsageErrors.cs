@@ -49,7 +49,10 @@ internal static class UsageErrors
             ArgumentResult { Tokens: [], Parent: OptionResult option } => DescribeMissing(option),
             ArgumentResult { Tokens: [], Argument: var argument } => $"missing {argument.Name}: {argument.Description}",
             OptionResult { Tokens: [] } option => DescribeMissing(option),
-            _ => string.Join(' ', error.Message.Split((char[])['\r', '\n', '\t'], StringSplitOptions.RemoveEmptyEntries)),
+            _ => string.Join(
+                ' ',
+                error.Message.Split((char[])['\r', '\n', '\t'], StringSplitOptions.RemoveEmptyEntries)
+            ),
         };
 
     private static string DescribeMissing(OptionResult result) =>

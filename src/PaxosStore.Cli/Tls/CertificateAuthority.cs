@@ -53,7 +53,9 @@ internal sealed class CertificateAuthority : IDisposable
     internal static CertificateAuthority Open(string directory) =>
         File.Exists(Path.Combine(directory, Name + ".key"))
             ? new CertificateAuthority(directory)
-            : throw new CtlException($"{directory} has no ca.key: specify the directory of 'paxosctl tls init' with --dir");
+            : throw new CtlException(
+                $"{directory} has no ca.key: specify the directory of 'paxosctl tls init' with --dir"
+            );
 
     /// <exception cref="CtlException">A certificate or a key with this name exists.</exception>
     internal static void RequireUnused(string directory, string name, string advice)
@@ -74,14 +76,22 @@ internal sealed class CertificateAuthority : IDisposable
         if (hosts.Count > 0)
         {
             uses.Add(new Oid(ServerAuth));
-            request.CertificateExtensions.Add(CreateAlternativeNames(hosts.Union(["localhost", "127.0.0.1", MemberHost])));
+            request.CertificateExtensions.Add(
+                CreateAlternativeNames(hosts.Union(["localhost", "127.0.0.1", MemberHost]))
+            );
         }
 
         request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForEndEntity());
-        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true));
+        request.CertificateExtensions.Add(
+            new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true)
+        );
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension(uses, critical: false));
         request.CertificateExtensions.Add(
-            X509AuthorityKeyIdentifierExtension.CreateFromCertificate(_certificate, includeKeyIdentifier: true, includeIssuerAndSerial: false)
+            X509AuthorityKeyIdentifierExtension.CreateFromCertificate(
+                _certificate,
+                includeKeyIdentifier: true,
+                includeIssuerAndSerial: false
+            )
         );
         using var certificate = Sign(request, days);
         Write(GetPath(name, ".key"), key.ExportPkcs8PrivateKeyPem(), isPublic: false);
@@ -94,10 +104,17 @@ internal sealed class CertificateAuthority : IDisposable
         using var old = Load(name, withKey: false);
         if (old.Issuer != _certificate.Subject)
         {
-            throw new CtlException($"another CA issued {GetPath(name, ".crt")}: delete it and its key, then run 'paxosctl tls issue'");
+            throw new CtlException(
+                $"another CA issued {GetPath(name, ".crt")}: delete it and its key, then run 'paxosctl tls issue'"
+            );
         }
 
-        var request = new CertificateRequest(old.SubjectName, old.PublicKey, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
+        var request = new CertificateRequest(
+            old.SubjectName,
+            old.PublicKey,
+            HashAlgorithmName.SHA256,
+            RSASignaturePadding.Pkcs1
+        );
         foreach (var extension in old.Extensions)
         {
             request.CertificateExtensions.Add(extension);
@@ -161,7 +178,13 @@ internal sealed class CertificateAuthority : IDisposable
         var signer = ecdsa is null
             ? X509SignatureGenerator.CreateForRSA(rsa!, RSASignaturePadding.Pkcs1)
             : X509SignatureGenerator.CreateForECDsa(ecdsa);
-        return request.Create(_certificate.SubjectName, signer, starts.Max(), ends.Min(), RandomNumberGenerator.GetBytes(16));
+        return request.Create(
+            _certificate.SubjectName,
+            signer,
+            starts.Max(),
+            ends.Min(),
+            RandomNumberGenerator.GetBytes(16)
+        );
     }
 
     private IssuedCertificate Save(string name, X509Certificate2 certificate)
@@ -169,8 +192,16 @@ internal sealed class CertificateAuthority : IDisposable
         Write(GetPath(name, ".crt"), certificate.ExportCertificatePem(), isPublic: true);
         var hosts = certificate
             .Extensions.OfType<X509SubjectAlternativeNameExtension>()
-            .SelectMany(names => names.EnumerateIPAddresses().Select(address => $"{address}").Concat(names.EnumerateDnsNames()));
-        return new(name, GetPath(name, ".crt"), GetPath(name, ".key"), certificate.NotAfter.ToUniversalTime(), [.. hosts]);
+            .SelectMany(names =>
+                names.EnumerateIPAddresses().Select(address => $"{address}").Concat(names.EnumerateDnsNames())
+            );
+        return new(
+            name,
+            GetPath(name, ".crt"),
+            GetPath(name, ".key"),
+            certificate.NotAfter.ToUniversalTime(),
+            [.. hosts]
+        );
     }
 
     private X509Certificate2 Load(string name, bool withKey = true)
@@ -197,4 +228,10 @@ internal sealed class CertificateAuthority : IDisposable
 /// <param name="Key">The path of the key.</param>
 /// <param name="Expires">The end of the validity, in UTC.</param>
 /// <param name="Hosts">The addresses and host names; empty for a client.</param>
-internal sealed record IssuedCertificate(string Name, string Certificate, string Key, DateTime Expires, IReadOnlyList<string> Hosts);
+internal sealed record IssuedCertificate(
+    string Name,
+    string Certificate,
+    string Key,
+    DateTime Expires,
+    IReadOnlyList<string> Hosts
+);

@@ -12,8 +12,18 @@ internal static partial class TlsCommands
     private const string RootUser = "root";
     private const int DefaultDays = 365;
 
-    private static readonly Option<string> Folder = Symbols.Text("--dir", "DIR", $"Directory of the CA and the certificates (default {DefaultDirectory}).");
-    private static readonly Option<long?> Days = Symbols.Integer("--days", "N", $"Days until the certificates expire (default {DefaultDays}).", min: 1, max: 3650);
+    private static readonly Option<string> Folder = Symbols.Text(
+        "--dir",
+        "DIR",
+        $"Directory of the CA and the certificates (default {DefaultDirectory})."
+    );
+    private static readonly Option<long?> Days = Symbols.Integer(
+        "--days",
+        "N",
+        $"Days until the certificates expire (default {DefaultDays}).",
+        min: 1,
+        max: 3650
+    );
 
     private static readonly Argument<string[]> Subjects = new("NAME[=HOST,...]")
     {
@@ -101,7 +111,11 @@ internal static partial class TlsCommands
             new("certificate", row => Path.GetFileName(row.Certificate)),
             new("key", row => Path.GetFileName(row.Key)),
             new("expires", row => $"{row.Expires:yyyy-MM-dd}"),
-            new("for", row => row.Hosts.Count > 0 ? string.Join(", ", row.Hosts.Except([CertificateAuthority.MemberHost])) : $"the user {row.Name}")
+            new("for", row =>
+                row.Hosts.Count > 0
+                    ? string.Join(", ", row.Hosts.Except([CertificateAuthority.MemberHost]))
+                    : $"the user {row.Name}"
+            )
         );
 
     private static string DescribeUse(string directory, string member)
@@ -146,7 +160,9 @@ internal static partial class TlsCommands
             var hosts = parts is [_, var list] ? list.Split(',') : [];
             if (Array.Find(hosts, host => !IsHost(host)) is { } invalid)
             {
-                throw new UsageException($"'{invalid}' is not an IP address or a host name; omit the scheme and the port");
+                throw new UsageException(
+                    $"'{invalid}' is not an IP address or a host name; omit the scheme and the port"
+                );
             }
 
             if (subjects.Exists(subject => subject.Name.Equals(name, StringComparison.OrdinalIgnoreCase)))
@@ -161,12 +177,15 @@ internal static partial class TlsCommands
     }
 
     private static bool IsHost(string host) =>
-        Uri.CheckHostName(host.StartsWith("*.", StringComparison.Ordinal) ? host[2..] : host) != UriHostNameType.Unknown;
+        Uri.CheckHostName(host.StartsWith("*.", StringComparison.Ordinal) ? host[2..] : host)
+        != UriHostNameType.Unknown;
 
     private static string CheckName(string name) =>
         NameRegex().IsMatch(name) && !name.Equals(CertificateAuthority.Name, StringComparison.OrdinalIgnoreCase)
             ? name
-            : throw new UsageException($"'{name}' can't name a certificate; use up to 64 letters, digits and . _ - @, but not 'ca'");
+            : throw new UsageException(
+                $"'{name}' can't name a certificate; use up to 64 letters, digits and . _ - @, but not 'ca'"
+            );
 
     [GeneratedRegex(@"\A[A-Za-z0-9][A-Za-z0-9._@-]{0,63}\z")]
     private static partial Regex NameRegex();

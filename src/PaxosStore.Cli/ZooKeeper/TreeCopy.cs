@@ -22,8 +22,14 @@ internal sealed class TreeCopy(Session session, string? digest)
 
     private static readonly Argument<string> From = Symbols.Operand("FROM", "The tree in ZooKeeper.");
     private static readonly Argument<string> To = Symbols.Operand("TO", "The tree in PaxosStore.");
-    private static readonly Option<bool> Sasl = Symbols.Switch("--sasl", "Authenticate --user with SASL DIGEST-MD5 instead of the digest scheme.");
-    private static readonly Option<bool> DryRun = Symbols.Switch("--dry-run", "Check both servers and print the warnings, but write nothing.");
+    private static readonly Option<bool> Sasl = Symbols.Switch(
+        "--sasl",
+        "Authenticate --user with SASL DIGEST-MD5 instead of the digest scheme."
+    );
+    private static readonly Option<bool> DryRun = Symbols.Switch(
+        "--dry-run",
+        "Check both servers and print the warnings, but write nothing."
+    );
 
     private readonly TreeAddress _from = TreeAddress.Parse(session, From);
     private readonly TreeAddress _to = TreeAddress.Parse(session, To);
@@ -80,7 +86,9 @@ internal sealed class TreeCopy(Session session, string? digest)
         var isDryRun = session.Get(DryRun);
         if (!isDryRun)
         {
-            await session.Prompts.ShowProgressAsync($"writing {copy._to}", report => copy.WriteAsync(destination, report));
+            await session.Prompts.ShowProgressAsync($"writing {copy._to}", report =>
+                copy.WriteAsync(destination, report)
+            );
         }
 
         var verb = isDryRun ? "would have copied" : "copied";
@@ -88,7 +96,13 @@ internal sealed class TreeCopy(Session session, string? digest)
         session.Output.Result(
             $"{verb} {copy._nodes.Count} znodes with {Format.Size(bytes)} from {copy._from} to {copy._to}; skipped "
                 + $"{copy._ephemerals} ephemeral znodes, which their clients must recreate",
-            new { Znodes = copy._nodes.Count, Bytes = bytes, SkippedEphemerals = copy._ephemerals, DryRun = isDryRun }
+            new
+            {
+                Znodes = copy._nodes.Count,
+                Bytes = bytes,
+                SkippedEphemerals = copy._ephemerals,
+                DryRun = isDryRun,
+            }
         );
         return Ctl.Success;
     }
@@ -202,7 +216,9 @@ internal sealed class TreeCopy(Session session, string? digest)
         // An ACL may forbid creating children, so the final ACLs are set last. The temporary ACL is open only if the
         // source was read without credentials.
         ImmutableArray<AclEntry> temporaryAcl =
-            digest is null && session.GetSetting(CommonOptions.Cert) is null ? ZnodeAcl.Open : [new(ZnodeRights.All, new AclId("auth", ""))];
+            digest is null && session.GetSetting(CommonOptions.Cert) is null
+                ? ZnodeAcl.Open
+                : [new(ZnodeRights.All, new AclId("auth", ""))];
         try
         {
             await WriteBatchesAsync(client, report, "created", (node, path) =>
@@ -383,7 +399,9 @@ internal sealed class TreeCopy(Session session, string? digest)
             };
             var address = rest.Split('/')[0];
             var server = OptionValue.ParseUrl($"{scheme}://{address}")
-                ?? throw new UsageException($"{argument.Name}: '{text}' is invalid; expected one server, such as zk1:2181/kafka");
+                ?? throw new UsageException(
+                    $"{argument.Name}: '{text}' is invalid; expected one server, such as zk1:2181/kafka"
+                );
             return new TreeAddress(server, rest[address.Length..].TrimEnd('/'));
         }
 

@@ -124,7 +124,11 @@ public sealed class MaintenanceClient
     /// Writes a backup in etcd's snapshot format. The request timeout covers only the start of the transfer.
     /// </summary>
     /// <exception cref="PaxosStoreException">The transfer failed. Discard what was written.</exception>
-    public async Task SaveSnapshotAsync(Stream destination, IProgress<SnapshotProgress>? progress = null, CancellationToken cancellationToken = default)
+    public async Task SaveSnapshotAsync(
+        Stream destination,
+        IProgress<SnapshotProgress>? progress = null,
+        CancellationToken cancellationToken = default
+    )
     {
         ArgumentNullException.ThrowIfNull(destination);
         var (member, call) = await _connection

@@ -15,7 +15,15 @@ internal sealed class Failure(RpcException cause, Uri address)
     private bool TimedOut => cause.StatusCode is StatusCode.Cancelled or StatusCode.DeadlineExceeded;
 
     private string Reason =>
-        TimedOut ? "no reply in time" : (cause.Status.DebugException?.GetBaseException().Message ?? Text).TrimEnd('.');
+        cause.Status.DebugException?.GetBaseException() switch
+        {
+            _ when TimedOut => "no reply in time",
+
+            // A member that refuses the client's certificate, or expects TLS, closes the connection without a reason.
+            ObjectDisposedException or HttpIOException { HttpRequestError: HttpRequestError.ResponseEnded } =>
+                "the member closed the connection",
+            var error => (error?.Message ?? Text).TrimEnd('.'),
+        };
 
     /// <summary>Whether signing in again can help.</summary>
     internal bool NeedsNewToken =>

@@ -13,7 +13,7 @@ internal sealed class HistoryReader(IPaxosStoreClient store, Connection connecti
         {
             try
             {
-                await ReadAfterAsync(compactRevision, cancellationToken).ConfigureAwait(false);
+                await ReadFromAsync(compactRevision, cancellationToken).ConfigureAwait(false);
                 return new KeyHistory(compactRevision, [.. _events], _hasMore);
             }
             catch (PaxosStoreException e) when (e.CompactRevision > compactRevision)
@@ -25,7 +25,7 @@ internal sealed class HistoryReader(IPaxosStoreClient store, Connection connecti
         }
     }
 
-    private async Task ReadAfterAsync(long compactRevision, CancellationToken cancellationToken)
+    private async Task ReadFromAsync(long compactRevision, CancellationToken cancellationToken)
     {
         var count = new RangeOperation(range) { CountOnly = true };
         var current = await store.RangeAsync(count, cancellationToken).ConfigureAwait(false);
@@ -40,13 +40,13 @@ internal sealed class HistoryReader(IPaxosStoreClient store, Connection connecti
             };
             var result = await store.RangeAsync(oldest, cancellationToken).ConfigureAwait(false);
             _hasMore = result.HasMore;
-            foreach (var entry in result.Entries.Reverse())
+            foreach (var entry in result.Entries.Where(entry => entry.ModRevision < compactRevision).Reverse())
             {
                 Add(new WatchEvent(WatchEventKind.Put, entry));
             }
         }
 
-        var request = new WatchRequest(range) { FromRevision = compactRevision + 1 };
+        var request = new WatchRequest(range) { FromRevision = Math.Max(compactRevision, 1) };
         var changes = ResumingWatch.ReplayAsync(connection, request, current.Revision, cancellationToken);
         await foreach (var change in changes.ConfigureAwait(false))
         {

@@ -61,8 +61,12 @@ internal sealed class RetryingCall<T>(
                 connection.FailOver(member);
             }
 
-            // If the deadline canceled this attempt, report the previous error, which is more useful.
-            if (failureToReport is null || !deadline.IsCancellationRequested)
+            // The previous error is more useful if the deadline canceled this attempt, or if it came from a member
+            // that runs while this one is down.
+            var hidesCause =
+                failure.IsConnectionFailure
+                && failureToReport is { Error: StoreError.Unavailable, IsConnectionFailure: false };
+            if (failureToReport is null || !(deadline.IsCancellationRequested || hidesCause))
             {
                 failureToReport = failure;
             }

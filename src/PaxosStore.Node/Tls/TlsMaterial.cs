@@ -34,7 +34,11 @@ public sealed class TlsMaterial
     /// The time at which the CA of this node's certificate expires, or else the last trusted CA; null without CAs.
     /// </summary>
     internal DateTimeOffset? AuthorityExpiry =>
-        Authorities?.MaxBy(authority => (authority.Subject == (Intermediates.LastOrDefault() ?? Certificate).Issuer, authority.NotAfter))?.NotAfter;
+        Authorities
+            ?.MaxBy(authority =>
+                (authority.Subject == (Intermediates.LastOrDefault() ?? Certificate).Issuer, authority.NotAfter)
+            )
+            ?.NotAfter;
 
     /// <summary>The intermediate certificates of this node's chain.</summary>
     internal X509Certificate2Collection Intermediates { get; }

@@ -20,7 +20,6 @@ public class OperationsDocumentTests
             Target.UnderTest.IsEtcd || Programs.Found(File.Exists(Target.ControlAssembly()), Target.ControlAssembly()),
             "paxosctl is not built"
         );
-        Programs.Require("etcdctl");
         await using var runner = DocumentRunner.Open("operations.md");
         await runner.RunAsync(async () =>
         {
@@ -114,9 +113,7 @@ public class OperationsDocumentTests
         await AssertAuthRequiredAsync(runner.Client("10.0.0.3"));
         await followAsync("auth-off");
         await AssertAuthRequiredAsync(runner.Client("10.0.0.1"));
-        await runner.ShellAsync(
-            "ETCDCTL_API=3 etcdctl --endpoints 10.0.0.3:2379 --user root:third-secret auth disable"
-        );
+        await runner.ShellAsync("paxosctl --endpoints 10.0.0.3:2379 --user root:third-secret auth disable");
         await WaitServingAsync(runner.Client("10.0.0.1"));
     }
 

@@ -31,7 +31,7 @@ stop_service() {
 
 paxosctl() {
   # shellcheck disable=SC2086
-  if [ "$TARGET" = etcd ]; then etcd_paxosctl "$@"; else $PAXOSCTL "$@"; fi
+  if [ "$TARGET" = etcd ] && [ "$1" != tls ]; then etcd_paxosctl "$@"; else $PAXOSCTL "$@"; fi
 }
 
 # --- With a real etcd in the store's place the test checks itself. The keys of the configuration become etcd's flags. ---
@@ -68,7 +68,12 @@ etcd_paxosctl() {
     "recover --data-dir") touch "$WORLD/$(basename "$3").recover" ;;
     "member list") "${ctl[@]}" member list | awk -F', ' '{ print $1, ($3 == "" ? "-" : $3), $4, "-", ($6 == "false" ? "yes" : "no"), $2 }' ;;
     "member add") "${ctl[@]}" member add "new$RANDOM" --peer-urls="$3" ;;
-    "member remove" | "alarm disarm") "${ctl[@]}" "$@" ;;
+    "member remove") "${ctl[@]}" member remove "$(etcd_paxosctl member list | awk -v name="$3" '$2 == name { print $1 }')" ;;
+    "member replace")
+      local url
+      url=$(etcd_paxosctl member list | awk -v name="$3" '$2 == name { print $3 }')
+      etcd_paxosctl member remove "$3" && etcd_paxosctl member add "$url" ;;
+    put* | "alarm disarm") "${ctl[@]}" "$@" ;;
     "status ") "${ctl[@]}" endpoint health >/dev/null 2>&1 && echo header && "${one[@]}" endpoint status -w json | sed -E 's/.*"revision":([0-9]+).*/- - - - - - \1/' ;;
     compact*) "${ctl[@]}" compaction "$2" ;;
     "defrag ") "${ctl[@]}" defrag ;;

@@ -1,0 +1,80 @@
+using System.Security.Cryptography.X509Certificates;
+
+namespace PaxosStore.Cli.Tests;
+
+/// <summary>Tests <c>paxosctl tls</c>. Cluster.Tests runs members with these certificates.</summary>
+public sealed class CertificateTests : IDisposable
+{
+    private const string MemberHost = "member.paxosstore.internal";
+
+    private readonly TemporaryFolder _folder = new();
+
+    public void Dispose() => _folder.Dispose();
+
+    [Fact]
+    public async Task Only_members_get_host_names_and_only_the_owner_can_read_keys()
+    {
+        (await TlsAsync("init", "n1=10.0.0.1,db1.example.com,::1", "alice")).AssertSuccess();
+
+        using var member = Load("n1");
+        Assert.All(["10.0.0.1", "db1.example.com", "::1", MemberHost], host =>
+            Assert.True(member.MatchesHostname(host))
+        );
+        using var client = Load("alice");
+        Assert.False(client.MatchesHostname(MemberHost));
+        if (!OperatingSystem.IsWindows())
+        {
+            foreach (var name in (string[])["ca", "n1", "alice", "root"])
+            {
+                Assert.Equal(
+                    UnixFileMode.UserRead | UnixFileMode.UserWrite,
+                    File.GetUnixFileMode(_folder.At($"{name}.key"))
+                );
+            }
+        }
+    }
+
+    [Fact]
+    public async Task A_renewal_keeps_the_key_and_the_addresses()
+    {
+        (await TlsAsync("init", "n1=10.0.0.1", "--days=1")).AssertSuccess();
+        using var old = Load("n1");
+
+        (await TlsAsync("renew", "n1", "--days=3650")).AssertSuccess();
+
+        using var renewed = Load("n1");
+        using var authority = Load("ca");
+        Assert.Equal(old.GetPublicKey(), renewed.GetPublicKey());
+        Assert.True(renewed.MatchesHostname("10.0.0.1"));
+        Assert.Equal(authority.NotAfter, renewed.NotAfter);
+    }
+
+    [Theory]
+    [InlineData("ca.crt exists", "init", "n2=10.0.0.2", "root")]
+    [InlineData("n1.crt exists", "issue", "n2=10.0.0.2", "n1=10.0.0.9")]
+    [InlineData("can't name a certificate", "issue", "../n2")]
+    [InlineData("can't name a certificate", "renew", "ca")]
+    [InlineData("omit the scheme and the port", "issue", "n2=10.0.0.2:2379")]
+    [InlineData("given twice", "issue", "n2=a", "n2=b")]
+    [InlineData("check the name", "renew", "n2")]
+    public async Task A_refusal_changes_no_file(string message, params string[] arguments)
+    {
+        (await TlsAsync("init", "n1=10.0.0.1")).AssertSuccess();
+        File.Delete(_folder.At("root.crt"));
+        File.Delete(_folder.At("root.key"));
+        var before = ReadAll();
+
+        var run = await TlsAsync(arguments);
+
+        Assert.NotEqual(Ctl.Success, run.Code);
+        Assert.Contains(message, run.Error, StringComparison.Ordinal);
+        Assert.Equal(before, ReadAll());
+    }
+
+    private Task<Run> TlsAsync(params string[] arguments) => Run.Async(["tls", .. arguments, "--dir", _folder.Path]);
+
+    private string[] ReadAll() => [.. Directory.GetFiles(_folder.Path).Order().Select(File.ReadAllText)];
+
+    private X509Certificate2 Load(string name) =>
+        X509Certificate2.CreateFromPemFile(_folder.At($"{name}.crt"), _folder.At($"{name}.key"));
+}

@@ -1,0 +1,53 @@
+using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.Cli.Tests;
+
+/// <summary>Tests <c>paxosctl lock</c> with real child processes.</summary>
+public sealed class LockTests : IAsyncLifetime, IDisposable
+{
+    private readonly TemporaryFolder _folder = new();
+    private ApiHost _api = null!;
+
+    public async Task InitializeAsync() => _api = await ApiHost.StartAsync();
+
+    public async Task DisposeAsync() => await _api.DisposeAsync();
+
+    public void Dispose() => _folder.Dispose();
+
+    [SkippableFact]
+    public async Task Each_holder_gets_a_higher_fencing_token_and_sets_the_exit_code()
+    {
+        Skip.If(OperatingSystem.IsWindows(), "needs sh");
+        var script = $"echo $PAXOSCTL_FENCING_TOKEN >>{_folder.At("tokens")}; exit 7";
+
+        Assert.Equal(7, (await Run.Async(_api, "lock", "job", "--", "sh", "-c", script)).Code);
+        Assert.Equal(7, (await Run.Async(_api, "lock", "job", "--no-wait", "--", "sh", "-c", script)).Code);
+
+        Assert.Equal(["2", "4"], await File.ReadAllLinesAsync(_folder.At("tokens")));
+        (await Run.Async(_api, "lock", "job", "--", _folder.At("missing"))).AssertFailure(Ctl.Failure, "can't run");
+        Assert.Equal("0\n", (await Run.Async(_api, "get", "job/", "--prefix", "--count-only")).Output);
+    }
+
+    [SkippableFact]
+    public async Task A_lost_lock_kills_the_command_and_its_children()
+    {
+        Skip.IfNot(OperatingSystem.IsLinux(), "needs /proc");
+        var file = _folder.At("pid");
+        var script = $"trap '' TERM; sleep 600 & echo $! >{file}.new; mv {file}.new {file}; wait";
+        var holder = Run.Async(_api, "lock", "job", "--", "sh", "-c", script);
+        await Poll.UntilAsync("the command runs", () => Task.FromResult(File.Exists(file)));
+        var child = (await File.ReadAllTextAsync(file)).Trim();
+        Assert.True(await IsRunningAsync(child));
+        (await Run.Async(_api, "lock", "job", "--no-wait", "--", "true")).AssertFailure(Ctl.Failure, "is taken");
+
+        (await Run.Async(_api, "del", "job/", "--prefix")).AssertSuccess();
+
+        (await holder.WaitAsync(TimeSpan.FromSeconds(60))).AssertFailure(Ctl.Failure, "the lock job was lost");
+        await Poll.UntilAsync("the child has ended", async () => !await IsRunningAsync(child));
+    }
+
+    // A zombie has an empty command line.
+    private static async Task<bool> IsRunningAsync(string pid) =>
+        (await Programs.RunAsync("cat", [$"/proc/{pid}/cmdline"])).Output.Length > 0;
+}

@@ -1,0 +1,223 @@
+using System.Diagnostics;
+using System.Net.Security;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using System.Text.Json;
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.Cluster.Tests.Operations;
+
+/// <summary>Plants problems in real processes, and checks that <c>paxosctl doctor</c> reports exactly those.</summary>
+[Collection(ProcessCollection.Name)]
+[Trait("Suite", "Long")]
+public sealed class DoctorTests : IDisposable
+{
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
+
+    private readonly string _folder = Directory.CreateTempSubdirectory("paxosstore-doctor-").FullName;
+    private readonly Dictionary<string, string> _environment = [];
+
+    public void Dispose() => Directory.Delete(_folder, recursive: true);
+
+    [SkippableFact]
+    public async Task Doctor_finds_each_planted_problem_and_none_in_a_healthy_cluster()
+    {
+        Skip.If(Target.UnderTest.IsEtcd, "etcd lacks the metrics");
+        await using var cluster = await StartSecureClusterAsync();
+        await cluster.RunAsync(async () =>
+        {
+            await ExpectAsync(new Problem("access", "authentication is disabled", "paxosctl auth enable"));
+            await CtlAsync("user", "add", "root", "--no-password");
+            await CtlAsync("auth", "enable");
+            await ExpectAsync();
+
+            List<Problem> planted = [];
+            await CtlAsync("tls", "renew", "n2", "--days=5", "--dir", _folder);
+            planted.Add(new("certificates", "--cert-file of n2 expires in 5 days", "paxosctl tls renew"));
+            await ExpectAsync([.. planted]);
+
+            // The link now leads to a path at which no directory can exist.
+            Assert.Equal(0, (await Programs.RunAsync("ln", ["-sfT", At("ca.crt/backups"), At("backups0")])).ExitCode);
+            planted.Add(new("backup", "the last backup of n1 is", "--backup-dir is writable"));
+            await ExpectAsync([.. planted]);
+
+            Assert.Equal(0, (await RunAsync(["put", "large"], new string('x', 900_000))).ExitCode);
+            planted.Add(new("space", "of a quota of 1 MiB", "paxosctl compact"));
+            await ExpectAsync([.. planted]);
+
+            var third = cluster.Nodes[2];
+            third.Kill();
+            await ExpectAsync([new("quorum", "n3 does not answer", "paxosctl member replace n3"), .. planted]);
+
+            // The member returns with another version, and with a peer certificate that the others refuse.
+            await CtlAsync("tls", "init", "n3=127.0.0.1", "--dir", At("other"));
+            CopyToPeerFiles(At("other"), "n3");
+            await CtlAsync("put", "missed", "1");
+            third.Wrapper = ["bash", "-c", $"exec \"$1\" {CopyServerWithOtherVersion()} \"${{@:3}}\"", "bash"];
+            third.Start();
+            planted.Add(new("quorum", "n3 has no leader", "peer ports"));
+            planted.Add(new("lag", "n3 is", "connection to the leader"));
+            planted.Add(new("versions", "different versions", "Finish the upgrade"));
+            await ExpectAsync([.. planted]);
+
+            Assert.Contains(
+                "space exceeded",
+                (await RunAsync(["put", "more"], new string('x', 900_000))).Error,
+                StringComparison.Ordinal
+            );
+            cluster.Nodes[1].Kill();
+            await ExpectAmongAsync(
+                new("alarms", "NOSPACE", "raise the quota"),
+                new("quorum", "the cluster has no quorum", "paxosctl recover")
+            );
+        });
+    }
+
+    [SkippableFact]
+    public async Task Doctor_finds_a_slow_disk()
+    {
+        Skip.If(Target.UnderTest.IsEtcd, "etcd lacks the metrics");
+        Programs.Require("strace");
+        await using var cluster = await TestCluster.StartAsync("doctor-disk", size: 1);
+        await cluster.RunAsync(async () =>
+        {
+            var node = cluster.Nodes[0];
+            _environment["PAXOSCTL_ENDPOINTS"] = node.ClientUrl;
+            using var strace = Strace.Inject(node, $"{Strace.Flushes}:delay_enter=600000", At("strace"));
+            for (var i = 0; i < 4; i++)
+            {
+                await CtlAsync("put", "key", "value");
+            }
+
+            await ExpectAmongAsync(new Problem("flush", "flushes on n1 since its start took more than 500 ms", "SSD"));
+            await Strace.EndAsync(strace);
+        });
+    }
+
+    private async Task<TestCluster> StartSecureClusterAsync()
+    {
+        await CtlAsync("tls", "init", "n1=127.0.0.1", "n2=127.0.0.1", "n3=127.0.0.1", "--dir", _folder);
+        foreach (var name in (string[])["n1", "n2", "n3"])
+        {
+            CopyToPeerFiles(_folder, name);
+        }
+
+        Directory.CreateSymbolicLink(At("backups0"), Directory.CreateDirectory(At("volume")).FullName);
+        var policy = new X509ChainPolicy
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+            RevocationMode = X509RevocationMode.NoCheck,
+        };
+        policy.CustomTrustStore.ImportFromPemFile(At("ca.crt"));
+        var plan = new ClusterPlan("doctor", 3, "--quota-backend-bytes=1048576")
+        {
+            ClientScheme = "https",
+            PeerScheme = "https",
+            Tls = new SslClientAuthenticationOptions
+            {
+                CertificateChainPolicy = policy,
+                ClientCertificates = [X509Certificate2.CreateFromPemFile(At("root.crt"), At("root.key"))],
+            },
+            FlagsOf = index =>
+                [
+                    $"--cert-file={At($"n{index + 1}.crt")}",
+                    $"--key-file={At($"n{index + 1}.key")}",
+                    $"--trusted-ca-file={At("ca.crt")}",
+                    "--client-cert-auth",
+                    $"--peer-cert-file={At($"n{index + 1}-peer.crt")}",
+                    $"--peer-key-file={At($"n{index + 1}-peer.key")}",
+                    $"--peer-trusted-ca-file={At("ca.crt")}",
+                    "--peer-cert-allowed-hostname=member.paxosstore.internal",
+                    $"--backup-dir={At($"backups{index}")}",
+                    $"--backup-interval={(index == 0 ? "2s" : "1h")}",
+                ],
+        };
+        var cluster = await TestCluster.StartAsync(plan);
+
+        // One endpoint must be enough to find all members.
+        _environment["PAXOSCTL_ENDPOINTS"] = cluster.Nodes[0].ClientUrl;
+        _environment["PAXOSCTL_CACERT"] = At("ca.crt");
+        _environment["PAXOSCTL_CERT"] = At("root.crt");
+        _environment["PAXOSCTL_KEY"] = At("root.key");
+        return cluster;
+    }
+
+    private void CopyToPeerFiles(string source, string name)
+    {
+        File.Copy(Path.Combine(source, $"{name}.crt"), At($"{name}-peer.crt"), overwrite: true);
+        File.Copy(Path.Combine(source, $"{name}.key"), At($"{name}-peer.key"), overwrite: true);
+    }
+
+    /// <summary>Copies the server, changes the first digit of its version, and returns the program's path.</summary>
+    private string CopyServerWithOtherVersion()
+    {
+        var program = Target.UnderTest.FirstArguments[0];
+        var copy = Directory.CreateDirectory(At("server")).FullName;
+        foreach (var file in Directory.GetFiles(Path.GetDirectoryName(program)!))
+        {
+            File.Copy(file, Path.Combine(copy, Path.GetFileName(file)));
+        }
+
+        var library = Path.Combine(copy, "PaxosStore.Api.dll");
+        var version = FileVersionInfo.GetVersionInfo(library).ProductVersion!;
+        var content = File.ReadAllBytes(library);
+        content[content.AsSpan().IndexOf(Encoding.UTF8.GetBytes(version))] = (byte)'9';
+        File.WriteAllBytes(library, content);
+        return Path.Combine(copy, Path.GetFileName(program));
+    }
+
+    /// <summary>Waits until doctor reports these problems and no others.</summary>
+    private Task ExpectAsync(params Problem[] expected) => WaitForReportAsync(expected, allowsOthers: false, []);
+
+    // Without a quorum, doctor waits for its timeout.
+    private Task ExpectAmongAsync(params Problem[] expected) =>
+        WaitForReportAsync(expected, allowsOthers: true, ["--timeout=3"]);
+
+    private async Task WaitForReportAsync(Problem[] expected, bool allowsOthers, string[] options)
+    {
+        var end = NodeClient.Within(Timeout);
+        while (true)
+        {
+            var run = await RunAsync(["doctor", "-w", "json", .. options]);
+            Assert.True(run.Output.Length > 0, run.ToString());
+            var found = JsonSerializer
+                .Deserialize<Problem[]>(run.Output, JsonSerializerOptions.Web)!
+                .Where(finding => finding.Status == "problem")
+                .ToArray();
+            var hasAll = expected.All(problem => found.Any(problem.Matches));
+            if (
+                hasAll
+                && (allowsOthers || found.Length == expected.Length)
+                && run.ExitCode == Math.Min(expected.Length, 1)
+            )
+            {
+                return;
+            }
+
+            Assert.True(
+                NodeClient.Within(TimeSpan.Zero) < end,
+                $"expected {string.Join(", ", expected.AsEnumerable())}\n{run}"
+            );
+        }
+    }
+
+    private async Task CtlAsync(params string[] arguments)
+    {
+        var run = await RunAsync(arguments);
+        Assert.True(run.ExitCode == 0, run.ToString());
+    }
+
+    private Task<ProgramResult> RunAsync(string[] arguments, string? input = null) =>
+        Programs.RunAsync("dotnet", [Target.ControlAssembly(), .. arguments], input, _environment, Timeout);
+
+    private string At(string name) => Path.Combine(_folder, name);
+
+    /// <summary>A finding, or the parts of its texts that a test expects.</summary>
+    private sealed record Problem(string Check, string Message, string Advice, string Status = "problem")
+    {
+        public bool Matches(Problem found) =>
+            found.Check == Check
+            && found.Message.Contains(Message, StringComparison.Ordinal)
+            && found.Advice.Contains(Advice, StringComparison.Ordinal);
+    }
+}
