@@ -3,6 +3,7 @@ using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json;
+using PaxosStore.Testing.Blackbox;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Operations;
@@ -14,7 +15,7 @@ public sealed class DoctorTests : IDisposable
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
-    private readonly string _folder = Directory.CreateTempSubdirectory("paxosstore-doctor-").FullName;
+    private readonly string _folder = Directory.CreateTempSubdirectory("paxosctl-doctor-").FullName;
     private readonly Dictionary<string, string> _environment = [];
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
@@ -23,9 +24,11 @@ public sealed class DoctorTests : IDisposable
     public async Task Doctor_finds_each_planted_problem_and_none_in_a_healthy_cluster()
     {
         Skip.If(Target.UnderTest.IsEtcd, "etcd lacks the metrics");
-        await using var cluster = await StartSecureClusterAsync();
+        using var network = new PeerNetwork(new FaultCounts());
+        await using var cluster = await PrepareSecureClusterAsync(network);
         await cluster.RunAsync(async () =>
         {
+            await cluster.StartAllAsync();
             await ExpectAsync(new Problem("access", "authentication is disabled", "paxosctl auth enable"));
             await CtlAsync("user", "add", "root", "--no-password");
             await CtlAsync("auth", "enable");
@@ -34,6 +37,7 @@ public sealed class DoctorTests : IDisposable
             List<Problem> planted = [];
             await CtlAsync("tls", "renew", "n2", "--days=5", "--dir", _folder);
             planted.Add(new("certificates", "--cert-file of n2 expires in 5 days", "paxosctl tls renew"));
+            planted.Add(new("certificates", "--peer-cert-file of n2 expires in 5 days", "paxosctl tls renew"));
             await ExpectAsync([.. planted]);
 
             // The link now leads to a path at which no directory can exist.
@@ -49,27 +53,27 @@ public sealed class DoctorTests : IDisposable
             third.Kill();
             await ExpectAsync([new("quorum", "n3 does not answer", "paxosctl member replace n3"), .. planted]);
 
-            // The member returns with another version, and with a peer certificate that the others refuse.
-            await CtlAsync("tls", "init", "n3=127.0.0.1", "--dir", At("other"));
-            CopyToPeerFiles(At("other"), "n3");
-            await CtlAsync("put", "missed", "1");
             third.Wrapper = ["bash", "-c", $"exec \"$1\" {CopyServerWithOtherVersion()} \"${{@:3}}\"", "bash"];
             third.Start();
-            planted.Add(new("quorum", "n3 has no leader", "peer ports"));
-            planted.Add(new("lag", "n3 is", "connection to the leader"));
+            await cluster.WaitServingAsync(third, Timeout);
             planted.Add(new("versions", "different versions", "Finish the upgrade"));
             await ExpectAsync([.. planted]);
 
-            Assert.Contains(
-                "space exceeded",
-                (await RunAsync(["put", "more"], new string('x', 900_000))).Error,
-                StringComparison.Ordinal
+            // The refused write raises the alarm, which the member that is cut off misses.
+            using var cut = network.Impose(
+                new LinkRule { Refused = true },
+                node => node == third,
+                node => node != third
             );
+            var refused = await RunAsync(["put", "more", "--timeout=50"], new string('x', 900_000));
+            Assert.Contains("space exceeded", refused.Error, StringComparison.Ordinal);
+            planted.Add(new("quorum", "n3 has no leader", "peer ports"));
+            planted.Add(new("lag", "n3 is", "connection to the leader"));
+            planted.Add(new("alarms", "NOSPACE", "raise the quota"));
+            await ExpectAsync([.. planted]);
+
             cluster.Nodes[1].Kill();
-            await ExpectAmongAsync(
-                new("alarms", "NOSPACE", "raise the quota"),
-                new("quorum", "the cluster has no quorum", "paxosctl recover")
-            );
+            await ExpectAmongAsync(new Problem("quorum", "the cluster has no quorum", "paxosctl recover"));
         });
     }
 
@@ -94,14 +98,9 @@ public sealed class DoctorTests : IDisposable
         });
     }
 
-    private async Task<TestCluster> StartSecureClusterAsync()
+    private async Task<TestCluster> PrepareSecureClusterAsync(PeerNetwork network)
     {
         await CtlAsync("tls", "init", "n1=127.0.0.1", "n2=127.0.0.1", "n3=127.0.0.1", "--dir", _folder);
-        foreach (var name in (string[])["n1", "n2", "n3"])
-        {
-            CopyToPeerFiles(_folder, name);
-        }
-
         Directory.CreateSymbolicLink(At("backups0"), Directory.CreateDirectory(At("volume")).FullName);
         var policy = new X509ChainPolicy
         {
@@ -111,6 +110,7 @@ public sealed class DoctorTests : IDisposable
         policy.CustomTrustStore.ImportFromPemFile(At("ca.crt"));
         var plan = new ClusterPlan("doctor", 3, "--quota-backend-bytes=1048576")
         {
+            Ports = network.NewPorts,
             ClientScheme = "https",
             PeerScheme = "https",
             Tls = new SslClientAuthenticationOptions
@@ -124,15 +124,16 @@ public sealed class DoctorTests : IDisposable
                     $"--key-file={At($"n{index + 1}.key")}",
                     $"--trusted-ca-file={At("ca.crt")}",
                     "--client-cert-auth",
-                    $"--peer-cert-file={At($"n{index + 1}-peer.crt")}",
-                    $"--peer-key-file={At($"n{index + 1}-peer.key")}",
+                    $"--peer-cert-file={At($"n{index + 1}.crt")}",
+                    $"--peer-key-file={At($"n{index + 1}.key")}",
                     $"--peer-trusted-ca-file={At("ca.crt")}",
                     "--peer-cert-allowed-hostname=member.paxosstore.internal",
                     $"--backup-dir={At($"backups{index}")}",
                     $"--backup-interval={(index == 0 ? "2s" : "1h")}",
                 ],
         };
-        var cluster = await TestCluster.StartAsync(plan);
+        var cluster = TestCluster.Prepare(plan);
+        network.Serve(() => cluster.Nodes);
 
         // One endpoint must be enough to find all members.
         _environment["PAXOSCTL_ENDPOINTS"] = cluster.Nodes[0].ClientUrl;
@@ -140,12 +141,6 @@ public sealed class DoctorTests : IDisposable
         _environment["PAXOSCTL_CERT"] = At("root.crt");
         _environment["PAXOSCTL_KEY"] = At("root.key");
         return cluster;
-    }
-
-    private void CopyToPeerFiles(string source, string name)
-    {
-        File.Copy(Path.Combine(source, $"{name}.crt"), At($"{name}-peer.crt"), overwrite: true);
-        File.Copy(Path.Combine(source, $"{name}.key"), At($"{name}-peer.key"), overwrite: true);
     }
 
     /// <summary>Copies the server, changes the first digit of its version, and returns the program's path.</summary>
