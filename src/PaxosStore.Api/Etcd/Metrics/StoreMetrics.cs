@@ -1,4 +1,5 @@
 using System.Diagnostics.Metrics;
+using System.Reflection;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
@@ -23,6 +24,9 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions o
         Info("etcd_server_version", "The etcd version that this member reports.", "server_version", () =>
             options.ReportedVersion
         );
+        var build = typeof(StoreMetrics).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>();
+        var version = build?.InformationalVersion.Split('+')[0];
+        Info("paxosstore_build_info", "The version of PaxosStore.", "version", () => version);
         Info("etcd_server_id", "The id of this member.", "server_id", () => $"{store.Status.MemberId:x}");
 
         Flag("etcd_server_has_leader", "Whether a leader is known.", status => status.LeaderId != 0);
@@ -68,7 +72,7 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions o
     private void State(string name, string description, Func<KvView, double> observe) =>
         meter.Gauge(name, description, () => store.HasState ? observe(store.View) : null);
 
-    private void Peers(string name, string description, Func<MemberInfo, bool> isSet)
+    private void Peers(string name, string description, Func<Kv.MemberInfo, bool> isSet)
     {
         meter.CreateObservableGauge(name, Observe, description: description);
 
