@@ -1,0 +1,90 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Security.Claims;
+using Microsoft.AspNetCore.Components.Authorization;
+using Microsoft.AspNetCore.Http;
+using PaxosStore.Api.ZooKeeper;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Dashboard.Access;
+
+/// <summary>
+/// The caller behind one request or one open page. Every read and write authenticates the credentials again, so a
+/// changed password or a deleted user takes effect at once. It is an identity because Blazor passes the connection's
+/// user to the circuit.
+/// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "The source has no timer.")]
+internal sealed class Visitor : ClaimsIdentity
+{
+    private static readonly string[] ProxyHeaders = ["Forwarded", "X-Forwarded-For", "Via"];
+
+    private readonly CallerStore _store;
+    private readonly SignIn? _signIn;
+    private readonly CancellationToken _disconnected;
+    private readonly CancellationTokenSource _rejected = new();
+
+    public Visitor(GuardedStore guarded, HttpContext http, SignIn? signIn, ZooKeeperOptions? zooKeeper)
+    {
+        // A proxy's certificate does not identify the people behind the proxy.
+        var certificate = ProxyHeaders.Any(http.Request.Headers.ContainsKey) ? null : http.Connection.ClientCertificate;
+        var certified = new Credentials(CertifiedUser: certificate is null ? null : Credentials.GetUser(certificate));
+        _signIn = signIn;
+        _disconnected = http.RequestAborted;
+        _store = guarded.For(
+            () => signIn is null ? certified : signIn.Credentials ?? new Credentials(),
+            isLong: false,
+            http.Features,
+            _disconnected
+        );
+        UsesToken = signIn?.Credentials?.Secret is not null;
+        Znodes = new ZnodeIdentity(http.Connection.RemoteIpAddress, certificate, zooKeeper, UsesToken);
+        if (signIn?.Credentials?.Login is { } login)
+        {
+            Znodes.Add(login);
+        }
+    }
+
+    /// <summary>Gets the identities that znode ACLs are checked against.</summary>
+    public ZnodeIdentity Znodes { get; }
+
+    /// <summary>Gets whether the visitor has used the sign-in form, and can therefore sign out.</summary>
+    public bool HasSignedIn => _signIn is not null;
+
+    /// <summary>Gets whether the credentials are a Consul ACL token, which only the Consul API accepts.</summary>
+    public bool UsesToken { get; }
+
+    /// <summary>Gets a token that is cancelled when the credentials turn out to be invalid.</summary>
+    public CancellationToken Rejected => _rejected.Token;
+
+    /// <summary>Returns the visitor of a circuit. Blazor sets the state before it creates any component.</summary>
+    public static Visitor Of(AuthenticationStateProvider provider) =>
+        (Visitor)provider.GetAuthenticationStateAsync().Result.User.Identity!;
+
+    /// <summary>Returns this member's latest state, or null if the credentials are missing or invalid.</summary>
+    /// <exception cref="KvException">The store is unavailable.</exception>
+    public async Task<CallerView?> TryIdentifyAsync(ReadConsistency consistency = ReadConsistency.Serializable)
+    {
+        try
+        {
+            var state = await _store.ReadAsync(consistency, _disconnected);
+            GuardedStore.ThrowIfError(state.View.Auth.CheckUser(state.Caller));
+            return state;
+        }
+        catch (KvException e)
+            when (e.Code is KvErrorCode.AuthFailed or KvErrorCode.UserEmpty or KvErrorCode.PermissionDenied)
+        {
+            _signIn?.End();
+            await _rejected.CancelAsync();
+            return null;
+        }
+    }
+
+    /// <summary>Returns a view and the authenticated caller. The reader must still check permissions.</summary>
+    /// <exception cref="KvException">The credentials are invalid, or the store is unavailable.</exception>
+    public async Task<CallerView> ReadAsync(ReadConsistency consistency = ReadConsistency.Serializable) =>
+        await TryIdentifyAsync(consistency) ?? throw new KvException(KvErrorCode.AuthFailed);
+
+    /// <inheritdoc cref="CallerStore.ExecuteAsync"/>
+    public ValueTask<KvResult> ExecuteAsync(KvCommand command) => _store.ExecuteAsync(command, _disconnected);
+}

@@ -1,0 +1,180 @@
+using System.Security.Claims;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Extensions;
+using Microsoft.AspNetCore.WebUtilities;
+using Microsoft.Extensions.Hosting;
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Dashboard.Access;
+using PaxosStore.Dashboard.Shared;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Dashboard.Hosting;
+
+/// <summary>
+/// Handles the dashboard's HTTP requests. Signing in is a plain form, so a caller without valid credentials gets static
+/// pages only and never reaches Blazor.
+/// </summary>
+internal sealed class RequestHandler(
+    IKvStore store,
+    GuardedStore guarded,
+    OptionalApis apis,
+    SignIns signIns,
+    CircuitLimit circuits,
+    IHostApplicationLifetime lifetime
+)
+{
+    private const int MaxFormBytes = 4096;
+    private const string Home = DashboardEndpoints.BasePath + "/";
+
+    /// <param name="http">The request, whose path is relative to the dashboard.</param>
+    /// <param name="blazor">Serves Blazor's WebSocket.</param>
+    public async Task HandleAsync(HttpContext http, RequestDelegate blazor)
+    {
+        try
+        {
+            await DispatchAsync(http, blazor);
+        }
+        catch (KvException e) when (!http.Response.HasStarted)
+        {
+            await WriteUnavailableAsync(http, e.Message);
+        }
+    }
+
+    private Task DispatchAsync(HttpContext http, RequestDelegate blazor)
+    {
+        var isPost = HttpMethods.IsPost(http.Request.Method);
+        if (http.Request.Path.StartsWithSegments("/assets", out var file))
+        {
+            return Assets.WriteFileAsync(http, file.ToString().TrimStart('/'));
+        }
+
+        return http.Request.Path.Value switch
+        {
+            null or "" => RedirectAsync(http, Home),
+            "/_blazor" when http.WebSockets.IsWebSocketRequest => ServeCircuitAsync(http, blazor),
+            "/_blazor/initializers" => Results.Text("[]", "application/json").ExecuteAsync(http),
+
+            // The closing WebSocket ends the circuit.
+            "/_blazor/disconnect" => Task.CompletedTask,
+            "/sign-out" when isPost => SignOutAsync(http),
+            _ when !store.HasState => WriteUnavailableAsync(
+                http,
+                "This member is starting. It needs a majority of the members before it can show anything."
+            ),
+            _ => isPost ? SignInAsync(http) : WritePageAsync(http),
+        };
+    }
+
+    private async Task WritePageAsync(HttpContext http)
+    {
+        if (await CreateVisitor(http, signIns.Find(http)).TryIdentifyAsync() is not { } state)
+        {
+            await Assets.WritePageAsync(http, "sign-in.html", StatusCodes.Status200OK);
+        }
+        else if (!circuits.HasRoom(state.Caller?.User))
+        {
+            await WriteUnavailableAsync(http, "Too many dashboard pages are open on this member. Close some of them.");
+        }
+        else
+        {
+            await Assets.WritePageAsync(http, "index.html", StatusCodes.Status200OK);
+        }
+    }
+
+    private async Task ServeCircuitAsync(HttpContext http, RequestDelegate blazor)
+    {
+        var visitor = CreateVisitor(http, signIns.Find(http));
+        if (await visitor.TryIdentifyAsync() is not { } state)
+        {
+            await PlainText.WriteAsync(http, StatusCodes.Status403Forbidden, "Sign in first.");
+            return;
+        }
+
+        var user = state.Caller?.User;
+        if (!circuits.TryAcquire(user))
+        {
+            await PlainText.WriteAsync(http, StatusCodes.Status503ServiceUnavailable, "Too many pages are open.");
+            return;
+        }
+
+        try
+        {
+            using var end = CancellationTokenSource.CreateLinkedTokenSource(
+                visitor.Rejected,
+                lifetime.ApplicationStopping
+            );
+            await using var abort = end.Token.Register(http.Abort);
+            http.User = new ClaimsPrincipal(visitor);
+            await blazor(http);
+        }
+        finally
+        {
+            circuits.Release(user);
+        }
+    }
+
+    private async Task SignInAsync(HttpContext http)
+    {
+        if (await ReadCredentialsAsync(http) is not { } credentials)
+        {
+            await RefuseAsync("Enter a user and a password, or the secret ID of a Consul ACL token.");
+            return;
+        }
+
+        var signIn = new SignIn(credentials);
+        if (await CreateVisitor(http, signIn).TryIdentifyAsync() is not { } state)
+        {
+            await RefuseAsync(credentials.Login is null ? "The token is not valid." : "The user or password is wrong.");
+            return;
+        }
+
+        if (state.Caller is { } caller)
+        {
+            signIns.Add(http, caller.User, signIn);
+        }
+
+        await RedirectAsync(http, http.Request.GetEncodedPathAndQuery());
+
+        Task RefuseAsync(string reason) =>
+            Assets.WritePageAsync(http, "sign-in.html", StatusCodes.Status403Forbidden, reason);
+    }
+
+    private Task SignOutAsync(HttpContext http)
+    {
+        signIns.Remove(http);
+        return RedirectAsync(http, Home);
+    }
+
+    private static async Task<Credentials?> ReadCredentialsAsync(HttpContext http)
+    {
+        if (http.Request is not { ContentType: "application/x-www-form-urlencoded", ContentLength: <= MaxFormBytes })
+        {
+            return null;
+        }
+
+        using var reader = new StreamReader(http.Request.Body, leaveOpen: true);
+        var body = await reader.ReadToEndAsync(http.RequestAborted);
+        var form = QueryHelpers.ParseQuery(body);
+        if (Field("token").Trim() is { Length: > 0 } token)
+        {
+            return ConsulIds.IsUuid(token) ? new Credentials { Secret = token } : null;
+        }
+
+        return Field("user") is { Length: > 0 } user ? new Credentials(Login: new(user, Field("password"))) : null;
+
+        string Field(string name) => form.GetValueOrDefault(name).ToString();
+    }
+
+    private Visitor CreateVisitor(HttpContext http, SignIn? signIn) => new(guarded, http, signIn, apis.ZooKeeper);
+
+    private static Task WriteUnavailableAsync(HttpContext http, string reason) =>
+        Assets.WritePageAsync(http, "unavailable.html", StatusCodes.Status503ServiceUnavailable, reason);
+
+    private static Task RedirectAsync(HttpContext http, string location)
+    {
+        http.Response.StatusCode = StatusCodes.Status303SeeOther;
+        http.Response.Headers.Location = location;
+        return Task.CompletedTask;
+    }
+}

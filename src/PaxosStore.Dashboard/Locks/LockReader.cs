@@ -1,0 +1,223 @@
+using System.Text;
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Api.Etcd.Recipes;
+using PaxosStore.Dashboard.Access;
+using PaxosStore.Dashboard.Shared;
+using PaxosStore.Dashboard.Trees;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
+
+namespace PaxosStore.Dashboard.Locks;
+
+/// <summary>
+/// Finds the locks and sessions that the caller may read. Only Consul stores locks as such. The locks of etcd and
+/// ZooKeeper are recognized by the names that their recipes use.
+/// </summary>
+internal sealed class LockReader(
+    Visitor visitor,
+    IKvStore store,
+    OptionalApis apis,
+    RevisionClock clock,
+    TimeProvider time
+)
+{
+    private const string Etcd = "etcd";
+    private const string Consul = "Consul";
+    private const string ZooKeeper = "ZooKeeper";
+    private const int MaxRowsPerApi = 100;
+    private const int MaxClaims = 10;
+    private const int MaxEntries = 3;
+    private const int MaxValueBytes = 80;
+    private const int SequenceDigits = 10;
+
+    // The names that Curator, kazoo and ZooKeeper's own recipe give to shared locks.
+    private static readonly string[] ReadLockMarkers = ["__READ__", "__rlock__", "/read-"];
+
+    public LockReport Read(CallerView state, string search)
+    {
+        ApiLocks[] all = [ReadEtcd(state), ReadConsul(state), ReadZooKeeper(state)];
+        var isPartial = false;
+        List<LockRow> locks = [.. all.SelectMany(api => First(api.Locks.Where(IsMatchingLock)))];
+        List<SessionRow> sessions = [.. all.SelectMany(api => First(api.Sessions.Where(IsMatchingSession)))];
+        return new LockReport(locks, sessions, isPartial);
+
+        bool IsMatch(string text) => text.Contains(search, StringComparison.OrdinalIgnoreCase);
+
+        bool IsMatchingLock(LockRow row) => IsMatch(row.Name) || row.Claims.Any(claim => IsMatch(claim.Session));
+
+        bool IsMatchingSession(SessionRow row) =>
+            IsMatch(row.Id) || IsMatch(row.Client) || row.Entries.Any(entry => IsMatch(entry.Name));
+
+        IEnumerable<T> First<T>(IEnumerable<T> rows)
+        {
+            var first = rows.Take(MaxRowsPerApi + 1).ToList();
+            isPartial |= first.Count > MaxRowsPerApi;
+            return first.Take(MaxRowsPerApi);
+        }
+    }
+
+    private ApiLocks ReadEtcd(CallerView state)
+    {
+        var view = state.View;
+        var now = store.LogTimeEstimate;
+
+        // The Consul API has no request that reveals a lease.
+        var leases = (visitor.UsesToken ? [] : view.LeaseIds()).Select(id => view.Lease(id, now)!).ToList();
+        var queues = leases
+            .SelectMany(lease => lease.Keys.Select(key => QueueOf(key, lease.Id)))
+            .OfType<byte[]>()
+            .DistinctBy(Convert.ToBase64String)
+            .OrderBy(name => name, Names.Order)
+            .Where(name => state.Check(KeyQueue.Keys(name)) == KvErrorCode.None);
+        var sessions = leases
+            .Where(lease => view.CheckLease(state.Caller, lease.Id, Kv.Auth.Access.Read) == KvErrorCode.None)
+            .Select(lease => Session(
+                Etcd,
+                $"{lease.Id:x}",
+                client: "",
+                $"in {Seconds(lease.RemainingSeconds)} unless renewed (TTL {Seconds(lease.GrantedTtlSeconds)})",
+                Links.Keys,
+                lease.Keys
+            ));
+        return new ApiLocks(queues.Select(ReadQueue), sessions);
+
+        LockRow ReadQueue(byte[] name)
+        {
+            var queue = view.Range(KeyQueue.Oldest(name) with { Limit = MaxClaims });
+            var claims = queue.Kvs.Select(
+                (key, i) =>
+                    new Claim(
+                        $"{key.Lease:x}",
+                        Preview(key.Value),
+                        Links.ToEntry(Links.Keys, key.Key),
+                        clock.AgeOf(key.CreateRevision),
+                        IsHolder: i == 0
+                    )
+            );
+            return new LockRow(Etcd, Names.Show(name), [.. claims], (int)queue.Count);
+        }
+    }
+
+    private ApiLocks ReadConsul(CallerView state)
+    {
+        var catalog = new CatalogView(state.View);
+        if (apis.Consul is null || !catalog.Sessions.Any())
+        {
+            return new ApiLocks([], []);
+        }
+
+        var locked = catalog
+            .Keys(default)
+            .Where(key => key.Session != 0 && state.Check(KeyRange.SingleKey(key.Key)) == KvErrorCode.None)
+            .ToList();
+        var bySession = locked.ToLookup(key => key.Session, key => key.Key);
+        var locks =
+            from key in locked
+            let holder = new Claim(
+                ConsulIds.FormatSession(key.Session),
+                Preview(key.Value),
+                Links.ToEntry(Links.Keys, key.Key),
+                clock.AgeOf(key.ModRevision),
+                IsHolder: true
+            )
+            select new LockRow(Consul, Names.Show(key.Key.Span), [holder], 1);
+        var sessions = catalog
+            .Sessions.Select(session => session.Record)
+            .Where(session => state.Check(AclRule.KeyOf(AclResource.Session, session.Node)) == KvErrorCode.None)
+            .Select(session => Session(
+                Consul,
+                ConsulIds.FormatSession(session.Id),
+                session.Name is "" ? session.Node : $"{session.Name} on {session.Node}",
+                session.Ttl is "" ? "when a check fails" : $"unless renewed (TTL {Format.Clip(session.Ttl)})",
+                Links.Keys,
+                [.. bySession[session.Id]]
+            ));
+        return new ApiLocks(locks, sessions);
+    }
+
+    private ApiLocks ReadZooKeeper(CallerView state)
+    {
+        if (visitor.Znodes.Refusal is not null)
+        {
+            return new ApiLocks([], []);
+        }
+
+        var view = state.View;
+        var tree = new ZnodeTree(view);
+        var isRoot = view.Auth.CheckAdmin(state.Caller) == KvErrorCode.None;
+        var clients = (isRoot ? apis.ZooKeeperClients!.All() : []).ToLookup(client => client.Lease.Session.Id);
+        var owners = ZnodeSession
+            .All(view)
+            .Select(id => (Id: id, Paths: ZnodeSession.Ephemerals(view, id).Where(IsListed).ToList()))
+            .Where(owner => isRoot || owner.Paths.Count > 0)
+            .ToList();
+        var locks = owners
+            .SelectMany(owner => owner.Paths)
+            .Where(path => path.Length > SequenceDigits && path[^SequenceDigits..].All(char.IsAsciiDigit))
+            .GroupBy(ZnodeSource.ParentOf)
+            .OrderBy(queue => queue.Key, StringComparer.Ordinal)
+            .Select(queue => ReadQueue(queue.Key, [.. queue.OrderBy(p => p[^SequenceDigits..], StringComparer.Ordinal)]));
+        var sessions =
+            from owner in owners
+            let client = clients[owner.Id].FirstOrDefault()
+            select Session(
+                ZooKeeper,
+                $"0x{owner.Id:x}",
+                client?.Address.ToString() ?? "",
+                client is null ? "unless renewed" : $"unless renewed (timeout {Seconds(client.Lease.TimeoutMs / 1000)})",
+                Links.Znodes,
+                [.. owner.Paths.Select(Encoding.UTF8.GetBytes)]
+            );
+        return new ApiLocks(locks, sessions);
+
+        bool IsListed(string path) => visitor.Znodes.Allows(tree.Find(ZnodeSource.ParentOf(path))!, ZnodeRights.Read);
+
+        LockRow ReadQueue(string name, List<string> paths)
+        {
+            var readers = paths.TakeWhile(path => ReadLockMarkers.Any(path.Contains)).Count();
+            var claims = paths.Take(MaxClaims).Select((path, i) => ClaimOf(tree.Find(path)!, path, i < Math.Max(1, readers)));
+            return new LockRow(ZooKeeper, Names.Show(Encoding.UTF8.GetBytes(name)), [.. claims], paths.Count);
+        }
+    }
+
+    private Claim ClaimOf(Znode znode, string path, bool isHolder) =>
+        new(
+            $"0x{znode.Stat.EphemeralOwner:x}",
+            visitor.Znodes.Allows(znode, ZnodeRights.Read) ? Preview(znode.Data) : "",
+            Links.ToEntry(Links.Znodes, Encoding.UTF8.GetBytes(path)),
+            new Age(TimeSpan.FromMilliseconds(time.GetUtcNow().ToUnixTimeMilliseconds() - znode.Stat.Ctime)),
+            isHolder
+        );
+
+    /// <summary>Returns the name of the queue if the key is the lease's entry in one; otherwise, null.</summary>
+    private static byte[]? QueueOf(ReadOnlyMemory<byte> key, long lease)
+    {
+        var suffix = KeyQueue.Key(default, lease).Span;
+        return key.Span.EndsWith(suffix) ? key[..^suffix.Length].ToArray() : null;
+    }
+
+    private static SessionRow Session(
+        string api,
+        string id,
+        string client,
+        string expiry,
+        string page,
+        IReadOnlyList<ReadOnlyMemory<byte>> names
+    )
+    {
+        var entries = names.Take(MaxEntries).Select(name => (Names.Show(name.Span), Links.ToEntry(page, name)));
+        return new SessionRow(api, id, Format.Clip(client), expiry, [.. entries], names.Count);
+    }
+
+    private static string Preview(ReadOnlyMemory<byte>? value) =>
+        value is { Length: > MaxValueBytes } large
+            ? Names.Escape(large.Span[..MaxValueBytes]) + "…"
+            : Names.Escape(value.GetValueOrDefault().Span);
+
+    private static string Seconds(long seconds) => Format.Duration(TimeSpan.FromSeconds(seconds));
+
+    private sealed record ApiLocks(IEnumerable<LockRow> Locks, IEnumerable<SessionRow> Sessions);
+}

@@ -1,0 +1,40 @@
+using PaxosStore.Dashboard.Shared;
+
+namespace PaxosStore.Dashboard.Locks;
+
+/// <summary>A client's place in a lock: as its holder, or in its queue.</summary>
+/// <param name="Session">The session or lease of the client.</param>
+/// <param name="Value">The value that the client stored, which often names it.</param>
+/// <param name="Link">The address of the key or znode.</param>
+/// <param name="Age">The time since the client asked for the lock.</param>
+/// <param name="IsHolder">Whether the client holds the lock.</param>
+public sealed record Claim(string Session, string Value, string Link, Age Age, bool IsHolder);
+
+/// <summary>A lock or an election.</summary>
+/// <param name="Api">The API of its clients.</param>
+/// <param name="Name">The name.</param>
+/// <param name="Claims">The first claims, holders first.</param>
+/// <param name="Count">The number of all claims.</param>
+public sealed record LockRow(string Api, string Name, IReadOnlyList<Claim> Claims, int Count);
+
+/// <summary>An etcd lease, a Consul session or a ZooKeeper session.</summary>
+/// <param name="Api">The API.</param>
+/// <param name="Id">The ID in the format of the API.</param>
+/// <param name="Client">The name or address of the client, if it is known.</param>
+/// <param name="Expiry">The condition under which the session ends.</param>
+/// <param name="Entries">The names and addresses of the first keys or znodes that it owns.</param>
+/// <param name="Count">The number of all keys or znodes that it owns.</param>
+public sealed record SessionRow(
+    string Api,
+    string Id,
+    string Client,
+    string Expiry,
+    IReadOnlyList<(string Name, string Link)> Entries,
+    int Count
+);
+
+/// <summary>The first locks and sessions of each API that match a search.</summary>
+/// <param name="Locks">The locks.</param>
+/// <param name="Sessions">The sessions.</param>
+/// <param name="IsPartial">Whether more locks or sessions match.</param>
+public sealed record LockReport(IReadOnlyList<LockRow> Locks, IReadOnlyList<SessionRow> Sessions, bool IsPartial);

@@ -1,0 +1,33 @@
+namespace PaxosStore.Dashboard.Shared;
+
+/// <summary>Formats quantities for people.</summary>
+internal static class Format
+{
+    public static string Size(long bytes) =>
+        bytes switch
+        {
+            < 1L << 10 => $"{bytes} B",
+            < 1L << 20 => $"{bytes / 1024.0:0.#} KiB",
+            < 1L << 30 => $"{bytes / 1048576.0:0.#} MiB",
+            _ => $"{bytes / 1073741824.0:0.#} GiB",
+        };
+
+    public static string Duration(TimeSpan time) =>
+        time switch
+        {
+            { TotalMinutes: < 1 } => $"{Math.Max(0, (int)time.TotalSeconds)} s",
+            { TotalHours: < 1 } => $"{time.Minutes} min",
+            { TotalDays: < 2, Minutes: 0 } => $"{(int)time.TotalHours} h",
+            { TotalDays: < 2 } => $"{(int)time.TotalHours} h {time.Minutes} min",
+            _ => $"{time.Days} days",
+        };
+
+    /// <summary>Formats a number with a noun whose plural ends in s.</summary>
+    public static string Count(long count, string noun) => $"{count:N0} {noun}{(count == 1 ? "" : "s")}";
+
+    /// <summary>Shortens a text that a client has chosen, so that it cannot bloat a page.</summary>
+    public static string Clip(string text, int maxLength = 200) =>
+        text.Length <= maxLength
+            ? text
+            : text[..(char.IsHighSurrogate(text[maxLength - 1]) ? maxLength - 1 : maxLength)] + "…";
+}

@@ -1,0 +1,158 @@
+using Microsoft.Extensions.Options;
+using PaxosStore.Api.Etcd;
+using PaxosStore.Dashboard.Access;
+using PaxosStore.Dashboard.Shared;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Watch;
+
+namespace PaxosStore.Dashboard.Trees;
+
+/// <summary>The keys that the etcd and Consul APIs share, as a tree whose levels end at slashes.</summary>
+internal sealed class KeySource(Visitor visitor, IKvStore store, IOptions<EtcdApiOptions> options) : TreeSource
+{
+    private const int ScanBatch = 1024;
+    private const int MaxChangeBytes = 64 << 20;
+
+    internal override string Page => Links.Keys;
+
+    internal override string Noun => "key";
+
+    internal override int MaxBytes => options.Value.MaxRequestBytes;
+
+    /// <summary>Skips from one folder to the next, so the cost does not depend on the size of the folders.</summary>
+    internal override IEnumerable<TreeItem> List(
+        CallerView state,
+        ReadOnlyMemory<byte> prefix,
+        ReadOnlyMemory<byte> from
+    )
+    {
+        var keys = new ReadableKeys(state);
+        var rest = KeyRange.Prefix(prefix) with { Start = from.IsEmpty ? prefix : from };
+        while (keys.Scan(rest, batch: 1).FirstOrDefault() is { } first)
+        {
+            if (FolderOf(first.Key, prefix) is { } folder)
+            {
+                var range = KeyRange.Prefix(folder);
+                yield return new TreeItem(folder, IsEntry: false, folder, keys.Count(range));
+                rest = rest with { Start = range.End!.Value };
+            }
+            else
+            {
+                yield return new TreeItem(first.Key, IsEntry: true, Tag: first.Lease == 0 ? null : "lease");
+                rest = rest with { Start = ReadableKeys.Successor(first.Key) };
+            }
+        }
+    }
+
+    internal override Entry? Find(CallerView state, ReadOnlyMemory<byte> name)
+    {
+        var view = state.View;
+        var range = KeyRange.SingleKey(name);
+        state.Demand(new RangeOp(range));
+        var live = Read(view, range, view.Revision);
+        var versions = new List<EntryVersion>();
+        var key = live ?? Read(view, range, view.LastChange(range) - 1);
+        while (key is not null && versions.Count < MaxVersions)
+        {
+            versions.Add(new EntryVersion(key.Value, key.Version, key.ModRevision, key.CreateRevision));
+            key = key.Version == 1 ? null : Read(view, range, key.ModRevision - 1);
+        }
+
+        if (versions.Count == 0)
+        {
+            return null;
+        }
+
+        var canWrite = view.Check(state.Caller, new PutOp(name, default)) == KvErrorCode.None;
+        return new Entry(name, versions)
+        {
+            IsDeleted = live is null,
+            CanWrite = canWrite,
+            CanDelete = canWrite,
+            Facts = live is { Lease: not 0 } ? [("Lease", $"{live.Lease:x}")] : [],
+        };
+    }
+
+    internal override IEnumerable<Change> ChangesUnder(CallerView state, ReadOnlyMemory<byte> prefix)
+    {
+        var range = KeyRange.Prefix(prefix);
+        var last = new ReadableKeys(state).LastChange(range);
+        var start = Math.Max(last - RecentRevisions, Math.Max(0, state.View.CompactRevision)) + 1;
+        if (start > last)
+        {
+            return [];
+        }
+
+        using var watcher = store.Watch(new WatchSpec(range, start));
+        var events = new List<KvEvent>();
+        WatchBatch batch;
+        do
+        {
+            batch = watcher.TryRead(MaxChangeBytes);
+            events.AddRange(batch.Events.Where(IsVisible).TakeLast(MaxChanges));
+        } while (!batch.CaughtUp && watcher.DeliveredThrough < last);
+
+        return events.TakeLast(MaxChanges).Select(change => new Change(change.Kv.Key, KindOf(change), change.Kv.ModRevision));
+
+        bool IsVisible(KvEvent change) =>
+            change.Kv.ModRevision <= last && state.Check(KeyRange.SingleKey(change.Kv.Key)) == KvErrorCode.None;
+    }
+
+    internal override Task<bool> TrySaveAsync(ReadOnlyMemory<byte> name, byte[] value, EntryVersion? expected)
+    {
+        CheckSize(name, value);
+        if (name.IsEmpty)
+        {
+            throw new EditException("Enter the name of the key.");
+        }
+
+        // The key keeps its lease, so an edit neither releases a lock nor makes a temporary key permanent.
+        return TryWriteAsync(name, new PutOp(name, value) { IgnoreLease = expected is not null }, expected);
+    }
+
+    internal override Task<bool> TryDeleteAsync(ReadOnlyMemory<byte> name, EntryVersion expected) =>
+        TryWriteAsync(name, new DeleteRangeOp(KeyRange.SingleKey(name)), expected);
+
+    private protected override IEnumerable<Usage> Measure(CallerView state, ReadOnlyMemory<byte> prefix) =>
+        from key in new ReadableKeys(state).Scan(KeyRange.Prefix(prefix), ScanBatch)
+        let folder = FolderOf(key.Key, prefix)
+        select new Usage(folder ?? key.Key, folder is not null, 1, key.Key.Length + key.Value.Length);
+
+    private async Task<bool> TryWriteAsync(ReadOnlyMemory<byte> name, KvOp write, EntryVersion? expected)
+    {
+        var isUnchanged = new Comparison(
+            KeyRange.SingleKey(name),
+            CompareTarget.Mod,
+            CompareResult.Equal,
+            expected?.Revision ?? 0,
+            default
+        );
+        var result = (WriteResult)await visitor.ExecuteAsync(new WriteCommand(new TxnOp([isUnchanged], [write], [])));
+        return ((TxnResult)result.Op).Succeeded;
+    }
+
+    private static string KindOf(KvEvent change) =>
+        change switch
+        {
+            { IsDelete: true } => "deleted",
+            { Kv.Version: 1 } => "created",
+            _ => "changed",
+        };
+
+    private static KeyValue? Read(KvView view, KeyRange key, long revision) =>
+        revision >= Math.Max(1, view.CompactRevision)
+            ? view.Range(new RangeOp(key) { Revision = revision }).Kvs.FirstOrDefault()
+            : null;
+
+    /// <summary>Returns the key up to the first slash after the prefix. A leading slash makes no folder.</summary>
+    private static ReadOnlyMemory<byte>? FolderOf(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> prefix)
+    {
+        var head = key[..Math.Min(key.Length, Names.MaxBytes)];
+        var start = Math.Min(Math.Max(1, prefix.Length), head.Length);
+        var slash = head.Span[start..].IndexOf((byte)'/');
+        return slash < 0 ? default(ReadOnlyMemory<byte>?) : head[..(start + slash + 1)];
+    }
+}

@@ -1,0 +1,101 @@
+using PaxosStore.Dashboard.Shared;
+
+namespace PaxosStore.Dashboard.Trees;
+
+/// <summary>An item of one level of a tree. It is an entry, a folder, or both.</summary>
+/// <param name="Name">The full name. The name of a folder of keys ends with a slash.</param>
+/// <param name="IsEntry">Whether the item has a value.</param>
+/// <param name="ChildPrefix">The prefix of the children, or null if the item cannot be expanded.</param>
+/// <param name="Count">The number of keys in a folder, or of a znode's children.</param>
+/// <param name="Tag">A notable property, or null.</param>
+public sealed record TreeItem(
+    ReadOnlyMemory<byte> Name,
+    bool IsEntry,
+    ReadOnlyMemory<byte>? ChildPrefix = null,
+    long Count = 0,
+    string? Tag = null
+);
+
+/// <summary>A visible row of a tree.</summary>
+/// <param name="Level">The escaped prefix of the row's level.</param>
+/// <param name="Depth">The indentation.</param>
+/// <param name="Label">The text.</param>
+/// <param name="Item">The item, or null for a row that pages through its level.</param>
+/// <param name="PageStart">The name at which the level starts after a click on a paging row.</param>
+public sealed record TreeRow(
+    string Level,
+    int Depth,
+    string Label,
+    TreeItem? Item,
+    ReadOnlyMemory<byte> PageStart = default
+)
+{
+    /// <summary>Gets the address of the item, or null for a paging row.</summary>
+    public string? Link { get; init; }
+}
+
+/// <summary>One version of an entry.</summary>
+/// <param name="Value">The value.</param>
+/// <param name="Number">The version number that the API reports.</param>
+/// <param name="Revision">The revision that wrote the version.</param>
+/// <param name="CreateRevision">The revision that created the entry.</param>
+/// <param name="WrittenAt">The time of the write, or null if the store does not report it.</param>
+public sealed record EntryVersion(
+    ReadOnlyMemory<byte> Value,
+    long Number,
+    long Revision,
+    long CreateRevision,
+    DateTimeOffset? WrittenAt = null
+);
+
+/// <summary>A key or a znode.</summary>
+/// <param name="Name">The full name.</param>
+/// <param name="Versions">The readable versions, newest first. Never empty.</param>
+public sealed record Entry(ReadOnlyMemory<byte> Name, IReadOnlyList<EntryVersion> Versions)
+{
+    /// <summary>Gets whether the entry was deleted after its newest version.</summary>
+    public bool IsDeleted { get; init; }
+
+    /// <summary>Gets the live version, or null if the entry was deleted.</summary>
+    public EntryVersion? Current => IsDeleted ? null : Versions[0];
+
+    /// <summary>Gets whether older versions existed that are not listed.</summary>
+    public bool HasOlderVersions => Versions[^1].Revision != Versions[^1].CreateRevision;
+
+    /// <summary>Gets whether the caller may change the value.</summary>
+    public bool CanWrite { get; init; }
+
+    /// <summary>Gets whether the caller may delete the entry.</summary>
+    public bool CanDelete { get; init; }
+
+    /// <summary>Gets the metadata that is specific to the API.</summary>
+    public IReadOnlyList<(string Label, string Text)> Facts { get; init; } = [];
+}
+
+/// <summary>A recent change.</summary>
+/// <param name="Name">The name of the entry.</param>
+/// <param name="Kind"><c>created</c>, <c>changed</c> or <c>deleted</c>.</param>
+/// <param name="Revision">The revision of the change.</param>
+public sealed record Change(ReadOnlyMemory<byte> Name, string Kind, long Revision);
+
+/// <summary>The number of entries under a prefix, or of a single entry, and the bytes of names and values.</summary>
+public readonly record struct Usage(ReadOnlyMemory<byte> Name, bool IsPrefix, long Count, long Bytes)
+{
+    internal Usage Add(Usage other) => this with { Count = Count + other.Count, Bytes = Bytes + other.Bytes };
+}
+
+/// <summary>The largest groups under a prefix. A partial report covers only the first entries.</summary>
+public sealed record UsageReport(IReadOnlyList<Usage> Largest, Usage Total, bool IsPartial);
+
+/// <summary>The summary of a prefix. The changes are sorted newest first.</summary>
+public sealed record Overview(UsageReport Usage, IReadOnlyList<Change> Changes);
+
+/// <summary>The entry that a link refers to, or null if it does not exist.</summary>
+public sealed record Selection(Entry? Entry);
+
+/// <summary>An edit is invalid. The message tells the visitor what to do.</summary>
+internal sealed class EditException(string message) : Exception(message)
+{
+    public static EditException TooLarge(int maxBytes) =>
+        new($"The value is too large. Name and value may have {Format.Size(maxBytes)} together.");
+}

@@ -1,0 +1,117 @@
+using PaxosStore.Dashboard.Shared;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Dashboard.Trees;
+
+/// <summary>
+/// Reads and changes a tree of entries, either keys or znodes, as the visitor. Every method omits what the caller may
+/// not read, and bounds its work. A prefix is any beginning of a name.
+/// </summary>
+public abstract class TreeSource
+{
+    private protected const int MaxVersions = 50;
+    private protected const int MaxChanges = 12;
+    private protected const int MaxLargest = 8;
+    private protected const int MaxMeasured = 250_000;
+
+    /// <summary>The number of revisions that are searched for the latest changes.</summary>
+    private protected const int RecentRevisions = 200;
+
+    private const int MaxLongNames = 1000;
+
+    /// <summary>Gets the address of the page.</summary>
+    internal abstract string Page { get; }
+
+    /// <summary>Gets the word for an entry.</summary>
+    internal abstract string Noun { get; }
+
+    /// <summary>Gets the maximum size of a name plus its value, in bytes.</summary>
+    internal abstract int MaxBytes { get; }
+
+    /// <summary>Lists the level below a prefix in order, starting at the name <paramref name="from"/>.</summary>
+    internal abstract IEnumerable<TreeItem> List(
+        CallerView state,
+        ReadOnlyMemory<byte> prefix,
+        ReadOnlyMemory<byte> from
+    );
+
+    /// <summary>Returns an entry with its history, or null if the store knows nothing about it.</summary>
+    /// <exception cref="KvException">The caller may not read the entry.</exception>
+    internal abstract Entry? Find(CallerView state, ReadOnlyMemory<byte> name);
+
+    /// <summary>Returns the latest changes under a prefix, oldest first.</summary>
+    internal abstract IEnumerable<Change> ChangesUnder(CallerView state, ReadOnlyMemory<byte> prefix);
+
+    /// <summary>Enumerates each entry under a prefix with its size. Entries of one group are adjacent.</summary>
+    private protected abstract IEnumerable<Usage> Measure(CallerView state, ReadOnlyMemory<byte> prefix);
+
+    /// <summary>Writes a value if the entry is still at <paramref name="expected"/>, or is missing for null.</summary>
+    /// <returns>False if somebody else has changed the entry.</returns>
+    /// <exception cref="KvException">The store refused the write, or its outcome is unknown.</exception>
+    /// <exception cref="EditException">The write is invalid.</exception>
+    internal abstract Task<bool> TrySaveAsync(ReadOnlyMemory<byte> name, byte[] value, EntryVersion? expected);
+
+    /// <summary>Deletes an entry if it is still at <paramref name="expected"/>.</summary>
+    /// <inheritdoc cref="TrySaveAsync"/>
+    internal abstract Task<bool> TryDeleteAsync(ReadOnlyMemory<byte> name, EntryVersion expected);
+
+    /// <summary>Returns the groups below a prefix that use the most bytes.</summary>
+    internal UsageReport FindLargest(CallerView state, ReadOnlyMemory<byte> prefix)
+    {
+        var largest = new PriorityQueue<Usage, long>();
+        var total = new Usage(prefix, IsPrefix: true, 0, 0);
+        var group = total;
+        foreach (var entry in Measure(state, prefix).Take(MaxMeasured))
+        {
+            if (!entry.Name.Span.SequenceEqual(group.Name.Span))
+            {
+                Rank(group);
+                group = entry with { Count = 0, Bytes = 0 };
+            }
+
+            group = group.Add(entry);
+            total = total.Add(entry);
+        }
+
+        Rank(group);
+        return new UsageReport(
+            [.. largest.UnorderedItems.Select(item => item.Element).OrderByDescending(usage => usage.Bytes)],
+            total,
+            IsPartial: total.Count == MaxMeasured
+        );
+
+        void Rank(Usage usage)
+        {
+            if (usage.Count > 0)
+            {
+                largest.Enqueue(usage, usage.Bytes);
+            }
+
+            if (largest.Count > MaxLargest)
+            {
+                largest.Dequeue();
+            }
+        }
+    }
+
+    /// <summary>Returns the name that a link from <see cref="Links.ToEntry"/> refers to, or null.</summary>
+    internal ReadOnlyMemory<byte>? Resolve(CallerView state, string name, string? hash)
+    {
+        var bytes = Names.Parse(name);
+        if (hash is null)
+        {
+            return bytes;
+        }
+
+        return List(state, bytes, default).Take(MaxLongNames).FirstOrDefault(i => Links.HashOf(i.Name) == hash)?.Name;
+    }
+
+    /// <exception cref="EditException">The entry is larger than the API allows.</exception>
+    private protected void CheckSize(ReadOnlyMemory<byte> name, byte[] value)
+    {
+        if (name.Length + value.Length > MaxBytes)
+        {
+            throw EditException.TooLarge(MaxBytes);
+        }
+    }
+}

@@ -1,0 +1,79 @@
+using System.Buffers;
+using System.Text;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using System.Text.RegularExpressions;
+using System.Text.Unicode;
+
+namespace PaxosStore.Dashboard.Trees;
+
+/// <summary>Converts a value to the texts that the dashboard shows.</summary>
+internal static partial class ValueText
+{
+    private const int HexColumns = 16;
+    private const int MaxJsonBytes = 256 << 10;
+
+    private static readonly SearchValues<byte> ControlBytes = SearchValues.Create([
+        .. Enumerable.Range(0, 32).Where(code => code is not ('\t' or '\n' or '\r')).Select(code => (byte)code),
+        0x7F,
+    ]);
+
+    // Blazor shows the result as text, so it needs no escaping for HTML.
+    private static readonly JsonWriterOptions Indented = new()
+    {
+        Indented = true,
+        NewLine = "\n",
+        Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
+    };
+
+    /// <summary>Returns whether a value is UTF-8 without control characters other than tabs and line ends.</summary>
+    public static bool IsText(ReadOnlySpan<byte> value) => Utf8.IsValid(value) && !value.ContainsAny(ControlBytes);
+
+    /// <summary>Returns a JSON object or array with indentation, or null for any other or a very large value.</summary>
+    public static string? IndentJson(ReadOnlyMemory<byte> value)
+    {
+        if (value.Length > MaxJsonBytes || value.Span.TrimStart(" \t\r\n"u8) is not [(byte)'{' or (byte)'[', ..])
+        {
+            return null;
+        }
+
+        try
+        {
+            using var document = JsonDocument.Parse(value);
+            var output = new ArrayBufferWriter<byte>();
+            using (var writer = new Utf8JsonWriter(output, Indented))
+            {
+                document.WriteTo(writer);
+            }
+
+            return Encoding.UTF8.GetString(output.WrittenSpan);
+        }
+        catch (Exception e) when (e is JsonException or InvalidOperationException or ArgumentException)
+        {
+            // The value only begins like JSON, or one of its strings is not valid Unicode.
+            return null;
+        }
+    }
+
+    /// <summary>Splits indented JSON, which may be cut off, into tokens for syntax colouring.</summary>
+    public static IEnumerable<(string Kind, string Text)> Tokenize(string json) =>
+        JsonToken().Matches(json).Select(token => (token.Groups.Values.Last(group => group.Success).Name, token.Value));
+
+    /// <summary>Returns lines with an offset, 16 bytes in hex, and the same bytes in ASCII.</summary>
+    public static string HexDump(ReadOnlySpan<byte> value) =>
+        string.Join(
+            '\n',
+            value.ToArray().Chunk(HexColumns).Select((row, i) => $"{i * HexColumns:x6}  {Hex(row),-47}  {Ascii(row)}")
+        );
+
+    /// <summary>Returns lines of 16 bytes in hex.</summary>
+    public static string HexLines(ReadOnlySpan<byte> value) =>
+        string.Join('\n', value.ToArray().Chunk(HexColumns).Select(Hex));
+
+    private static string Hex(byte[] row) => BitConverter.ToString(row).Replace('-', ' ').ToLowerInvariant();
+
+    private static string Ascii(byte[] row) => string.Concat(row.Select(b => b is >= 32 and < 127 ? (char)b : '.'));
+
+    [GeneratedRegex("""(?<name>"(?>[^"\\]|\\.)*":)|(?<string>"(?>[^"\\]|\\.)*"?)|(?<literal>[\w.+-]+)|(?<plain>[^"\w.+-]+)""")]
+    private static partial Regex JsonToken();
+}

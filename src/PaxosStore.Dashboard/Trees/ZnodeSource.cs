@@ -1,0 +1,272 @@
+using System.Collections.Immutable;
+using System.Security.Cryptography;
+using System.Text;
+using PaxosStore.Api.ZooKeeper;
+using PaxosStore.Dashboard.Access;
+using PaxosStore.Dashboard.Shared;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
+
+namespace PaxosStore.Dashboard.Trees;
+
+/// <summary>
+/// The znodes, under ZooKeeper's rules: the read permission on a znode reveals its data, and the names and metadata of
+/// its children.
+/// </summary>
+internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis apis) : TreeSource
+{
+    private const int SessionLifetimeMs = 30_000;
+
+    // Finding znode events means scanning the history of all key spaces.
+    private const int MaxScannedRevisions = 10_000;
+
+    internal override string Page => Links.Znodes;
+
+    internal override string Noun => "znode";
+
+    internal override int MaxBytes => apis.ZooKeeper!.MaxRequestBytes;
+
+    internal override IEnumerable<TreeItem> List(
+        CallerView state,
+        ReadOnlyMemory<byte> prefix,
+        ReadOnlyMemory<byte> from
+    )
+    {
+        var tree = new ZnodeTree(state.View);
+        foreach (var path in ChildrenMatching(tree, prefix, from))
+        {
+            var znode = tree.Find(path)!;
+            var name = Encoding.UTF8.GetBytes(path);
+            var isReadable = Allows(znode, ZnodeRights.Read);
+            var item = new TreeItem(name, IsEntry: true, Count: znode.Stat.NumChildren)
+            {
+                Tag = !isReadable ? "no access" : znode.Stat.EphemeralOwner != 0 ? "ephemeral" : null,
+            };
+            yield return isReadable && item.Count > 0 && name.Length < Names.MaxBytes
+                ? item with { ChildPrefix = Encoding.UTF8.GetBytes(path + "/") }
+                : item;
+        }
+    }
+
+    internal override Entry? Find(CallerView state, ReadOnlyMemory<byte> name)
+    {
+        var path = Encoding.UTF8.GetString(name.Span);
+        var tree = new ZnodeTree(state.View);
+        if (!path.StartsWith('/') || tree.Find(path) is not { } znode)
+        {
+            return null;
+        }
+
+        if (!Allows(znode, ZnodeRights.Read))
+        {
+            throw new KvException(KvErrorCode.PermissionDenied);
+        }
+
+        return new Entry(name, [.. VersionsOf(state.View, path, znode).Take(MaxVersions)])
+        {
+            CanWrite = Allows(znode, ZnodeRights.Write),
+            CanDelete =
+                path != "/" && znode.Stat.NumChildren == 0 && Allows(tree.Find(ParentOf(path)), ZnodeRights.Delete),
+            Facts = [.. FactsOf(znode)],
+        };
+    }
+
+    internal override IEnumerable<Change> ChangesUnder(CallerView state, ReadOnlyMemory<byte> prefix)
+    {
+        var view = state.View;
+        var tree = new ZnodeTree(view);
+        var start = Encoding.UTF8.GetString(prefix.Span);
+        var last = view.LastChange(KeyRange.Prefix(default) with { Space = KeySpace.Znodes });
+        var oldest = Math.Max(Math.Max(1, view.CompactRevision), view.Revision - MaxScannedRevisions);
+        return ZnodeEvent
+            .After(Math.Max(oldest, last - RecentRevisions), view)
+            .Where(change => change.Change != ZnodeChange.Children)
+            .Where(change => change.Path.StartsWith(start, StringComparison.Ordinal) && IsVisible(change))
+            .TakeLast(MaxChanges)
+            .Select(change => new Change(Encoding.UTF8.GetBytes(change.Path), KindOf(change), change.Revision));
+
+        // The name is visible if the parent can be listed now, and the change if the znode could be read then.
+        bool IsVisible(ZnodeEvent change) =>
+            Allows(tree.Find(ParentOf(change.Path)), ZnodeRights.Read)
+            && change.Acl.Allows(visitor.Znodes.Ids, ZnodeRights.Read);
+    }
+
+    internal override Task<bool> TrySaveAsync(ReadOnlyMemory<byte> name, byte[] value, EntryVersion? expected)
+    {
+        CheckSize(name, value);
+        var path = Encoding.UTF8.GetString(name.Span);
+        return TryWriteAsync(
+            expected is null
+                ? new ZnodeCreate(path, value, InheritedAcl(path), CreateMode.Persistent)
+                : new ZnodeSetData(path, value, (int)expected.Number),
+            expected
+        );
+    }
+
+    internal override Task<bool> TryDeleteAsync(ReadOnlyMemory<byte> name, EntryVersion expected) =>
+        TryWriteAsync(new ZnodeDelete(Encoding.UTF8.GetString(name.Span), (int)expected.Number), expected);
+
+    internal static string ParentOf(string path) => path.LastIndexOf('/') is > 0 and var slash ? path[..slash] : "/";
+
+    private protected override IEnumerable<Usage> Measure(CallerView state, ReadOnlyMemory<byte> prefix)
+    {
+        var tree = new ZnodeTree(state.View);
+        foreach (var top in ChildrenMatching(tree, prefix, default))
+        {
+            var isPrefix = tree.Find(top)!.Stat.NumChildren > 0 && Encoding.UTF8.GetByteCount(top) < Names.MaxBytes;
+            var group = Encoding.UTF8.GetBytes(isPrefix ? top + "/" : top);
+            var pending = new Stack<string>([top]);
+            while (pending.TryPop(out var path))
+            {
+                var znode = tree.Find(path)!;
+                yield return new Usage(group, isPrefix, 1, Encoding.UTF8.GetByteCount(path) + znode.Stat.DataLength);
+                if (znode.Stat.NumChildren > 0 && Allows(znode, ZnodeRights.Read))
+                {
+                    tree.Children(path).ForEach(child => pending.Push($"{path}/{Encoding.UTF8.GetString(child.Span)}"));
+                }
+            }
+        }
+    }
+
+    private bool Allows(Znode? znode, ZnodeRights rights) => znode is not null && visitor.Znodes.Allows(znode, rights);
+
+    /// <summary>Returns the paths that continue a prefix up to the next slash, if their parent is readable.</summary>
+    private IEnumerable<string> ChildrenMatching(ZnodeTree tree, ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> from)
+    {
+        var slash = prefix.Span.LastIndexOf((byte)'/');
+        var parent = Encoding.UTF8.GetString(prefix.Span[..Math.Max(0, slash)]);
+        if (parent == "/" || !Allows(tree.Find(parent), ZnodeRights.Read))
+        {
+            return [];
+        }
+
+        var start = prefix[(slash + 1)..];
+        var first = from[(from.Span.LastIndexOf((byte)'/') + 1)..];
+        var children = tree.Children(parent);
+
+        // The children are sorted, except for the built-in ones.
+        if (parent is "" or "/zookeeper")
+        {
+            children.Sort(Names.Order);
+        }
+
+        return children
+            .Where(name => name.Span.StartsWith(start.Span) && Names.Order.Compare(name, first) >= 0)
+            .Select(name => $"{parent}/{Encoding.UTF8.GetString(name.Span)}");
+    }
+
+    /// <summary>Returns the versions, newest first, up to the first whose ACL did not let the visitor read it.</summary>
+    private IEnumerable<EntryVersion> VersionsOf(KvView view, string path, Znode current)
+    {
+        var znode = current;
+        while (true)
+        {
+            var stat = znode.Stat;
+            var writtenAt = DateTimeOffset.UnixEpoch.AddMilliseconds(Math.Clamp(stat.Mtime, 0, 1L << 47));
+            yield return new EntryVersion(znode.Data ?? default, stat.Version, stat.Mzxid, stat.Czxid, writtenAt);
+
+            var before = stat.Mzxid - 1;
+            var isKept = before >= Math.Max(1, view.CompactRevision) && before < view.Revision;
+            var older = isKept ? new ZnodeTree(view, before).Find(path) : null;
+            if (older is null || older.Stat.Czxid != stat.Czxid || !Allows(older, ZnodeRights.Read))
+            {
+                yield break;
+            }
+
+            znode = older;
+        }
+    }
+
+    private static IEnumerable<(string, string)> FactsOf(Znode znode)
+    {
+        if (znode.Stat.EphemeralOwner is not 0 and var session)
+        {
+            yield return ("Ephemeral", $"session 0x{session:x}");
+        }
+
+        if (znode.Stat.NumChildren > 0)
+        {
+            yield return ("Children", $"{znode.Stat.NumChildren:N0}");
+        }
+
+        yield return ("ACL", Format.Clip(string.Join(", ", znode.Acl.Select(Describe)), 1000));
+
+        static string Describe(AclEntry entry) =>
+            $"{entry.Id.Scheme}:{ClientIdentity.NameOf(entry.Id)}:"
+            + string.Concat("rwcda".Where((_, bit) => ((int)entry.Rights & (1 << bit)) != 0));
+    }
+
+    private static string KindOf(ZnodeEvent change) =>
+        change.Change switch
+        {
+            ZnodeChange.Created => "created",
+            ZnodeChange.Deleted => "deleted",
+            _ => "changed",
+        };
+
+    /// <summary>Returns the parent's ACL, so that a new znode in a protected subtree is protected too.</summary>
+    private ImmutableArray<AclEntry> InheritedAcl(string path) =>
+        new ZnodeTree(store.View).Find(ParentOf(path))?.Acl ?? ZnodeAcl.Open;
+
+    private async Task<bool> TryWriteAsync(ZnodeOp op, EntryVersion? expected)
+    {
+        var state = await visitor.ReadAsync(ReadConsistency.Linearizable);
+        if (visitor.Znodes.Refusal is { } refusal)
+        {
+            throw new EditException(refusal);
+        }
+
+        // The version number alone would also match a znode that was deleted and created again.
+        if (expected is not null && new ZnodeTree(state.View).Find(op.Path)?.Stat.Czxid != expected.CreateRevision)
+        {
+            return false;
+        }
+
+        return await ExecuteInSessionAsync(op) switch
+        {
+            ZnodeError.None => true,
+            ZnodeError.BadVersion or ZnodeError.NodeExists => false,
+            ZnodeError.NoNode when expected is not null => false,
+            ZnodeError.NoNode => throw new EditException("The parent does not exist. Create it first."),
+            ZnodeError.NoAuth => throw new EditException("The ACL does not allow this. Add an identity that it names."),
+            ZnodeError.NotEmpty => throw new EditException("The znode has children. Delete them first."),
+            ZnodeError.NoChildrenForEphemerals => throw new EditException("An ephemeral znode cannot have children."),
+            ZnodeError.BadArguments => throw new EditException("The path is invalid or reserved. Use one like /a/b."),
+            var error => throw new EditException($"The store refused the change with the error {error}."),
+        };
+    }
+
+    /// <summary>
+    /// Writes as the visitor, in a session that lasts for this write. As in the ZooKeeper API, the member itself opens
+    /// and closes the session.
+    /// </summary>
+    private async Task<ZnodeError> ExecuteInSessionAsync(ZnodeOp op)
+    {
+        var open = new ZnodeConnectCommand(0, RandomNumberGenerator.GetBytes(32), SessionLifetimeMs);
+        var session = ((ZnodeConnectResult)await store.ExecuteAsync(open with { Caller = Caller.Node }, default)).Session;
+        try
+        {
+            var write = new ZnodeWriteCommand(session, visitor.Znodes.Ids, [op], apis.ZooKeeper!.EnforceQuota);
+            return ((ZnodeWriteResult)await visitor.ExecuteAsync(write)).Error;
+        }
+        finally
+        {
+            await CloseAsync(session);
+        }
+    }
+
+    private async Task CloseAsync(ZnodeSession session)
+    {
+        try
+        {
+            await store.ExecuteAsync(new ZnodeCloseCommand(session) { Caller = Caller.Node }, default);
+        }
+        catch (KvException)
+        {
+            // The session owns nothing and expires soon. The visitor needs the outcome of the write instead.
+        }
+    }
+}
