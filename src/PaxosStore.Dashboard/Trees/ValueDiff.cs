@@ -47,7 +47,9 @@ internal sealed record ValueDiff(IReadOnlyList<DiffPiece> Lines, bool IsPartial)
     private static string[] Split(string text) => [.. text.Replace('\r', '␍').Split('\n').SelectMany(Wrap)];
 
     private static IEnumerable<string> Wrap(string line) =>
-        line.Length <= MaxLineLength ? [line] : line.EnumerateRunes().Chunk(MaxLineLength).Select(string.Concat);
+        line.Length <= MaxLineLength
+            ? [line]
+            : line.EnumerateRunes().Chunk(MaxLineLength).Select(runes => string.Concat(runes));
 
     private static List<DiffPiece> Collapse(List<DiffPiece> lines)
     {

@@ -236,7 +236,10 @@ internal static class Lifecycle
             dataDir: LineFormatter.Quote(node.DataDirectory),
             member: status.MemberId.ToString("x"),
             cluster: status.ClusterId.ToString("x"),
-            startMs: (long)sinceStart.TotalMilliseconds
+            startMs: (long)sinceStart.TotalMilliseconds,
+            consul: options.ConsulUrls.Count > 0 ? Join(options.ConsulUrls) : "off",
+            zooKeeper: options.ZooKeeperUrls.Count > 0 ? Join(options.ZooKeeperUrls) : "off",
+            dashboard: DashboardHosting.LocalAddress(options) ?? "off"
         );
         logger.Hint($"etcdctl --endpoints={Reachable(options.EtcdUrls[0])} put hello world");
         if (options.ZooKeeperUrls is [var url, ..] && !NodeSettings.IsTls(url))

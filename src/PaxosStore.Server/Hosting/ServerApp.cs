@@ -71,6 +71,7 @@ internal static class ServerApp
         // The exporter must listen before the node records its first measurements.
         app.Services.GetRequiredService<MeterProvider>();
         HttpAccessControl.Use(app, options);
+        DashboardHosting.Map(app, options);
         if (options.ConsulUrls.Count > 0)
         {
             app.MapConsulApi([.. options.ConsulUrls.Select(url => url.Port)]);

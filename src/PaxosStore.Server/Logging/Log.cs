@@ -13,7 +13,8 @@ internal static partial class Log
         2,
         LogLevel.Information,
         "ready to serve client requests name={Name} client={Client} http={Http} peer={Peer} data-dir={DataDir} "
-            + "member={Member} cluster={Cluster} start-ms={StartMs}"
+            + "member={Member} cluster={Cluster} start-ms={StartMs} consul={Consul} zookeeper={ZooKeeper} "
+            + "dashboard={Dashboard}"
     )]
     internal static partial void Ready(
         this ILogger logger,
@@ -24,7 +25,10 @@ internal static partial class Log
         string dataDir,
         string member,
         string cluster,
-        long startMs
+        long startMs,
+        string consul,
+        string zooKeeper,
+        string dashboard
     );
 
     [LoggerMessage(3, LogLevel.Information, "try: {Command}")]

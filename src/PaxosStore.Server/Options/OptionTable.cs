@@ -48,6 +48,16 @@ internal static class OptionTable
         DerivedDefault = "none",
     };
 
+    internal static readonly ConfigOption<bool> Ui = Switch(
+        Clients,
+        "ui",
+        "Serve the dashboard at /ui/ on the client ports."
+    ) with
+    {
+        Default = "",
+        DerivedDefault = "true if all client ports listen on loopback",
+    };
+
     internal static readonly ConfigOption<string[]> Cors = Words(
         Clients,
         "cors",
@@ -63,7 +73,7 @@ internal static class OptionTable
         "host-whitelist",
         "HOSTS",
         "Comma-separated host names accepted in HTTP requests without TLS; * allows all. Protects against "
-            + "DNS rebinding attacks."
+            + "DNS rebinding attacks. The dashboard ignores the *."
     ) with
     {
         Default = "*",

@@ -38,6 +38,19 @@ internal sealed record ServerOptions
     /// <summary>The listen URLs of the ZooKeeper API. Empty if the API is disabled.</summary>
     internal IReadOnlyList<Uri> ZooKeeperUrls => ApiUrls(ZooKeeperFlags.ListenUrls, ZooKeeperFlags.On, ZooKeeperPort);
 
+    /// <summary>The listen URL under which the dashboard is announced. Null if the dashboard is disabled.</summary>
+    internal Uri? DashboardUrl
+    {
+        get
+        {
+            Uri[] httpUrls = [.. Node.ListenClientUrls, .. Get(OptionTable.ListenHttpUrls)];
+            var isOn = Values.Has(OptionTable.Ui)
+                ? Get(OptionTable.Ui)
+                : httpUrls.Concat(ConsulUrls).Concat(ZooKeeperUrls).All(url => url.IsLoopback);
+            return isOn ? httpUrls.OrderBy(url => url.IsLoopback).FirstOrDefault() : null;
+        }
+    }
+
     /// <summary>Returns the configured value of an option, or its default.</summary>
     internal T Get<T>(ConfigOption<T> option) => Values.Get(option);
 

@@ -1,0 +1,90 @@
+using System.Text.RegularExpressions;
+using Etcdserverpb;
+using Microsoft.Playwright;
+using PaxosStore.Testing;
+
+namespace PaxosStore.Dashboard.Tests.Browser;
+
+[Collection(nameof(Chromium))]
+[Trait("Suite", "Long")]
+public class ClusterPageTests(Chromium chromium)
+{
+    [SkippableFact]
+    public async Task A_killed_member_turns_red()
+    {
+        var backups = Directory.CreateTempSubdirectory("paxosstore-backups-");
+        await chromium.RunAsync(3, [$"--backup-dir={backups.FullName}", "--backup-interval=1h"], KillMembersAsync);
+        backups.Delete(recursive: true);
+    }
+
+    private static async Task KillMembersAsync(AllApisCluster cluster, IBrowserContext profile)
+    {
+        var page = await profile.OpenAsync(cluster, "");
+        var verdict = page.Locator(".verdict");
+        var third = page.Having(".members tr", "n3").Locator(".state");
+        await Expect(verdict).ToContainTextAsync("The cluster is healthy");
+        await Expect(verdict).ToContainTextAsync("1 member may fail");
+        await Expect(third).ToHaveCSSAsync("color", "rgb(21, 128, 61)");
+        await Expect(page.Having(".tiles .card", "Last backup")).ToContainTextAsync("every 1 h");
+
+        using (var stop = new CancellationTokenSource())
+        {
+            var traffic = SendRequestsAsync(cluster, stop.Token);
+            await Expect(page.Locator(".chart").First.Locator(".legend b")).ToHaveTextAsync([Positive, Positive, Positive]);
+
+            // A screenshot needs charts that are full.
+            await Task.Delay(TimeSpan.FromMinutes(Pages.ScreenshotDirectory is null ? 0 : 2.2));
+            await page.CaptureAsync("dashboard");
+            await stop.CancelAsync();
+            await traffic;
+        }
+
+        cluster.Cluster.Nodes[2].Kill();
+        await Expect(third).ToHaveTextAsync("Unreachable");
+        await Expect(third).ToHaveCSSAsync("color", "rgb(220, 38, 38)");
+        await Expect(verdict).ToContainTextAsync("The cluster needs attention");
+        await Expect(verdict).ToContainTextAsync("No further member may fail");
+        await page.CaptureAsync("dashboard-failure");
+
+        cluster.Cluster.Nodes[1].Kill();
+        await Expect(verdict).ToContainTextAsync("The cluster is unavailable");
+        await page.ReloadAsync();
+        await Expect(verdict).ToContainTextAsync("It needs 2 of its 3 voting members");
+        await page.CaptureAsync("dashboard-no-quorum");
+
+        cluster.Process.Kill();
+        await Expect(page.Locator("#offline")).ToBeVisibleAsync();
+        await cluster.Cluster.StartAllAsync();
+        await Expect(page.Locator("#offline")).ToBeHiddenAsync();
+        await Expect(verdict).ToContainTextAsync("The cluster is healthy");
+
+        await cluster.Grpc.Maintenance.AlarmAsync(
+            new AlarmRequest
+            {
+                Action = AlarmRequest.Types.AlarmAction.Activate,
+                Alarm = AlarmType.Nospace,
+            }
+        );
+        await Expect(verdict).ToContainTextAsync("The cluster refuses writes");
+        await Expect(page.Having(".problem", "NOSPACE")).ToContainTextAsync("paxosctl compact");
+        await page.CaptureAsync("dashboard-alarm");
+    }
+
+    private static Regex Positive => new("[1-9]");
+
+    private static async Task SendRequestsAsync(AllApisCluster cluster, CancellationToken stop)
+    {
+        using var zooKeeper = await ZkClient.ConnectAsync(cluster.ZooKeeperPort);
+        await zooKeeper.DoAsync(ZkRequest.Create("/load"));
+        for (var round = 0; !stop.IsCancellationRequested; round++)
+        {
+            var writes = 6 + (int)(3 * Math.Sin(round / 40.0));
+            await Task.WhenAll([
+                .. Enumerable.Range(0, writes).Select(i => cluster.SetAsync($"load/{i}", $"{round}")),
+                .. Enumerable.Range(0, 3).Select(i => cluster.PutAsync($"kv/load/{i}", $"{round}")),
+                zooKeeper.DoAsync(ZkRequest.SetData("/load", $"{round}")),
+                Task.Delay(100, CancellationToken.None),
+            ]);
+        }
+    }
+}

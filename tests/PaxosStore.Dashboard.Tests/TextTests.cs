@@ -1,0 +1,68 @@
+using System.Text;
+using CsCheck;
+using DiffPlex.DiffBuilder.Model;
+using PaxosStore.Dashboard.Shared;
+using PaxosStore.Dashboard.Trees;
+
+namespace PaxosStore.Dashboard.Tests;
+
+public class TextTests
+{
+    private static readonly Gen<byte[]> Awkward = Gen.OneOf(
+            Gen.OneOf("\\", "x", "41", "\r", "\n", "\r\n", "\t", " ", "ä", "😀", "\uFEFF", "\u202E", "{", "\"")
+                .Select(Encoding.UTF8.GetBytes),
+            Gen.Byte.Array[0, 1]
+        )
+        .Array[0, 8]
+        .Select(parts => parts.SelectMany(part => part).ToArray());
+
+    [Fact]
+    public void Every_name_survives_its_text_form() =>
+        Awkward.Sample(name => Assert.Equal(name, Names.Parse(Names.Escape(name))), iter: 10_000);
+
+    [Fact]
+    public void A_name_shows_its_invisible_characters() =>
+        Assert.Equal(@"ä\x0a\xe2\x80\xae\\", Names.Show("ä\n\u202E\\"u8));
+
+    [Fact]
+    public void Every_value_survives_a_text_area() =>
+        Awkward.Sample(
+            value =>
+            {
+                var format = EditFormats.For(value);
+                var inBrowser = format.ToText(value).Replace("\r\n", "\n").Replace('\r', '\n');
+                Assert.Equal(value, format.ToValue(inBrowser));
+            },
+            iter: 10_000
+        );
+
+    [Theory]
+    [InlineData("0")]
+    [InlineData("0g")]
+    public void Invalid_hex_is_refused(string text) => Assert.Throws<EditException>(() => EditFormat.Hex.ToValue(text));
+
+    [Fact]
+    public void Any_two_different_values_have_a_visible_difference() =>
+        Gen.Select(Awkward, Awkward)
+            .Where((before, after) => !before.SequenceEqual(after))
+            .Sample((before, after) => ValueDiff.Of(before, after).Lines.Any(IsChange), iter: 10_000);
+
+    [Fact]
+    public void A_change_at_the_end_of_a_large_value_is_found()
+    {
+        var lines = string.Concat(Enumerable.Range(0, 100_000).Select(i => $"{i}\n"));
+
+        var diff = ValueDiff.Of(Encoding.UTF8.GetBytes(lines + "old"), Encoding.UTF8.GetBytes(lines + "new"));
+
+        Assert.False(diff.IsPartial);
+        Assert.Equal(["old", "new"], diff.Lines.Where(IsChange).Select(line => line.Text));
+    }
+
+    [Theory]
+    [InlineData("{\"a\":")]
+    [InlineData("[\"\\ud800\"]")]
+    public void Broken_json_is_not_indented(string value) =>
+        Assert.Null(ValueText.IndentJson(Encoding.UTF8.GetBytes(value)));
+
+    private static bool IsChange(DiffPiece line) => line.Type is ChangeType.Inserted or ChangeType.Deleted;
+}
