@@ -1,6 +1,8 @@
+using PaxosStore.Kv.Primitives;
+
 namespace PaxosStore.Dashboard.Shared;
 
-/// <summary>Formats quantities for people.</summary>
+/// <summary>Formats quantities and errors for people.</summary>
 internal static class Format
 {
     public static string Size(long bytes) =>
@@ -24,6 +26,11 @@ internal static class Format
 
     /// <summary>Formats a number with a noun whose plural ends in s.</summary>
     public static string Count(long count, string noun) => $"{count:N0} {noun}{(count == 1 ? "" : "s")}";
+
+    public static string Error(Exception error) =>
+        error is KvException { Code: KvErrorCode.PermissionDenied }
+            ? "You lack the permission. Use other credentials, or ask an administrator to grant it."
+            : error.Message;
 
     /// <summary>Shortens a text that a client has chosen, so that it cannot bloat a page.</summary>
     public static string Clip(string text, int maxLength = 200) =>

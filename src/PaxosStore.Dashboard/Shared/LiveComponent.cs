@@ -19,6 +19,7 @@ public abstract class LiveComponent<TModel> : ComponentBase, IDisposable
     private readonly CancellationTokenSource _disposed = new();
     private StateVersion? _loaded;
     private long _loadedAt;
+    private TimeSpan _lastDuration;
     private TimeSpan _pause;
 
     [Inject]
@@ -76,7 +77,11 @@ public abstract class LiveComponent<TModel> : ComponentBase, IDisposable
                 Error = null;
                 _loaded = version;
                 _loadedAt = Time.GetTimestamp();
-                _pause = Time.GetElapsedTime(start) * PauseFactor;
+
+                // One slow load may be due to the JIT compiler or a garbage collection.
+                var duration = Time.GetElapsedTime(start);
+                _pause = (duration < _lastDuration ? duration : _lastDuration) * PauseFactor;
+                _lastDuration = duration;
             }
         }
         catch (KvException e) when (e.Code == KvErrorCode.Compacted)
@@ -87,7 +92,7 @@ public abstract class LiveComponent<TModel> : ComponentBase, IDisposable
         {
             _loaded = null;
             Model = null;
-            Error = e.Message;
+            Error = Format.Error(e);
         }
     }
 

@@ -8,7 +8,13 @@ namespace PaxosStore.Dashboard.Shared;
 public readonly record struct Age(TimeSpan Elapsed, bool IsLowerBound = false)
 {
     /// <inheritdoc/>
-    public override string ToString() => (IsLowerBound ? "over " : "") + Format.Duration(Elapsed);
+    public override string ToString() =>
+        this switch
+        {
+            { IsLowerBound: true } => $"over {Format.Duration(Elapsed)} ago",
+            { Elapsed.TotalSeconds: < 1 } => "just now",
+            _ => $"{Format.Duration(Elapsed)} ago",
+        };
 }
 
 /// <summary>Estimates the age of a revision from samples of when this member applied it.</summary>

@@ -42,6 +42,8 @@ public sealed partial class EntryPane
     [Inject]
     private RevisionClock Clock { get; set; } = null!;
 
+    private string Heading => Hash is null ? Name : Name + "…";
+
     private Entry? Entry => Model?.Entry;
 
     private protected override Selection Load(CallerView state) =>
@@ -87,7 +89,7 @@ public sealed partial class EntryPane
 
     private async Task RestoreAsync(Entry entry, EntryVersion version)
     {
-        var effect = $"The value of version {version.Number} is written as a new version of {Names.Show(entry.Name.Span)}.";
+        var effect = "Its value is written as a new version. The current value stays in the history until compaction.";
         if (await ConfirmAsync("Restore", $"Restore version {version.Number}?", effect))
         {
             await WriteAsync("Restored", () => Source.TrySaveAsync(entry.Name, version.Value.ToArray(), entry.Current));
@@ -96,15 +98,23 @@ public sealed partial class EntryPane
 
     private async Task DeleteAsync(Entry entry, EntryVersion version)
     {
-        var effect = $"Clients that read or watch {Names.Show(entry.Name.Span)} see the deletion at once.";
-        if (await ConfirmAsync("Delete", $"Delete this {Source.Noun}?", effect))
+        if (await ConfirmAsync("Delete", $"Delete this {Source.Noun}?", "Clients see the deletion at once."))
         {
             await WriteAsync("Deleted", () => Source.TryDeleteAsync(entry.Name, version));
         }
     }
 
-    private async Task<bool> ConfirmAsync(string verb, string question, string effect) =>
-        await Dialogs.ShowMessageBoxAsync(question, effect, yesText: verb, cancelText: "Cancel") == true;
+    private async Task<bool> ConfirmAsync(string verb, string question, string effect)
+    {
+        var parameters = new DialogParameters<ConfirmDialog>
+        {
+            { dialog => dialog.Subject, Heading },
+            { dialog => dialog.Effect, effect },
+            { dialog => dialog.Verb, verb },
+        };
+        var shown = await Dialogs.ShowAsync<ConfirmDialog>(question, parameters);
+        return await shown.Result is { Canceled: false };
+    }
 
     private async Task WriteAsync(string success, Func<Task<bool>> write)
     {
@@ -128,7 +138,7 @@ public sealed partial class EntryPane
         }
         catch (Exception e) when (e is KvException or EditException)
         {
-            _problem = e.Message;
+            _problem = Format.Error(e);
         }
         finally
         {

@@ -87,9 +87,6 @@ public readonly record struct Usage(ReadOnlyMemory<byte> Name, bool IsPrefix, lo
 /// <summary>The largest groups under a prefix. A partial report covers only the first entries.</summary>
 public sealed record UsageReport(IReadOnlyList<Usage> Largest, Usage Total, bool IsPartial);
 
-/// <summary>The summary of a prefix. The changes are sorted newest first.</summary>
-public sealed record Overview(UsageReport Usage, IReadOnlyList<Change> Changes);
-
 /// <summary>The entry that a link refers to, or null if it does not exist.</summary>
 public sealed record Selection(Entry? Entry);
 

@@ -10,7 +10,7 @@ namespace PaxosStore.Dashboard.Trees;
 public abstract class TreeSource
 {
     private protected const int MaxVersions = 50;
-    private protected const int MaxChanges = 12;
+    private protected const int MaxChanges = 9;
     private protected const int MaxLargest = 8;
     private protected const int MaxMeasured = 250_000;
 

@@ -68,7 +68,7 @@ public class OtherApisTests(Chromium chromium)
         await Expect(page.Locator(".entry")).ToContainTextAsync("This znode does not exist");
 
         await page.SelectAsync("/vault");
-        await Expect(page.Locator(".entry")).ToContainTextAsync("lacks the permission");
+        await Expect(page.Locator(".entry")).ToContainTextAsync("lack the permission");
         await page.Button("Add identity").ClickAsync();
         await page.GetByLabel("User").FillAsync("ops");
         await page.GetByLabel("Password").FillAsync("secret");

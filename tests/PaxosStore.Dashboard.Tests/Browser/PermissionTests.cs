@@ -87,17 +87,17 @@ public class PermissionTests(Chromium chromium)
         await page.GetByLabel("Name").FillAsync("shared/new");
         await page.Locator(".editor").FillAsync("denied");
         await page.ConfirmAsync("Create");
-        await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync("lacks the permission");
+        await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync("lack the permission");
         Assert.Null(await cluster.GetAsync("shared/new", await cluster.RootTokenAsync()));
 
         await page.GotoAsync($"{cluster.Process.ClientUrl}/ui/keys?name=teams/hr/salaries");
-        await Expect(page.Locator(".entry")).ToContainTextAsync("lacks the permission");
+        await Expect(page.Locator(".entry")).ToContainTextAsync("lack the permission");
         await page.CaptureAsync("dashboard-denied");
 
         await page.Link("Znodes").ClickAsync();
         await Expect(page.Having(".tree .row", "/bob")).ToContainTextAsync("no access");
         await page.SelectAsync("/bob");
-        await Expect(page.Locator(".entry")).ToContainTextAsync("lacks the permission");
+        await Expect(page.Locator(".entry")).ToContainTextAsync("lack the permission");
         await page.SelectAsync("/published");
         await Expect(page.Locator(".entry")).ToContainTextAsync("read-only");
         await page.Having(".tabs a", "History").ClickAsync();
@@ -129,7 +129,7 @@ public class PermissionTests(Chromium chromium)
         await page.EditAsync("30");
         await auth.RoleGrantPermissionAsync(new() { Name = "alice", Perm = Folder("teams/shop", Read) }, root);
         await page.Button("Save").ClickAsync();
-        await Expect(page.Locator(".mud-alert")).ToContainTextAsync("lacks the permission");
+        await Expect(page.Locator(".mud-alert")).ToContainTextAsync("lack the permission");
         Assert.Equal("20", await cluster.GetAsync("teams/shop/limit", root));
 
         await auth.RoleRevokePermissionAsync(
@@ -166,7 +166,7 @@ public class PermissionTests(Chromium chromium)
         await page.Link("Znodes").ClickAsync();
         await Expect(page.Locator(".empty")).ToContainTextAsync("gives no access to znodes");
         await page.Link("Cluster").ClickAsync();
-        await Expect(page.Locator(".empty")).ToContainTextAsync("lacks the permission");
+        await Expect(page.Locator(".empty")).ToContainTextAsync("lack the permission");
         await page.Button("Sign out").ClickAsync();
         await Expect(page.Button("Sign in")).ToBeVisibleAsync();
     }
