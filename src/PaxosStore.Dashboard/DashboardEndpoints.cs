@@ -25,15 +25,12 @@ public static class DashboardEndpoints
         server.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.Register(clock.Dispose);
 
         var app = new Lazy<RequestDelegate>(() => DashboardApp.Build(server, clock));
-        endpoints.Map(
-            BasePath + "/{**path}",
-            http =>
-            {
-                SitePolicy.SetHeaders(http.Response);
-                return SitePolicy.FindViolation(http.Request, options.Hosts) is { } violation
-                    ? PlainText.WriteAsync(http, StatusCodes.Status403Forbidden, violation)
-                    : app.Value(http);
-            }
-        );
+        endpoints.Map(BasePath + "/{**path}", http =>
+        {
+            SitePolicy.SetHeaders(http.Response);
+            return SitePolicy.FindViolation(http.Request, options.Hosts) is { } violation
+                ? PlainText.WriteAsync(http, StatusCodes.Status403Forbidden, violation)
+                : app.Value(http);
+        });
     }
 }

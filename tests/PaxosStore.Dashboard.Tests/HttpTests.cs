@@ -63,8 +63,7 @@ public class HttpTests
     }
 
     [SkippableFact]
-    public Task A_disabled_dashboard_is_not_served() =>
-        AllApisCluster.RunAsync(1, ["--ui=false"], async cluster =>
+    public Task A_disabled_dashboard_is_not_served() => AllApisCluster.RunAsync(1, ["--ui=false"], async cluster =>
         {
             await cluster.Process.WaitReadyAsync(AllApisCluster.Timeout);
             Assert.Contains("dashboard=off", cluster.Process.LogSinceStart);
@@ -83,7 +82,12 @@ public class HttpTests
             if (await ConnectAsync(http, origin) is { State: WebSocketState.Open } socket)
             {
                 sockets.Add(socket);
-                await socket.SendAsync("{\"protocol\":\"blazorpack\",\"version\":1}\u001e"u8.ToArray(), WebSocketMessageType.Text, true, default);
+                await socket.SendAsync(
+                    "{\"protocol\":\"blazorpack\",\"version\":1}\u001e"u8.ToArray(),
+                    WebSocketMessageType.Text,
+                    true,
+                    default
+                );
             }
 
             return sockets.Count == limit;

@@ -25,8 +25,11 @@ internal static class StoreSetup
             }
         );
 
-    public static async Task<Mvccpb.KeyValue?> GetAsync(this AllApisCluster cluster, ByteString key, Metadata? token = null) =>
-        (await cluster.Grpc.Kv.RangeAsync(new RangeRequest { Key = key }, token)).Kvs.SingleOrDefault();
+    public static async Task<Mvccpb.KeyValue?> GetAsync(
+        this AllApisCluster cluster,
+        ByteString key,
+        Metadata? token = null
+    ) => (await cluster.Grpc.Kv.RangeAsync(new RangeRequest { Key = key }, token)).Kvs.SingleOrDefault();
 
     public static async Task<string?> GetAsync(this AllApisCluster cluster, string key, Metadata? token = null) =>
         (await cluster.GetAsync(Bytes(key), token))?.Value.ToStringUtf8();
@@ -72,7 +75,9 @@ internal static class StoreSetup
 
     public static async Task<Metadata> RootTokenAsync(this AllApisCluster cluster)
     {
-        var reply = await cluster.Grpc.Auth.AuthenticateAsync(new AuthenticateRequest { Name = "root", Password = "secret" });
+        var reply = await cluster.Grpc.Auth.AuthenticateAsync(
+            new AuthenticateRequest { Name = "root", Password = "secret" }
+        );
         return new Metadata { { "token", reply.Token } };
     }
 

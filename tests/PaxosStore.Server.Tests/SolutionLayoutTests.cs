@@ -21,6 +21,7 @@ public class SolutionLayoutTests
     [InlineData("Client")]
     [InlineData("Formats", "Kv")]
     [InlineData("Api", "Formats", "Kv")]
+    [InlineData("Dashboard", "Api", "Kv")]
     [InlineData("Node", "Consensus", "Formats", "Kv")]
     public void A_project_references_only_its_lower_layers(string project, params string[] layers)
     {

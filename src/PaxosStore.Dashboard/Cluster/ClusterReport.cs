@@ -17,6 +17,10 @@ public sealed record ClusterReport(StoreStatus Status, IReadOnlyList<AlarmInfo> 
 {
     private const double AlmostFull = 0.8;
     private const int MissedBackups = 2;
+    private const int MaxLagSlots = 1000;
+
+    /// <summary>Gets the number of slots that members are behind, by member ID, as far as it is known.</summary>
+    public IReadOnlyDictionary<ulong, long> Lags { get; init; } = new Dictionary<ulong, long>();
 
     internal MemberInfo? Leader => Status.Members.FirstOrDefault(member => member.Id == Status.LeaderId);
 
@@ -50,19 +54,14 @@ public sealed record ClusterReport(StoreStatus Status, IReadOnlyList<AlarmInfo> 
         (WorkingVoters - Quorum) switch
         {
             < 0 => $"It needs {Quorum} of its {Voters} voting members, and this member reaches {WorkingVoters}.",
-            _ when Voters == 1 => "It has a single voting member, so no member may fail. Three members tolerate one failure.",
+            _ when Voters == 1 => "Its only voting member must not fail. Three members tolerate one failure.",
             0 => $"{WorkingVoters} of {Voters} voting members work. No further member may fail.",
             var spare => $"{WorkingVoters} of {Voters} voting members work. {Format.Count(spare, "member")} may fail.",
         };
 
     internal static string NameOf(MemberInfo member) => member.Name.Length > 0 ? member.Name : $"{member.Id:x}";
 
-    /// <summary>Returns how many slots a member is behind the most advanced one, or null if that is unknown.</summary>
-    internal long? LagOf(MemberInfo member) =>
-        member.IsUnreachable ? null : Status.Members.Max(other => other.AppliedSlot) - member.AppliedSlot;
-
-    internal IEnumerable<Problem> Problems() =>
-        Alarms.Select(Explain).Concat(MemberProblems()).Concat(StoreProblems());
+    internal IEnumerable<Problem> Problems() => Alarms.Select(Explain).Concat(MemberProblems()).Concat(StoreProblems());
 
     private bool CanVote(MemberInfo member) => member.IsHealthy && !(member.Id == Status.MemberId && Status.LacksVote);
 
@@ -105,6 +104,15 @@ public sealed record ClusterReport(StoreStatus Status, IReadOnlyList<AlarmInfo> 
                 );
         }
 
+        foreach (var member in Status.Members.Where(member => Lags.GetValueOrDefault(member.Id) > MaxLagSlots))
+        {
+            yield return new Problem(
+                Severity.Warning,
+                $"{NameOf(member)} is {Lags[member.Id]:N0} slots behind",
+                "This is normal just after a start. Otherwise, check its disk, CPU and network."
+            );
+        }
+
         if (Status.LacksVote)
         {
             yield return new Problem(
@@ -136,11 +144,13 @@ public sealed record ClusterReport(StoreStatus Status, IReadOnlyList<AlarmInfo> 
             );
         }
 
-        if (Backups is { Age: { } age } backups && age > backups.Interval * MissedBackups)
+        if (Backups is { } backups && (backups.Age is null || backups.Age > backups.Interval * MissedBackups))
         {
             yield return new Problem(
                 Severity.Warning,
-                $"The last good backup is {Format.Duration(age)} old",
+                backups.Age is { } age
+                    ? $"The last good backup is {Format.Duration(age)} old"
+                    : "No scheduled backup has succeeded yet",
                 "Read the log of the member that takes backups, and check its backup directory."
             );
         }

@@ -10,7 +10,8 @@ internal readonly record struct Tally(long Count, double Milliseconds)
     public Tally Since(Tally earlier) =>
         Count < earlier.Count ? this : new(Count - earlier.Count, Milliseconds - earlier.Milliseconds);
 
-    public double MeanMs => Count == 0 ? 0 : Milliseconds / Count;
+    /// <summary>Gets the mean duration, or NaN if there was no request.</summary>
+    public double MeanMs => Count == 0 ? double.NaN : Milliseconds / Count;
 }
 
 /// <summary>This member's traffic during one interval.</summary>
@@ -70,7 +71,13 @@ internal sealed class TrafficMonitor(IMeterFactory serverMeters, OptionalApis ap
             var before = zooKeeper;
             await Task.Delay(Interval, time);
             zooKeeper = ZooKeeperTotal;
-            sample = new(time.GetElapsedTime(start), _etcd.Take(), _consul.Take(), zooKeeper.Since(before), _flushes.Take());
+            sample = new(
+                time.GetElapsedTime(start),
+                _etcd.Take(),
+                _consul.Take(),
+                zooKeeper.Since(before),
+                _flushes.Take()
+            );
         } while (TryAdd(sample));
     }
 
@@ -134,6 +141,7 @@ internal sealed class TrafficMonitor(IMeterFactory serverMeters, OptionalApis ap
             Interlocked.Add(ref _microseconds, (long)(seconds * 1e6));
         }
 
-        public Tally Take() => new(Interlocked.Exchange(ref _count, 0), Interlocked.Exchange(ref _microseconds, 0) / 1e3);
+        public Tally Take() =>
+            new(Interlocked.Exchange(ref _count, 0), Interlocked.Exchange(ref _microseconds, 0) / 1e3);
     }
 }

@@ -74,14 +74,16 @@ internal sealed class LockReader(
             .Where(name => state.Check(KeyQueue.Keys(name)) == KvErrorCode.None);
         var sessions = leases
             .Where(lease => view.CheckLease(state.Caller, lease.Id, Kv.Auth.Access.Read) == KvErrorCode.None)
-            .Select(lease => Session(
-                Etcd,
-                $"{lease.Id:x}",
-                client: "",
-                $"in {Seconds(lease.RemainingSeconds)} unless renewed (TTL {Seconds(lease.GrantedTtlSeconds)})",
-                Links.Keys,
-                lease.Keys
-            ));
+            .Select(lease =>
+                Session(
+                    Etcd,
+                    $"{lease.Id:x}",
+                    client: "",
+                    $"in {Seconds(lease.RemainingSeconds)} unless renewed (TTL {Seconds(lease.GrantedTtlSeconds)})",
+                    Links.Keys,
+                    lease.Keys
+                )
+            );
         return new ApiLocks(queues.Select(ReadQueue), sessions);
 
         LockRow ReadQueue(byte[] name)
@@ -127,14 +129,16 @@ internal sealed class LockReader(
         var sessions = catalog
             .Sessions.Select(session => session.Record)
             .Where(session => state.Check(AclRule.KeyOf(AclResource.Session, session.Node)) == KvErrorCode.None)
-            .Select(session => Session(
-                Consul,
-                ConsulIds.FormatSession(session.Id),
-                session.Name is "" ? session.Node : $"{session.Name} on {session.Node}",
-                session.Ttl is "" ? "when a check fails" : $"unless renewed (TTL {Format.Clip(session.Ttl)})",
-                Links.Keys,
-                [.. bySession[session.Id]]
-            ));
+            .Select(session =>
+                Session(
+                    Consul,
+                    ConsulIds.FormatSession(session.Id),
+                    session.Name is "" ? session.Node : $"{session.Name} on {session.Node}",
+                    session.Ttl is "" ? "when a check fails" : $"unless renewed (TTL {Format.Clip(session.Ttl)})",
+                    Links.Keys,
+                    [.. bySession[session.Id]]
+                )
+            );
         return new ApiLocks(locks, sessions);
     }
 
@@ -159,7 +163,9 @@ internal sealed class LockReader(
             .Where(path => path.Length > SequenceDigits && path[^SequenceDigits..].All(char.IsAsciiDigit))
             .GroupBy(ZnodeSource.ParentOf)
             .OrderBy(queue => queue.Key, StringComparer.Ordinal)
-            .Select(queue => ReadQueue(queue.Key, [.. queue.OrderBy(p => p[^SequenceDigits..], StringComparer.Ordinal)]));
+            .Select(queue =>
+                ReadQueue(queue.Key, [.. queue.OrderBy(p => p[^SequenceDigits..], StringComparer.Ordinal)])
+            );
         var sessions =
             from owner in owners
             let client = clients[owner.Id].FirstOrDefault()
@@ -167,7 +173,9 @@ internal sealed class LockReader(
                 ZooKeeper,
                 $"0x{owner.Id:x}",
                 client?.Address.ToString() ?? "",
-                client is null ? "unless renewed" : $"unless renewed (timeout {Seconds(client.Lease.TimeoutMs / 1000)})",
+                client is null
+                    ? "unless renewed"
+                    : $"unless renewed (timeout {Seconds(client.Lease.TimeoutMs / 1000)})",
                 Links.Znodes,
                 [.. owner.Paths.Select(Encoding.UTF8.GetBytes)]
             );
@@ -178,7 +186,9 @@ internal sealed class LockReader(
         LockRow ReadQueue(string name, List<string> paths)
         {
             var readers = paths.TakeWhile(path => ReadLockMarkers.Any(path.Contains)).Count();
-            var claims = paths.Take(MaxClaims).Select((path, i) => ClaimOf(tree.Find(path)!, path, i < Math.Max(1, readers)));
+            var claims = paths
+                .Take(MaxClaims)
+                .Select((path, i) => ClaimOf(tree.Find(path)!, path, i < Math.Max(1, readers)));
             return new LockRow(ZooKeeper, Names.Show(Encoding.UTF8.GetBytes(name)), [.. claims], paths.Count);
         }
     }

@@ -47,7 +47,11 @@ internal static partial class Names
 
     /// <summary>Reverses <see cref="Escape"/>. A backslash that starts no escape sequence stands for itself.</summary>
     public static byte[] Parse(string text) =>
-        [.. EscapeSequence().Split(text).SelectMany((part, i) => i % 2 == 0 ? Encoding.UTF8.GetBytes(part) : Byte(part))];
+        [
+            .. EscapeSequence()
+                .Split(text)
+                .SelectMany((part, i) => i % 2 == 0 ? Encoding.UTF8.GetBytes(part) : Byte(part)),
+        ];
 
     private static byte[] Byte(string escape) => escape == @"\\" ? [(byte)'\\'] : Convert.FromHexString(escape[2..]);
 

@@ -79,7 +79,9 @@ internal sealed class RevisionClock : IDisposable
         var now = _samples[^1].Timestamp;
         return Enumerable
             .Range(1, _samples.Count - 2)
-            .MinBy(i => (double)(_samples[i + 1].Timestamp - _samples[i - 1].Timestamp) / (now - _samples[i].Timestamp));
+            .MinBy(i =>
+                (double)(_samples[i + 1].Timestamp - _samples[i - 1].Timestamp) / (now - _samples[i].Timestamp)
+            );
     }
 
     private sealed record Sample(long Revision, long Timestamp)

@@ -67,17 +67,13 @@ public sealed partial class EntryPane
         _edit = null;
     }
 
-    private Task SaveAsync(Edit edit, EntryVersion? expected) =>
-        WriteAsync(
-            "Saved",
-            async () =>
-            {
-                var value = await _editor.ReadAsync(Source.MaxBytes);
-                var isSaved = await Source.TrySaveAsync(edit.Name, value, expected);
-                _edit = isSaved ? null : edit with { Rejected = value };
-                return isSaved;
-            }
-        );
+    private Task SaveAsync(Edit edit, EntryVersion? expected) => WriteAsync("Saved", async () =>
+        {
+            var value = await _editor.ReadAsync(Source.MaxBytes);
+            var isSaved = await Source.TrySaveAsync(edit.Name, value, expected);
+            _edit = isSaved ? null : edit with { Rejected = value };
+            return isSaved;
+        });
 
     private async Task OverwriteAsync(Edit edit, EntryVersion? latest)
     {

@@ -95,7 +95,9 @@ internal sealed class KeySource(Visitor visitor, IKvStore store, IOptions<EtcdAp
             events.AddRange(batch.Events.Where(IsVisible).TakeLast(MaxChanges));
         } while (!batch.CaughtUp && watcher.DeliveredThrough < last);
 
-        return events.TakeLast(MaxChanges).Select(change => new Change(change.Kv.Key, KindOf(change), change.Kv.ModRevision));
+        return events
+            .TakeLast(MaxChanges)
+            .Select(change => new Change(change.Kv.Key, KindOf(change), change.Kv.ModRevision));
 
         bool IsVisible(KvEvent change) =>
             change.Kv.ModRevision <= last && state.Check(KeyRange.SingleKey(change.Kv.Key)) == KvErrorCode.None;

@@ -20,9 +20,7 @@ internal sealed record ValueDiff(IReadOnlyList<DiffPiece> Lines, bool IsPartial)
         var (oldLines, newLines) = ToLines(before, after);
         var common = oldLines.AsSpan().CommonPrefixLength(newLines);
         var skipped = Math.Max(0, common - ContextLines - 1);
-        var lines = InlineDiffBuilder
-            .Diff(Window(oldLines), Window(newLines), ignoreWhiteSpace: false)
-            .Lines;
+        var lines = InlineDiffBuilder.Diff(Window(oldLines), Window(newLines), ignoreWhiteSpace: false).Lines;
         return new ValueDiff(Collapse(lines), Math.Max(oldLines.Length, newLines.Length) - skipped > MaxLines);
 
         string Window(string[] all) => string.Join('\n', all.Skip(skipped).Take(MaxLines));

@@ -63,7 +63,7 @@ internal static partial class ValueText
     public static string HexDump(ReadOnlySpan<byte> value) =>
         string.Join(
             '\n',
-            value.ToArray().Chunk(HexColumns).Select((row, i) => $"{i * HexColumns:x6}  {Hex(row),-47}  {Ascii(row)}")
+            value.ToArray().Chunk(HexColumns).Select((row, i) => $"{i * HexColumns:x6}  {Hex(row), -47}  {Ascii(row)}")
         );
 
     /// <summary>Returns lines of 16 bytes in hex.</summary>
@@ -74,6 +74,8 @@ internal static partial class ValueText
 
     private static string Ascii(byte[] row) => string.Concat(row.Select(b => b is >= 32 and < 127 ? (char)b : '.'));
 
-    [GeneratedRegex("""(?<name>"(?>[^"\\]|\\.)*":)|(?<string>"(?>[^"\\]|\\.)*"?)|(?<literal>[\w.+-]+)|(?<plain>[^"\w.+-]+)""")]
+    [GeneratedRegex(
+        """(?<name>"(?>[^"\\]|\\.)*":)|(?<string>"(?>[^"\\]|\\.)*"?)|(?<literal>[\w.+-]+)|(?<plain>[^"\w.+-]+)"""
+    )]
     private static partial Regex JsonToken();
 }

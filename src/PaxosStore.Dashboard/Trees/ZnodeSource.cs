@@ -43,10 +43,16 @@ internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis 
             var isReadable = Allows(znode, ZnodeRights.Read);
             var item = new TreeItem(name, IsEntry: true, Count: znode.Stat.NumChildren)
             {
-                Tag = !isReadable ? "no access" : znode.Stat.EphemeralOwner != 0 ? "ephemeral" : null,
+                Tag =
+                    !isReadable ? "no access"
+                    : znode.Stat.EphemeralOwner != 0 ? "ephemeral"
+                    : null,
             };
             yield return isReadable && item.Count > 0 && name.Length < Names.MaxBytes
-                ? item with { ChildPrefix = Encoding.UTF8.GetBytes(path + "/") }
+                ? item with
+                {
+                    ChildPrefix = Encoding.UTF8.GetBytes(path + "/"),
+                }
                 : item;
         }
     }
@@ -246,7 +252,9 @@ internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis 
     private async Task<ZnodeError> ExecuteInSessionAsync(ZnodeOp op)
     {
         var open = new ZnodeConnectCommand(0, RandomNumberGenerator.GetBytes(32), SessionLifetimeMs);
-        var session = ((ZnodeConnectResult)await store.ExecuteAsync(open with { Caller = Caller.Node }, default)).Session;
+        var session = (
+            (ZnodeConnectResult)await store.ExecuteAsync(open with { Caller = Caller.Node }, default)
+        ).Session;
         try
         {
             var write = new ZnodeWriteCommand(session, visitor.Znodes.Ids, [op], apis.ZooKeeper!.EnforceQuota);

@@ -39,7 +39,9 @@ internal static class DashboardHosting
     {
         // Keep the browser's name for this machine if the client port listens on the address that it has reached.
         var isSameHost = OptionValue.IsWildcard(url) || Ports.Address(url).Equals(http.Connection.LocalIpAddress);
-        http.Response.Redirect(Address(url, isSameHost && http.Request.Host.HasValue ? http.Request.Host.Host : url.Host));
+        http.Response.Redirect(
+            Address(url, isSameHost && http.Request.Host.HasValue ? http.Request.Host.Host : url.Host)
+        );
         return Task.CompletedTask;
     }
 

@@ -30,6 +30,7 @@ public sealed class Chromium : IAsyncLifetime
         await using var profile = await _browser.NewContextAsync(
             new()
             {
+                IgnoreHTTPSErrors = true,
                 ViewportSize = new() { Width = 1280, Height = 800 },
             }
         );

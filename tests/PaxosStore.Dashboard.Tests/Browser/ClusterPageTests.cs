@@ -30,7 +30,8 @@ public class ClusterPageTests(Chromium chromium)
         using (var stop = new CancellationTokenSource())
         {
             var traffic = SendRequestsAsync(cluster, stop.Token);
-            await Expect(page.Locator(".chart").First.Locator(".legend b")).ToHaveTextAsync([Positive, Positive, Positive]);
+            await Expect(page.Locator(".chart").First.Locator(".legend b"))
+                .ToHaveTextAsync([Positive, Positive, Positive]);
 
             // A screenshot needs charts that are full.
             await Task.Delay(TimeSpan.FromMinutes(Pages.ScreenshotDirectory is null ? 0 : 2.2));
@@ -59,11 +60,7 @@ public class ClusterPageTests(Chromium chromium)
         await Expect(verdict).ToContainTextAsync("The cluster is healthy");
 
         await cluster.Grpc.Maintenance.AlarmAsync(
-            new AlarmRequest
-            {
-                Action = AlarmRequest.Types.AlarmAction.Activate,
-                Alarm = AlarmType.Nospace,
-            }
+            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace }
         );
         await Expect(verdict).ToContainTextAsync("The cluster refuses writes");
         await Expect(page.Having(".problem", "NOSPACE")).ToContainTextAsync("paxosctl compact");
@@ -76,12 +73,14 @@ public class ClusterPageTests(Chromium chromium)
     {
         using var zooKeeper = await ZkClient.ConnectAsync(cluster.ZooKeeperPort);
         await zooKeeper.DoAsync(ZkRequest.Create("/load"));
+        var random = new Random(1);
+        var writes = 8.0;
         for (var round = 0; !stop.IsCancellationRequested; round++)
         {
-            var writes = 6 + (int)(3 * Math.Sin(round / 40.0));
+            writes = Math.Clamp(writes + ((random.NextDouble() - 0.5) / 2), 5, 10);
             await Task.WhenAll([
-                .. Enumerable.Range(0, writes).Select(i => cluster.SetAsync($"load/{i}", $"{round}")),
-                .. Enumerable.Range(0, 3).Select(i => cluster.PutAsync($"kv/load/{i}", $"{round}")),
+                .. Enumerable.Range(0, (int)writes).Select(i => cluster.SetAsync($"load/{i}", $"{round}")),
+                .. Enumerable.Range(0, random.Next(1, 6)).Select(i => cluster.PutAsync($"kv/load/{i}", $"{round}")),
                 zooKeeper.DoAsync(ZkRequest.SetData("/load", $"{round}")),
                 Task.Delay(100, CancellationToken.None),
             ]);

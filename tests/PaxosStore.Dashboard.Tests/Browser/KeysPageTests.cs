@@ -72,7 +72,11 @@ public class KeysPageTests(Chromium chromium)
             [
                 (@"binary\xff\x00", [.. "binary"u8, 0xFF, 0], [.. Enumerable.Range(0, 256).Select(i => (byte)i)]),
                 ("empty", [.. "empty"u8], []),
-                ("huge", [.. "huge"u8], Encoding.UTF8.GetBytes(string.Concat(Enumerable.Repeat("0123456789ä€\n", 96_000)))),
+                (
+                    "huge",
+                    [.. "huge"u8],
+                    Encoding.UTF8.GetBytes(string.Concat(Enumerable.Repeat("0123456789ä€\n", 96_000)))
+                ),
                 ("long", Encoding.UTF8.GetBytes("long" + new string('k', 1_000_000)), [.. "one\rtwo\n"u8]),
                 ("windows", [.. "windows +%&#\\"u8], [.. "\uFEFF\r\none\r\ntwo 😀 \r\n"u8]),
             ];

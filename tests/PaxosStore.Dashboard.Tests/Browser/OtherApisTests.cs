@@ -55,7 +55,9 @@ public class OtherApisTests(Chromium chromium)
             await client.DoAsync(ZkRequest.Multi([.. chunk.Select(i => ZkRequest.Create($"/queue/job-{i:D6}"))]));
         }
 
-        await broker.DoAsync(ZkRequest.Create("/brokers/ids/1", """{"host":"kafka-1","port":9092}""", ZkMode.Ephemeral));
+        await broker.DoAsync(
+            ZkRequest.Create("/brokers/ids/1", """{"host":"kafka-1","port":9092}""", ZkMode.Ephemeral)
+        );
         await page.Link("Znodes").ClickAsync();
         await Expect(page.Having(".tree .row", "/queue")).ToContainTextAsync("100,000");
         await Expect(page.Locator(".largest tr").First).ToContainTextAsync("100,001 znodes");
@@ -119,7 +121,8 @@ public class OtherApisTests(Chromium chromium)
         await waiter.DoAsync(ZkRequest.Create("/election/a-", "hbase-2", ZkMode.EphemeralSequential));
 
         await page.Link("Locks and sessions").ClickAsync();
-        await Expect(page.Locator(".locks tbody tr")).ToContainTextAsync(["worker-1", "worker-2", "app-3", "hbase-1", "hbase-2"]);
+        await Expect(page.Locator(".locks tbody tr"))
+            .ToContainTextAsync(["worker-1", "worker-2", "app-3", "hbase-1", "hbase-2"]);
         await Expect(page.Locator(".locks .state")).ToHaveTextAsync(["Holds", "Waits", "Holds", "Holds", "Waits"]);
         await Expect(page.Locator(".sessions tbody tr")).ToHaveCountAsync(5);
         await page.CaptureAsync("dashboard-locks");

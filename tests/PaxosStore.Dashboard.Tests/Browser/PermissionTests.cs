@@ -15,15 +15,22 @@ public class PermissionTests(Chromium chromium)
     // Every name and value that the user may not read contains this word.
     private const string Secret = "classified";
 
+    // With TLS, the browser runs the WebSocket over HTTP/2. The other tests cover HTTP/1.1.
+    private readonly string _origin = $"https://127.0.0.1:{FreePorts.One()}";
+
+    private string[] Flags =>
+        ["--bcrypt-cost=4", "--zookeeper-max-session-timeout=10m", "--auto-tls", $"--listen-http-urls={_origin}"];
+
     [SkippableFact]
     public Task A_restricted_user_sees_and_changes_only_what_they_may() =>
-        chromium.RunAsync(1, ["--bcrypt-cost=4", "--zookeeper-max-session-timeout=10m"], async (cluster, profile) =>
+        chromium.RunAsync(1, Flags, async (cluster, profile) =>
         {
             using var zooKeeper = await ZkClient.ConnectAsync(cluster.ZooKeeperPort, timeoutMs: 600_000);
             await FillAsync(cluster, zooKeeper);
 
             // A page that was opened before authentication was enabled must ask for credentials too.
-            var page = await profile.OpenAsync(cluster, "keys");
+            var page = await profile.NewPageAsync();
+            await page.GotoAsync($"{_origin}/ui/keys");
             await Expect(page.Locator(".tree")).ToContainTextAsync(Secret);
             await cluster.EnableAuthAsync();
             await page.SignInAsync("alice", "wrong");
@@ -73,7 +80,7 @@ public class PermissionTests(Chromium chromium)
         );
     }
 
-    private static async Task BrowseAsync(AllApisCluster cluster, IPage page)
+    private async Task BrowseAsync(AllApisCluster cluster, IPage page)
     {
         await Expect(page.Locator(".tree .label")).ToHaveTextAsync(["shared/", "teams/"]);
         await Expect(page.Locator(".tree .count")).ToHaveTextAsync(["1", "2"]);
@@ -90,7 +97,7 @@ public class PermissionTests(Chromium chromium)
         await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync("lack the permission");
         Assert.Null(await cluster.GetAsync("shared/new", await cluster.RootTokenAsync()));
 
-        await page.GotoAsync($"{cluster.Process.ClientUrl}/ui/keys?name=teams/hr/salaries");
+        await page.GotoAsync($"{_origin}/ui/keys?name=teams/hr/salaries");
         await Expect(page.Locator(".entry")).ToContainTextAsync("lack the permission");
         await page.CaptureAsync("dashboard-denied");
 
@@ -116,11 +123,11 @@ public class PermissionTests(Chromium chromium)
         await Expect(page.Locator(".sessions tbody tr")).ToHaveCountAsync(1);
     }
 
-    private static async Task LoseAccessAsync(AllApisCluster cluster, IPage page)
+    private async Task LoseAccessAsync(AllApisCluster cluster, IPage page)
     {
         var auth = cluster.Grpc.Auth;
         var root = await cluster.RootTokenAsync();
-        await page.GotoAsync($"{cluster.Process.ClientUrl}/ui/keys?name=teams/shop/limit");
+        await page.GotoAsync($"{_origin}/ui/keys?name=teams/shop/limit");
         await page.EditAsync("20");
         await page.Button("Save").ClickAsync();
         await Expect(page.Locator(".value")).ToHaveTextAsync("20");

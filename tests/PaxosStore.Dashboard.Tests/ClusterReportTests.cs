@@ -1,0 +1,60 @@
+using MudBlazor;
+using PaxosStore.Dashboard.Cluster;
+using PaxosStore.Kv;
+
+namespace PaxosStore.Dashboard.Tests;
+
+public class ClusterReportTests
+{
+    [Fact]
+    public void A_non_voting_member_does_not_replace_a_voter()
+    {
+        var report = Report(
+            Member(1),
+            Member(2),
+            Member(3) with
+            {
+                IsDiskFull = true,
+            },
+            Member(4) with
+            {
+                IsNonVoting = true,
+            }
+        );
+
+        Assert.Equal(Severity.Warning, report.Verdict.Severity);
+        Assert.Equal("2 of 3 voting members work. No further member may fail.", report.Tolerance);
+    }
+
+    [Theory]
+    [InlineData(90, Severity.Success)]
+    [InlineData(121, Severity.Warning)]
+    [InlineData(null, Severity.Warning)]
+    public void A_missing_or_old_backup_needs_attention(int? minutes, Severity expected)
+    {
+        var age = minutes * TimeSpan.FromMinutes(1);
+        var report = Report(Member(1), Member(2) with { Backups = new BackupStatus(TimeSpan.FromHours(1), age) });
+
+        Assert.Equal(expected, report.Verdict.Severity);
+    }
+
+    [Fact]
+    public void A_late_report_is_not_lag_but_a_stalled_member_is()
+    {
+        var estimator = new LagEstimator();
+        Dictionary<ulong, long> lags = [];
+        for (var second = 0; second <= 10; second++)
+        {
+            MemberInfo[] members = [Member(1, second * 5000), Member(2, (second - 2) * 5000), Member(3, 10_000)];
+            lags = estimator.Estimate(members, TimeSpan.FromSeconds(second));
+        }
+
+        Assert.Equal([0, 0, 20_000], lags.Values);
+    }
+
+    private static MemberInfo Member(ulong id, long slot = 1) =>
+        new(id, $"n{id}", [], [], false) { AppliedSlot = slot };
+
+    private static ClusterReport Report(params MemberInfo[] members) =>
+        new(new StoreStatus(1, 1, 1, 1, 1, 1, 0, 0, false, false, members), [], Revision: 1, QuotaBytes: 1 << 20);
+}
