@@ -3,8 +3,8 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using PaxosStore.Dashboard.Common;
 using PaxosStore.Dashboard.Hosting;
-using PaxosStore.Dashboard.Shared;
 using PaxosStore.Kv;
 
 namespace PaxosStore.Dashboard;

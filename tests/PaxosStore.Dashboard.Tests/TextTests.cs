@@ -1,7 +1,7 @@
 using System.Text;
 using CsCheck;
 using DiffPlex.DiffBuilder.Model;
-using PaxosStore.Dashboard.Shared;
+using PaxosStore.Dashboard.Common;
 using PaxosStore.Dashboard.Trees;
 
 namespace PaxosStore.Dashboard.Tests;

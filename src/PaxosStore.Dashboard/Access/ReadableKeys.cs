@@ -1,4 +1,4 @@
-using PaxosStore.Dashboard.Shared;
+using PaxosStore.Dashboard.Common;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 

@@ -1,5 +1,5 @@
 using MudBlazor;
-using PaxosStore.Dashboard.Shared;
+using PaxosStore.Dashboard.Common;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 

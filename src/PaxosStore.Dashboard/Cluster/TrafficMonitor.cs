@@ -1,12 +1,12 @@
 using System.Diagnostics.Metrics;
-using PaxosStore.Dashboard.Shared;
+using PaxosStore.Dashboard.Common;
 
 namespace PaxosStore.Dashboard.Cluster;
 
 /// <summary>The number of requests and their total duration.</summary>
 internal readonly record struct Tally(long Count, double Milliseconds)
 {
-    /// <summary>Returns the increase since an earlier tally. ZooKeeper's command <c>srst</c> resets its tally.</summary>
+    /// <summary>Returns the increase since an earlier tally. ZooKeeper's <c>srst</c> resets its tally.</summary>
     public Tally Since(Tally earlier) =>
         Count < earlier.Count ? this : new(Count - earlier.Count, Milliseconds - earlier.Milliseconds);
 

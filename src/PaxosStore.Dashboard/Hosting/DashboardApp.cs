@@ -20,8 +20,8 @@ using PaxosStore.Api.Etcd;
 using PaxosStore.Api.ZooKeeper;
 using PaxosStore.Dashboard.Access;
 using PaxosStore.Dashboard.Cluster;
+using PaxosStore.Dashboard.Common;
 using PaxosStore.Dashboard.Locks;
-using PaxosStore.Dashboard.Shared;
 using PaxosStore.Dashboard.Trees;
 using PaxosStore.Kv;
 

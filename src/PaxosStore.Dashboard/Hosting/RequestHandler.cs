@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.WebUtilities;
 using Microsoft.Extensions.Hosting;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Dashboard.Access;
-using PaxosStore.Dashboard.Shared;
+using PaxosStore.Dashboard.Common;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
 

@@ -2,7 +2,7 @@ using System.Text;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Etcd.Recipes;
 using PaxosStore.Dashboard.Access;
-using PaxosStore.Dashboard.Shared;
+using PaxosStore.Dashboard.Common;
 using PaxosStore.Dashboard.Trees;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Catalog;

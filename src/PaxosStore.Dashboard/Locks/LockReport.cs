@@ -1,4 +1,4 @@
-using PaxosStore.Dashboard.Shared;
+using PaxosStore.Dashboard.Common;
 
 namespace PaxosStore.Dashboard.Locks;
 

@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Components;
+using Microsoft.AspNetCore.Components.Routing;
 using MudBlazor;
-using PaxosStore.Dashboard.Shared;
+using PaxosStore.Dashboard.Common;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Dashboard.Trees;
@@ -97,6 +98,18 @@ public sealed partial class EntryPane
         if (await ConfirmAsync("Delete", $"Delete this {Source.Noun}?", "Clients see the deletion at once."))
         {
             await WriteAsync("Deleted", () => Source.TryDeleteAsync(entry.Name, version));
+        }
+    }
+
+    private async Task ConfirmLeavingAsync(LocationChangingContext navigation)
+    {
+        if (await ConfirmAsync("Discard", "Discard your changes?", "The value in the editor is not saved."))
+        {
+            EndEdit();
+        }
+        else
+        {
+            navigation.PreventNavigation();
         }
     }
 

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Options;
 using PaxosStore.Api.Etcd;
 using PaxosStore.Dashboard.Access;
-using PaxosStore.Dashboard.Shared;
+using PaxosStore.Dashboard.Common;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;

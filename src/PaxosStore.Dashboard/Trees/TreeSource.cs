@@ -1,4 +1,4 @@
-using PaxosStore.Dashboard.Shared;
+using PaxosStore.Dashboard.Common;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Dashboard.Trees;

@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 using System.Text;
 using PaxosStore.Api.ZooKeeper;
 using PaxosStore.Dashboard.Access;
-using PaxosStore.Dashboard.Shared;
+using PaxosStore.Dashboard.Common;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
@@ -164,7 +164,7 @@ internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis 
             .Select(name => $"{parent}/{Encoding.UTF8.GetString(name.Span)}");
     }
 
-    /// <summary>Returns the versions, newest first, up to the first whose ACL did not let the visitor read it.</summary>
+    /// <summary>Returns the versions, newest first, as long as their ACLs let the visitor read them.</summary>
     private IEnumerable<EntryVersion> VersionsOf(KvView view, string path, Znode current)
     {
         var znode = current;

@@ -128,6 +128,9 @@ public class KeysPageTests(Chromium chromium)
         Assert.Equal(Tenant("team", 30), await cluster.GetAsync(Key));
         await second.CaptureAsync("dashboard-conflict");
 
+        await second.Link("Cluster").ClickAsync();
+        await second.ConfirmAsync("Cancel");
+        await Expect(second.GetByRole(AriaRole.Dialog)).ToHaveCountAsync(0);
         await second.Button("Overwrite with mine").ClickAsync();
         await second.ConfirmAsync("Overwrite");
         await Expect(first.Locator(".value")).ToContainTextAsync("\"seats\": 40");

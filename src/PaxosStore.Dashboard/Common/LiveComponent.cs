@@ -2,7 +2,7 @@ using Microsoft.AspNetCore.Components;
 using PaxosStore.Dashboard.Access;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Dashboard.Shared;
+namespace PaxosStore.Dashboard.Common;
 
 /// <summary>
 /// A component that shows a part of the store and keeps it current. It builds its model from one view, as the visitor,

@@ -1,6 +1,6 @@
 using PaxosStore.Kv;
 
-namespace PaxosStore.Dashboard.Shared;
+namespace PaxosStore.Dashboard.Common;
 
 /// <summary>The time since an event.</summary>
 /// <param name="Elapsed">The elapsed time.</param>

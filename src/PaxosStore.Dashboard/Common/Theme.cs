@@ -1,6 +1,6 @@
 using MudBlazor;
 
-namespace PaxosStore.Dashboard.Shared;
+namespace PaxosStore.Dashboard.Common;
 
 /// <summary>The colours and fonts. The fonts are the system's, so that the browser downloads none.</summary>
 internal static class Theme

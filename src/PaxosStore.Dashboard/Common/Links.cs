@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 
-namespace PaxosStore.Dashboard.Shared;
+namespace PaxosStore.Dashboard.Common;
 
 /// <summary>Creates the addresses of pages, relative to the dashboard.</summary>
 internal static class Links

@@ -3,7 +3,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
 
-namespace PaxosStore.Dashboard.Shared;
+namespace PaxosStore.Dashboard.Common;
 
 /// <summary>
 /// Converts keys and paths to text and back. A byte that is not part of a visible character is written as

@@ -1,6 +1,6 @@
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Dashboard.Shared;
+namespace PaxosStore.Dashboard.Common;
 
 /// <summary>Formats quantities and errors for people.</summary>
 internal static class Format
