@@ -74,6 +74,7 @@ internal static class ServerApp
         var meter = app.Services.GetRequiredService<IMeterFactory>().Create("PaxosStore.Server");
         app.Services.GetRequiredService<ClientCertificates>().RegisterMetrics(meter);
         HttpAccessControl.Use(app, options);
+        DashboardHosting.Map(app, options);
         if (options.ConsulUrls.Count > 0)
         {
             app.MapConsulApi([.. options.ConsulUrls.Select(url => url.Port)]);
