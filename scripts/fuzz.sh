@@ -22,7 +22,8 @@ Sends randomly corrupted requests to a real server process, one API at a time, w
   dns        queries over UDP and TCP, against a catalog with extreme values
 
 A run has three equal phases: authentication off, on without credentials, and on as root. Then the node writes a
-snapshot, restarts from it, and must have the same hash of its keys' history.
+snapshot, which must have the digest of the replayed log. The node restarts from it, and must have the same hash of its
+keys' history.
 
 For each API, the script prints the seed, the number of requests, the slowest response, the well-behaved client's
 slowest call and the node's memory. It fails if the node crashes, logs an error, uses more than 600 MB or does not

@@ -4,6 +4,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Kv.Watch;
+using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Actors;
@@ -117,7 +118,8 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             return;
         }
 
-        Task.Run(() => WriteAsync(_files, m.Pin, m.Base, _stopping))
+        OwnThread
+            .RunAsync(() => Write(_files, m.Pin, m.Base, _stopping), CancellationToken.None)
             .PipeTo(
                 Self,
                 ActorRefs.NoSender,
@@ -126,13 +128,8 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             );
     }
 
-    /// <summary>Writes a snapshot of a pinned state.</summary>
-    public static async Task<SnapshotManifest> WriteAsync(
-        SnapshotFiles files,
-        KvPin pin,
-        LogBase covers,
-        CancellationToken cancellation
-    )
+    /// <summary>Writes a snapshot of a pinned state. It blocks until the snapshot is durable and verified.</summary>
+    public static SnapshotManifest Write(SnapshotFiles files, KvPin pin, LogBase covers, CancellationToken cancellation)
     {
         using (pin)
         {
@@ -142,7 +139,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             foreach (var piece in KvSnapshot.Write(pin.View, SnapshotFiles.PieceBytes, digest))
             {
                 writer.Add(piece.Span);
-                await dutyCycle.PauseAsync(cancellation).ConfigureAwait(false);
+                dutyCycle.Pause(cancellation);
             }
 
             return writer.Complete(covers, digest.GetHashAndReset(), pin.View);
@@ -304,7 +301,8 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
                 return;
             }
 
-            Task.Run(receiver.Complete)
+            OwnThread
+                .RunAsync(receiver.Complete, CancellationToken.None)
                 .PipeTo(
                     Self,
                     ActorRefs.NoSender,

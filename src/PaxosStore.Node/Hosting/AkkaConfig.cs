@@ -8,6 +8,8 @@ using Akka.Persistence.Sql.Config;
 using LinqToDB;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using PaxosStore.Consensus;
+using PaxosStore.Node.Actors;
 using PaxosStore.Node.Diagnostics;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Messages;
@@ -114,6 +116,15 @@ internal static class AkkaConfig
               actor {
                 provider = cluster
                 ask-timeout = 10s
+                # These actors never block and do little work per message, so they run on the sender's thread. The
+                # learner stays on the thread pool, because a long apply must not hold up heartbeats.
+                deployment {
+                  "/{{AkkaNames.RootActor}}/{{AkkaNames.FacadeActor}}".dispatcher = akka.inline
+                  "/{{AkkaNames.RootActor}}/{{NodeContext.GetActorName(Role.Proposer)}}".dispatcher = akka.inline
+                  "/{{AkkaNames.RootActor}}/{{NodeContext.GetActorName(Role.Acceptor)}}".dispatcher = akka.inline
+                  # The journal's child, which passes on the results of writes.
+                  "/akka.persistence.journal.files/*".dispatcher = akka.inline
+                }
                 serialization-settings.allow-unregistered-types = false
                 serializers.paxosstore = "PaxosStore.Node.Wire.PaxosSerializer, PaxosStore.Node"
                 serialization-bindings {
@@ -158,6 +169,10 @@ internal static class AkkaConfig
                 downing-provider-class = ""
                 log-info = off
                 min-nr-of-members = 1
+              }
+              inline {
+                type = Dispatcher
+                executor = "PaxosStore.Node.Hosting.InlineExecutorConfigurator, PaxosStore.Node"
               }
               # For a journal that blocks while it writes.
               journal-thread {

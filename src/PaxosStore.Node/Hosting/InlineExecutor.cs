@@ -4,7 +4,7 @@ using Akka.Dispatch;
 namespace PaxosStore.Node.Hosting;
 
 /// <summary>
-/// Runs actors on the sender's thread. Each message passes through three Akka.Remote actors that only forward it, and
+/// Runs actors on the sender's thread. A message passes through several actors of Akka.Remote and of the protocol, and
 /// waking a thread for each would cost more than their work.
 /// </summary>
 /// <param name="id">Name of the dispatcher.</param>

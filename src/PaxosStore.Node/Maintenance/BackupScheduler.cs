@@ -6,6 +6,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Facade;
+using PaxosStore.Node.Hosting;
 
 namespace PaxosStore.Node.Maintenance;
 
@@ -62,7 +63,7 @@ internal sealed partial class BackupScheduler
     {
         try
         {
-            await OnOwnThreadAsync(() => Resume(stopping), stopping);
+            await OwnThread.RunAsync(() => Resume(stopping), stopping);
 
             // A normal start is no failure, but a member that never gets a quorum must report its missing backups.
             await Task.WhenAny(ready, Task.Delay(RetryDelay, stopping));
@@ -84,10 +85,6 @@ internal sealed partial class BackupScheduler
             // Expected during shutdown.
         }
     }
-
-    /// <summary>Keeps a slow backup disk off the thread pool, which runs the actors.</summary>
-    private static Task OnOwnThreadAsync(Action work, CancellationToken stopping) =>
-        Task.Factory.StartNew(work, stopping, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
     /// <summary>Continues the schedule from the newest backup of an earlier run, if that backup is intact.</summary>
     private void Resume(CancellationToken stopping)
@@ -124,7 +121,7 @@ internal sealed partial class BackupScheduler
                 return false;
             }
 
-            await OnOwnThreadAsync(() => BackUp(startedAt, time, stopping), stopping);
+            await OwnThread.RunAsync(() => BackUp(startedAt, time, stopping), stopping);
             return true;
         }
         catch (KvException e) when (!stopping.IsCancellationRequested)

@@ -38,7 +38,10 @@ public sealed class OfflineLog
     /// The directory is in use, or has no state at or before the slot.
     /// </exception>
     /// <exception cref="FormatException">A file has a valid checksum but an unsupported format.</exception>
-    public static OfflineLog Read(string path, long through)
+    public static OfflineLog Read(string path, long through) => Read(path, through, maxSnapshot: through);
+
+    /// <summary>Reads a data directory up to a slot, starting from a snapshot no newer than another slot.</summary>
+    internal static OfflineLog Read(string path, long through, long maxSnapshot)
     {
         using var directory = DataDirectory.Open(path);
         var identity = directory.ReadIdentity()
@@ -57,7 +60,7 @@ public sealed class OfflineLog
         }
 
         var files = new SnapshotFiles(directory.SnapshotPath, NullLogger.Instance);
-        var snapshots = SnapshotSurvey.Read(files, identity.Node.Incarnation, NullLogger.Instance, through);
+        var snapshots = SnapshotSurvey.Read(files, identity.Node.Incarnation, NullLogger.Instance, maxSnapshot);
         var log = new LogOutline(
             identity.Start,
             journal.Writes.SelectMany(write => write.Records),
@@ -86,7 +89,10 @@ public sealed class OfflineLog
     /// Applies the entries and returns a backup of the state at <see cref="LastSlot"/>. Call it once.
     /// </summary>
     /// <exception cref="NodeStartupException">An entry can't be applied. The message names its slot.</exception>
-    public KvBackup Export(CancellationToken cancellation)
+    public KvBackup Export(CancellationToken cancellation) => new(Replay(cancellation).PinView());
+
+    /// <summary>Applies the entries and returns the state at <see cref="LastSlot"/>. Call it once.</summary>
+    internal KvStateMachine Replay(CancellationToken cancellation)
     {
         try
         {
@@ -101,6 +107,6 @@ public sealed class OfflineLog
             throw new NodeStartupException(e.Message);
         }
 
-        return new KvBackup(_state.PinView());
+        return _state;
     }
 }

@@ -12,8 +12,8 @@ internal sealed class DutyCycle
 
     private long _startedAt = Stopwatch.GetTimestamp();
 
-    /// <summary>Pauses for as long as the work since the last pause took. Call it after each unit of work.</summary>
-    public async ValueTask PauseAsync(CancellationToken cancellation)
+    /// <summary>Blocks for as long as the work since the last pause took. Call it after each unit of work.</summary>
+    public void Pause(CancellationToken cancellation)
     {
         var worked = Stopwatch.GetElapsedTime(_startedAt);
         if (worked < MinWorkTime)
@@ -21,7 +21,8 @@ internal sealed class DutyCycle
             return;
         }
 
-        await Task.Delay(worked, cancellation).ConfigureAwait(false);
+        cancellation.WaitHandle.WaitOne(worked);
+        cancellation.ThrowIfCancellationRequested();
         _startedAt = Stopwatch.GetTimestamp();
     }
 }

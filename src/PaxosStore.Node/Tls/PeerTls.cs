@@ -48,37 +48,48 @@ internal sealed class PeerTls
 
     public void RegisterMetrics(Meter meter) => _files.RegisterMetrics(meter, "peer");
 
-    /// <summary>Secures a connection that a peer has opened.</summary>
-    public Task<Stream> SecureInboundAsync(Stream connection, string caller, CancellationToken cancellation) =>
-        SecureAsync(
-            connection,
-            (certificate, chain) => Accepts(certificate, chain, caller, CertificateUse.Client),
-            stream =>
-                stream.AuthenticateAsServerAsync(
-                    new SslServerAuthenticationOptions
-                    {
-                        ServerCertificateContext = _files.Current.Context,
-                        ClientCertificateRequired = _files.Settings.IsMutual,
-                    },
-                    cancellation
-                )
-        );
+    /// <summary>Secures a connection that a peer has opened. Blocks until the handshake or the connection ends.</summary>
+    public Stream SecureInbound(Stream connection, string caller)
+    {
+        var stream = Wrap(connection, caller, CertificateUse.Client);
+        try
+        {
+            stream.AuthenticateAsServer(
+                new SslServerAuthenticationOptions
+                {
+                    ServerCertificateContext = _files.Current.Context,
+                    ClientCertificateRequired = _files.Settings.IsMutual,
+                }
+            );
+            return stream;
+        }
+        catch
+        {
+            stream.Dispose();
+            throw;
+        }
+    }
 
     /// <summary>Secures a connection to a peer.</summary>
-    public Task<Stream> SecureOutboundAsync(Stream connection, string host, CancellationToken cancellation) =>
-        SecureAsync(
-            connection,
-            (certificate, chain) => Accepts(certificate, chain, host, CertificateUse.Server),
-            stream =>
-                stream.AuthenticateAsClientAsync(
-                    new SslClientAuthenticationOptions
-                    {
-                        TargetHost = host,
-                        ClientCertificateContext = _files.Current.Context,
-                    },
-                    cancellation
-                )
-        );
+    public async Task<Stream> SecureOutboundAsync(Stream connection, string host, CancellationToken cancellation)
+    {
+        var stream = Wrap(connection, host, CertificateUse.Server);
+        var options = new SslClientAuthenticationOptions
+        {
+            TargetHost = host,
+            ClientCertificateContext = _files.Current.Context,
+        };
+        try
+        {
+            await stream.AuthenticateAsClientAsync(options, cancellation).ConfigureAwait(false);
+            return stream;
+        }
+        catch
+        {
+            await stream.DisposeAsync().ConfigureAwait(false);
+            throw;
+        }
+    }
 
     /// <summary>Whether the node accepts the peer's certificate. Logs the reason if not.</summary>
     /// <param name="certificate">Null if the peer sends none.</param>
@@ -123,24 +134,8 @@ internal sealed class PeerTls
         return false;
     }
 
-    private static async Task<Stream> SecureAsync(
-        Stream connection,
-        Func<X509Certificate2?, X509Chain?, bool> accepts,
-        Func<SslStream, Task> handshake
-    )
-    {
-        var stream = new SslStream(connection, leaveInnerStreamOpen: false, (_, certificate, chain, _) =>
-            accepts(certificate as X509Certificate2, chain)
+    private SslStream Wrap(Stream connection, string peer, CertificateUse use) =>
+        new(connection, leaveInnerStreamOpen: false, (_, certificate, chain, _) =>
+            Accepts(certificate as X509Certificate2, chain, peer, use)
         );
-        try
-        {
-            await handshake(stream).ConfigureAwait(false);
-            return stream;
-        }
-        catch
-        {
-            await stream.DisposeAsync().ConfigureAwait(false);
-            throw;
-        }
-    }
 }

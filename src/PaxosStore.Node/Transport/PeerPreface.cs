@@ -12,10 +12,10 @@ internal static class PeerPreface
         stream.WriteAsync(Bytes, cancellationToken);
 
     /// <exception cref="IOException">The caller sent something else.</exception>
-    public static async Task ReadAsync(Stream stream, CancellationToken cancellationToken)
+    public static void Read(Stream stream)
     {
         var received = new byte[Bytes.Length];
-        await stream.ReadExactlyAsync(received, cancellationToken).ConfigureAwait(false);
+        stream.ReadExactly(received);
         if (!received.AsSpan().SequenceEqual(Bytes))
         {
             throw new IOException("this port is for members only; applications connect to a client URL");

@@ -149,7 +149,10 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         {
             try
             {
-                _ = HandleInboundAsync(await listener.AcceptAsync(_closing.Token).ConfigureAwait(false), associations);
+                var socket = await listener.AcceptAsync(_closing.Token).ConfigureAwait(false);
+                var caller = (IPEndPoint)socket.RemoteEndPoint!;
+                _handshakes.Add(socket);
+                _ = OwnThread.RunAsync(() => HandleInbound(socket, caller, associations), CancellationToken.None);
             }
             catch (SocketException e)
             {
@@ -168,19 +171,24 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         }
     }
 
-    private async Task HandleInboundAsync(Socket socket, IAssociationEventListener associations)
+    /// <summary>
+    /// Blocks during the handshake. One asynchronous call would register the socket with the runtime's polling thread,
+    /// and every later message would then wake that thread as well as the connection's reader.
+    /// </summary>
+    private void HandleInbound(Socket socket, IPEndPoint caller, IAssociationEventListener associations)
     {
-        var caller = (IPEndPoint)socket.RemoteEndPoint!;
-        _handshakes.Add(socket);
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
+        limit.CancelAfter(MaxWait);
         try
         {
-            using var limit = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
-            limit.CancelAfter(MaxWait);
-            var stream = new NetworkStream(socket, ownsSocket: true);
-            var secured = _tls is null
-                ? stream
-                : await _tls.SecureInboundAsync(stream, caller.ToString(), limit.Token).ConfigureAwait(false);
-            await PeerPreface.ReadAsync(secured, limit.Token).ConfigureAwait(false);
+            Stream secured;
+            using (limit.Token.Register(socket.Dispose))
+            {
+                var stream = new NetworkStream(socket, ownsSocket: true);
+                secured = _tls is null ? stream : _tls.SecureInbound(stream, caller.ToString());
+                PeerPreface.Read(secured);
+            }
+
             associations.Notify(
                 new InboundAssociation(
                     Open(
@@ -191,7 +199,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
                 )
             );
         }
-        catch (EndOfStreamException)
+        catch (EndOfStreamException) when (!limit.IsCancellationRequested)
         {
             // A port probe connects and hangs up. That deserves no warning.
             socket.Dispose();
@@ -199,7 +207,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         catch (Exception e)
         {
             socket.Dispose();
-            var reason = e is OperationCanceledException ? "the handshake timed out" : e.GetBaseException().Message;
+            var reason = limit.IsCancellationRequested ? "the handshake timed out" : e.GetBaseException().Message;
             if (!_handshakes.Remove(socket))
             {
                 reason = "too many handshakes are pending; restrict the peer port to members";

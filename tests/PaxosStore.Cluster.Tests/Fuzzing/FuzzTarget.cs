@@ -5,6 +5,7 @@ using System.Text.RegularExpressions;
 using Etcdserverpb;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
+using PaxosStore.Node.Startup;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Fuzzing;
@@ -102,17 +103,30 @@ internal sealed partial record FuzzTarget(
 
     /// <summary>
     /// Restarts the node, and asserts that it loads a snapshot that includes the slot and that its hash is unchanged.
+    /// While the node is down, asserts that the snapshot has the digest of the log that it replaces.
     /// </summary>
     public async Task<HashKVResponse> RestartAndCompareAsync(ulong slot)
     {
         // Maintenance.Hash also covers the slot and the members' sessions, which a restart changes.
         var before = await HashAsync(revision: 0);
         Node.Kill();
+        var snapshot = (long)SnapshotSlot("written");
+        Assert.Equal(
+            ComputeDigest(snapshot, maxSnapshot: snapshot - 1),
+            ComputeDigest(snapshot, maxSnapshot: snapshot)
+        );
         Node.Start();
         await Node.WaitReadyAsync(MaxWait);
         Assert.True(SnapshotSlot("loaded") >= slot, $"the node loaded no snapshot that includes slot {slot}");
         Assert.Equal(before.Hash, (await HashAsync(before.HashRevision)).Hash);
         return before;
+    }
+
+    private byte[] ComputeDigest(long slot, long maxSnapshot)
+    {
+        var view = OfflineLog.Read(Node.DataDirectory, slot, maxSnapshot).Replay(CancellationToken.None).View;
+        Assert.Equal(slot, view.AppliedSlot);
+        return view.ComputeDigest();
     }
 
     private async Task<HashKVResponse> HashAsync(long revision)

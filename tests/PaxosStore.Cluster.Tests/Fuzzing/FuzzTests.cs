@@ -112,7 +112,10 @@ public class FuzzTests(ITestOutputHelper output)
             Assert.Empty(FindFaults(node.LogSinceStart));
             var hash = await fuzzTarget.RestartAndCompareAsync(slot);
             Assert.Empty(FindFaults(node.LogSinceStart));
-            Measurements.Report(output, $"{title}, restart from a snapshot: same hash at revision {hash.HashRevision}");
+            Measurements.Report(
+                output,
+                $"{title}, restart from a snapshot: same digest, and same hash at revision {hash.HashRevision}"
+            );
         });
     }
 
