@@ -62,6 +62,7 @@ internal static class Hints
         ("is not granted to the role", "give the range exactly as 'paxosctl role list' shows it"),
         ("invalid auth management", "the user root and its role must remain while authentication is enabled"),
         ("request is too large", "store a smaller value, or raise --max-request-bytes on every member"),
+        ("maximum configured message size", "store a smaller value, or raise --max-request-bytes on every member"),
         ("no leader", "a majority of the members must be running and connected; run 'paxosctl doctor'"),
         ("no reply in time", "'paxosctl doctor' shows the state of the members; increase --timeout to wait longer"),
         ("request timed out", "'paxosctl doctor' shows the state of the members"),

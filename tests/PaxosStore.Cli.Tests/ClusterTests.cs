@@ -208,6 +208,15 @@ public sealed class ClusterTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_member_that_is_down_does_not_hide_the_error_of_one_that_runs()
+    {
+        _api.Store.Stall = new TaskCompletionSource();
+        var endpoints = $"--endpoints=127.0.0.1:{_api.Port},127.0.0.1:{FreePorts.One()}";
+        (await Run.Async("put", "k", "v", endpoints, "--timeout=3")).AssertFailure(Ctl.Failure, "no reply in time");
+        _api.Store.Stall.SetResult();
+    }
+
+    [Fact]
     public async Task A_table_is_wrapped_only_on_a_terminal()
     {
         var name = new string('n', 100);
@@ -268,7 +277,8 @@ public sealed class ClusterTests : IAsyncLifetime
         Assert.Contains("unknown flush not checked on one: /metrics lacks the data", run.Lines);
 
         run = await Run.Async("doctor", $"--endpoints=127.0.0.1:{FreePorts.One()}");
-        Assert.Equal((Ctl.Failure, "PROBLEM quorum no member answers"), (run.Code, run.Lines[0]));
+        Assert.Equal(Ctl.Failure, run.Code);
+        Assert.StartsWith("PROBLEM quorum no member answers: can't connect", run.Lines[0], StringComparison.Ordinal);
         Assert.DoesNotContain(run.Lines, line => line.StartsWith("ok", StringComparison.Ordinal));
     }
 

@@ -13,7 +13,9 @@ internal static class ConsensusChecks
     {
         if (facts.Members.All(member => member.Metrics is null) && facts.Directory.Failure is { } failure)
         {
-            return [Finding.Problem("no member answers", Hints.Explain(failure))];
+            const string Advice =
+                "Start the members, or check --endpoints. Members with TLS need --cacert, and may need --cert and --key.";
+            return [Finding.Problem($"no member answers: {failure.Reason}", Advice)];
         }
 
         var voters = facts.Members.Where(member => member.Entry is { IsVoting: true }).ToArray();
