@@ -26,7 +26,8 @@ internal static class CompletionCommands
             """,
         ["fish"] = """
             function __paxosctl_complete
-              paxosctl suggest -- (commandline --current-process --cut-at-cursor) 2>/dev/null | string match --regex '.+'
+              set --local line (commandline --current-process --cut-at-cursor)
+              paxosctl suggest -- "$line" 2>/dev/null | string match --regex '.+'
               or __fish_complete_path (commandline --current-token)
             end
             complete --command paxosctl --no-files --arguments '(__paxosctl_complete)'

@@ -46,7 +46,8 @@ internal static class HashCommand
         if (groups.Any(hashes => hashes.Distinct().Count() > 1))
         {
             throw new CtlException(
-                "members differ at the same revision: stop writing, keep all data directories, and see docs/operations.md"
+                "members differ at the same revision: stop writing, keep all data directories, and see "
+                    + "docs/operations.md"
             );
         }
 

@@ -120,6 +120,7 @@ internal static class LockCommand
 
     private static CtlException CreateLostError(Session session, string effect) =>
         new(
-            $"the lock {session.Get(Name)} was lost{effect}: its key was deleted, or no majority renewed it within --ttl"
+            $"the lock {session.Get(Name)} was lost{effect}: its key was deleted, or no "
+                + "majority renewed it within --ttl"
         );
 }

@@ -40,6 +40,7 @@ internal static class MoveLeaderCommand
         directory.Find(leader) is { } member && MemberDirectory.GetEndpoint(member) is { } endpoint
             ? session.Cluster.Connect(endpoint)
             : throw new CtlException(
-                $"the leader {directory.GetName(leader)} has not published a client URL: specify its address with --endpoints"
+                $"the leader {directory.GetName(leader)} has not published a client URL: specify "
+                    + "its address with --endpoints"
             );
 }

@@ -126,7 +126,8 @@ internal static class RestoreCommand
             {
                 var dataDirectory = index == 0 ? Format.Quote(directory) : $"<DIRECTORY OF {member.Name}>";
                 var peer = new Uri(member.Url);
-                return $"  paxosstore --name {member.Name} --data-dir {dataDirectory} --initial-cluster-token {token} \\\n"
+                return $"  paxosstore --name {member.Name} --data-dir {dataDirectory} "
+                    + $"--initial-cluster-token {token} \\\n"
                     + $"    --initial-cluster {cluster} --listen-client-urls {peer.Scheme}://{peer.Host}:2379";
             }
         );

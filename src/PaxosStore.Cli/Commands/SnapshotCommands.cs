@@ -133,7 +133,8 @@ internal static class SnapshotCommands
     {
         public void Report(SnapshotProgress value) =>
             report(
-                $"{Format.Size(value.ReceivedBytes)} of about {Format.Size((double)value.ReceivedBytes + value.RemainingBytes)}"
+                $"{Format.Size(value.ReceivedBytes)} of about "
+                    + $"{Format.Size((double)value.ReceivedBytes + value.RemainingBytes)}"
             );
     }
 }

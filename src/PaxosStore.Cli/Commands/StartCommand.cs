@@ -103,8 +103,8 @@ internal sealed class StartCommand
         get
         {
             var command = string.Join(" \\\n    ", _flags.Select(flag => $"{flag.Flag} {Format.Quote(flag.Value)}"));
-            var notes = string.Concat(_notes.Select(note => $"\n{note}"));
-            return $"Start it on its machine, with an empty data directory:\n\n  paxosstore {command}\n{notes}".TrimEnd();
+            var notes = _notes.Count > 0 ? $"\n\n{string.Join('\n', _notes)}" : "";
+            return $"Start it on its machine, with an empty data directory:\n\n  paxosstore {command}{notes}";
         }
     }
 

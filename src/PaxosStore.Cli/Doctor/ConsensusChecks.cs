@@ -14,7 +14,8 @@ internal static class ConsensusChecks
         if (facts.Members.All(member => member.Metrics is null) && facts.Directory.Failure is { } failure)
         {
             const string Advice =
-                "Start the members, or check --endpoints. Members with TLS need --cacert, and may need --cert and --key.";
+                "Start the members, or check --endpoints. Members with TLS need --cacert, and may "
+                + "need --cert and --key.";
             return [Finding.Problem($"no member answers: {failure.Reason}", Advice)];
         }
 

@@ -31,7 +31,7 @@ internal sealed record Finding(Verdict Status, string Message, string? Advice)
             ? Unknown($"{message}: no answer")
             : Unknown(message, Hints.Explain(failure));
 
-    /// <summary>Returns one finding that names the members on which a check lacked its data, if there are any.</summary>
+    /// <summary>Names the members on which a check lacked its data, if there are any.</summary>
     internal static IEnumerable<Finding> NotChecked(IEnumerable<MemberFacts> members) =>
         members
             .GroupBy(member => member.Metrics is null, member => member.Name)

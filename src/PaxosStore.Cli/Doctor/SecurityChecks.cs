@@ -80,7 +80,8 @@ internal static class SecurityChecks
             findings.Add(
                 Finding.Problem(
                     "authentication is disabled, so every client that can connect has full access",
-                    "Run 'paxosctl user add root' and 'paxosctl auth enable'. If you trust every client, use --skip access."
+                    "Run 'paxosctl user add root' and 'paxosctl auth enable'. If you trust every client, use "
+                        + "--skip access."
                 )
             );
         }

@@ -127,7 +127,8 @@ internal static class StorageChecks
         }
 
         return Finding.Problem(
-            $"{slow} of {count} flushes on {member.Name} since its start took more than {Format.Duration(SlowFlushSeconds)}",
+            $"{slow} of {count} flushes on {member.Name} since its start took more than "
+                + $"{Format.Duration(SlowFlushSeconds)}",
             "Every write waits for a flush. Move its data directory to a local SSD that no busy program shares."
         );
     }
@@ -161,7 +162,8 @@ internal static class StorageChecks
 
         return isOverdue
             ? Finding.Problem(
-                $"the last backup of {member.Name} is {Format.Duration(age)} old, but its interval is {Format.Duration(interval)}",
+                $"the last backup of {member.Name} is {Format.Duration(age)} old, but its interval is "
+                    + $"{Format.Duration(interval)}",
                 Advice
             )
             : null;

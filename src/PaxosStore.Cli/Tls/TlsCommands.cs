@@ -46,8 +46,8 @@ internal static partial class TlsCommands
                 "Create a CA, and certificates for the members and the user root.",
                 Init,
                 [Subjects, Folder, Days],
-                "Example: paxosctl tls init n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3\n\nKeys have mode 0600. The CA is valid "
-                    + "for ten years. No existing file is replaced."
+                "Example: paxosctl tls init n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3\n\nKeys have mode 0600. The CA is "
+                    + "valid for ten years. No existing file is replaced."
             ),
             CtlCommand.Offline(
                 "issue",
