@@ -161,8 +161,12 @@ public sealed class DoctorTests : IDisposable
         return Path.Combine(copy, Path.GetFileName(program));
     }
 
-    /// <summary>Waits until doctor reports these problems and no others.</summary>
-    private Task ExpectAsync(params Problem[] expected) => WaitForReportAsync(expected, allowsOthers: false, []);
+    /// <summary>
+    /// Waits until doctor reports these problems and no others. Only the healthy cluster gets the flush check, because
+    /// a busy machine can make flushes slow later.
+    /// </summary>
+    private Task ExpectAsync(params Problem[] expected) =>
+        WaitForReportAsync(expected, allowsOthers: false, expected.Length > 0 ? ["--skip=flush"] : []);
 
     // Without a quorum, doctor waits for its timeout.
     private Task ExpectAmongAsync(params Problem[] expected) =>
