@@ -20,6 +20,7 @@ internal sealed class RetryingCall<T>(
     private int _signInCount;
     private Registration? _registration;
     private long _sequenceNumber;
+    private Dictionary<Endpoint, Failure>? _connectionFailures;
 
     // Whether the current attempt got past signing in and registering.
     private bool _wasSent;
@@ -60,13 +61,19 @@ internal sealed class RetryingCall<T>(
                 connection.FailOver(member);
             }
 
-            // If the deadline canceled this attempt, report the previous error, which is more useful.
-            if (failureToReport is null || !deadline.IsCancellationRequested)
+            // The previous error is more useful if the deadline canceled this attempt, or if it came from a member
+            // that runs while this one is down.
+            var hidesCause =
+                failure.IsConnectionFailure
+                && failureToReport is { Error: StoreError.Unavailable, IsConnectionFailure: false };
+            if (failureToReport is null || !(deadline.IsCancellationRequested || hidesCause))
             {
                 failureToReport = failure;
             }
 
             RecordOutcome(failure);
+            cancellationToken.ThrowIfCancellationRequested();
+            ThrowIfAllUnreachable(member, failure);
             var shouldRetry = PrepareRetry(failure);
             if (shouldRetry)
             {
@@ -141,6 +148,21 @@ internal sealed class RetryingCall<T>(
         }
 
         return headers;
+    }
+
+    private void ThrowIfAllUnreachable(Endpoint member, Failure failure)
+    {
+        if (!connection.FailFast || !failure.IsConnectionFailure)
+        {
+            return;
+        }
+
+        _connectionFailures ??= [];
+        _connectionFailures[member] = failure;
+        if (_connectionFailures.Count == connection.EndpointCount)
+        {
+            throw failure.ToException(name, _outcome, _connectionFailures.Values);
+        }
     }
 
     private void RecordOutcome(Failure failure)

@@ -9,7 +9,7 @@ using PaxosStore.Node.Facade;
 
 namespace PaxosStore.Node.Maintenance;
 
-/// <summary>Takes this member's scheduled backups. A failure is logged, counted and retried; the node continues.</summary>
+/// <summary>Takes this member's scheduled backups. A failure is logged, counted and retried.</summary>
 internal sealed partial class BackupScheduler
 {
     private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMinutes(1);
@@ -39,6 +39,9 @@ internal sealed partial class BackupScheduler
             "paxosstore_backup_age_seconds",
             "Age of the newest verified backup; without one, the time since the member started.",
             () => (node.Elapsed - progress.LastBackupAt.GetValueOrDefault()).TotalSeconds
+        );
+        node.Metrics.Gauge("paxosstore_has_backup", "Whether this member has a verified backup.", () =>
+            progress.LastBackupAt is null ? 0 : 1
         );
         node.Metrics.Gauge("paxosstore_backup_interval_seconds", "Time between two scheduled backups.", () =>
             settings.Interval.TotalSeconds

@@ -241,7 +241,8 @@ internal static class Lifecycle
             zooKeeper: options.ZooKeeperUrls.Count > 0 ? Join(options.ZooKeeperUrls) : "off",
             dashboard: DashboardHosting.LocalAddress(options) ?? "off"
         );
-        logger.Hint($"etcdctl --endpoints={Reachable(options.EtcdUrls[0])} put hello world");
+        var tool = OptionValue.IsUnix(options.EtcdUrls[0]) ? "etcdctl" : "paxosctl";
+        logger.Hint($"{tool} --endpoints={Reachable(options.EtcdUrls[0])} put hello world");
         if (options.ZooKeeperUrls is [var url, ..] && !NodeSettings.IsTls(url))
         {
             logger.Hint($"zkCli.sh -server {Reachable(url)} create /hello world");
