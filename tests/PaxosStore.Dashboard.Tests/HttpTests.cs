@@ -27,7 +27,11 @@ public class HttpTests
 
             await ExhaustCircuitsAsync(http, CircuitLimit.MaxCircuits);
 
+            using var early = await ConnectAsync(http, origin);
             await cluster.EnableAuthAsync();
+
+            // The member aborts the socket. Blazor's own timeout would close it gracefully.
+            await Assert.ThrowsAsync<WebSocketException>(() => early.ReceiveAsync(new byte[100], default));
             Assert.Equal(HttpStatusCode.Forbidden, await TryConnectAsync(http, origin));
             Assert.Equal(HttpStatusCode.Forbidden, await SignInAsync(http, "http://evil.example", "secret"));
             Assert.Equal(HttpStatusCode.Forbidden, await SignInAsync(http, origin, new string('x', 100_000)));

@@ -58,6 +58,18 @@ public class TextTests
         Assert.Equal(["old", "new"], diff.Lines.Where(IsChange).Select(line => line.Text));
     }
 
+    [Fact]
+    public void A_change_in_a_large_binary_value_has_its_offset()
+    {
+        var changed = new byte[0x100000];
+        changed[0x80000] = 0xAB;
+
+        var diff = ValueDiff.Of(new byte[0x100000], changed);
+
+        Assert.True(diff.IsPartial);
+        Assert.Equal(["080000  00", "080000  ab"], diff.Lines.Where(IsChange).Select(line => line.Text[..10]));
+    }
+
     [Theory]
     [InlineData("{\"a\":")]
     [InlineData("[\"\\ud800\"]")]

@@ -1,4 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
 using System.Security.Claims;
 using Microsoft.AspNetCore.Components.Authorization;
 using Microsoft.AspNetCore.Http;
@@ -14,7 +13,6 @@ namespace PaxosStore.Dashboard.Access;
 /// changed password or a deleted user takes effect at once. It is an identity because Blazor passes the connection's
 /// user to the circuit.
 /// </summary>
-[SuppressMessage("Design", "CA1001", Justification = "The source has no timer.")]
 internal sealed class Visitor : ClaimsIdentity
 {
     private static readonly string[] ProxyHeaders = ["Forwarded", "X-Forwarded-For", "Via"];
@@ -22,7 +20,6 @@ internal sealed class Visitor : ClaimsIdentity
     private readonly CallerStore _store;
     private readonly SignIn? _signIn;
     private readonly CancellationToken _disconnected;
-    private readonly CancellationTokenSource _rejected = new();
 
     public Visitor(GuardedStore guarded, HttpContext http, SignIn? signIn, ZooKeeperOptions? zooKeeper)
     {
@@ -54,9 +51,6 @@ internal sealed class Visitor : ClaimsIdentity
     /// <summary>Gets whether the credentials are a Consul ACL token, which only the Consul API accepts.</summary>
     public bool UsesToken { get; }
 
-    /// <summary>Gets a token that is cancelled when the credentials turn out to be invalid.</summary>
-    public CancellationToken Rejected => _rejected.Token;
-
     /// <summary>Returns the visitor of a circuit. Blazor sets the state before it creates any component.</summary>
     public static Visitor Of(AuthenticationStateProvider provider) =>
         (Visitor)provider.GetAuthenticationStateAsync().Result.User.Identity!;
@@ -75,7 +69,6 @@ internal sealed class Visitor : ClaimsIdentity
             when (e.Code is KvErrorCode.AuthFailed or KvErrorCode.UserEmpty or KvErrorCode.PermissionDenied)
         {
             _signIn?.End();
-            await _rejected.CancelAsync();
             return null;
         }
     }

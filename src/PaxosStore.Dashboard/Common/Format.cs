@@ -28,9 +28,13 @@ internal static class Format
     public static string Count(long count, string noun) => $"{count:N0} {noun}{(count == 1 ? "" : "s")}";
 
     public static string Error(Exception error) =>
-        error is KvException { Code: KvErrorCode.PermissionDenied }
-            ? "You lack the permission. Use other credentials, or ask an administrator to grant it."
-            : error.Message;
+        (error as KvException)?.Code switch
+        {
+            KvErrorCode.PermissionDenied =>
+                "You lack the permission. Use other credentials, or ask an administrator to grant it.",
+            KvErrorCode.AuthFailed or KvErrorCode.UserEmpty => "Your sign-in has ended. Sign in again.",
+            _ => error.Message,
+        };
 
     /// <summary>Shortens a text that a client has chosen, so that it cannot bloat a page.</summary>
     public static string Clip(string text, int maxLength = 200) =>

@@ -21,11 +21,14 @@ internal sealed class RequestHandler(
     OptionalApis apis,
     SignIns signIns,
     CircuitLimit circuits,
-    IHostApplicationLifetime lifetime
+    IHostApplicationLifetime lifetime,
+    TimeProvider time
 )
 {
     private const int MaxFormBytes = 4096;
     private const string Home = DashboardEndpoints.BasePath + "/";
+
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
 
     /// <param name="http">The request, whose path is relative to the dashboard.</param>
     /// <param name="blazor">Serves Blazor's WebSocket.</param>
@@ -98,20 +101,37 @@ internal sealed class RequestHandler(
             return;
         }
 
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(lifetime.ApplicationStopping);
+        var watching = DisconnectWhenRejectedAsync(http, visitor, end.Token);
         try
         {
-            using var end = CancellationTokenSource.CreateLinkedTokenSource(
-                visitor.Rejected,
-                lifetime.ApplicationStopping
-            );
-            await using var abort = end.Token.Register(http.Abort);
             http.User = new ClaimsPrincipal(visitor);
             await blazor(http);
         }
         finally
         {
             circuits.Release(user);
+            await end.CancelAsync();
+            await watching;
         }
+    }
+
+    /// <summary>Closes the connection when its credentials become invalid. The browser then shows the form.</summary>
+    private async Task DisconnectWhenRejectedAsync(HttpContext http, Visitor visitor, CancellationToken end)
+    {
+        try
+        {
+            do
+            {
+                await Task.Delay(CheckInterval, time, end);
+            } while (await visitor.TryIdentifyAsync() is not null);
+        }
+        catch (Exception e) when (e is OperationCanceledException or KvException)
+        {
+            // The browser has left, or the member is stopping.
+        }
+
+        http.Abort();
     }
 
     private async Task SignInAsync(HttpContext http)

@@ -30,7 +30,9 @@ internal sealed record ValueDiff(IReadOnlyList<DiffPiece> Lines, bool IsPartial)
     {
         if (!ValueText.IsText(before.Span) || !ValueText.IsText(after.Span))
         {
-            return (Split(ValueText.HexDump(before.Span)), Split(ValueText.HexDump(after.Span)));
+            var commonLines = before.Span.CommonPrefixLength(after.Span) / ValueText.HexColumns;
+            var offset = Math.Max(0, commonLines - ContextLines - 1) * ValueText.HexColumns;
+            return (HexLines(before.Span, offset), HexLines(after.Span, offset));
         }
 
         // Indentation would hide a change that only affects the layout.
@@ -40,6 +42,13 @@ internal sealed record ValueDiff(IReadOnlyList<DiffPiece> Lines, bool IsPartial)
         }
 
         return (Split(Encoding.UTF8.GetString(before.Span)), Split(Encoding.UTF8.GetString(after.Span)));
+    }
+
+    /// <summary>Formats one line more than is compared, which tells that the comparison is partial.</summary>
+    private static string[] HexLines(ReadOnlySpan<byte> value, int offset)
+    {
+        var length = Math.Min(value.Length - offset, (MaxLines + 1) * ValueText.HexColumns);
+        return Split(ValueText.HexDump(value.Slice(offset, length), offset));
     }
 
     private static string[] Split(string text) => [.. text.Replace('\r', '␍').Split('\n').SelectMany(Wrap)];

@@ -10,7 +10,8 @@ namespace PaxosStore.Dashboard.Trees;
 /// <summary>Converts a value to the texts that the dashboard shows.</summary>
 internal static partial class ValueText
 {
-    private const int HexColumns = 16;
+    public const int HexColumns = 16;
+
     private const int MaxJsonBytes = 256 << 10;
 
     private static readonly SearchValues<byte> ControlBytes = SearchValues.Create([
@@ -60,10 +61,13 @@ internal static partial class ValueText
         JsonToken().Matches(json).Select(token => (token.Groups.Values.Last(group => group.Success).Name, token.Value));
 
     /// <summary>Returns lines with an offset, 16 bytes in hex, and the same bytes in ASCII.</summary>
-    public static string HexDump(ReadOnlySpan<byte> value) =>
+    public static string HexDump(ReadOnlySpan<byte> value, int offset = 0) =>
         string.Join(
             '\n',
-            value.ToArray().Chunk(HexColumns).Select((row, i) => $"{i * HexColumns:x6}  {Hex(row), -47}  {Ascii(row)}")
+            value
+                .ToArray()
+                .Chunk(HexColumns)
+                .Select((row, i) => $"{offset + (i * HexColumns):x6}  {Hex(row), -47}  {Ascii(row)}")
         );
 
     /// <summary>Returns lines of 16 bytes in hex.</summary>
