@@ -43,7 +43,7 @@ public sealed partial class EntryPane
     [Inject]
     private RevisionClock Clock { get; set; } = null!;
 
-    private string Heading => Hash is null ? Name : Name + "…";
+    private string Heading => string.IsNullOrEmpty(Hash) ? Name : Name + "…";
 
     private Entry? Entry => Model?.Entry;
 

@@ -98,7 +98,7 @@ public abstract class TreeSource
     internal ReadOnlyMemory<byte>? Resolve(CallerView state, string name, string? hash)
     {
         var bytes = Names.Parse(name);
-        if (hash is null)
+        if (string.IsNullOrEmpty(hash))
         {
             return bytes;
         }
