@@ -9,21 +9,25 @@ namespace PaxosStore.Consensus;
 public sealed class JournalRead
 {
     private readonly NodeId _peer;
-    private readonly Slot _first;
-    private readonly Slot _chosen;
     private readonly Value?[] _values;
     private long _nextWrite;
 
     internal JournalRead(NodeId peer, Slot first, int count, Slot chosen, long firstWrite, long lastWrite)
     {
         _peer = peer;
-        _first = first;
-        _chosen = chosen;
+        First = first;
+        Chosen = chosen;
         _values = new Value?[count];
         _nextWrite = firstWrite;
         FirstWrite = firstWrite;
         LastWrite = lastWrite;
     }
+
+    /// <summary>Gets the first slot that the peer needs.</summary>
+    public Slot First { get; }
+
+    /// <summary>Gets the acceptor's chosen watermark at the time of the request.</summary>
+    public Slot Chosen { get; }
 
     /// <summary>Gets the number of the first journal write to read.</summary>
     public long FirstWrite { get; }
@@ -60,12 +64,15 @@ public sealed class JournalRead
     /// </summary>
     public Outgoing? Complete() =>
         _nextWrite > LastWrite && _values.All(value => value is not null)
-            ? new Outgoing(_peer, Role.Learner, new Entries(_first, ImmutableArray.Create<Value>(_values!), _chosen))
+            ? new Outgoing(_peer, Role.Learner, new Entries(First, ImmutableArray.Create<Value>(_values!), Chosen))
             : null;
+
+    /// <summary>Returns the reply for values that can't be read. It makes the peer fetch a snapshot instead.</summary>
+    public Outgoing Fail() => new(_peer, Role.Learner, new Truncated(First, Chosen));
 
     private void Take(Slot slot, Value value)
     {
-        var index = slot - _first;
+        var index = slot - First;
         if (index >= 0 && index < _values.Length)
         {
             _values[index] = value;

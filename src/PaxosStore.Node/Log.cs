@@ -73,8 +73,9 @@ internal static partial class Log
 
     [LoggerMessage(
         140,
-        LogLevel.Warning,
-        "failed to read journal records for a member that lags; it asks another member: {Reason}"
+        LogLevel.Error,
+        "the journal can't be read for a member that lags, so that member gets a snapshot. Check the disk or the "
+            + "database, and take a backup: {Reason}"
     )]
     public static partial void JournalReadFailed(this ILogger log, string reason);
 

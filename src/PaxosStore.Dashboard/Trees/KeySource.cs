@@ -22,6 +22,9 @@ internal sealed class KeySource(Visitor visitor, IKvStore store, IOptions<EtcdAp
 
     internal override int MaxBytes => options.Value.MaxRequestBytes;
 
+    // The Consul API shows neither history nor leases, so its tokens get neither here.
+    private bool SeesOnlyValues => visitor.UsesToken;
+
     /// <summary>Skips from one folder to the next, so the cost does not depend on the size of the folders.</summary>
     internal override IEnumerable<TreeItem> List(
         CallerView state,
@@ -41,7 +44,11 @@ internal sealed class KeySource(Visitor visitor, IKvStore store, IOptions<EtcdAp
             }
             else
             {
-                yield return new TreeItem(first.Key, IsEntry: true, Tag: first.Lease == 0 ? null : "lease");
+                yield return new TreeItem(
+                    first.Key,
+                    IsEntry: true,
+                    Tag: first.Lease == 0 || SeesOnlyValues ? null : "lease"
+                );
                 rest = rest with { Start = ReadableKeys.Successor(first.Key) };
             }
         }
@@ -54,11 +61,11 @@ internal sealed class KeySource(Visitor visitor, IKvStore store, IOptions<EtcdAp
         state.Demand(new RangeOp(range));
         var live = Read(view, range, view.Revision);
         var versions = new List<EntryVersion>();
-        var key = live ?? Read(view, range, view.LastChange(range) - 1);
+        var key = live ?? ReadOlder(view.LastChange(range));
         while (key is not null && versions.Count < MaxVersions)
         {
             versions.Add(new EntryVersion(key.Value, key.Version, key.ModRevision, key.CreateRevision));
-            key = key.Version == 1 ? null : Read(view, range, key.ModRevision - 1);
+            key = key.Version == 1 ? null : ReadOlder(key.ModRevision);
         }
 
         if (versions.Count == 0)
@@ -72,8 +79,10 @@ internal sealed class KeySource(Visitor visitor, IKvStore store, IOptions<EtcdAp
             IsDeleted = live is null,
             CanWrite = canWrite,
             CanDelete = canWrite,
-            Facts = live is { Lease: not 0 } ? [("Lease", $"{live.Lease:x}")] : [],
+            Facts = live is { Lease: not 0 } && !SeesOnlyValues ? [("Lease", $"{live.Lease:x}")] : [],
         };
+
+        KeyValue? ReadOlder(long revision) => SeesOnlyValues ? null : Read(view, range, revision - 1);
     }
 
     internal override IEnumerable<Change> ChangesUnder(CallerView state, ReadOnlyMemory<byte> prefix)
@@ -81,7 +90,7 @@ internal sealed class KeySource(Visitor visitor, IKvStore store, IOptions<EtcdAp
         var range = KeyRange.Prefix(prefix);
         var last = new ReadableKeys(state).LastChange(range);
         var start = Math.Max(last - RecentRevisions, Math.Max(0, state.View.CompactRevision)) + 1;
-        if (start > last)
+        if (start > last || SeesOnlyValues)
         {
             return [];
         }

@@ -18,6 +18,7 @@ namespace PaxosStore.Dashboard.Trees;
 /// </summary>
 internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis apis) : TreeSource
 {
+    private const string MissingParent = "The parent does not exist. Create it first.";
     private const int SessionLifetimeMs = 30_000;
 
     // Finding znode events means scanning the history of all key spaces.
@@ -100,20 +101,22 @@ internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis 
             && change.Acl.Allows(visitor.Znodes.Ids, ZnodeRights.Read);
     }
 
-    internal override Task<bool> TrySaveAsync(ReadOnlyMemory<byte> name, byte[] value, EntryVersion? expected)
+    internal override async Task<bool> TrySaveAsync(ReadOnlyMemory<byte> name, byte[] value, EntryVersion? expected)
     {
         CheckSize(name, value);
         var path = Encoding.UTF8.GetString(name.Span);
-        return TryWriteAsync(
-            expected is null
-                ? new ZnodeCreate(path, value, InheritedAcl(path), CreateMode.Persistent)
-                : new ZnodeSetData(path, value, (int)expected.Number),
-            expected
-        );
+        var tree = await ReadForWriteAsync();
+        ZnodeOp write = expected is null
+            ? new ZnodeCreate(path, value, InheritedAcl(tree, path), CreateMode.Persistent)
+            : new ZnodeSetData(path, value, (int)expected.Number);
+        return await TryWriteAsync(tree, write, expected);
     }
 
-    internal override Task<bool> TryDeleteAsync(ReadOnlyMemory<byte> name, EntryVersion expected) =>
-        TryWriteAsync(new ZnodeDelete(Encoding.UTF8.GetString(name.Span), (int)expected.Number), expected);
+    internal override async Task<bool> TryDeleteAsync(ReadOnlyMemory<byte> name, EntryVersion expected)
+    {
+        var delete = new ZnodeDelete(Encoding.UTF8.GetString(name.Span), (int)expected.Number);
+        return await TryWriteAsync(await ReadForWriteAsync(), delete, expected);
+    }
 
     internal static string ParentOf(string path) => path.LastIndexOf('/') is > 0 and var slash ? path[..slash] : "/";
 
@@ -214,19 +217,20 @@ internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis 
         };
 
     /// <summary>Returns the parent's ACL, so that a new znode in a protected subtree is protected too.</summary>
-    private ImmutableArray<AclEntry> InheritedAcl(string path) =>
-        new ZnodeTree(store.View).Find(ParentOf(path))?.Acl ?? ZnodeAcl.Open;
+    private static ImmutableArray<AclEntry> InheritedAcl(ZnodeTree tree, string path) =>
+        tree.Find(ParentOf(path))?.Acl ?? throw new EditException(MissingParent);
 
-    private async Task<bool> TryWriteAsync(ZnodeOp op, EntryVersion? expected)
+    /// <summary>Reads the latest tree. A lagging member could miss the parent's current ACL.</summary>
+    private async Task<ZnodeTree> ReadForWriteAsync()
     {
         var state = await visitor.ReadAsync(ReadConsistency.Linearizable);
-        if (visitor.Znodes.Refusal is { } refusal)
-        {
-            throw new EditException(refusal);
-        }
+        return visitor.Znodes.Refusal is { } refusal ? throw new EditException(refusal) : new ZnodeTree(state.View);
+    }
 
+    private async Task<bool> TryWriteAsync(ZnodeTree tree, ZnodeOp op, EntryVersion? expected)
+    {
         // The version number alone would also match a znode that was deleted and created again.
-        if (expected is not null && new ZnodeTree(state.View).Find(op.Path)?.Stat.Czxid != expected.CreateRevision)
+        if (expected is not null && tree.Find(op.Path)?.Stat.Czxid != expected.CreateRevision)
         {
             return false;
         }
@@ -236,7 +240,7 @@ internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis 
             ZnodeError.None => true,
             ZnodeError.BadVersion or ZnodeError.NodeExists => false,
             ZnodeError.NoNode when expected is not null => false,
-            ZnodeError.NoNode => throw new EditException("The parent does not exist. Create it first."),
+            ZnodeError.NoNode => throw new EditException(MissingParent),
             ZnodeError.NoAuth => throw new EditException("The ACL does not allow this. Add an identity that it names."),
             ZnodeError.NotEmpty => throw new EditException("The znode has children. Delete them first."),
             ZnodeError.NoChildrenForEphemerals => throw new EditException("An ephemeral znode cannot have children."),

@@ -2,17 +2,20 @@ using Akka.Actor;
 using Akka.Persistence;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
+using PaxosStore.Formats;
 using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Node.Actors;
 
 /// <summary>
 /// Reads chosen values from the journal for a peer that lags. It serves one read at a time and drops the others,
-/// because a learner repeats its request.
+/// because a learner repeats its request. If the journal is unreadable, the peer gets a snapshot.
 /// </summary>
 internal sealed class CatchUpActor(NodeContext node, IActorRef journal, ILogger log) : UntypedActor
 {
+    private readonly LogThrottle _logThrottle = new(TimeProvider.System);
     private JournalRead? _read;
+    private Slot _snapshotRequestedAt;
 
     protected override void OnReceive(object message)
     {
@@ -27,18 +30,32 @@ internal sealed class CatchUpActor(NodeContext node, IActorRef journal, ILogger 
             case ReplayedMessage { Persistent: { Payload: JournalBatch batch } write }:
                 _read?.Add(new JournalWrite(write.SequenceNr, batch.Records));
                 break;
-            case RecoverySuccess:
-                if (_read?.Complete() is { } reply)
-                {
-                    node.Send(reply);
-                }
-
+            case RecoverySuccess when _read is { } read:
+                node.Send(read.Complete() ?? FallBackToSnapshot(read));
                 _read = null;
                 break;
-            case ReplayMessagesFailure m:
-                log.JournalReadFailed(m.Cause.GetBaseException().Message);
+            case ReplayMessagesFailure m when _read is { } read:
+                var reason = m.Cause.GetBaseException().Message;
+                if (_logThrottle.ShouldLog(reason))
+                {
+                    log.JournalReadFailed(reason);
+                }
+
+                node.Send(FallBackToSnapshot(read));
                 _read = null;
                 break;
         }
+    }
+
+    /// <summary>The newest snapshot may be older than the unreadable value, so the learner takes a new one.</summary>
+    private Outgoing FallBackToSnapshot(JournalRead read)
+    {
+        if (read.First > _snapshotRequestedAt)
+        {
+            _snapshotRequestedAt = read.Chosen;
+            node.Forward(new SnapshotNeeded(), Role.Learner);
+        }
+
+        return read.Fail();
     }
 }

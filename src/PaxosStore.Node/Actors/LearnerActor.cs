@@ -48,6 +48,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     /// </summary>
     private readonly Slot _firstAppliedSlot;
     private ImmutableArray<EffectiveConfiguration> _activeConfigurations;
+    private bool _needsSnapshot;
 
     /// <param name="snapshotBytes">Size of the snapshot that the state was loaded from; 0 = none.</param>
     public LearnerActor(
@@ -106,6 +107,11 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
             case Tick:
                 Dispatch(_replica.Tick(Role.Learner, _node.Now));
                 TrimHistory();
+                if (_needsSnapshot && !_snapshotTrigger.IsRunning)
+                {
+                    StartSnapshot();
+                }
+
                 break;
             case SnapshotPieceStored m:
                 Dispatch(_replica.OnPieceStored(m.Piece, _node.Elapsed));
@@ -117,8 +123,8 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
                 _log.SnapshotRejected(m.Reason);
                 _replica.AbandonSnapshotTransfer();
                 break;
-            case SnapshotLost when !_snapshotTrigger.IsRunning:
-                StartSnapshot();
+            case SnapshotNeeded:
+                _needsSnapshot = true;
                 break;
             case SnapshotTaken m:
                 _snapshotTrigger.OnSnapshotFinished(m.Bytes);
@@ -174,6 +180,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
 
     private void StartSnapshot()
     {
+        _needsSnapshot = false;
         _snapshotTrigger.OnSnapshotStarted();
         _snapshots.Tell(new TakeSnapshot(_state.PinView(), Learner.Base));
     }

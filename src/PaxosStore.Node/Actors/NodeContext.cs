@@ -209,7 +209,7 @@ internal sealed class NodeContext
     public void Send(Outgoing message) => Send(message, Wrap(message.Message));
 
     /// <summary>Forwards a message to another role of this node.</summary>
-    public void Forward(PeerMessage message, Role role) => _local[(int)role]?.Tell(message, ActorRefs.NoSender);
+    public void Forward(object message, Role role) => _local[(int)role]?.Tell(message, ActorRefs.NoSender);
 
     /// <summary>
     /// Returns whether a message comes from a member of this cluster. Some messages from removed members are also

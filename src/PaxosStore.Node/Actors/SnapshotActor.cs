@@ -15,8 +15,8 @@ internal sealed record TakeSnapshot(KvPin Pin, LogBase Base);
 /// <summary>The snapshot is durable, or failed (0 bytes).</summary>
 internal sealed record SnapshotTaken(long Slot, long Bytes);
 
-/// <summary>A stored snapshot is damaged, so the learner must request a new one.</summary>
-internal sealed record SnapshotLost;
+/// <summary>A stored snapshot or the journal is damaged, so the learner must request a new snapshot.</summary>
+internal sealed record SnapshotNeeded;
 
 /// <summary>Sends a piece of a snapshot to another node.</summary>
 internal sealed record ServeSnapshotPiece(NodeId To, SnapshotRequest Request);
@@ -118,8 +118,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             return;
         }
 
-        OwnThread
-            .RunAsync(() => Write(_files, m.Pin, m.Base, _stopping), CancellationToken.None)
+        WriteAsync(_files, m.Pin, m.Base, _stopping)
             .PipeTo(
                 Self,
                 ActorRefs.NoSender,
@@ -128,10 +127,20 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             );
     }
 
-    /// <summary>Writes a snapshot of a pinned state. It blocks until the snapshot is durable and verified.</summary>
-    public static SnapshotManifest Write(SnapshotFiles files, KvPin pin, LogBase covers, CancellationToken cancellation)
+    /// <summary>Writes and verifies a snapshot of a pinned state, then releases the pin.</summary>
+    public static async Task<SnapshotManifest> WriteAsync(
+        SnapshotFiles files,
+        KvPin pin,
+        LogBase covers,
+        CancellationToken cancellation
+    )
     {
         using (pin)
+        {
+            return await OwnThread.RunAsync(Write, cancellation).ConfigureAwait(false);
+        }
+
+        SnapshotManifest Write()
         {
             using var writer = files.Create(covers.Through.Number);
             using var digest = KvSnapshot.NewHash();
@@ -241,7 +250,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         if (_manifests.Remove(m.Manifest))
         {
             _log.SnapshotDamaged(m.Error);
-            Sender.Tell(new SnapshotLost());
+            Sender.Tell(new SnapshotNeeded());
         }
 
         _node.Send(new Outgoing(m.Peer, Role.Learner, new SnapshotGone(new Slot(m.Manifest.Slot))));
@@ -301,8 +310,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
                 return;
             }
 
-            OwnThread
-                .RunAsync(receiver.Complete, CancellationToken.None)
+            Task.Run(receiver.Complete)
                 .PipeTo(
                     Self,
                     ActorRefs.NoSender,

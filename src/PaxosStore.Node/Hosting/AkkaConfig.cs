@@ -210,7 +210,8 @@ internal static class AkkaConfig
                     plugin-dispatcher = "akka.actor.default-dispatcher"
                     replay-dispatcher = "akka.actor.default-dispatcher"
                     materializer-dispatcher = "akka.journal-thread"
-                    circuit-breaker { max-failures = 1, call-timeout = 20s, reset-timeout = 5s }
+                    # Reads share the breaker with writes, so it must never open. A failed write stops the node anyway.
+                    circuit-breaker { max-failures = {{int.MaxValue}}, call-timeout = 20s, reset-timeout = 5s }
                   }
                 }
               }

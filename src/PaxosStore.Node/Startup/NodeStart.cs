@@ -5,7 +5,6 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Actors;
-using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
 
@@ -85,11 +84,8 @@ internal sealed class NodeStart
         Files.DeleteUnfinished();
         if (newState is not null)
         {
-            var manifest = await OwnThread
-                .RunAsync(
-                    () => SnapshotActor.Write(Files, newState.PinView(), plan.Identity.Start, cancellation),
-                    cancellation
-                )
+            var manifest = await SnapshotActor
+                .WriteAsync(Files, newState.PinView(), plan.Identity.Start, cancellation)
                 .ConfigureAwait(false);
             snapshots = new SnapshotSurvey(newState, [manifest]);
             var what =

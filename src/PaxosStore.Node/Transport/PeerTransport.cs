@@ -149,17 +149,15 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         {
             try
             {
-                var socket = await listener.AcceptAsync(_closing.Token).ConfigureAwait(false);
-                var caller = (IPEndPoint)socket.RemoteEndPoint!;
-                _handshakes.Add(socket);
-                _ = OwnThread.RunAsync(() => HandleInbound(socket, caller, associations), CancellationToken.None);
+                BeginHandshake(await listener.AcceptAsync(_closing.Token).ConfigureAwait(false), associations);
             }
-            catch (SocketException e)
+            catch (Exception e) when (e is SocketException or TaskSchedulerException)
             {
-                // The peer disconnected or the process is out of file descriptors. Later connections may succeed.
+                // The peer disconnected, or the process is out of file descriptors or threads. Later connections may
+                // succeed.
                 if (_logThrottle.ShouldLog(e.Message))
                 {
-                    _log.NotAccepted(e.Message);
+                    _log.NotAccepted(e is SocketException ? e.Message : "the process can't start another thread");
                 }
 
                 await Task.Delay(TimeSpan.FromMilliseconds(10)).ConfigureAwait(false);
@@ -168,6 +166,22 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             {
                 return;
             }
+        }
+    }
+
+    private void BeginHandshake(Socket socket, IAssociationEventListener associations)
+    {
+        try
+        {
+            var caller = (IPEndPoint)socket.RemoteEndPoint!;
+            _handshakes.Add(socket);
+            _ = OwnThread.RunAsync(() => HandleInbound(socket, caller, associations), CancellationToken.None);
+        }
+        catch
+        {
+            _handshakes.Remove(socket);
+            socket.Dispose();
+            throw;
         }
     }
 

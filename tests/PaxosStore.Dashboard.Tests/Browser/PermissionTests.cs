@@ -160,16 +160,26 @@ public class PermissionTests(Chromium chromium)
 
     private static async Task UseTokenAsync(AllApisCluster cluster, IPage page)
     {
-        const string Rules = """service "web" { policy = "read" } node_prefix "" { policy = "read" }""";
+        const string Rules = """
+            service "web" { policy = "read" }
+            node_prefix "" { policy = "read" }
+            key "rotated" { policy = "read" }
+            """;
         cluster.Consul.DefaultRequestHeaders.Add("X-Consul-Token", (await cluster.RootTokenAsync()).GetValue("token"));
         await cluster.PutJsonAsync("acl/policy", new { Name = "web", Rules });
         var token = await cluster.PutJsonAsync("acl/token", new { Policies = new[] { new { Name = "web" } } });
+        await cluster.PutJsonAsync("kv/rotated", "old secret");
+        await cluster.PutJsonAsync("kv/rotated", "new secret");
 
         await page.GetByText("Use a Consul ACL token").ClickAsync();
         await page.GetByLabel("Secret ID").FillAsync(Field(token, "SecretID"));
         await page.Button("Use token").ClickAsync();
         await page.Link("Services").ClickAsync();
         await Expect(page.Locator(".service .label")).ToHaveTextAsync(["web"]);
+        await page.Link("Keys").ClickAsync();
+        await page.SelectAsync("rotated");
+        await page.Having(".tabs a", "History").ClickAsync();
+        await Expect(page.Locator(".versions b")).ToHaveTextAsync(["Version 2"]);
         await page.Link("Znodes").ClickAsync();
         await Expect(page.Locator(".empty")).ToContainTextAsync("gives no access to znodes");
         await page.Link("Cluster").ClickAsync();

@@ -44,4 +44,29 @@ public sealed class CatchUpScenarios
                 }
             );
     }
+
+    [Fact]
+    public async Task A_new_member_gets_a_snapshot_if_an_evicted_value_is_damaged()
+    {
+        await using var fleet = new Fleet();
+        fleet.Start("a", ["a"], adjust: settings =>
+            settings with
+            {
+                Paxos = settings.Paxos with { LogMemoryBytes = 0 },
+            }
+        );
+        await fleet.ReadyAsync("a");
+        await fleet.FillAsync("a", "old/", 100);
+        var segment = Path.Combine(fleet.JournalOf("a"), "0000000000000001.log");
+        using (var file = File.OpenHandle(segment, FileMode.Open, FileAccess.Write, FileShare.ReadWrite))
+        {
+            RandomAccess.Write(file, "damage"u8, fileOffset: 2_000);
+        }
+
+        await fleet.JoinAsync("b", via: "a");
+        await fleet.ReadyAsync("b");
+
+        await fleet.EqualDigestsAsync();
+        Assert.Single(fleet.LogOf("a"), line => line.Contains("the journal can't be read", StringComparison.Ordinal));
+    }
 }
