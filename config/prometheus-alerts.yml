@@ -3,6 +3,7 @@
 #   prometheus.yml:  rule_files: [prometheus-alerts.yml]
 #
 # They cover every job with "etcd" or "paxosstore" in its name. docs/monitoring.md shows how to scrape, and what each metric means.
+# Scrape read replicas in a job whose name ends with "-replicas", so that they do not count toward the majority.
 groups:
   - name: paxosstore
     rules:
@@ -21,7 +22,7 @@ groups:
 
       - alert: etcdInsufficientMembers
         expr: |
-          sum by (job) (up{job=~".*(etcd|paxosstore).*"}) < (count by (job) (up{job=~".*(etcd|paxosstore).*"}) + 1) / 2
+          sum by (job) (up{job=~".*(etcd|paxosstore).*", job!~".*-replicas"}) < (count by (job) (up{job=~".*(etcd|paxosstore).*"}) + 1) / 2
         for: 3m
         labels: { severity: critical }
         annotations:

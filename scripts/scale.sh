@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures how many watchers, leases and connections one node serves. See --help.
+# Measures how many watchers, leases and connections one node serves, and the effect of read replicas. See --help.
 set -euo pipefail
 
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -14,6 +14,9 @@ Starts a new node for each load, and prints a table with the figures and the nod
 
 The loads at 100 percent: 100,000 watchers on different keys; 10,000 watchers on one key; 100,000 leases kept alive;
 10,000 connections; 100 MB of events for a watcher that does not read.
+
+A second table shows the CPU per write of three voters with 10,000 watchers, on the voters and on two read replicas,
+and the writes' errors while both replicas are killed.
 
 The clients run on the same machine. 10,000 connections need ulimit -Hn 11000. PAXOSSTORE_SERVER_DLL names another
 server.
@@ -40,4 +43,8 @@ echo
 echo "| one node, $percent % | figures | RSS before | RSS |"
 echo "|---|---|---|---|"
 tail -n +$((before + 1)) "$figures" | sed -n 's/^[a-z]*: scale //p'
+echo
+echo "| three voters, $percent % | leader's CPU per write | all voters' | both replicas' | failed writes | longest gap |"
+echo "|---|---|---|---|---|---|"
+tail -n +$((before + 1)) "$figures" | sed -n 's/^[a-z]*: replicas //p'
 [ $result -eq 0 ] || { echo "scale.sh: failed" >&2; exit 1; }

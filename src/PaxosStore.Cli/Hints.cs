@@ -27,6 +27,8 @@ internal static class Hints
             "in sync with leader",
             "make sure that the member is running, and wait until 'paxosctl status' shows that it has caught up"
         ),
+        ("cannot promote a read replica", "remove it, and add it again without --replica and with an empty directory"),
+        ("not capable", "upgrade all members, and start them without --max-feature-level"),
         ("can only promote a learner member", "the member is already a voting member; see 'paxosctl member list'"),
         (
             "too many learner members",

@@ -14,6 +14,11 @@ public enum MemberKind
 
     /// <summary>A non-voting member that the leader promotes to voter once it has caught up.</summary>
     Candidate,
+
+    /// <summary>
+    /// A non-voting member that the host never promotes. The protocol treats it like <see cref="NonVoting"/>.
+    /// </summary>
+    ReadReplica,
 }
 
 /// <summary>One member of a configuration.</summary>

@@ -104,6 +104,12 @@ public sealed record StoreStatus(
     IReadOnlyList<MemberInfo> Members
 )
 {
+    /// <summary>Whether the node is a read replica; see <see cref="MemberInfo.IsReplica"/>.</summary>
+    public bool IsReplica { get; init; }
+
+    /// <summary>Whether the node awaits promotion. The etcd API refuses most calls on such a member.</summary>
+    public bool AwaitsPromotion => IsNonVoting && !IsReplica;
+
     /// <summary>The slot that this member has been applying for a minute or more; null if there is none.</summary>
     public long? StuckSlot { get; init; }
 
@@ -146,6 +152,9 @@ public sealed record MemberInfo(
     bool IsNonVoting
 )
 {
+    /// <summary>Whether the member is a read replica: a non-voting member that is never promoted.</summary>
+    public bool IsReplica { get; init; }
+
     /// <summary>Whether the member failed to respond to this node's last ping.</summary>
     public bool IsUnreachable { get; init; }
 

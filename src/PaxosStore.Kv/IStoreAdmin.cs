@@ -24,6 +24,13 @@ public interface IStoreAdmin
     /// </exception>
     ValueTask<MemberInfo> AddMemberAsync(string peerUrl, bool nonVoting, CancellationToken cancellationToken);
 
+    /// <summary>Adds a read replica: a member that serves all requests and never votes.</summary>
+    /// <returns>The new member, with its assigned ID.</returns>
+    /// <exception cref="KvException">
+    /// <see cref="KvErrorCode.PeerUrlExists"/>, <see cref="KvErrorCode.FeatureLevelTooLow"/>, …
+    /// </exception>
+    ValueTask<MemberInfo> AddReplicaAsync(string peerUrl, CancellationToken cancellationToken);
+
     /// <summary>Removes a member, which then shuts down. If it is the leader, it transfers leadership first.</summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.MemberNotFound"/>, <see cref="KvErrorCode.UnhealthyCluster"/> (too few started voters
@@ -40,6 +47,7 @@ public interface IStoreAdmin
     /// <summary>Promotes a non-voting member to a voting member.</summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.MemberNotFound"/>, <see cref="KvErrorCode.MemberAlreadyVoting"/>,
+    /// <see cref="KvErrorCode.MemberIsReplica"/>,
     /// <see cref="KvErrorCode.NonVotingNotReady"/> (it has not caught up with the leader's log), …
     /// </exception>
     ValueTask PromoteMemberAsync(ulong id, CancellationToken cancellationToken);

@@ -91,6 +91,28 @@ public sealed class ClusterTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_replica_is_listed_as_one_and_cannot_be_promoted()
+    {
+        string[] add = ["member", "add", "http://127.0.0.1:2390", "--replica"];
+        (await Run.Async(_api, [.. add, "--learner"])).AssertFailure(Ctl.Failure, "use --learner or --replica");
+        var output = (await Run.Async(_api, add)).AssertSuccess().Output;
+        Assert.Contains("it is a read replica", output, StringComparison.Ordinal);
+        Assert.Contains("--initial-cluster-state existing", output, StringComparison.Ordinal);
+        Assert.Equal(
+            "100 - http://127.0.0.1:2390 - replica no",
+            (await Run.Async(_api, "member", "list")).AssertSuccess().Lines[2]
+        );
+        (await Run.Async(_api, "member", "promote", "100")).AssertFailure(
+            Ctl.Failure,
+            "cannot promote a read replica: remove it"
+        );
+        (await Run.Async(_api, "member", "replace", "one", "--replica")).AssertFailure(
+            Ctl.Failure,
+            "one is not a read replica"
+        );
+    }
+
+    [Fact]
     public async Task Member_commands_succeed_or_suggest_the_next_step()
     {
         (await Run.Async(_api, "member", "add", "http://127.0.0.1:2390")).AssertSuccess();

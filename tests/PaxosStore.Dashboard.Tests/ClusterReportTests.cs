@@ -26,6 +26,16 @@ public class ClusterReportTests
         Assert.Equal("2 of 3 voting members work. No further member may fail.", report.Tolerance);
     }
 
+    [Fact]
+    public void A_dead_replica_does_not_lower_the_tolerance()
+    {
+        var replica = new MemberInfo(4, "n4", [], [], IsNonVoting: true) { IsReplica = true, IsUnreachable = true };
+        var report = Report(Member(1), Member(2), Member(3), replica);
+
+        Assert.Equal("3 of 3 voting members work. 1 member may fail.", report.Tolerance);
+        Assert.Equal("n4 does not answer", Assert.Single(report.Problems()).Title);
+    }
+
     [Theory]
     [InlineData(90, Severity.Success)]
     [InlineData(121, Severity.Warning)]

@@ -47,12 +47,25 @@ public sealed partial class InMemoryKvStore
         lock (_gate)
         {
             RequireFree(peerUrl);
-            if (Members.Any(m => m.IsNonVoting))
+            if (Members.Any(m => m.IsNonVoting && !m.IsReplica))
             {
                 throw new KvException(KvErrorCode.TooManyNonVoting);
             }
 
             var member = new MemberInfo(_nextId++, "", [peerUrl], [], true);
+            Members = [.. Members, member];
+            return member;
+        }
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<MemberInfo> AddReplicaAsync(string peerUrl, CancellationToken cancellationToken)
+    {
+        await PassGateAsync(cancellationToken);
+        lock (_gate)
+        {
+            RequireFree(peerUrl);
+            var member = new MemberInfo(_nextId++, "", [peerUrl], [], true) { IsReplica = true };
             Members = [.. Members, member];
             return member;
         }
@@ -99,6 +112,11 @@ public sealed partial class InMemoryKvStore
             if (!member.IsNonVoting)
             {
                 throw new KvException(KvErrorCode.MemberAlreadyVoting);
+            }
+
+            if (member.IsReplica)
+            {
+                throw new KvException(KvErrorCode.MemberIsReplica);
             }
 
             if (member.Name.Length == 0)

@@ -29,11 +29,11 @@ internal sealed class CallInterceptor(
         Func<Task<TReply>> next
     )
     {
-        var needsVotingMember =
+        var isRefusedByLearners =
             kind == MethodType.Unary
                 ? request is not (StatusRequest or RangeRequest { Serializable: true })
                 : request is not SnapshotRequest;
-        if (needsVotingMember && recent.Value.IsNonVoting)
+        if (isRefusedByLearners && recent.Value.AwaitsPromotion)
         {
             throw EtcdErrors.NotForLearner(options.Value.IsAtLeast36);
         }

@@ -210,6 +210,7 @@ internal static class EtcdErrors
             KvErrorCode.PeerUrlExists => PeerUrlExists,
             KvErrorCode.TooManyNonVoting => TooManyLearners,
             KvErrorCode.MemberAlreadyVoting => MemberNotLearner,
+            KvErrorCode.MemberIsReplica => CreateError(StatusCode.FailedPrecondition, "cannot promote a read replica"),
             KvErrorCode.NonVotingNotReady => LearnerNotReady,
             KvErrorCode.UnhealthyCluster => MemberNotEnoughStarted,
             KvErrorCode.NotLeader => NotLeader,

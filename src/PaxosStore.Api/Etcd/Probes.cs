@@ -135,7 +135,7 @@ internal static class Probes
         IKvStore store,
         EtcdApiOptions options,
         CancellationToken disconnected
-    ) => Task.FromResult(store.Status.IsNonVoting ? "local node is learner" : null);
+    ) => Task.FromResult(store.Status.AwaitsPromotion ? "local node is learner" : null);
 
     private static Task<string?> CheckVoteAsync(
         IKvStore store,

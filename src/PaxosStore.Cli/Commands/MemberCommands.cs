@@ -13,6 +13,11 @@ internal static class MemberCommands
         "The member's name or hexadecimal ID."
     );
 
+    internal static readonly Option<bool> Replica = Symbols.Switch(
+        "--replica",
+        "Make the new member a read replica, which serves all requests and never votes."
+    );
+
     private static readonly Argument<string?> PeerUrl = Symbols.PeerUrl(
         "The URL at which other members reach the member.",
         ArgumentArity.ExactlyOne
@@ -32,10 +37,10 @@ internal static class MemberCommands
                 "add",
                 "Add a member and print the command that starts it.",
                 AddAsync,
-                [PeerUrl, Learner, Name, .. StartCommand.Options],
+                [PeerUrl, Learner, Replica, Name, .. StartCommand.Options],
                 "Add the member first, then start it. It is promoted to a voting member automatically once it has "
-                    + "caught up; with --learner it waits for 'member promote'. To replace a running member, add the "
-                    + "new one first."
+                    + "caught up; with --learner it waits for 'member promote', and with --replica it never votes. To "
+                    + "replace a running member, add the new one first."
             ),
             ReplaceCommand.Create(),
             CtlCommand.Online("promote", "Promote a non-voting member to a voting member.", PromoteAsync, [Member]),
@@ -61,6 +66,7 @@ internal static class MemberCommands
                 member.PeerUrls,
                 member.ClientUrls,
                 Votes = member.IsVoting,
+                Replica = member.IsReplica,
                 Started = member.Name.Length > 0,
             })
             .ToArray();
@@ -70,7 +76,7 @@ internal static class MemberCommands
             new("name", row => row.Name),
             new("peer urls", row => string.Join(',', row.PeerUrls)),
             new("client urls", row => string.Join(',', row.ClientUrls)),
-            new("votes", row => row.Votes),
+            new("votes", row => row.Replica ? "replica" : row.Votes),
             new("started", row => row.Started) { IsDetail = true }
         );
         return Ctl.Success;
@@ -78,6 +84,11 @@ internal static class MemberCommands
 
     private static async Task<int> AddAsync(Session session)
     {
+        if (session.Get(Learner) && session.Get(Replica))
+        {
+            throw new CtlException("a learner is promoted later and a replica never: use --learner or --replica");
+        }
+
         var url = session.Get(PeerUrl)!;
         var name = session.Get(Name);
         var directory = await MemberDirectory.ReadAsync(session);
@@ -86,13 +97,15 @@ internal static class MemberCommands
             throw new CtlException($"a member is already named {name}: choose another name, or use 'member replace'");
         }
 
-        var added = await session.Client.Members.AddAsync(url, isVoting: !session.Get(Learner), session.Cancellation);
+        var added = session.Get(Replica)
+            ? await session.Client.Members.AddReplicaAsync(url, session.Cancellation)
+            : await session.Client.Members.AddAsync(url, isVoting: !session.Get(Learner), session.Cancellation);
         var start = new StartCommand(session, name, added, directory.Members, clientUrls: []);
         var promotion = session.Get(Learner)
             ? $"It stays non-voting until you run: paxosctl member promote {name ?? $"{added.Id:x}"}"
-            : StartCommand.AutomaticPromotion;
+            : start.NextStep;
         session.Output.Result(
-            $"added member {added.Id:x} at {url}; it is not a voting member yet\n\n{start.Instructions}\n\n{promotion}",
+            $"added member {added.Id:x} at {url}; {start.Role}\n\n{start.Instructions}\n\n{promotion}",
             new
             {
                 Id = $"{added.Id:x}",

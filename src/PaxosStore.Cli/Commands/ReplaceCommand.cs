@@ -26,9 +26,10 @@ internal static class ReplaceCommand
             "replace",
             "Replace a member that lost its disk, and print the command that starts the new one.",
             RunAsync,
-            [MemberCommands.Member, PeerUrl, .. StartCommand.Options],
+            [MemberCommands.Member, PeerUrl, MemberCommands.Replica, .. StartCommand.Options],
             "Removes the old member and adds a new one under the same name. It refuses a member that is running, and "
-                + "needs a majority. It is safe to run again: a second run only does the steps that are missing."
+                + "needs a majority. It is safe to run again: a second run only does the steps that are missing. "
+                + "A read replica stays one; --replica is needed only to continue an interrupted run."
         );
 
     private static async Task<int> RunAsync(Session session)
@@ -42,6 +43,12 @@ internal static class ReplaceCommand
             );
         }
 
+        if (old is { IsReplica: false } && session.Get(MemberCommands.Replica))
+        {
+            throw new CtlException($"{old.Name} is not a read replica: use 'member remove' and 'member add --replica'");
+        }
+
+        var isReplica = old?.IsReplica ?? session.Get(MemberCommands.Replica);
         var name = old?.Name ?? session.Get(MemberCommands.Member);
         var peerUrl = session.Get(PeerUrl) ?? old?.PeerUrls[0] ?? FindPendingUrl(directory, name);
         var others = directory.Members.Where(member => member != old).ToArray();
@@ -55,7 +62,14 @@ internal static class ReplaceCommand
         if (old is not null)
         {
             await RequireDownAsync(session, old);
-            string[] again = [Format.Quote(name), peerUrl, .. StartCommand.RepeatOptions(session, old.ClientUrls)];
+            string[] kind = isReplica ? [MemberCommands.Replica.Name] : [];
+            string[] again =
+            [
+                Format.Quote(name),
+                peerUrl,
+                .. kind,
+                .. StartCommand.RepeatOptions(session, old.ClientUrls),
+            ];
             session.Output.Warn($"If this is interrupted, run: paxosctl member replace {string.Join(' ', again)}");
 
             // An interrupt must not fall between the two changes, because the removal forgets the peer URL.
@@ -65,13 +79,15 @@ internal static class ReplaceCommand
         }
 
         var verb = added is null ? "added" : "found";
-        added ??= await session.Client.Members.AddAsync(peerUrl, isVoting: true, CancellationToken.None);
-        steps.Add($"{verb} the new member {added.Id:x} at {peerUrl}; it is not a voting member yet");
+        added ??= isReplica
+            ? await session.Client.Members.AddReplicaAsync(peerUrl, CancellationToken.None)
+            : await session.Client.Members.AddAsync(peerUrl, isVoting: true, CancellationToken.None);
 
         var keepsAddress = old is not null && old.PeerUrls[0] == peerUrl;
         var start = new StartCommand(session, name, added, others, keepsAddress ? old!.ClientUrls : []);
+        steps.Add($"{verb} the new member {added.Id:x} at {peerUrl}; {start.Role}");
         session.Output.Result(
-            $"{string.Join('\n', steps)}\n\n{start.Instructions}\n\n{StartCommand.AutomaticPromotion}",
+            $"{string.Join('\n', steps)}\n\n{start.Instructions}\n\n{start.NextStep}",
             new
             {
                 Name = name,

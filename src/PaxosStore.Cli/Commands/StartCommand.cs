@@ -9,9 +9,6 @@ namespace PaxosStore.Cli.Commands;
 /// <summary>The command line that starts a member which was just added.</summary>
 internal sealed class StartCommand
 {
-    internal const string AutomaticPromotion =
-        "It is promoted to a voting member automatically once it has caught up; see 'paxosctl member list'.";
-
     private const string NamePlaceholder = "<NAME>";
     private const int DefaultClientPort = 2379;
 
@@ -38,6 +35,7 @@ internal sealed class StartCommand
 
     private readonly List<(string Flag, string Value)> _flags = [];
     private readonly List<string> _notes = [];
+    private readonly bool _isReplica;
 
     /// <param name="session">Supplies the settings that the cluster does not report.</param>
     /// <param name="name">The member's name; null if the user must fill it in.</param>
@@ -52,6 +50,7 @@ internal sealed class StartCommand
         IReadOnlyList<string> clientUrls
     )
     {
+        _isReplica = added.IsReplica;
         var peerUrl = added.PeerUrls[0];
         var directory = new MemberDirectory([.. members.Where(member => member.Id != added.Id)]);
         var cluster = directory.Members.Select(member => $"{directory.GetName(member.Id)}={member.PeerUrls[0]}");
@@ -92,6 +91,15 @@ internal sealed class StartCommand
 
     /// <summary>Gets the options that describe the member to start.</summary>
     internal static Option[] Options => [ConfigFile, DataDirectory, Token, ClientUrls];
+
+    /// <summary>Gets a clause that states whether the member votes.</summary>
+    internal string Role => _isReplica ? "it is a read replica" : "it is not a voting member yet";
+
+    /// <summary>Gets a sentence that states the effect of the start.</summary>
+    internal string NextStep =>
+        _isReplica
+            ? "It serves clients once it has caught up, and never votes; see 'paxosctl status'."
+            : "It is promoted to a voting member automatically once it has caught up; see 'paxosctl member list'.";
 
     /// <summary>Gets the program and its arguments.</summary>
     internal IReadOnlyList<string> Words =>

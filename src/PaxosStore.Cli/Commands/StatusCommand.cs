@@ -58,6 +58,7 @@ internal static class StatusCommand
         var (metrics, _) = await MetricsPage.ReadAsync(probe.Client, session.Cancellation).TryAsync();
         var role = status switch
         {
+            { IsReplica: true } => "replica",
             { IsVoting: false } => "nonVoting",
             _ when status.LeaderId == status.MemberId => "leader",
             _ => "voter",

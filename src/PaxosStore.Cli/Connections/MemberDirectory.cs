@@ -22,13 +22,18 @@ internal sealed class MemberDirectory(IReadOnlyList<ClusterMember> members)
         return new(await client.Members.ListAsync(serializable: true, session.Cancellation));
     }
 
-    /// <summary>Reads the members for their names. If no probe reached a voter, all members show as IDs.</summary>
+    /// <summary>Reads the members for their names. If only learners answered, all members show as IDs.</summary>
     internal static async Task<MemberDirectory> ReadNamesAsync(Session session, IEnumerable<MemberProbe> probes)
     {
-        Uri[] voters = [.. probes.Where(probe => probe.Status is { IsVoting: true }).Select(probe => probe.Endpoint)];
+        Uri[] serving =
+        [
+            .. probes
+                .Where(probe => probe.Status is { IsVoting: true } or { IsReplica: true })
+                .Select(probe => probe.Endpoint),
+        ];
         try
         {
-            return voters.Length > 0 ? await ReadLocalAsync(session, voters) : new([]);
+            return serving.Length > 0 ? await ReadLocalAsync(session, serving) : new([]);
         }
         catch (PaxosStoreException e)
         {

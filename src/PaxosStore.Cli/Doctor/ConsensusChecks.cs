@@ -98,7 +98,12 @@ internal static class ConsensusChecks
 
         if (member.Metrics is null)
         {
-            var risk = tolerance == 0 ? "; the cluster tolerates no further failure" : "";
+            var risk = member.Entry switch
+            {
+                { IsReplica: true } => "; it is a read replica, so the quorum is not affected",
+                _ when tolerance == 0 => "; the cluster tolerates no further failure",
+                _ => "",
+            };
             var replace =
                 tolerance < 0
                     ? ""

@@ -37,6 +37,7 @@ public sealed class MaintenanceClient
             SizeBytes = reply.DbSize,
             QuotaBytes = reply.DbSizeQuota,
             IsVoting = !reply.IsLearner,
+            IsReplica = reply.IsReplica,
             Errors = [.. reply.Errors],
         };
     }

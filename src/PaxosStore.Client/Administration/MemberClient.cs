@@ -15,7 +15,11 @@ public sealed record ClusterMember(
     IReadOnlyList<string> PeerUrls,
     IReadOnlyList<string> ClientUrls,
     bool IsVoting
-);
+)
+{
+    /// <summary>Whether the member is a read replica, which serves all requests and never votes.</summary>
+    public bool IsReplica { get; init; }
+}
 
 /// <summary>Lists and changes the cluster's members.</summary>
 public sealed class MemberClient
@@ -43,22 +47,35 @@ public sealed class MemberClient
     }
 
     /// <summary>Adds a member. Start its process afterwards.</summary>
-    public async Task<ClusterMember> AddAsync(
+    public Task<ClusterMember> AddAsync(
         string peerUrl,
         bool isVoting = true,
         CancellationToken cancellationToken = default
-    )
+    ) => SendAddAsync(new MemberAddRequest { PeerURLs = { peerUrl }, IsLearner = !isVoting }, cancellationToken);
+
+    /// <summary>Adds a read replica, which serves all requests and never votes. Start its process afterwards.</summary>
+    /// <exception cref="PaxosStoreException">The cluster is etcd, or is below feature level 4.</exception>
+    public async Task<ClusterMember> AddReplicaAsync(string peerUrl, CancellationToken cancellationToken = default)
     {
-        var request = new MemberAddRequest { PeerURLs = { peerUrl }, IsLearner = !isVoting };
-        var reply = await _connection
-            .CallAsync(
-                CallKind.Write,
-                request,
-                static (member, request, options) => member.Cluster.MemberAddAsync(request, options),
-                cancellationToken
-            )
-            .ConfigureAwait(false);
-        return ToMember(reply.Member);
+        var request = new MemberAddRequest
+        {
+            PeerURLs = { peerUrl },
+            IsLearner = true,
+            IsReplica = true,
+        };
+        var added = await SendAddAsync(request, cancellationToken).ConfigureAwait(false);
+        if (added.IsReplica)
+        {
+            return added;
+        }
+
+        // A server that does not know the field has added a learner.
+        await RemoveAsync(added.Id, CancellationToken.None).ConfigureAwait(false);
+        throw new PaxosStoreException(
+            StoreError.FailedPrecondition,
+            Outcome.DidNotHappen,
+            "the cluster has no read replicas: they need PaxosStore at feature level 4"
+        );
     }
 
     /// <summary>Promotes a non-voting member to a voter. The member must have caught up with the leader.</summary>
@@ -88,6 +105,22 @@ public sealed class MemberClient
             cancellationToken
         );
 
+    private async Task<ClusterMember> SendAddAsync(MemberAddRequest request, CancellationToken cancellationToken)
+    {
+        var reply = await _connection
+            .CallAsync(
+                CallKind.Write,
+                request,
+                static (member, request, options) => member.Cluster.MemberAddAsync(request, options),
+                cancellationToken
+            )
+            .ConfigureAwait(false);
+        return ToMember(reply.Member);
+    }
+
     private static ClusterMember ToMember(Member member) =>
-        new(member.ID, member.Name, [.. member.PeerURLs], [.. member.ClientURLs], IsVoting: !member.IsLearner);
+        new(member.ID, member.Name, [.. member.PeerURLs], [.. member.ClientURLs], IsVoting: !member.IsLearner)
+        {
+            IsReplica = member.IsReplica,
+        };
 }

@@ -36,6 +36,9 @@ public sealed record MemberStatus
     /// <summary>Whether the member votes.</summary>
     public bool IsVoting { get; init; }
 
+    /// <summary>Whether the member is a read replica, which serves all requests and never votes.</summary>
+    public bool IsReplica { get; init; }
+
     /// <summary>Alarms and other problems.</summary>
     public IReadOnlyList<string> Errors { get; init; } = [];
 }

@@ -100,7 +100,7 @@ public sealed record ClusterReport(StoreStatus Status, IReadOnlyList<AlarmInfo> 
                 : new Problem(
                     Severity.Warning,
                     $"The disk of {NameOf(member)} is full",
-                    "Free space on that disk. The member then votes again without a restart."
+                    "Free space on that disk. The member then continues without a restart."
                 );
         }
 

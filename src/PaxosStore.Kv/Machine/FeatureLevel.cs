@@ -21,6 +21,9 @@ public static class FeatureLevel
     /// <summary>Adds the ACL scheme <c>sasl</c>, and copies of znodes that keep their zxids.</summary>
     public const int ZooKeeperMigration = 3;
 
+    /// <summary>Adds the read replica as a kind of member. An older version would promote it.</summary>
+    public const int ReadReplicas = 4;
+
     /// <summary>The highest level that this version understands.</summary>
-    public const int Latest = NumberedWrites;
+    public const int Latest = ReadReplicas;
 }

@@ -58,6 +58,9 @@ public enum KvErrorCode
     /// <summary>The member is already a voting member.</summary>
     MemberAlreadyVoting = 33,
 
+    /// <summary>The member is a read replica, which cannot be promoted.</summary>
+    MemberIsReplica = 92,
+
     /// <summary>The non-voting member has not caught up with the leader's log.</summary>
     NonVotingNotReady = 34,
 

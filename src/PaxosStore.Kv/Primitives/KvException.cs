@@ -48,6 +48,7 @@ public sealed class KvException : Exception
             KvErrorCode.PeerUrlExists => "Another member uses the peer URL.",
             KvErrorCode.TooManyNonVoting => "The cluster has the maximum number of non-voting members.",
             KvErrorCode.MemberAlreadyVoting => "The member is already a voter.",
+            KvErrorCode.MemberIsReplica => "A read replica cannot be promoted.",
             KvErrorCode.NonVotingNotReady => "The non-voting member has not caught up with the leader.",
             KvErrorCode.UnhealthyCluster => "The change would leave too few running voters.",
             KvErrorCode.NotLeader => "This member is not the leader.",

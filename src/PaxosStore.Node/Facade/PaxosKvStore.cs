@@ -93,6 +93,7 @@ internal sealed class PaxosKvStore : IKvStore
                 Members: [.. configuration.Members.Select(m => Member(m, view, own))]
             )
             {
+                IsReplica = configuration.Find(_node.Self)?.Kind == MemberKind.ReadReplica,
                 StuckSlot = _progress.Watchdog.FindStuckSlot(_node.Elapsed),
                 TimeSinceLeaderContact = isLeader ? TimeSpan.Zero : _node.Elapsed - contactAt,
             };
@@ -224,6 +225,7 @@ internal sealed class PaxosKvStore : IKvStore
             member.Kind != MemberKind.Voter
         )
         {
+            IsReplica = member.Kind == MemberKind.ReadReplica,
             IsUnreachable = _node.Health.IsUnreachable(member.Id),
             IsDiskFull = _node.Health.IsDiskFull(member.Id),
             AppliedSlot = report?.AppliedSlot,

@@ -1,6 +1,7 @@
 using PaxosStore.Consensus;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Options;
@@ -13,11 +14,22 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
     private static readonly TimeSpan RetryAfter = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan SnapshotTimeout = TimeSpan.FromSeconds(3);
 
-    public async ValueTask<MemberInfo> AddMemberAsync(
-        string peerUrl,
-        bool nonVoting,
-        CancellationToken cancellationToken
-    )
+    public ValueTask<MemberInfo> AddMemberAsync(string peerUrl, bool nonVoting, CancellationToken cancellationToken) =>
+        AddAsync(peerUrl, nonVoting ? MemberKind.NonVoting : MemberKind.Candidate, cancellationToken);
+
+    public async ValueTask<MemberInfo> AddReplicaAsync(string peerUrl, CancellationToken cancellationToken)
+    {
+        // The level never decreases, so it still holds when the change is chosen.
+        var view = await store.ReadAsync(ReadConsistency.Linearizable, cancellationToken).ConfigureAwait(false);
+        if (view.Cluster.Settings.FeatureLevel < FeatureLevel.ReadReplicas)
+        {
+            throw new KvException(KvErrorCode.FeatureLevelTooLow);
+        }
+
+        return await AddAsync(peerUrl, MemberKind.ReadReplica, cancellationToken).ConfigureAwait(false);
+    }
+
+    private async ValueTask<MemberInfo> AddAsync(string peerUrl, MemberKind kind, CancellationToken cancellationToken)
     {
         var address = Address(peerUrl);
 
@@ -34,7 +46,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
 
                     RequireFree(current, address, except: default);
                     if (
-                        nonVoting
+                        kind == MemberKind.NonVoting
                         && current.Members.Count(m => m.Kind == MemberKind.NonVoting) >= node.Settings.MaxNonVoting
                     )
                     {
@@ -43,18 +55,17 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
 
                     // Use a new ID for each attempt. A member added by an earlier attempt may have been removed since,
                     // and IDs must never be reused.
-                    added = new Member(
-                        new NodeId(NodeIdentity.CreateRandomId() & long.MaxValue),
-                        nonVoting ? MemberKind.NonVoting : MemberKind.Candidate,
-                        address
-                    );
+                    added = new Member(new NodeId(NodeIdentity.CreateRandomId() & long.MaxValue), kind, address);
                     attempts.Add(added.Id);
                     return [.. current.Members, added];
                 },
                 cancellationToken
             )
             .ConfigureAwait(false);
-        return new MemberInfo(added!.Id.Value, "", [address], [], IsNonVoting: true);
+        return new MemberInfo(added!.Id.Value, "", [address], [], IsNonVoting: true)
+        {
+            IsReplica = kind == MemberKind.ReadReplica,
+        };
     }
 
     public ValueTask RemoveMemberAsync(ulong id, CancellationToken cancellationToken) =>
@@ -104,6 +115,11 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
                 if (member.Kind == MemberKind.Voter)
                 {
                     throw new KvException(KvErrorCode.MemberAlreadyVoting);
+                }
+
+                if (member.Kind == MemberKind.ReadReplica)
+                {
+                    throw new KvException(KvErrorCode.MemberIsReplica);
                 }
 
                 return current.Members.Select(m => m.Id == member.Id ? m with { Kind = MemberKind.Voter } : m);

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
 using PaxosStore.Testing.Load;
@@ -39,10 +40,10 @@ public class RollingRestartTests(ITestOutputHelper output)
             await RestartAsync(leader + 1, [], expectedLevel: 1);
             await RestartAsync(leader, OldVersion, expectedLevel: 1);
             await RestartAsync(leader + 2, [], expectedLevel: 1);
-            await RestartAsync(leader, [], expectedLevel: 3);
+            await RestartAsync(leader, [], expectedLevel: FeatureLevel.Latest);
             for (var i = 3; i < rounds * 3; i++)
             {
-                await RestartAsync(i, [], expectedLevel: 3);
+                await RestartAsync(i, [], expectedLevel: FeatureLevel.Latest);
             }
 
             await load.StopAsync();
@@ -91,7 +92,7 @@ public class RollingRestartTests(ITestOutputHelper output)
         node.Wrapper = OldVersion;
         node.Start();
         Assert.Equal(1, await node.WaitExitAsync(Timeout));
-        Assert.Contains("feature level 3", node.LogSinceStart, StringComparison.Ordinal);
+        Assert.Contains($"feature level {FeatureLevel.Latest}", node.LogSinceStart, StringComparison.Ordinal);
         Assert.Equal(before, GetHashes(node.DataDirectory));
     }
 

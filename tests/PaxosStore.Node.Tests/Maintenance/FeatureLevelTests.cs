@@ -32,8 +32,21 @@ public sealed class FeatureLevelTests
         await using var fleet = await Fleet.FormAsync("", "a");
         await fleet["a"].Admin.AddMemberAsync(fleet.PeerUrl("b"), nonVoting: false, fleet.End);
         fleet.Start("b", ["a", "b"], existing: true, adjust: settings => settings with { MaxFeatureLevel = 1 });
-        Assert.StartsWith("the cluster is at feature level 3", await fleet.FailureAsync("b"), StringComparison.Ordinal);
+        Assert.StartsWith(
+            $"the cluster is at feature level {FeatureLevel.Latest}",
+            await fleet.FailureAsync("b"),
+            StringComparison.Ordinal
+        );
         await fleet.PutAsync("a", "key", "value");
+    }
+
+    [Fact]
+    public async Task A_read_replica_needs_level_4()
+    {
+        await using var fleet = await Fleet.FormAsync("max-feature-level = 3", "a");
+        var adding = fleet["a"].Admin.AddReplicaAsync(fleet.PeerUrl("b"), fleet.End).AsTask();
+        Assert.Equal(KvErrorCode.FeatureLevelTooLow, (await Assert.ThrowsAsync<KvException>(() => adding)).Code);
+        Assert.Single(fleet["a"].Store.Status.Members);
     }
 
     [Fact]

@@ -34,6 +34,20 @@ internal sealed class Membership(TestCluster cluster)
         return node;
     }
 
+    /// <summary>
+    /// Adds and starts a read replica, and waits until it serves requests. It is not in
+    /// <see cref="TestCluster.Nodes"/>.
+    /// </summary>
+    public async Task<NodeProcess> AddReplicaAsync(params string[] flags)
+    {
+        var ports = cluster.NewPorts();
+        var peerUrl = $"{cluster.PeerScheme}://127.0.0.1:{ports.Advertised}";
+        var node = cluster.NewNode(ports, [.. await AddMemberAsync(peerUrl, learner: true, replica: true), .. flags]);
+        node.Start();
+        await cluster.WaitServingAsync(node, Timeout);
+        return node;
+    }
+
     /// <summary>Removes a member, waits for its process to exit if it was started, and returns the exit code.</summary>
     public async Task<int> RemoveAsync(NodeProcess node)
     {
@@ -54,7 +68,11 @@ internal sealed class Membership(TestCluster cluster)
 
             return true;
         });
-        cluster.Retire(node);
+        if (cluster.Nodes.Contains(node))
+        {
+            cluster.Retire(node);
+        }
+
         return node.WasStarted ? await node.WaitExitAsync(Timeout) : 0;
     }
 
@@ -85,7 +103,7 @@ internal sealed class Membership(TestCluster cluster)
     /// Adds a member and returns the flags that it starts with. The list of members shows whether an attempt of unknown
     /// outcome has succeeded.
     /// </summary>
-    private async Task<string[]> AddMemberAsync(string peerUrl, bool learner)
+    private async Task<string[]> AddMemberAsync(string peerUrl, bool learner, bool replica = false)
     {
         IReadOnlyList<Member> members = [];
         await RetryUntilAsync("add a member", null, async client =>
@@ -96,7 +114,12 @@ internal sealed class Membership(TestCluster cluster)
                 return true;
             }
 
-            var request = new MemberAddRequest { PeerURLs = { peerUrl }, IsLearner = learner };
+            var request = new MemberAddRequest
+            {
+                PeerURLs = { peerUrl },
+                IsLearner = learner,
+                IsReplica = replica,
+            };
             members =
             [
                 .. (await client.Cluster.MemberAddAsync(request, deadline: NodeClient.Within(CallTimeout))).Members,

@@ -80,6 +80,16 @@ internal sealed class NodeProcess : IDisposable
     /// <summary>Gets the size of the data directory, in bytes.</summary>
     public long DataBytes => DataFiles.Size(DataDirectory);
 
+    /// <summary>Gets the CPU time of the running process, in user and kernel mode.</summary>
+    public TimeSpan CpuTime
+    {
+        get
+        {
+            using var process = Process.GetProcessById(Pid);
+            return process.TotalProcessorTime;
+        }
+    }
+
     /// <summary>Gets the resident memory in megabytes.</summary>
     public double ResidentMegabytes =>
         long.Parse(

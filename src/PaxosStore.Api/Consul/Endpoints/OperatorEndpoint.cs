@@ -32,7 +32,8 @@ internal sealed class OperatorEndpoint(ConsulStore store) : IConsulEndpoint
     }
 
     /// <summary>
-    /// A healthy cluster has a quorum and no alarm, and all members are reachable and have disk space.
+    /// A healthy cluster has a quorum and no alarm, and all members are reachable and have disk space. Read
+    /// replicas do not count, because rolling restarts wait for this result.
     /// </summary>
     private async Task GetHealthAsync(ConsulCall call)
     {
@@ -44,7 +45,7 @@ internal sealed class OperatorEndpoint(ConsulStore store) : IConsulEndpoint
         var voters = status.Members.Where(member => !member.IsNonVoting).ToList();
         var spareVoters = ((voters.Count - 1) / 2) - voters.Count(member => !member.IsHealthy);
         var health = new ClusterHealth(
-            Healthy: acceptsWrites && status.Members.All(member => member.IsHealthy),
+            Healthy: acceptsWrites && status.Members.All(member => member.IsHealthy || member.IsReplica),
             FailureTolerance: hasQuorum ? Math.Max(0, spareVoters) : 0,
             Servers: [.. status.Members.Select(member => new ServerHealth(member, status, acceptsWrites))]
         );

@@ -26,7 +26,9 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
     public override async Task<MemberAddResponse> MemberAdd(MemberAddRequest request, ServerCallContext context)
     {
         var url = PeerUrls.GetSingle(request.PeerURLs);
-        var added = await admin.AddMemberAsync(url, request.IsLearner, context.CancellationToken);
+        var added = request.IsReplica
+            ? await admin.AddReplicaAsync(url, context.CancellationToken)
+            : await admin.AddMemberAsync(url, request.IsLearner, context.CancellationToken);
         var status = store.Status;
         var reply = new MemberAddResponse { Header = CreateHeader(status), Member = ToWire(added) };
 
@@ -88,6 +90,7 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
             ID = member.Id,
             Name = member.Name,
             IsLearner = member.IsNonVoting,
+            IsReplica = member.IsReplica,
         };
         wire.PeerURLs.AddRange(member.PeerUrls);
         wire.ClientURLs.AddRange(member.ClientUrls);

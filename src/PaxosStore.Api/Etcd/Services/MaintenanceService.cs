@@ -48,6 +48,7 @@ internal sealed class MaintenanceService(
             RaftTerm = status.Term,
             RaftAppliedIndex = (ulong)status.AppliedSlot,
             IsLearner = status.IsNonVoting,
+            IsReplica = status.IsReplica,
             StorageVersion = StorageVersion,
         };
         if (status.LeaderId == 0)
