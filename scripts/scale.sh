@@ -16,7 +16,8 @@ The loads at 100 percent: 100,000 watchers on different keys; 10,000 watchers on
 10,000 connections; 100 MB of events for a watcher that does not read.
 
 A second table shows the CPU per write of three voters with 10,000 watchers, on the voters and on two read replicas,
-and the writes' errors while both replicas are killed.
+and the writes' errors while both replicas are killed. PAXOSSTORE_SCALE_KEYS (1 to 100, default 100) sets the number
+of keys that these watchers share.
 
 The clients run on the same machine. 10,000 connections need ulimit -Hn 11000. PAXOSSTORE_SERVER_DLL names another
 server.

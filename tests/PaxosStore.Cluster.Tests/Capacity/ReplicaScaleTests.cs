@@ -16,10 +16,11 @@ namespace PaxosStore.Cluster.Tests.Capacity;
 [Trait("Suite", "Long")]
 public class ReplicaScaleTests(ITestOutputHelper output)
 {
-    private const int Keys = 100;
+    private const int Streams = 100;
+    private static readonly int Keys = TestSize.FromEnvironment("PAXOSSTORE_SCALE_KEYS", 100);
     private static readonly int Percent = TestSize.FromEnvironment("PAXOSSTORE_SCALE_PERCENT", 2);
-    private static readonly int Watchers = Keys * Percent;
-    private static readonly int Writes = Keys * Math.Clamp(Percent / 10, 1, 10);
+    private static readonly int Watchers = 100 * Percent;
+    private static readonly int Writes = 100 * Math.Clamp(Percent / 10, 1, 10) / Keys * Keys;
     private static readonly TimeSpan WriteInterval = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
@@ -58,7 +59,10 @@ public class ReplicaScaleTests(ITestOutputHelper output)
         });
     }
 
-    /// <summary>Spreads the watchers evenly over the nodes and the keys.</summary>
+    /// <summary>
+    /// Spreads the watchers evenly over the nodes and the keys. The watchers of one key use different streams, as
+    /// separate clients would.
+    /// </summary>
     private static async Task WithWatchersAsync(NodeProcess[] nodes, Func<ManyWatchers[], Task> scenario)
     {
         var watchers = await Task.WhenAll(
@@ -67,7 +71,7 @@ public class ReplicaScaleTests(ITestOutputHelper output)
                 {
                     var first = Watchers * index / nodes.Length;
                     var end = Watchers * (index + 1) / nodes.Length;
-                    return ManyWatchers.OpenAsync(node, end - first, i => Key(first + i));
+                    return ManyWatchers.OpenAsync(node, end - first, i => Key(first + i + (i / Streams)));
                 }
             )
         );
