@@ -186,6 +186,8 @@ internal static class AkkaConfig
                   default-replay-dispatcher.type = Dispatcher
                   default-stream-dispatcher.type = Dispatcher
                 }
+                # The node keeps its own snapshots. Akka's default store would create a folder in the working directory.
+                snapshot-store.plugin = "akka.persistence.no-snapshot-store"
                 journal {
                   plugin = "akka.persistence.journal.{{(settings.Sql is null ? "files" : "sql")}}"
                   files {
