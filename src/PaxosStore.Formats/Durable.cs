@@ -91,12 +91,15 @@ public static partial class Durable
     }
 
     /// <summary>Writes a small file as a whole or not at all.</summary>
-    public static void WriteFile(string path, string text)
+    public static void WriteFile(string path, string text) => WriteFile(path, Encoding.UTF8.GetBytes(text));
+
+    /// <summary>Writes a small file as a whole or not at all.</summary>
+    public static void WriteFile(string path, ReadOnlySpan<byte> content)
     {
         var part = path + ".part";
         using (var file = Create(part))
         {
-            file.Write(Encoding.UTF8.GetBytes(text));
+            file.Write(content);
             Flush(file);
         }
 

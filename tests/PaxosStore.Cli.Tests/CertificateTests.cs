@@ -49,6 +49,31 @@ public sealed class CertificateTests : IDisposable
         Assert.Equal(authority.NotAfter, renewed.NotAfter);
     }
 
+    [Fact]
+    public async Task A_user_gets_a_private_PKCS12_file_that_follows_renewals()
+    {
+        (await TlsAsync("init", "n1=10.0.0.1", "--days=1")).AssertSuccess();
+        (await TlsAsync("issue", "alice")).AssertSuccess();
+        (await TlsAsync("renew", "root", "n1")).AssertSuccess();
+
+        Assert.False(File.Exists(_folder.At("n1.p12")));
+        foreach (var name in (string[])["root", "alice"])
+        {
+            var path = _folder.At($"{name}.p12");
+            using var pem = Load(name);
+            using var bundle = X509CertificateLoader.LoadPkcs12FromFile(path, "");
+            Assert.Equal(pem.RawData, bundle.RawData);
+            Assert.True(bundle.HasPrivateKey);
+            if (!OperatingSystem.IsWindows())
+            {
+                Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(path));
+            }
+        }
+
+        File.Delete(_folder.At("alice.key"));
+        (await TlsAsync("renew", "alice")).AssertSuccess();
+    }
+
     [Theory]
     [InlineData("ca.crt exists", "init", "n2=10.0.0.2", "root")]
     [InlineData("n1.crt exists", "issue", "n2=10.0.0.2", "n1=10.0.0.9")]
@@ -62,6 +87,7 @@ public sealed class CertificateTests : IDisposable
         (await TlsAsync("init", "n1=10.0.0.1")).AssertSuccess();
         File.Delete(_folder.At("root.crt"));
         File.Delete(_folder.At("root.key"));
+        File.Delete(_folder.At("root.p12"));
         var before = ReadAll();
 
         var run = await TlsAsync(arguments);

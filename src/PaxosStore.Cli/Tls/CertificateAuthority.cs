@@ -61,7 +61,7 @@ internal sealed class CertificateAuthority : IDisposable
     internal static void RequireUnused(string directory, string name, string advice)
     {
         var stem = Path.Combine(directory, name);
-        if (Array.Find([stem + ".crt", stem + ".key"], Path.Exists) is { } file)
+        if (Array.Find([stem + ".crt", stem + ".key", stem + ".p12"], Path.Exists) is { } file)
         {
             throw new CtlException($"{file} exists, so nothing was written: {advice}");
         }
@@ -105,7 +105,7 @@ internal sealed class CertificateAuthority : IDisposable
         if (old.Issuer != _certificate.Subject)
         {
             throw new CtlException(
-                $"another CA issued {GetPath(name, ".crt")}: delete it and its key, then run 'paxosctl tls issue'"
+                $"another CA issued {GetPath(name, ".crt")}: delete the files of {name}, then run 'paxosctl tls issue'"
             );
         }
 
@@ -194,14 +194,29 @@ internal sealed class CertificateAuthority : IDisposable
             .Extensions.OfType<X509SubjectAlternativeNameExtension>()
             .SelectMany(names =>
                 names.EnumerateIPAddresses().Select(address => $"{address}").Concat(names.EnumerateDnsNames())
-            );
+            )
+            .ToArray();
+
+        // A renewal does not need the key, which may have moved to its owner.
+        var hasBundle = hosts.Length == 0 && File.Exists(GetPath(name, ".key"));
         return new(
             name,
             GetPath(name, ".crt"),
             GetPath(name, ".key"),
             certificate.NotAfter.ToUniversalTime(),
-            [.. hosts]
+            hosts,
+            hasBundle ? WriteBundle(name) : null
         );
+    }
+
+    /// <summary>Writes a certificate and its key as PKCS #12, which browsers import, and returns the path.</summary>
+    private string WriteBundle(string name)
+    {
+        // As with the PEM key, only the file mode protects the key. The older cipher is the most widely supported.
+        var path = GetPath(name, ".p12");
+        using var certificate = Load(name);
+        Durable.WriteFile(path, certificate.ExportPkcs12(Pkcs12ExportPbeParameters.Pkcs12TripleDesSha1, password: ""));
+        return path;
     }
 
     private X509Certificate2 Load(string name, bool withKey = true)
@@ -228,10 +243,12 @@ internal sealed class CertificateAuthority : IDisposable
 /// <param name="Key">The path of the key.</param>
 /// <param name="Expires">The end of the validity, in UTC.</param>
 /// <param name="Hosts">The addresses and host names; empty for a client.</param>
+/// <param name="Pkcs12">The path of the file for browsers; null for a member, or if the key is absent.</param>
 internal sealed record IssuedCertificate(
     string Name,
     string Certificate,
     string Key,
     DateTime Expires,
-    IReadOnlyList<string> Hosts
+    IReadOnlyList<string> Hosts,
+    string? Pkcs12
 );

@@ -92,7 +92,7 @@ internal static partial class TlsCommands
         var directory = GetDirectory(session);
         var subjects = ParseSubjects(session);
         using var authority = CertificateAuthority.Open(directory);
-        RequireUnused(directory, subjects, "use 'paxosctl tls renew', or delete the certificate and its key first");
+        RequireUnused(directory, subjects, "use 'paxosctl tls renew', or delete the files with this name first");
         Print(session, [.. subjects.Select(subject => authority.Issue(subject.Name, subject.Hosts, GetDays(session)))]);
         return Task.FromResult(Ctl.Success);
     }
@@ -114,7 +114,7 @@ internal static partial class TlsCommands
             new("for", row =>
                 row.Hosts.Count > 0
                     ? string.Join(", ", row.Hosts.Except([CertificateAuthority.MemberHost]))
-                    : $"the user {row.Name}"
+                    : $"the user {row.Name}{(row.Pkcs12 is null ? "" : $" (in a browser: {row.Name}.p12)")}"
             )
         );
 
@@ -123,7 +123,7 @@ internal static partial class TlsCommands
         string At(string file) => Format.Quote(Path.Combine(directory, file));
         return $"""
 
-            The files are in {directory}. Keep ca.key and root.key private.
+            The files are in {directory}. Keep the .key and .p12 files private.
             Copy ca.crt and a member's own two files to its machine, use https:// in all
             its URLs, and add these flags (here for {member}):
 
@@ -141,6 +141,9 @@ internal static partial class TlsCommands
               export PAXOSCTL_CACERT={At("ca.crt")}
               export PAXOSCTL_CERT={At("root.crt")}
               export PAXOSCTL_KEY={At("root.key")}
+
+            For the dashboard, import root.p12 (empty password) into the browser, and
+            trust ca.crt there.
             """;
     }
 
