@@ -12,6 +12,10 @@ namespace PaxosStore.Cli.Commands;
 /// </summary>
 internal static class ReplaceCommand
 {
+    private const string EmptyDirectoryNote =
+        "Delete the old data directory first. A refused start may have refilled it:\n"
+        + "stop the service, and delete the directory again before the next start.";
+
     // Members give up on a ping after five seconds, so a node that just stopped still counts as reachable.
     private static readonly TimeSpan MaxPingDelay = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
@@ -87,7 +91,7 @@ internal static class ReplaceCommand
         var start = new StartCommand(session, name, added, others, keepsAddress ? old!.ClientUrls : []);
         steps.Add($"{verb} the new member {added.Id:x} at {peerUrl}; {start.Role}");
         session.Output.Result(
-            $"{string.Join('\n', steps)}\n\n{start.Instructions}\n\n{start.NextStep}",
+            $"{string.Join('\n', steps)}\n\n{start.Instructions}\n\n{EmptyDirectoryNote}\n\n{start.NextStep}",
             new
             {
                 Name = name,

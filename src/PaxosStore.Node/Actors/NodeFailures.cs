@@ -15,9 +15,10 @@ internal static class NodeFailures
 
     public static NodeFailure Removed(NodeContext node) =>
         new(
-            $"member {node.Self} ('{node.Settings.Name}') was removed from the cluster. To rejoin, add it "
-                + "again (paxosctl member add) and start it on an empty directory with --initial-cluster-state "
-                + "existing"
+            $"member {node.Self} ('{node.Settings.Name}') was removed from the cluster. To rejoin, delete "
+                + $"{node.Settings.DataDirectory}, which this start may have refilled, and start the node with "
+                + "--initial-cluster-state existing. If no replacement has been added yet ('paxosctl member replace' "
+                + "adds one), run 'paxosctl member add' before that start"
         );
 
     public static NodeFailure Corrupt(NodeContext node, long slot) =>
