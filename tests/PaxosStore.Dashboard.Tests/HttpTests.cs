@@ -71,8 +71,20 @@ public class HttpTests
         {
             await cluster.Process.WaitReadyAsync(AllApisCluster.Timeout);
             Assert.Contains("dashboard=off", cluster.Process.LogSinceStart);
-            Assert.Equal(HttpStatusCode.NotFound, (await cluster.Etcd.GetAsync("/ui/")).StatusCode);
+            using var page = await cluster.Etcd.GetAsync("/ui/");
+            Assert.Equal(HttpStatusCode.NotFound, page.StatusCode);
+            Assert.Contains("--ui", await page.Content.ReadAsStringAsync());
             Assert.Equal(HttpStatusCode.NotFound, (await cluster.Consul.GetAsync("/ui/")).StatusCode);
+        });
+
+    [SkippableFact]
+    public Task Only_a_browser_is_redirected_from_the_root() => AllApisCluster.RunAsync(1, [], async cluster =>
+        {
+            using var http = new HttpClient { BaseAddress = new Uri(cluster.Process.ClientUrl) };
+            Assert.Equal(HttpStatusCode.NotFound, (await http.GetAsync("/")).StatusCode);
+            http.DefaultRequestHeaders.Add("Accept", "text/html,*/*;q=0.8");
+            using var page = await http.GetAsync("/");
+            Assert.Equal("/ui/", page.RequestMessage!.RequestUri!.AbsolutePath);
         });
 
     private static async Task ExhaustCircuitsAsync(HttpClient http, int limit)

@@ -5,7 +5,7 @@ using PaxosStore.Server.Options;
 
 namespace PaxosStore.Server.Hosting;
 
-/// <summary>Serves the dashboard on the client ports, and leads browsers there from the Consul ports.</summary>
+/// <summary>Serves the dashboard on the client ports, and leads browsers there from / and the Consul ports.</summary>
 internal static class DashboardHosting
 {
     /// <summary>Maps the dashboard if it is on. It must precede the Consul API, which takes all of its ports.</summary>
@@ -13,6 +13,7 @@ internal static class DashboardHosting
     {
         if (options.DashboardUrl is not { } url)
         {
+            app.Map(DashboardEndpoints.BasePath + "/{**path}", WriteDisabledAsync);
             return;
         }
 
@@ -25,6 +26,11 @@ internal static class DashboardHosting
             );
         }
 
+        app.MapWhen(
+            http => IsBrowserAtRoot(http.Request),
+            branch => branch.Run(Results.Redirect(DashboardEndpoints.BasePath + "/").ExecuteAsync)
+        );
+
         var advertised = options.Node.AdvertiseClientUrls.Select(client => client.IdnHost);
         app.MapDashboard(new DashboardOptions([.. advertised, .. options.Get(OptionTable.HostWhitelist)]));
     }
@@ -32,6 +38,17 @@ internal static class DashboardHosting
     /// <summary>Returns the address at which a browser on this machine finds the dashboard, or null.</summary>
     internal static string? LocalAddress(ServerOptions options) =>
         options.DashboardUrl is { } url ? Address(url, OptionValue.IsWildcard(url) ? "127.0.0.1" : url.Host) : null;
+
+    // Other clients get etcd's answer.
+    private static bool IsBrowserAtRoot(HttpRequest request) =>
+        request.Path == "/"
+        && HttpMethods.IsGet(request.Method)
+        && request.Headers.Accept.ToString().Contains("text/html", StringComparison.OrdinalIgnoreCase);
+
+    private static Task WriteDisabledAsync(HttpContext http) =>
+        Results
+            .Text("The dashboard is off. Start the member with --ui.\n", statusCode: StatusCodes.Status404NotFound)
+            .ExecuteAsync(http);
 
     private static bool IsConsulUi(PathString path) => path == "/" || path.StartsWithSegments("/ui");
 
