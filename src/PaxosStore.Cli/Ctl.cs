@@ -50,7 +50,7 @@ public static class Ctl
             // The reader of the output has left, as 'head' does.
             return Failure;
         }
-        catch (Exception e) when (GetReason(e, cancellation) is { } reason)
+        catch (Exception e) when (GetReason(e, session) is { } reason)
         {
             session.Output.Warn($"error: {reason}");
             return Failure;
@@ -90,12 +90,12 @@ public static class Ctl
         return code;
     }
 
-    private static string? GetReason(Exception failure, CancellationToken cancellation) =>
+    private static string? GetReason(Exception failure, Session session) =>
         failure switch
         {
-            OperationCanceledException when cancellation.IsCancellationRequested => "interrupted",
+            OperationCanceledException when session.Cancellation.IsCancellationRequested => "interrupted",
             CtlException or IOException or UnauthorizedAccessException => failure.Message,
-            PaxosStoreException refused => Hints.Explain(refused),
+            PaxosStoreException refused => Hints.Explain(refused, session.Cluster),
             _ => null,
         };
 }

@@ -1,3 +1,4 @@
+using PaxosStore.Cli.Connections;
 using PaxosStore.Client;
 
 namespace PaxosStore.Cli;
@@ -5,6 +6,9 @@ namespace PaxosStore.Cli;
 /// <summary>Adds the next step to an error from the cluster.</summary>
 internal static class Hints
 {
+    private const string NoConnection = "can't connect to";
+    private const string NoUser = "user name is empty";
+
     // The first match applies.
     private static readonly (string Text, string NextStep)[] KnownErrors =
     [
@@ -15,7 +19,7 @@ internal static class Hints
             "check that the members are running, or specify others with --endpoints or PAXOSCTL_ENDPOINTS"
         ),
         (
-            "can't connect to",
+            NoConnection,
             "check --endpoints or PAXOSCTL_ENDPOINTS. A member with TLS needs https:// and --cacert, and may need "
                 + "--cert and --key"
         ),
@@ -44,7 +48,7 @@ internal static class Hints
         ("database space exceeded", "delete keys and compact ('paxosctl compact REVISION'), or raise the quota"),
         ("corrupt cluster", "'paxosctl hashkv' shows which member differs: replace it, then 'paxosctl alarm disarm'"),
         ("rpc not supported for learner", "this member is non-voting: specify a voting member with --endpoints"),
-        ("user name is empty", "authentication is enabled: specify a user with --user NAME:PASSWORD or PAXOSCTL_USER"),
+        (NoUser, "authentication is enabled: specify a user with --user NAME:PASSWORD or PAXOSCTL_USER"),
         (
             "invalid user ID or password",
             "check the user name and password. To reset the root password, see 'paxosctl auth-off --help'"
@@ -72,11 +76,19 @@ internal static class Hints
         ("is a future revision", "'paxosctl status' shows the current revision"),
     ];
 
-    internal static string Explain(PaxosStoreException refused)
+    internal static string Explain(PaxosStoreException refused, ClusterAccess? access = null)
     {
         var reason = refused.Reason;
         var known = KnownErrors.FirstOrDefault(hint => reason.Contains(hint.Text, StringComparison.Ordinal));
-        var text = known.NextStep is null ? reason : $"{reason}: {known.NextStep}";
+        var nextStep = (known.Text, access?.HasCertificate) switch
+        {
+            (NoConnection, false) => "the member may require a client certificate: specify --cert and --key. "
+                + "Otherwise, check --endpoints or PAXOSCTL_ENDPOINTS",
+            (NoUser, true) => "the member ignored the client certificate, which signs in only if it has a common name "
+                + "and the member has --client-cert-auth. Otherwise, specify a user with --user or PAXOSCTL_USER",
+            _ => known.NextStep,
+        };
+        var text = nextStep is null ? reason : $"{reason}: {nextStep}";
         return refused.Outcome == Outcome.Unknown
             ? $"{text}. The request may have been applied, so check before you retry"
             : text;

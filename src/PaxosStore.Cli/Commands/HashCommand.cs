@@ -27,7 +27,7 @@ internal static class HashCommand
     private static async Task<int> RunAsync(Session session)
     {
         var probes = await MemberProbe.SendToAllAsync(session);
-        var lowest = probes.Min(probe => probe.Status?.Revision) ?? throw MemberProbe.CreateNoneAvailable(probes);
+        var lowest = probes.Min(probe => probe.Status?.Revision) ?? throw MemberProbe.CreateNoneAvailable(session, probes);
         var revision = session.Get(Revision) ?? lowest;
         var directory = await MemberDirectory.ReadNamesAsync(session, probes);
         var rows = await Task.WhenAll(probes.Select(probe => HashAsync(session, probe, directory, revision)));
@@ -80,7 +80,7 @@ internal static class HashCommand
         }
         catch (PaxosStoreException e) when (e.Error != StoreError.PermissionDenied)
         {
-            return row with { Error = Hints.Explain(e) };
+            return row with { Error = Hints.Explain(e, session.Cluster) };
         }
     }
 

@@ -40,7 +40,7 @@ internal static class StatusCommand
         );
         if (probes.All(probe => probe.Status is null))
         {
-            throw MemberProbe.CreateNoneAvailable(probes);
+            throw MemberProbe.CreateNoneAvailable(session, probes);
         }
 
         return rows.All(row => row.Errors.Count == 0) ? Ctl.Success : Ctl.Failure;

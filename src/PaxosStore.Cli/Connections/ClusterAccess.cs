@@ -30,6 +30,9 @@ internal sealed class ClusterAccess(Session session) : IDisposable
     /// <summary>Gets the TLS settings for https endpoints. The files are read once.</summary>
     internal SslClientAuthenticationOptions Tls => _tls ??= ReadTls();
 
+    /// <summary>Whether the command has used TLS with a client certificate; null if it has not used TLS.</summary>
+    internal bool? HasCertificate => _tls is null ? null : session.GetSetting(CommonOptions.Cert) is not null;
+
     /// <summary>Gets the addresses of the members, in the order to try them.</summary>
     internal IReadOnlyList<Uri> Endpoints
     {

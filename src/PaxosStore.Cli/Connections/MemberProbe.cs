@@ -58,15 +58,15 @@ internal sealed record MemberProbe(
             probes.Add(probe);
         }
 
-        return probes.Find(probe => probe.Status is not null) ?? throw CreateNoneAvailable(probes);
+        return probes.Find(probe => probe.Status is not null) ?? throw CreateNoneAvailable(session, probes);
     }
 
-    internal static CtlException CreateNoneAvailable(IReadOnlyList<MemberProbe> probes)
+    internal static CtlException CreateNoneAvailable(Session session, IReadOnlyList<MemberProbe> probes)
     {
         var reasons = probes
             .SkipLast(1)
             .Select(probe => probe.Failure!.Reason)
-            .Append(Hints.Explain(probes[^1].Failure!));
+            .Append(Hints.Explain(probes[^1].Failure!, session.Cluster));
         return new CtlException($"no member is available: {string.Join("; ", reasons)}");
     }
 }
