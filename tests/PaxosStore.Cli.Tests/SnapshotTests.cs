@@ -36,6 +36,19 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Fact]
+    public async Task Restoring_a_directory_of_backups_suggests_the_newest()
+    {
+        var newest = _folder.At("n1-20200102T000000Z-01.snapshot");
+        await File.WriteAllTextAsync(newest, "");
+        await File.WriteAllTextAsync(_folder.At("n2-20200101T000000Z-02.snapshot"), "");
+        await File.WriteAllTextAsync(_folder.At("n2-20200103T000000Z-02.snapshot.part"), "");
+
+        var run = await Run.Async("snapshot", "restore", _folder.Path, "--data-dir", _folder.At("data"));
+
+        run.AssertFailure(Ctl.Failure, $"such as the newest, {newest}");
+    }
+
+    [Fact]
     public async Task A_saved_backup_has_a_valid_hash_and_status()
     {
         var file = _folder.At("backup");

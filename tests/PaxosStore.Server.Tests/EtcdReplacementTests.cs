@@ -36,6 +36,7 @@ public sealed class EtcdReplacementTests : IDisposable
         await using (var killed = ServerProcess.Start([], flags))
         {
             await killed.ReadyAsync();
+            Assert.DoesNotContain("waiting for the other members", killed.Log, StringComparison.Ordinal);
             Assert.Contains("\"3.5.33\"", await CurlAsync("/version"), StringComparison.Ordinal);
             Assert.Contains(
                 "rename the section etcd to etcd3",

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Security.Cryptography;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv.Machine;
@@ -45,7 +46,11 @@ internal sealed class SnapshotFile : IDisposable
             var database = System.IO.Path.Combine(path, DatabaseInDirectory);
             if (!File.Exists(database))
             {
-                throw new CtlException($"{path} is not an etcd data directory: it has no {DatabaseInDirectory}");
+                throw new CtlException(
+                    new DirectoryInfo(path).EnumerateFiles("*.snapshot").MaxBy(GetBackupTime) is { } newest
+                        ? $"{path} is a directory: specify one backup, such as the newest, {newest.FullName}"
+                        : $"{path} is not an etcd data directory: it has no {DatabaseInDirectory}"
+                );
             }
 
             path = database;
@@ -146,6 +151,19 @@ internal sealed class SnapshotFile : IDisposable
         _stream.Position = offset;
         _stream.ReadExactly(into);
     }
+
+    // A copy loses its modification time, so the time in a scheduled backup's name takes precedence.
+    private static DateTime GetBackupTime(FileInfo file) =>
+        file.Name.Split('-') is [.., var stamp, _]
+        && DateTime.TryParseExact(
+            stamp,
+            "yyyyMMdd'T'HHmmss'Z'",
+            CultureInfo.InvariantCulture,
+            DateTimeStyles.None,
+            out var time
+        )
+            ? time
+            : file.LastWriteTimeUtc;
 
     private static FileStream OpenStream(string path)
     {

@@ -69,7 +69,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
                 _catchUp = Context.ActorOf(Props.Create(() => new CatchUpActor(_node, journal, _log)), "catch-up");
                 Timers.StartPeriodicTimer("tick", Tick.Instance, _node.Settings.HeartbeatInterval);
                 _node.MayVote = _replica.Acceptor.IsAdmitted;
-                if (!_node.MayVote)
+                if (!_node.MayVote && !_node.Newest.Nodes.SequenceEqual([_node.Self]))
                 {
                     _log.AwaitingAdmission();
                 }
