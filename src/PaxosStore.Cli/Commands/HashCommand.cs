@@ -27,7 +27,8 @@ internal static class HashCommand
     private static async Task<int> RunAsync(Session session)
     {
         var probes = await MemberProbe.SendToAllAsync(session);
-        var lowest = probes.Min(probe => probe.Status?.Revision) ?? throw MemberProbe.CreateNoneAvailable(session, probes);
+        var lowest = probes.Min(probe => probe.Status?.Revision)
+            ?? throw MemberProbe.CreateNoneAvailable(session, probes);
         var revision = session.Get(Revision) ?? lowest;
         var directory = await MemberDirectory.ReadNamesAsync(session, probes);
         var rows = await Task.WhenAll(probes.Select(probe => HashAsync(session, probe, directory, revision)));

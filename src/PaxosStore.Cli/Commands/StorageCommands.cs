@@ -43,7 +43,10 @@ internal static class StorageCommands
         foreach (var probe in await MemberProbe.SendToAllAsync(session))
         {
             var failure = probe.Failure ?? await TryDefragAsync(session, probe.Endpoint);
-            var row = new Row(probe.Endpoint.Authority, failure is null ? null : Hints.Explain(failure, session.Cluster));
+            var row = new Row(
+                probe.Endpoint.Authority,
+                failure is null ? null : Hints.Explain(failure, session.Cluster)
+            );
             rows.Add(row);
             if (row.Error is not null)
             {

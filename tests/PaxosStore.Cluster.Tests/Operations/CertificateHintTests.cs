@@ -13,7 +13,13 @@ public class CertificateHintTests
     public async Task The_error_names_a_missing_or_ignored_certificate(bool isRequired, string hint)
     {
         using var certificates = new TestCertificates();
-        string[] serverOnly = ["--cert-file", certificates.At("server.crt"), "--key-file", certificates.At("server.key")];
+        string[] serverOnly =
+        [
+            "--cert-file",
+            certificates.At("server.crt"),
+            "--key-file",
+            certificates.At("server.key"),
+        ];
         var plan = new ClusterPlan("certificate-hint", 1, isRequired ? certificates.ClientFlags : serverOnly)
         {
             Target = Target.PaxosStore,
