@@ -24,6 +24,7 @@ public class ClusterPageTests(Chromium chromium)
         var third = page.Having(".members tr", "n3").Locator(".state");
         await Expect(verdict).ToContainTextAsync("The cluster is healthy");
         await Expect(verdict).ToContainTextAsync("1 member may fail");
+        await Expect(page.Locator("#loading")).ToHaveCountAsync(0);
         await Expect(third).ToHaveCSSAsync("color", "rgb(21, 128, 61)");
         await Expect(page.Having(".tiles .card", "Last backup")).ToContainTextAsync("every 1 h");
 
