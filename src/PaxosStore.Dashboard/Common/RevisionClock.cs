@@ -68,13 +68,13 @@ internal sealed class RevisionClock : IDisposable
             _samples.Add(new Sample(revision, _time.GetTimestamp()));
             if (_samples.Count > MaxSamples)
             {
-                _samples.RemoveAt(LeastUseful());
+                _samples.RemoveAt(FindSampleToEvict());
             }
         }
     }
 
     /// <summary>Finds the sample whose removal causes the smallest error relative to its age.</summary>
-    private int LeastUseful()
+    private int FindSampleToEvict()
     {
         var now = _samples[^1].Timestamp;
         return Enumerable

@@ -45,6 +45,7 @@ internal static class ServerApp
             provider.GetRequiredService<TimeProvider>()
         ));
         builder.Services.AddRouting();
+        builder.Services.AddHostedService<MemoryReleaser>();
         builder.Services.AddPaxosNode(options.Node);
         builder.Services.Configure<CommonOptions>(common =>
         {

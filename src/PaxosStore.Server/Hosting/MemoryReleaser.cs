@@ -1,0 +1,73 @@
+using Microsoft.Extensions.Hosting;
+
+namespace PaxosStore.Server.Hosting;
+
+/// <summary>
+/// Returns the memory of compacted history to the system. The runtime collects old objects only when the heap grows, so
+/// a node that becomes idle would keep its peak size.
+/// </summary>
+internal sealed class MemoryReleaser(TimeProvider time) : BackgroundService
+{
+    private const long MaxIdleBytesPerPeriod = 6 << 20;
+    private const long MinBytesBetweenCollections = 64 << 20;
+    private const long MinReleasedBytes = 32 << 20;
+
+    // Only a compaction returns memory, and it stops all threads. Its pause must stay far below the election timeout.
+    private const long MaxCompactedBytes = 96 << 20;
+
+    private static readonly TimeSpan Period = TimeSpan.FromSeconds(3);
+
+    private long _allocated;
+    private long _allocatedAtCollection;
+    private Collection _last;
+
+    /// <summary>The kinds of full garbage collection.</summary>
+    internal enum Collection
+    {
+        None,
+
+        /// <summary>Runs beside the node, and leaves only live objects in the heap's size.</summary>
+        Background,
+
+        /// <summary>Pauses the node, and returns all free memory.</summary>
+        Compacting,
+    }
+
+    /// <summary>Records a sample and returns the collection to start.</summary>
+    /// <param name="allocated">The bytes allocated since the process started.</param>
+    /// <param name="used">The bytes of the objects in the heap.</param>
+    /// <param name="committed">The bytes that the heap has taken from the system.</param>
+    internal Collection Sample(long allocated, long used, long committed)
+    {
+        var isIdle = allocated - _allocated <= MaxIdleBytesPerPeriod;
+        _allocated = allocated;
+        if (isIdle && allocated - _allocatedAtCollection >= MinBytesBetweenCollections)
+        {
+            _allocatedAtCollection = allocated;
+            return _last = Collection.Background;
+        }
+
+        var isWorthCompacting = used <= MaxCompactedBytes && committed - used >= MinReleasedBytes;
+        return _last =
+            isIdle && _last == Collection.Background && isWorthCompacting ? Collection.Compacting : Collection.None;
+    }
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        using var timer = new PeriodicTimer(Period, time);
+        using var stop = stoppingToken.Register(timer.Dispose);
+        while (await timer.WaitForNextTickAsync(CancellationToken.None))
+        {
+            var committed = GC.GetGCMemoryInfo().TotalCommittedBytes;
+            switch (Sample(GC.GetTotalAllocatedBytes(), GC.GetTotalMemory(forceFullCollection: false), committed))
+            {
+                case Collection.Background:
+                    GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
+                    break;
+                case Collection.Compacting:
+                    GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+                    break;
+            }
+        }
+    }
+}
