@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using System.Diagnostics;
 using Grpc.Core;
+using PaxosStore.Testing.Blackbox.Clients;
 using PaxosStore.Testing.Blackbox.Faults;
 using PaxosStore.Testing.History;
 using PaxosStore.Testing.Processes;
@@ -20,6 +21,7 @@ public sealed class BlackboxRun
     private readonly LogRecorder _logRecorder = new();
     private readonly LeaderTracker _leaders = new();
     private readonly Credentials _credentials = new();
+    private readonly ApiPorts _ports = new();
     private readonly List<string> _findings = [];
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private double _rate;
@@ -66,6 +68,7 @@ public sealed class BlackboxRun
         new($"blackbox-{_plan.Seed}", _plan.Nodes, [.. _plan.Flags])
         {
             Ports = network.NewPorts,
+            FlagsOf = index => _ports.Allocate($"n{index + 1}"),
             UsesSql = _plan.UsesSql,
             Token = () => _credentials.Token,
             Wrapper = node =>
@@ -121,6 +124,11 @@ public sealed class BlackboxRun
         {
             _findings.Add($"liveness: {e.Message}");
         }
+        catch (Exception e)
+        {
+            // A malformed reply fails this run, but must not end the campaign.
+            _findings.Add($"client: {e}");
+        }
         finally
         {
             await stop.CancelAsync();
@@ -136,7 +144,10 @@ public sealed class BlackboxRun
     /// </summary>
     private async Task<bool> LoadAsync(FaultContext context)
     {
-        await using var load = new Workload(context.Cluster, _recorder, _plan.Seed, _plan.Clients);
+        var password = _plan.Has("auth") ? AdminFaults.Password : null;
+        var access = new ClusterAccess(context.Cluster, _ports, _credentials, password);
+        await using var load = new Workload(access, _recorder, _plan);
+        await using var locks = new LockWorkload(access, _recorder, _plan);
         var before = (Operations: _recorder.Acknowledged, Clock: Stopwatch.StartNew());
         await Task.Delay(TimeSpan.FromSeconds(_plan.Before));
         _rate = (_recorder.Acknowledged - before.Operations) / before.Clock.Elapsed.TotalSeconds;
@@ -154,6 +165,7 @@ public sealed class BlackboxRun
             _findings.Add($"liveness: nothing was acknowledged in {_plan.After} s after all faults were healed");
         }
 
+        await Task.WhenAll(load.StopAsync(), locks.StopAsync());
         return true;
     }
 
@@ -229,13 +241,10 @@ public sealed class BlackboxRun
 
     private async Task<RunOutcome> EndAsync(TestCluster cluster, RunRecording recording)
     {
-        var isValid = _rate >= _options.MinRateOf(_plan) || _findings.Count > 0;
-        if (isValid)
-        {
-            _findings.AddRange(recording.Check());
-        }
-
+        _findings.AddRange(recording.Check());
         var operations = _recorder.Snapshot();
+        var clients = ClientCounts.Of(operations, _recorder.SessionSnapshot());
+        var isValid = _options.IsValid(_plan, _rate, clients);
         var verdictWithoutFindings = isValid ? RunVerdict.Passed : RunVerdict.Invalid;
         var outcome = new RunOutcome
         {
@@ -244,6 +253,7 @@ public sealed class BlackboxRun
             Findings = [.. _findings],
             Operations = operations.Count,
             Acknowledged = _recorder.Acknowledged,
+            Clients = clients,
             Unknown = operations.Count(o => o.Outcome == Outcome.Info),
             Rate = _rate,
             WatchEvents = _events,

@@ -11,6 +11,7 @@ internal static class FaultTable
     private static readonly Dictionary<string, (Injection Inject, Func<bool> IsPossible)> Table = new()
     {
         ["kill"] = (NodeFaults.KillAsync, Always),
+        ["restart-cluster"] = (NodeFaults.RestartClusterAsync, Always),
         ["pause"] = (NodeFaults.PauseAsync, Always),
         ["rolling"] = (NodeFaults.RollAsync, Always),
         ["clock"] = (NodeFaults.ShiftClockAsync, () => FaultTools.FakeTime is not null),

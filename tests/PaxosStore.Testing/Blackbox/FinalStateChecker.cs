@@ -54,7 +54,7 @@ internal sealed class FinalStateChecker(
             );
         }
 
-        if (logRecorder.Contiguous != revision)
+        if (logRecorder.Contiguous < revision)
         {
             findings.Add(
                 $"watch: the recorded log ends at revision {logRecorder.Contiguous}, the store is at {revision}"
@@ -64,10 +64,14 @@ internal sealed class FinalStateChecker(
         findings.AddRange(logRecorder.Conflicts.Select(c => $"watch: {c}"));
         await CompareNodesAsync(revision);
 
-        var dumps = new List<(string, LogDump)> { ("the log recorder", logRecorder.Dump()) };
+        // Sessions without locks may still expire. That uses revisions, but changes no key.
+        await watchers.StopAsync();
+        var log = logRecorder.Dump() with { LastRevision = await client.ReadRevisionAsync(CallTimeout) };
+        var lastChange = log.Changes.Count > 0 ? log.Changes[^1].Revision : 0;
+        var dumps = new List<(string, LogDump)> { ("the log recorder", log) };
         foreach (var node in includeNodeLogs ? context.Cluster.Clients : [])
         {
-            dumps.Add((node.Name, await node.DumpAsync(Timeout)));
+            dumps.Add((node.Name, await node.DumpAsync(Timeout, lastChange)));
         }
 
         return dumps;

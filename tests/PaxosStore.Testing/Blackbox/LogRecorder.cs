@@ -39,7 +39,10 @@ internal sealed class LogRecorder
         }
     }
 
-    /// <summary>Records a reply of a watch on all keys.</summary>
+    /// <summary>
+    /// Records a reply of a watch on all keys that began within the record. The watch skips the revisions of znodes and
+    /// of Consul's sessions, so each reply completes the record up to its last event or its progress notification.
+    /// </summary>
     public void Add(WatchReply reply)
     {
         lock (_gate)
@@ -60,11 +63,12 @@ internal sealed class LogRecorder
                 }
 
                 _seenAt[group.Key] = Math.Min(_seenAt[group.Key], reply.Time);
+                _contiguous = Math.Max(_contiguous, group.Key);
             }
 
-            while (_revisions.ContainsKey(_contiguous + 1))
+            if (reply.Kind == WatchReplyKind.Progress)
             {
-                _contiguous++;
+                _contiguous = Math.Max(_contiguous, reply.Revision);
             }
         }
     }
@@ -93,7 +97,7 @@ internal sealed class LogRecorder
         lock (_gate)
         {
             return new LogDump(
-                [.. Enumerable.Range(2, (int)_contiguous - 1).SelectMany(r => _revisions[r])],
+                [.. _revisions.OrderBy(r => r.Key).SelectMany(r => r.Value)],
                 2,
                 _contiguous
             )

@@ -28,7 +28,7 @@ internal sealed record Mistake(
         new(
             "accepted-not-kept",
             "The acceptor answers that it has accepted a value, but does not write the vote.",
-            Faults: "kill all, kill majority",
+            Faults: "restart-cluster, kill all, kill majority",
             Project: "PaxosStore.Node",
             Find: "PersistAsync(batch,",
             Replace: "PersistAsync(new JournalBatch([.. batch.Records.Select(r => r is AcceptRecord a ? new "
@@ -60,6 +60,14 @@ internal sealed record Mistake(
             Replace: "now + ((After(now, ttlSeconds) - now) / 2), LeaseEnding.Delete"
         ),
         new(
+            "lock-granted-twice",
+            "A Consul session gets a lock that another session holds.",
+            Faults: "any",
+            Project: "PaxosStore.Kv",
+            Find: "lease != 0 || edit.IsDelayed(key)",
+            Replace: "edit.IsDelayed(key)"
+        ),
+        new(
             "previous-value-too-old",
             "A watcher gets the value before the previous one as the previous value.",
             Faults: "any",
@@ -82,6 +90,14 @@ internal sealed record Mistake(
             Project: "PaxosStore.Kv",
             Find: "|| session.Find(number) is not null",
             Replace: ""
+        ),
+        new(
+            "session-half",
+            "A ZooKeeper session ends after half its lifetime.",
+            Faults: "any",
+            Project: "PaxosStore.Kv",
+            Find: "TimeSpan.FromMilliseconds(Math.Max(1, lifetimeMs))",
+            Replace: "($0 / 2)"
         ),
         new(
             "watch-skips-one",

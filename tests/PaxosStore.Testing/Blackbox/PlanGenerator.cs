@@ -10,6 +10,7 @@ internal static class PlanGenerator
     private static readonly (string Kind, int Weight)[] Weights =
     [
         ("kill", 5),
+        ("restart-cluster", 7),
         ("pause", 4),
         ("isolate", 4),
         ("one-way", 3),
@@ -51,6 +52,7 @@ internal static class PlanGenerator
             Faulty = Math.Round(faulty, 1),
             CompactEvery = random.Next(3) == 0 ? 200 : 0,
             Faults = faults,
+            AbandonsConsulSession = faulty >= 7,
 
             // Disk faults aim at the system calls of the file journal.
             UsesSql = random.Next(4) == 0 && !faults.Any(IsDiskFault),
@@ -78,6 +80,7 @@ internal static class PlanGenerator
                 },
                 Duration(0.1, 5)
             ),
+            "restart-cluster" => new(at, "restart-cluster", "all", Duration(0.1, 2)),
             "pause" => new(at, "pause", random.Next(6) == 0 ? "majority" : Any(), Duration(0.2, 5)),
             "isolate" => new(at, "isolate", Any(), Duration(1, 6)),
             "one-way" => new(at, "one-way", Any(), Duration(1, 6), random.Next(2)),

@@ -1,3 +1,5 @@
+using PaxosStore.Testing.History;
+
 namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>The verdict on a run.</summary>
@@ -9,7 +11,7 @@ public enum RunVerdict
     /// <summary>A checker found a violation, or could not decide.</summary>
     Failed,
 
-    /// <summary>The throughput was too low for a meaningful result.</summary>
+    /// <summary>The throughput was too low, or one kind of client had no acknowledged operation.</summary>
     Invalid,
 }
 
@@ -28,6 +30,9 @@ public sealed record RunOutcome
 
     /// <summary>Gets the number of acknowledged operations.</summary>
     public int Acknowledged { get; init; }
+
+    /// <summary>Gets the acknowledged work of each kind of client.</summary>
+    public required IReadOnlyDictionary<ClientKind, ClientCounts> Clients { get; init; }
 
     /// <summary>Gets the number of operations of unknown outcome.</summary>
     public int Unknown { get; init; }
@@ -66,6 +71,10 @@ public sealed record RunOptions
     /// share one machine and libfaketime is slow.
     /// </summary>
     public double MinRateOf(RunPlan plan) => MinRate * 3 / plan.Nodes / (plan.ClockNode is null ? 1 : 2);
+
+    /// <summary>Returns whether a run did enough work to pass.</summary>
+    public bool IsValid(RunPlan plan, double rate, IReadOnlyDictionary<ClientKind, ClientCounts> clients) =>
+        rate >= MinRateOf(plan) && clients.Values.All(counts => counts.Acknowledged > 0);
 
     /// <summary>Gets the directory for the files of failed runs.</summary>
     public required string Failures { get; init; }

@@ -52,8 +52,16 @@ public sealed record RunPlan
     /// <summary>Gets the milliseconds between compactions, or 0 for none.</summary>
     public int CompactEvery { get; init; }
 
-    /// <summary>Gets the number of clients that read and write.</summary>
-    public int Clients { get; init; } = 8;
+    /// <summary>
+    /// Gets the number of etcd clients that read and write. Each other kind of client has half as many.
+    /// </summary>
+    public int Clients { get; init; } = 4;
+
+    /// <summary>
+    /// Gets whether a Consul client abandons a session at the start. The run then lasts until that session expires,
+    /// which takes at least 20 seconds.
+    /// </summary>
+    public bool AbandonsConsulSession { get; init; }
 
     /// <summary>Gets the faults in order.</summary>
     public required IReadOnlyList<PlannedFault> Faults { get; init; }

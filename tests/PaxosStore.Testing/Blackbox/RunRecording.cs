@@ -30,16 +30,17 @@ internal sealed class RunRecording(
             WatchFile.LoadLog(At("log.jsonl")),
             WatchFile.Load(At("watches.jsonl")),
             seen
-        );
+        ).Concat(Named("session", SessionChecker.Check(SessionOperation.Load(At("sessions.jsonl")), allEnded: true)));
     }
 
-    /// <summary>Returns the findings of all checkers. Without a log, only linearizability is checked.</summary>
+    /// <summary>Returns the findings of all checkers. An aborted run has no log to check.</summary>
     public IEnumerable<string> Check()
     {
         var operations = recorder.Snapshot();
+        var sessions = Named("session", SessionChecker.Check(recorder.SessionSnapshot(), allEnded: Dumps.Count > 0));
         if (Dumps.Count == 0)
         {
-            return Named("search", LinearizabilityChecker.Check(operations));
+            return Named("search", LinearizabilityChecker.Check(operations)).Concat(sessions);
         }
 
         var log = Dumps[0].Log;
@@ -47,7 +48,7 @@ internal sealed class RunRecording(
             .Skip(1)
             .Select(d => FindDifference(d.Node, d.Log, log))
             .OfType<string>()
-            .Concat(Check(operations, log, Subscriptions, logRecorder.SeenAt()));
+            .Concat(Check(operations, log, Subscriptions, logRecorder.SeenAt())).Concat(sessions);
     }
 
     /// <summary>Writes everything into a new directory. Returns its path.</summary>
@@ -60,6 +61,7 @@ internal sealed class RunRecording(
         await File.WriteAllTextAsync(At("plan.json"), outcome.Plan.ToJson());
         await File.WriteAllLinesAsync(At("findings.txt"), outcome.Findings);
         recorder.Save(At("history.jsonl"));
+        SessionOperation.Save(At("sessions.jsonl"), recorder.SessionSnapshot());
         WatchFile.Save(At("watches.jsonl"), Subscriptions);
         WatchFile.SaveLog(At("log.jsonl"), Dumps.Count > 0 ? Dumps[0].Log : logRecorder.Dump());
         await File.WriteAllLinesAsync(
@@ -88,11 +90,18 @@ internal sealed class RunRecording(
         LogDump log,
         IReadOnlyList<Subscription> subscriptions,
         IReadOnlyDictionary<long, long> seenAt
-    ) =>
-        Named("witness", RevisionChecker.Check(operations, log))
+    )
+    {
+        // The keys of locks have no unique values. The session checker covers them.
+        var registers = log with
+        {
+            Changes = [.. log.Changes.Where(c => !c.Key.StartsWith(LockWorkload.KeyPrefix, StringComparison.Ordinal))],
+        };
+        return Named("witness", RevisionChecker.Check(operations, registers))
             .Concat(Named("search", LinearizabilityChecker.Check(operations)))
             .Concat(Named("watch", WatchChecker.Check(subscriptions, log)))
-            .Concat(Named("lease", LeaseChecker.Check(operations, log, seenAt, allEnded: true)));
+            .Concat(Named("lease", LeaseChecker.Check(operations, registers, seenAt, allEnded: true)));
+    }
 
     private static IEnumerable<string> Named(string checker, Verdict verdict) =>
         verdict.Violations.Select(v => $"{checker}: {v}");
@@ -101,7 +110,7 @@ internal sealed class RunRecording(
     {
         var difference = log.Changes.Zip(other.Changes).FirstOrDefault(p => p.First != p.Second);
         return
-            difference == default && log.Changes.Count == other.Changes.Count && log.LastRevision == other.LastRevision
+            difference == default && log.Changes.Count == other.Changes.Count
             ? null
             : $"state: {node} has a log that differs from the recorded log: {log.Changes.Count} changes and "
                 + $"{other.Changes.Count}, the first that differs: {difference}";

@@ -238,6 +238,11 @@ internal sealed class WatchClient
     {
         var reply = Translate(response);
         stream.Replies.Add(reply);
+        if (_options.RecordsLog)
+        {
+            _logRecorder.Add(reply);
+        }
+
         switch (reply.Kind)
         {
             case WatchReplyKind.Created:
@@ -245,10 +250,6 @@ internal sealed class WatchClient
                 break;
             case WatchReplyKind.Events:
                 Interlocked.Add(ref _eventCount, reply.Events.Count);
-                if (_options.RecordsLog)
-                {
-                    _logRecorder.Add(reply);
-                }
 
                 // After a fragment, the next stream asks for the whole revision again.
                 _nextRevision = Math.Max(_nextRevision, reply.Events[^1].Revision + (reply.IsFragment ? 0 : 1));

@@ -1,3 +1,4 @@
+using PaxosStore.Testing.Blackbox.Clients;
 using PaxosStore.Testing.History;
 using PaxosStore.Testing.Load;
 using PaxosStore.Testing.Processes;
@@ -5,35 +6,47 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>
-/// Runs clients that send reads (linearizable and serializable, single keys and ranges), puts, compare-and-sets,
-/// deletes and lease operations to random nodes. The clients share ten keys and periodically switch to new keys, which
-/// keeps the linearizability search small.
+/// Runs etcd clients that send reads (linearizable and serializable, single keys and ranges), puts, compare-and-sets,
+/// deletes and lease operations to random nodes. Consul and .NET clients read and write the same ten keys, and
+/// ZooKeeper clients three znodes. All periodically switch to new keys, which keeps the linearizability search small.
 /// </summary>
 internal sealed class Workload : IAsyncDisposable
 {
     private const int KeysPerSet = 10;
+    private const int ZnodesPerSet = 3;
     private const int OperationsPerKeySet = 3_000;
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan Timeout = ClusterAccess.Timeout;
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(4);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(25);
     private readonly CancellationTokenSource _stop = new();
     private readonly TestCluster _cluster;
     private readonly HistoryRecorder _recorder;
-    private readonly Task[] _clients;
+    private readonly List<Task> _clients = [];
     private long _operations;
     private static long _leases;
 
     /// <summary>Starts the load immediately.</summary>
-    public Workload(TestCluster cluster, HistoryRecorder recorder, int seed, int clients)
+    public Workload(ClusterAccess access, HistoryRecorder recorder, RunPlan plan)
     {
-        _cluster = cluster;
+        _cluster = access.Cluster;
         _recorder = recorder;
-        _clients =
-        [
-            .. Enumerable
-                .Range(0, clients)
-                .Select(i => Task.Run(() => RunClientAsync(new Random(unchecked(seed * 31 + i))))),
-        ];
+        for (var i = 0; i < plan.Clients; i++)
+        {
+            Start(RunClientAsync);
+        }
+
+        for (var i = 0; i < plan.Clients; i += 2)
+        {
+            Start(random => RunClientAsync(new ConsulClient(access, random), random));
+            Start(random => RunClientAsync(new ZooKeeperClient(access, random), random));
+            Start(random => RunClientAsync(new DotNetClient(access, random), random));
+        }
+
+        void Start(Func<Random, Task> run)
+        {
+            var random = new Random(unchecked(plan.Seed * 31 + _clients.Count));
+            _clients.Add(Task.Run(() => run(random)));
+        }
     }
 
     /// <summary>Stops the clients after their current operations.</summary>
@@ -49,6 +62,24 @@ internal sealed class Workload : IAsyncDisposable
         _stop.Dispose();
     }
 
+    private long NextKeySet() => Interlocked.Increment(ref _operations) / OperationsPerKeySet;
+
+    private async Task RunClientAsync(IRegisterClient client, Random random)
+    {
+        using (client)
+        {
+            var worker = new RegisterWorker(client, _recorder, random);
+            while (!_stop.IsCancellationRequested)
+            {
+                var key =
+                    client.Kind == ClientKind.ZooKeeper
+                        ? $"/load-{NextKeySet():D4}-{random.Next(ZnodesPerSet)}"
+                        : $"load/{NextKeySet():D4}/{random.Next(KeysPerSet)}";
+                await Task.Delay(await worker.StepAsync(key) == Outcome.Ok ? Interval : RetryDelay);
+            }
+        }
+    }
+
     private async Task RunClientAsync(Random random)
     {
         using var connections = new Connections(_cluster);
@@ -56,8 +87,7 @@ internal sealed class Workload : IAsyncDisposable
         string? avoided = null;
         while (!_stop.IsCancellationRequested)
         {
-            var set = Interlocked.Increment(ref _operations) / OperationsPerKeySet;
-            var done = await client.StepAsync(connections.Any(random, except: avoided), $"load/{set:D4}/");
+            var done = await client.StepAsync(connections.Any(random, except: avoided), $"load/{NextKeySet():D4}/");
             if (done.Outcome == Outcome.Info)
             {
                 avoided = done.Node;

@@ -6,11 +6,13 @@ namespace PaxosStore.Testing.Checkers;
 /// Checks a history against the store's log in linear time. Every reply contains its revision, so the order is known
 /// and only needs to be verified. The log must have no gaps or duplicates, every acknowledged operation must have the
 /// effect that its reply reported, every change must come from an operation, and revisions must follow real time.
+/// Znodes and Consul's sessions use revisions that no watch shows, so the log of a history with them may have gaps.
 /// </summary>
 public sealed class RevisionChecker
 {
     private readonly IReadOnlyList<Operation> _operations;
     private readonly LogDump _log;
+    private readonly bool _allowsGaps;
     private readonly List<string> _violations = [];
     private readonly Dictionary<long, List<KeyChange>> _byRevision = [];
     private readonly Dictionary<string, List<KeyChange>> _byKey = [];
@@ -18,16 +20,17 @@ public sealed class RevisionChecker
 
     private RevisionChecker(IReadOnlyList<Operation> operations, LogDump log)
     {
-        _operations = operations;
         _log = log;
+        _allowsGaps = operations.Any(o => o.Api is ClientKind.Consul or ClientKind.ZooKeeper);
+        IndexLog();
+        _operations = [.. operations.Select(WithRevision)];
     }
 
     /// <summary>Checks the operations against the log.</summary>
     public static Verdict Check(IReadOnlyList<Operation> operations, LogDump log)
     {
         var checker = new RevisionChecker(operations, log);
-        checker.IndexLog();
-        foreach (var operation in operations.Where(o => o.Outcome == Outcome.Ok))
+        foreach (var operation in checker._operations.Where(o => o.Outcome == Outcome.Ok))
         {
             checker.CheckReply(operation);
         }
@@ -42,7 +45,7 @@ public sealed class RevisionChecker
         var previous = _log.FirstRevision - 1;
         foreach (var change in _log.Changes)
         {
-            if (change.Revision < previous || change.Revision > previous + 1)
+            if (change.Revision < previous || (change.Revision > previous + 1 && !_allowsGaps))
             {
                 _violations.Add($"log: revision {change.Revision} ({change.Key}) follows {previous}");
             }
@@ -58,14 +61,32 @@ public sealed class RevisionChecker
             }
         }
 
-        if (previous != _log.LastRevision)
+        if (previous > _log.LastRevision || (previous < _log.LastRevision && !_allowsGaps))
         {
             _violations.Add($"log: ends at revision {previous}, the store says {_log.LastRevision}");
         }
     }
 
+    /// <summary>Takes the revision of a write through Consul's API from the log, because its reply has none.</summary>
+    private Operation WithRevision(Operation operation) =>
+        operation is { Api: ClientKind.Consul, Outcome: Outcome.Ok, Mutates: true }
+        && _byValue.TryGetValue(operation.Value!, out var change)
+            ? operation with { Revision = change.Revision }
+            : operation;
+
     private void CheckReply(Operation operation)
     {
+        if (operation is { Api: ClientKind.Consul, Revision: 0 })
+        {
+            // A read of a missing key has no revision. The search for a linearization checks it.
+            if (operation.Mutates)
+            {
+                AddViolation(operation, "lost acknowledged write: it is not in the log");
+            }
+
+            return;
+        }
+
         if (operation.Revision < _log.FirstRevision - 1 || operation.Revision > _log.LastRevision)
         {
             AddViolation(
@@ -73,6 +94,16 @@ public sealed class RevisionChecker
                 $"replied with revision {operation.Revision}, outside of the log "
                     + $"{_log.FirstRevision}..{_log.LastRevision}"
             );
+            return;
+        }
+
+        if (operation.Api == ClientKind.ZooKeeper)
+        {
+            if (operation.Mutates && _byRevision.ContainsKey(operation.Revision))
+            {
+                AddViolation(operation, $"shares revision {operation.Revision} with a change of a key");
+            }
+
             return;
         }
 
@@ -222,10 +253,19 @@ public sealed class RevisionChecker
     private long? RevisionInLog(Operation operation) =>
         operation switch
         {
+            { Api: ClientKind.Consul, Outcome: Outcome.Ok, Revision: 0 } => null,
+            { Api: ClientKind.Consul, Outcome: Outcome.Ok, Mutates: false } => LastRevisionOfValue(operation),
             { Outcome: Outcome.Ok } => operation.Revision,
             { Value: { } value } when _byValue.TryGetValue(value, out var change) => change.Revision,
             _ => null,
         };
+
+    /// <summary>Returns the last revision at which the key still had the value that a read returned.</summary>
+    private long LastRevisionOfValue(Operation read) =>
+        (_byKey.GetValueOrDefault(read.Key) ?? [])
+            .Where(c => c.Revision > read.Revision)
+            .Select(c => c.Revision - 1)
+            .FirstOrDefault(_log.LastRevision);
 
     /// <summary>
     /// Checks that every change in the log belongs to an operation that was acknowledged there or has an unknown

@@ -4,7 +4,7 @@ using System.Text.Json.Nodes;
 namespace PaxosStore.Testing.History;
 
 /// <summary>
-/// Reads and writes histories as JSON lines: <c>{"i":n, "client":c, "api":"etcd", "op":.., "args":.., "call":ns,
+/// Reads and writes histories as JSON lines: <c>{"i":n, "client":c, "api":"Etcd", "op":.., "args":.., "call":ns,
 /// "ret":ns|null, "st":"ok|fail|info", "rev":r, "res":.., "node":m}</c>.
 /// </summary>
 public static class HistoryFile
@@ -27,7 +27,7 @@ public static class HistoryFile
         {
             ["i"] = o.Id,
             ["client"] = o.Client,
-            ["api"] = "etcd",
+            ["api"] = o.Api.ToString(),
             ["op"] = Name(o.Kind),
             ["args"] = WithoutNulls(
                 new JsonObject
@@ -70,6 +70,7 @@ public static class HistoryFile
         return new Operation
         {
             Id = (long)line["i"]!,
+            Api = Enum.Parse<ClientKind>((string)line["api"]!, ignoreCase: true),
             Client = (int)line["client"]!,
             Node = (string)line["node"]!,
             Kind = Enum.GetValues<OperationKind>().Single(k => Name(k) == (string)line["op"]!),

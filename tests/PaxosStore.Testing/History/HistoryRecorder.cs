@@ -7,6 +7,7 @@ public sealed class HistoryRecorder
 {
     private readonly Lock _gate = new();
     private readonly List<Operation> _operations = [];
+    private readonly List<SessionOperation> _sessions = [];
     private int _acknowledged;
 
     /// <summary>Gets the current time, in nanoseconds, on the clock that all operations share.</summary>
@@ -34,7 +35,25 @@ public sealed class HistoryRecorder
         }
     }
 
-    /// <summary>Returns all operations so far.</summary>
+    /// <summary>Adds a finished operation on a session or lock.</summary>
+    public void Add(SessionOperation operation)
+    {
+        lock (_gate)
+        {
+            _sessions.Add(operation);
+        }
+    }
+
+    /// <summary>Returns all operations on sessions and locks so far.</summary>
+    public IReadOnlyList<SessionOperation> SessionSnapshot()
+    {
+        lock (_gate)
+        {
+            return [.. _sessions];
+        }
+    }
+
+    /// <summary>Returns all operations on keys and leases so far.</summary>
     public IReadOnlyList<Operation> Snapshot()
     {
         lock (_gate)

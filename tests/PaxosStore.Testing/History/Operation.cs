@@ -60,6 +60,9 @@ public sealed record Operation
     /// </summary>
     public required int Client { get; init; }
 
+    /// <summary>Gets the kind of client.</summary>
+    public ClientKind Api { get; init; }
+
     /// <summary>Gets the name of the node that received the request.</summary>
     public required string Node { get; init; }
 
@@ -86,7 +89,10 @@ public sealed record Operation
     /// <summary>Gets the outcome of the operation.</summary>
     public required Outcome Outcome { get; init; }
 
-    /// <summary>Gets the revision in the reply's header; 0 unless <see cref="Outcome.Ok"/>.</summary>
+    /// <summary>
+    /// Gets the revision in the reply's header; 0 unless <see cref="Outcome.Ok"/>. Consul reports only the revision
+    /// that wrote the value that it returns; its other replies have 0.
+    /// </summary>
     public long Revision { get; init; }
 
     /// <summary>Compare-and-set: whether the comparison held. Delete: whether a key was deleted.</summary>

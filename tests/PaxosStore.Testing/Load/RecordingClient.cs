@@ -12,7 +12,10 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
 {
     private static int _ids;
     private static long _values;
-    private int _id = Interlocked.Increment(ref _ids);
+    private int _id = NextClientId();
+
+    /// <summary>Returns an unused value for <see cref="Operation.Client"/>.</summary>
+    public static int NextClientId() => Interlocked.Increment(ref _ids);
 
     /// <summary>Returns a value that no other operation of this process writes.</summary>
     public static string UniqueValue() => $"v{Interlocked.Increment(ref _values)}";
@@ -158,14 +161,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
     public Task<Operation> KeepAliveAsync(NodeClient node, long lease, TimeSpan limit) =>
         PerformAsync(CreateOperation(node, OperationKind.LeaseKeepAlive, "") with { Lease = lease }, async draft =>
         {
-            using var call = node.Lease.LeaseKeepAlive(deadline: NodeClient.Within(limit));
-            await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = lease });
-            if (!await call.ResponseStream.MoveNext(CancellationToken.None))
-            {
-                throw new RpcException(new Status(StatusCode.Unknown, "the stream ended without an answer"));
-            }
-
-            var reply = call.ResponseStream.Current;
+            var reply = await node.KeepAliveAsync(lease, limit);
             return draft with { Revision = reply.Header.Revision, Ttl = reply.TTL, Succeeded = reply.TTL > 0 };
         });
 
@@ -231,14 +227,14 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
         catch (Exception e) when (e is InvalidOperationException or HttpRequestException or IOException)
         {
             done = draft with { Error = e.Message }; // the stream ended during a write
-            _id = Interlocked.Increment(ref _ids);
+            _id = NextClientId();
         }
         catch (RpcException e)
         {
             done = draft with { Outcome = OutcomeOf(e), Error = $"{e.StatusCode}: {e.Status.Detail}" };
             if (done.Outcome == Outcome.Info)
             {
-                _id = Interlocked.Increment(ref _ids);
+                _id = NextClientId();
             }
         }
 

@@ -57,6 +57,7 @@ internal sealed class NodeClient : IDisposable
         Maintenance = new Maintenance.MaintenanceClient(calls);
         Cluster = new ClusterApi.ClusterClient(calls);
         Auth = new Auth.AuthClient(calls);
+        Locks = new V3Lockpb.Lock.LockClient(calls);
     }
 
     public string Name { get; }
@@ -73,6 +74,8 @@ internal sealed class NodeClient : IDisposable
 
     public Auth.AuthClient Auth { get; }
 
+    public V3Lockpb.Lock.LockClient Locks { get; }
+
     /// <summary>Returns the deadline of a call that begins now and may take <paramref name="limit"/>.</summary>
     public static DateTime Within(TimeSpan limit) => TimeProvider.System.GetUtcNow().UtcDateTime + limit;
 
@@ -86,12 +89,23 @@ internal sealed class NodeClient : IDisposable
         return reply.Header.Revision;
     }
 
-    /// <summary>
-    /// Returns the whole log, from a watch on all keys from the first revision up to the current one.
-    /// </summary>
-    public async Task<LogDump> DumpAsync(TimeSpan limit)
+    /// <summary>Renews a lease once, on a stream of its own.</summary>
+    public async Task<LeaseKeepAliveResponse> KeepAliveAsync(long lease, TimeSpan limit)
     {
-        var last = await ReadRevisionAsync(limit);
+        using var call = Lease.LeaseKeepAlive(deadline: Within(limit));
+        await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = lease });
+        return await call.ResponseStream.MoveNext(CancellationToken.None)
+            ? call.ResponseStream.Current
+            : throw new RpcException(new Status(StatusCode.Unknown, "the stream ended without an answer"));
+    }
+
+    /// <summary>
+    /// Returns the whole log, from a watch on all keys from the first revision up to <paramref name="upTo"/>, which
+    /// must have changed a key. The default is the current revision.
+    /// </summary>
+    public async Task<LogDump> DumpAsync(TimeSpan limit, long? upTo = null)
+    {
+        var last = upTo ?? await ReadRevisionAsync(limit);
         var changes = new List<KeyChange>();
         if (last < 2)
         {

@@ -72,11 +72,15 @@ internal sealed class BlackboxCampaign(Options options)
     }
 
     private string RequiredRateNote(RunOutcome run) =>
-        run.Verdict == RunVerdict.Invalid ? $" (needs {Settings(options).MinRateOf(run.Plan):F0})" : "";
+        run.Verdict == RunVerdict.Invalid
+            ? $" (needs {Settings(options).MinRateOf(run.Plan):F0}, and a reply for each kind of client)"
+            : "";
 
     private string FormatLine(RunOutcome run, BlackboxTally tally) =>
         $"seed {run.Plan.Seed}: {run.Verdict.ToString().ToUpperInvariant()} {run.Plan.Nodes} nodes, "
         + $"{run.Acknowledged} of {run.Operations} answered, {run.Rate:F0}/s before{RequiredRateNote(run)}, "
+        + $"{string.Join(", ", run.Clients.Select(c => $"{c.Key} {c.Value.Acknowledged}"))}, "
+        + $"{run.Clients.Values.Sum(c => c.Locks)} locks, {run.Clients.Values.Sum(c => c.Sessions)} sessions, "
         + $"{run.WatchEvents} events, {run.LeaderChanges} leader changes, {run.Seconds:F0} s; "
         + $"{string.Join("; ", run.Plan.Faults)}{(run.Plan.CompactEvery > 0 ? "; compaction" : "")} | "
         + $"{tally.Passed} passed, {tally.Failed} failed, {tally.Invalid} invalid";

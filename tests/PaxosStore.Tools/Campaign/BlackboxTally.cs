@@ -1,4 +1,5 @@
 using PaxosStore.Testing.Blackbox;
+using PaxosStore.Testing.History;
 
 namespace PaxosStore.Tools.Campaign;
 
@@ -7,6 +8,7 @@ internal sealed class BlackboxTally
 {
     private readonly SortedDictionary<string, long> _faults = new(StringComparer.Ordinal);
     private readonly List<int> _failedSeeds = [];
+    private IReadOnlyDictionary<ClientKind, ClientCounts> _clients = ClientCounts.Sum([]);
     private long _operations;
     private long _acknowledged;
     private long _unknown;
@@ -37,6 +39,7 @@ internal sealed class BlackboxTally
 
         _operations += run.Operations;
         _acknowledged += run.Acknowledged;
+        _clients = ClientCounts.Sum(_clients.Concat(run.Clients));
         _unknown += run.Unknown;
         _events += run.WatchEvents;
         _leaderChanges += run.LeaderChanges;
@@ -59,7 +62,8 @@ internal sealed class BlackboxTally
             _leaderChanges,
             seconds,
             new SortedDictionary<string, long>(_faults),
-            [.. _failedSeeds]
+            [.. _failedSeeds],
+            _clients
         );
 
     public override string ToString() =>
@@ -68,7 +72,12 @@ internal sealed class BlackboxTally
                 _failedSeeds.Count > 0 ? $" (failed seeds: {string.Join(", ", _failedSeeds)})" : ""
             )}
             {_operations:N0} operations, {_acknowledged:N0} acknowledged, {_unknown:N0} of unknown outcome
+            {string.Join('\n', _clients.Select(c => Format(c.Key, c.Value)))}
             {_events:N0} watch events; {_leaderChanges:N0} leader changes
             faults: {string.Join(", ", _faults.Select(f => $"{f.Key} {f.Value:N0}"))}
             """;
+
+    private static string Format(ClientKind kind, ClientCounts counts) =>
+        $"{kind} clients: {counts.Acknowledged:N0} acknowledged, {counts.Locks:N0} locks granted, "
+        + $"{counts.Sessions:N0} sessions judged, of which {counts.Expired:N0} expired";
 }

@@ -1,4 +1,5 @@
 using System.Text;
+using PaxosStore.Testing.Blackbox;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Tools.Campaign;
@@ -61,6 +62,7 @@ internal static class Report
             );
         }
 
+        AppendClients(text, results.OfType<BlackboxResult>());
         var faults = results
             .OfType<BlackboxResult>()
             .SelectMany(r => r.Faults)
@@ -80,13 +82,34 @@ internal static class Report
         return text.ToString();
     }
 
+    private static void AppendClients(StringBuilder text, IEnumerable<BlackboxResult> results)
+    {
+        var clients = ClientCounts.Sum(results.SelectMany(r => r.Clients));
+        if (clients.Count == 0)
+        {
+            return;
+        }
+
+        text.AppendLine().AppendLine("Clients of the black-box runs:").AppendLine();
+        text.AppendLine("| Client | Acknowledged operations | Locks granted | Sessions judged | Sessions expired |");
+        text.AppendLine("|---|---|---|---|---|");
+        foreach (var (kind, counts) in clients)
+        {
+            text.AppendLine(
+                $"| {kind} | {counts.Acknowledged:N0} | {counts.Locks:N0} | {counts.Sessions:N0} | "
+                    + $"{counts.Expired:N0} |"
+            );
+        }
+    }
+
     private static string FormatBrokenBuilds(BrokenResult[] results)
     {
         var text = new StringBuilder();
-        text.AppendLine("| Mistake | What it does | Caught by | Runs needed |").AppendLine("|---|---|---|---|");
+        text.AppendLine("| Mistake | What it does | Caught by | Runs needed | Commit |");
+        text.AppendLine("|---|---|---|---|---|");
         foreach (var last in results.GroupBy(r => r.Name).Select(g => g.Last()))
         {
-            text.AppendLine($"| {last.Name} | {last.What} | {last.CaughtBy ?? "**nobody**"} | {last.Runs} |");
+            text.AppendLine($"| {last.Name} | {last.What} | {last.CaughtBy ?? "**nobody**"} | {last.Runs} | " + $"{last.Stamp.Commit} |");
         }
 
         return text.ToString();

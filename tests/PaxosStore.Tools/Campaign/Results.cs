@@ -1,6 +1,8 @@
 using System.Diagnostics;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using PaxosStore.Testing.Blackbox;
+using PaxosStore.Testing.History;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Tools.Campaign;
@@ -33,7 +35,8 @@ internal sealed record BlackboxResult(
     long LeaderChanges,
     double Seconds,
     SortedDictionary<string, long> Faults,
-    IReadOnlyList<int> FailedSeeds
+    IReadOnlyList<int> FailedSeeds,
+    IReadOnlyDictionary<ClientKind, ClientCounts> Clients
 ) : Result(Stamp)
 {
     /// <inheritdoc/>
@@ -56,6 +59,7 @@ internal sealed record BlackboxResult(
                     StringComparer.Ordinal
                 ),
                 FailedSeeds = [.. FailedSeeds, .. more.FailedSeeds],
+                Clients = ClientCounts.Sum(Clients.Concat(more.Clients)),
             };
 }
 
@@ -93,8 +97,13 @@ internal sealed record BrokenResult(RunStamp Stamp, string Name, string What, st
 /// </summary>
 internal static class Results
 {
-    // This is far above the seeds used in tests and manual runs.
-    private const long FirstSeed = 1_000_000_000;
+    // This is above the seeds of tests, of manual runs, and of campaigns that the file no longer lists.
+    private const long FirstSeed = 1_100_000_000;
+
+    // A campaign tests the build that it started with, even if the working tree moves on.
+    private static readonly string Commit =
+        RunGit("rev-parse --short HEAD")
+        + (RunGit("status --porcelain --untracked-files=no -- src").Length > 0 ? "+" : "");
 
     private static readonly JsonSerializerOptions Json = new() { PropertyNamingPolicy = JsonNamingPolicy.CamelCase };
 
@@ -106,13 +115,12 @@ internal static class Results
         Path.Combine(Repository.Root, "tests", "PaxosStore.Tools", "Campaign", "campaigns.jsonl");
 
     /// <summary>
-    /// Returns today's date and the commit of the working tree, with a plus if the sources differ from it.
+    /// Returns today's date and the commit that the campaign tests, with a plus if the sources differ from it.
     /// </summary>
     public static RunStamp Stamp() =>
         new(
             DateTimeOffset.UtcNow.ToString("yyyy-MM-dd"),
-            RunGit("rev-parse --short HEAD")
-                + (RunGit("status --porcelain --untracked-files=no -- src").Length > 0 ? "+" : "")
+            Commit
         );
 
     /// <summary>

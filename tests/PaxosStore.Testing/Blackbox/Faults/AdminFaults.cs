@@ -8,7 +8,9 @@ namespace PaxosStore.Testing.Blackbox.Faults;
 /// <summary>Performs administrative operations while clients use the store.</summary>
 internal static class AdminFaults
 {
-    private const string Password = "blackbox";
+    /// <summary>The password of the user root.</summary>
+    public const string Password = "blackbox";
+
     private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>

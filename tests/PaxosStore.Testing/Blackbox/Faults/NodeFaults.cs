@@ -24,6 +24,38 @@ internal static class NodeFaults
         context.Mark("kill -9", string.Join(' ', nodes), from);
     }
 
+    /// <summary>
+    /// Kills all members at once (kill -9) and starts them again after the fault. Waits until no other fault has
+    /// reserved a member.
+    /// </summary>
+    public static async Task RestartClusterAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
+    {
+        var nodes = context.Reserve("all");
+        while (!nodes.SequenceEqual(context.Cluster.Nodes))
+        {
+            context.Release(nodes);
+            await FaultContext.WaitAsync(TimeSpan.FromMilliseconds(100), heal);
+            if (heal.IsCancellationRequested)
+            {
+                return;
+            }
+
+            nodes = context.Reserve("all");
+        }
+
+        var from = HistoryRecorder.Now;
+        foreach (var node in nodes)
+        {
+            Signals.Send(node.Pid, Signals.Kill);
+        }
+
+        await Task.WhenAll(nodes.Select(node => node.WaitExitAsync(StopTimeout)));
+        context.Counts.Add("whole cluster killed and restarted", 1);
+        await FaultContext.WaitAsync(fault, heal);
+        context.Release(nodes);
+        context.Mark("cluster restart", string.Join(' ', nodes), from);
+    }
+
     /// <summary>Pauses nodes (SIGSTOP) and resumes them after the fault.</summary>
     public static async Task PauseAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
