@@ -16,7 +16,7 @@ public class BlackboxTests(ITestOutputHelper output)
     [InlineData("kill", "leader", "one-way", "leader", 0)]
     [InlineData("pause", "leader", "reset", "all", 200)]
     [InlineData("isolate", "leader", "kill", "follower", 0)]
-    [InlineData("isolate", "leader", "kill", "all", 0, true)]
+    [InlineData("isolate", "leader", "restart-cluster", "all", 0, true)]
     public async Task A_short_run_shows_no_violation(
         string first,
         string firstTarget,
@@ -84,6 +84,7 @@ public class BlackboxTests(ITestOutputHelper output)
         kind switch
         {
             "kill" => "kill -9",
+            "restart-cluster" => "whole cluster",
             "pause" => "SIGSTOP",
             "reset" => "connections reset",
             "isolate" => "partition",
