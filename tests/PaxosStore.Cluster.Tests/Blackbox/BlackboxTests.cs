@@ -33,9 +33,9 @@ public class BlackboxTests(ITestOutputHelper output)
             Nodes = 3,
             UsesSql = usesSql,
             Flags = ["--snapshot-count", "500"],
-            Before = 3,
+            Before = 2,
             Faulty = 6,
-            After = 3,
+            After = 2.5,
             CompactEvery = compactEvery,
             Faults =
             [

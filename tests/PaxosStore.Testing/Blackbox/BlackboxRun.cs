@@ -148,6 +148,7 @@ public sealed class BlackboxRun
         var access = new ClusterAccess(context.Cluster, _ports, _credentials, password);
         await using var load = new Workload(access, _recorder, _plan);
         await using var locks = new LockWorkload(access, _recorder, _plan);
+        await WarmUpAsync();
         var before = (Operations: _recorder.Acknowledged, Clock: Stopwatch.StartNew());
         await Task.Delay(TimeSpan.FromSeconds(_plan.Before));
         _rate = (_recorder.Acknowledged - before.Operations) / before.Clock.Elapsed.TotalSeconds;
@@ -167,6 +168,19 @@ public sealed class BlackboxRun
 
         await Task.WhenAll(load.StopAsync(), locks.StopAsync());
         return true;
+    }
+
+    /// <summary>Waits for a reply to each kind of client, so that the rate does not include start-up costs.</summary>
+    private async Task WarmUpAsync()
+    {
+        var clock = Stopwatch.StartNew();
+        while (
+            clock.Elapsed < _options.RecoveryTimeout
+            && ClientCounts.Of(_recorder.Snapshot(), []).Values.Any(counts => counts.Acknowledged == 0)
+        )
+        {
+            await Task.Delay(50);
+        }
     }
 
     private async Task InjectAsync(FaultContext context)
@@ -212,7 +226,9 @@ public sealed class BlackboxRun
         while (_plan.CompactEvery > 0 && !stop.IsCancellationRequested)
         {
             await Task.WhenAny(Task.Delay(_plan.CompactEvery, stop));
-            var revision = _logRecorder.Contiguous - random.Next(20);
+
+            // Sessions may expire after the final revision is read. A compaction must not pass that revision.
+            var revision = _logRecorder.LastChange - random.Next(20);
             if (revision <= last)
             {
                 continue;

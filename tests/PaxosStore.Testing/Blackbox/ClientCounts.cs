@@ -15,12 +15,15 @@ public readonly record struct ClientCounts(long Acknowledged, long Sessions, lon
         IReadOnlyList<SessionOperation> steps
     ) =>
         Enum.GetValues<ClientKind>()
-            .ToDictionary(kind => kind, kind => new ClientCounts(
-                operations.Count(o => o.Api == kind && o.Outcome == Outcome.Ok),
-                steps.Count(o => o.Api == kind && o.Step == SessionStep.Open),
-                steps.Where(o => o.Api == kind).GroupBy(o => o.Session).Count(HasExpired),
-                steps.Count(o => o.Api == kind && o.IsGrant)
-            ));
+            .ToDictionary(
+                kind => kind,
+                kind => new ClientCounts(
+                    operations.Count(o => o.Api == kind && o.Outcome == Outcome.Ok),
+                    steps.Count(o => o.Api == kind && o.Step == SessionStep.Open),
+                    steps.Where(o => o.Api == kind).GroupBy(o => o.Session).Count(HasExpired),
+                    steps.Count(o => o.Api == kind && o.IsGrant)
+                )
+            );
 
     /// <summary>Adds up the counts of each kind.</summary>
     public static IReadOnlyDictionary<ClientKind, ClientCounts> Sum(
@@ -28,12 +31,15 @@ public readonly record struct ClientCounts(long Acknowledged, long Sessions, lon
     ) =>
         counts
             .GroupBy(p => p.Key, p => p.Value)
-            .ToDictionary(g => g.Key, g => new ClientCounts(
-                g.Sum(c => c.Acknowledged),
-                g.Sum(c => c.Sessions),
-                g.Sum(c => c.Expired),
-                g.Sum(c => c.Locks)
-            ));
+            .ToDictionary(
+                g => g.Key,
+                g => new ClientCounts(
+                    g.Sum(c => c.Acknowledged),
+                    g.Sum(c => c.Sessions),
+                    g.Sum(c => c.Expired),
+                    g.Sum(c => c.Locks)
+                )
+            );
 
     private static bool HasExpired(IEnumerable<SessionOperation> session) =>
         session

@@ -67,11 +67,10 @@ internal sealed class FinalStateChecker(
         // Sessions without locks may still expire. That uses revisions, but changes no key.
         await watchers.StopAsync();
         var log = logRecorder.Dump() with { LastRevision = await client.ReadRevisionAsync(CallTimeout) };
-        var lastChange = log.Changes.Count > 0 ? log.Changes[^1].Revision : 0;
         var dumps = new List<(string, LogDump)> { ("the log recorder", log) };
         foreach (var node in includeNodeLogs ? context.Cluster.Clients : [])
         {
-            dumps.Add((node.Name, await node.DumpAsync(Timeout, lastChange)));
+            dumps.Add((node.Name, await node.DumpAsync(Timeout, logRecorder.LastChange)));
         }
 
         return dumps;

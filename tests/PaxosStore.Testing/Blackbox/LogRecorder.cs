@@ -14,6 +14,10 @@ internal sealed class LogRecorder
     private readonly List<string> _conflicts = [];
     private readonly List<Compaction> _compactions = [];
     private long _contiguous = 1;
+    private long _lastChange;
+
+    /// <summary>Gets the last recorded revision that changed a key, or 0.</summary>
+    public long LastChange => Interlocked.Read(ref _lastChange);
 
     /// <summary>Gets the revision up to which the record is complete.</summary>
     public long Contiguous
@@ -64,6 +68,7 @@ internal sealed class LogRecorder
 
                 _seenAt[group.Key] = Math.Min(_seenAt[group.Key], reply.Time);
                 _contiguous = Math.Max(_contiguous, group.Key);
+                _lastChange = Math.Max(_lastChange, group.Key);
             }
 
             if (reply.Kind == WatchReplyKind.Progress)
@@ -96,11 +101,7 @@ internal sealed class LogRecorder
     {
         lock (_gate)
         {
-            return new LogDump(
-                [.. _revisions.OrderBy(r => r.Key).SelectMany(r => r.Value)],
-                2,
-                _contiguous
-            )
+            return new LogDump([.. _revisions.OrderBy(r => r.Key).SelectMany(r => r.Value)], 2, _contiguous)
             {
                 Compactions = [.. _compactions],
             };

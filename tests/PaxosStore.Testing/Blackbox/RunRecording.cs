@@ -26,11 +26,14 @@ internal sealed class RunRecording(
             .Select(l => l.Split(' '))
             .ToDictionary(p => long.Parse(p[0]), p => long.Parse(p[1]));
         return Check(
-            HistoryFile.Load(At("history.jsonl")),
-            WatchFile.LoadLog(At("log.jsonl")),
-            WatchFile.Load(At("watches.jsonl")),
-            seen
-        ).Concat(Named("session", SessionChecker.Check(SessionOperation.Load(At("sessions.jsonl")), allEnded: true)));
+                HistoryFile.Load(At("history.jsonl")),
+                WatchFile.LoadLog(At("log.jsonl")),
+                WatchFile.Load(At("watches.jsonl")),
+                seen
+            )
+            .Concat(
+                Named("session", SessionChecker.Check(SessionOperation.Load(At("sessions.jsonl")), allEnded: true))
+            );
     }
 
     /// <summary>Returns the findings of all checkers. An aborted run has no log to check.</summary>
@@ -48,7 +51,8 @@ internal sealed class RunRecording(
             .Skip(1)
             .Select(d => FindDifference(d.Node, d.Log, log))
             .OfType<string>()
-            .Concat(Check(operations, log, Subscriptions, logRecorder.SeenAt())).Concat(sessions);
+            .Concat(Check(operations, log, Subscriptions, logRecorder.SeenAt()))
+            .Concat(sessions);
     }
 
     /// <summary>Writes everything into a new directory. Returns its path.</summary>
@@ -109,8 +113,7 @@ internal sealed class RunRecording(
     private static string? FindDifference(string node, LogDump log, LogDump other)
     {
         var difference = log.Changes.Zip(other.Changes).FirstOrDefault(p => p.First != p.Second);
-        return
-            difference == default && log.Changes.Count == other.Changes.Count
+        return difference == default && log.Changes.Count == other.Changes.Count
             ? null
             : $"state: {node} has a log that differs from the recorded log: {log.Changes.Count} changes and "
                 + $"{other.Changes.Count}, the first that differs: {difference}";

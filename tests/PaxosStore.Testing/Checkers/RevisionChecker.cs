@@ -71,7 +71,10 @@ public sealed class RevisionChecker
     private Operation WithRevision(Operation operation) =>
         operation is { Api: ClientKind.Consul, Outcome: Outcome.Ok, Mutates: true }
         && _byValue.TryGetValue(operation.Value!, out var change)
-            ? operation with { Revision = change.Revision }
+            ? operation with
+            {
+                Revision = change.Revision,
+            }
             : operation;
 
     private void CheckReply(Operation operation)

@@ -26,9 +26,7 @@ public static class SessionChecker
             .. holds.GroupBy(h => h.Grant.Lock).SelectMany(CheckSuccession),
             .. holds.SelectMany(h => CheckKept(h, inspections)),
             .. sessions.SelectMany(s => CheckEnd(s, inspections)),
-            .. sessions
-                .Where(s => allEnded && s.KnownEnd == Operation.Never)
-                .Select(s => $"expires: {s} never ended"),
+            .. sessions.Where(s => allEnded && s.KnownEnd == Operation.Never).Select(s => $"expires: {s} never ended"),
         ]);
     }
 

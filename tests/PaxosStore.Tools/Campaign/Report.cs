@@ -109,7 +109,10 @@ internal static class Report
         text.AppendLine("|---|---|---|---|---|");
         foreach (var last in results.GroupBy(r => r.Name).Select(g => g.Last()))
         {
-            text.AppendLine($"| {last.Name} | {last.What} | {last.CaughtBy ?? "**nobody**"} | {last.Runs} | " + $"{last.Stamp.Commit} |");
+            text.AppendLine(
+                $"| {last.Name} | {last.What} | {last.CaughtBy ?? "**nobody**"} | {last.Runs} | "
+                    + $"{last.Stamp.Commit} |"
+            );
         }
 
         return text.ToString();

@@ -117,11 +117,7 @@ internal static class Results
     /// <summary>
     /// Returns today's date and the commit that the campaign tests, with a plus if the sources differ from it.
     /// </summary>
-    public static RunStamp Stamp() =>
-        new(
-            DateTimeOffset.UtcNow.ToString("yyyy-MM-dd"),
-            Commit
-        );
+    public static RunStamp Stamp() => new(DateTimeOffset.UtcNow.ToString("yyyy-MM-dd"), Commit);
 
     /// <summary>
     /// Adds a result immediately, so that an interrupted campaign loses only its last run. Several campaigns may run at

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Text;
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using PaxosStore.Testing.History;
 
@@ -21,7 +20,7 @@ internal sealed class ConsulClient(ClusterAccess access, Random random) : IRegis
 
     public string Node { get; private set; } = "";
 
-    public string Session { get; private set; } = "";
+    public string SessionId { get; private set; } = "";
 
     public async Task<Reading> GetAsync(string key)
     {
@@ -48,26 +47,26 @@ internal sealed class ConsulClient(ClusterAccess access, Random random) : IRegis
             ["LockDelay"] = "0s",
             ["Behavior"] = random.Next(2) == 0 ? "release" : "delete",
         };
-        Session = (string)(await SendAsync("session/create", request.ToJsonString()))!["ID"]!;
+        SessionId = (string)(await SendAsync("session/create", request.ToJsonString()))!["ID"]!;
         return new SessionReply(Timeout: Ttl);
     }
 
     public async Task<SessionReply> RenewAsync() =>
-        new(await SendAsync($"session/renew/{Session}", "", HttpStatusCode.NotFound) is not null, Ttl);
+        new(await SendAsync($"session/renew/{SessionId}", "", HttpStatusCode.NotFound) is not null, Ttl);
 
-    public async Task<SessionReply> CloseAsync() => new((bool)(await SendAsync($"session/destroy/{Session}", ""))!);
+    public async Task<SessionReply> CloseAsync() => new((bool)(await SendAsync($"session/destroy/{SessionId}", ""))!);
 
     /// <summary>Locks the key in a transaction, because only its reply contains the index of the write.</summary>
     public async Task<SessionReply> AcquireAsync(string name)
     {
-        var request = JsonSerializer.Serialize(new[] { new { KV = new { Verb = "lock", Key = name, Session } } });
+        var request = $$$"""[{"KV": {"Verb": "lock", "Key": "{{{name}}}", "Session": "{{{SessionId}}}"}}]""";
         return await SendAsync("txn", request, HttpStatusCode.Conflict) is { } reply
             ? new SessionReply(Token: (long)reply["Results"]![0]!["KV"]!["ModifyIndex"]!)
             : new SessionReply(Succeeded: false);
     }
 
     public async Task<SessionReply> ReleaseAsync(string name) =>
-        new((bool)(await SendAsync($"kv/{name}?release={Session}", ""))!);
+        new((bool)(await SendAsync($"kv/{name}?release={SessionId}", ""))!);
 
     public async Task<SessionReply> InspectAsync(string name) =>
         new(Holder: (string?)(await ReadEntryAsync(name))?["Session"]);

@@ -20,7 +20,7 @@ internal sealed class DotNetClient(ClusterAccess access, Random random) : IRegis
 
     public string Node => "";
 
-    public string Session => $"{_lock?.Lease.Id:x}";
+    public string SessionId => $"{_lock?.Lease.Id:x}";
 
     /// <summary>Gets a client of the current members. Earlier clients stay open, because a lock may use one.</summary>
     private PaxosStoreClient Store

@@ -17,7 +17,7 @@ internal sealed class EtcdLockClient(ClusterAccess access, Random random) : ISes
 
     public ClientKind Kind => ClientKind.Etcd;
 
-    public string Session => $"{_lease:x}";
+    public string SessionId => $"{_lease:x}";
 
     private static DateTime Deadline => NodeClient.Within(ClusterAccess.Timeout);
 

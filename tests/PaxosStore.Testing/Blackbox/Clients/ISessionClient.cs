@@ -11,7 +11,7 @@ internal interface ISessionClient : IDisposable
     ClientKind Kind { get; }
 
     /// <summary>Gets the ID of the session that was opened last.</summary>
-    string Session { get; }
+    string SessionId { get; }
 
     /// <summary>Opens a session for a lock. The API may choose a longer timeout.</summary>
     Task<SessionReply> OpenAsync(string name, TimeSpan timeout);

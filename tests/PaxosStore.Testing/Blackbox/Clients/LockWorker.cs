@@ -117,7 +117,7 @@ internal sealed class LockWorker(
         client.Abandon();
         while (!abort.IsCancellationRequested)
         {
-            if (await InspectAsync() is { } reply && reply.Holder != client.Session)
+            if (await InspectAsync() is { } reply && reply.Holder != client.SessionId)
             {
                 await RenewAsync();
                 return;
@@ -167,7 +167,7 @@ internal sealed class LockWorker(
         if (step != SessionStep.Open || reply is { Succeeded: true })
         {
             var end = HistoryRecorder.Now;
-            recorder.Add(new SessionOperation(client.Kind, client.Session, name, step, start, end, reply, error));
+            recorder.Add(new SessionOperation(client.Kind, client.SessionId, name, step, start, end, reply, error));
         }
 
         if (reply is null)

@@ -15,7 +15,7 @@ internal sealed class ZooKeeperClient(ClusterAccess access, Random random) : IRe
 
     public string Node => _data.Node;
 
-    public string Session => $"{_owner.Granted?.Id:x}";
+    public string SessionId => $"{_owner.Granted?.Id:x}";
 
     public async Task<Reading> GetAsync(string key)
     {
