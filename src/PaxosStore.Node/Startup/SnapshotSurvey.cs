@@ -49,9 +49,9 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
     {
         var began = Stopwatch.GetTimestamp();
         using var reader = new KvSnapshotReader();
-        for (var index = 0; index < manifest.Pieces; index++)
+        foreach (var piece in files.ReadPieces(manifest))
         {
-            reader.Add(files.ReadPiece(manifest, index));
+            reader.Add(piece.Span);
         }
 
         var state = reader.Complete();

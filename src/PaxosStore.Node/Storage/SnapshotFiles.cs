@@ -58,6 +58,16 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
         return piece;
     }
 
+    /// <summary>Reads all pieces in order. Each is valid only until the enumerator advances.</summary>
+    /// <exception cref="SnapshotCorruptException">A piece is missing or damaged.</exception>
+    public IEnumerable<ReadOnlyMemory<byte>> ReadPieces(SnapshotManifest manifest)
+    {
+        var buffer = new byte[PieceBytes];
+        return Enumerable
+            .Range(0, manifest.Pieces)
+            .Select(index => ReadPiece(GetFileName(manifest.Slot), manifest, index, buffer));
+    }
+
     /// <summary>Deletes a snapshot.</summary>
     public void Delete(long slot) => File.Delete(GetFileName(slot));
 
