@@ -1,11 +1,15 @@
 #!/usr/bin/env bash
-# Compares PaxosStore with etcd or ZooKeeper on this machine; prints a table of ratios. See --help.
+# Compares PaxosStore with etcd, Consul or ZooKeeper on this machine; prints a Markdown table. See --help.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 
+# Standard output carries only the report.
+dotnet build -c Release "$repo/tests/PaxosStore.Tools" --nologo -v q -nodeReuse:false </dev/null >&2
 case " $* " in
-  *" --help "*) ;;
-  *" zookeeper "*) [ -e /usr/share/java/zookeeper.jar ] ;;
-  *) command -v etcd >/dev/null ;;
-esac || { echo "bench.sh: the server to compare with is not installed; run scripts/install-test-tools.sh" >&2; exit 1; }
-exec dotnet run -c Release --project tests/PaxosStore.Tools -v q -- bench "$@"
+  *" --help "* | *" -h "*) ;;
+  *)
+    PAXOSSTORE_SERVER_DLL=$("$repo/scripts/publish.sh")
+    export PAXOSSTORE_SERVER_DLL
+    ;;
+esac
+exec dotnet "$repo/tests/PaxosStore.Tools/bin/Release/net10.0/PaxosStore.Tools.dll" bench "$@"

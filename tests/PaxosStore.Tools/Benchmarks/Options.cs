@@ -1,81 +1,112 @@
+using System.Globalization;
+
 namespace PaxosStore.Tools.Benchmarks;
 
-/// <summary>
-/// Describes a workload: the operation, the number of closed-loop clients and the number of connections.
-/// </summary>
-internal sealed record LoadShape(string Operation, int Clients, int Connections)
-{
-    public const string All =
-        "put:1:1,put:100:10,put:1000:100,range-l:1:1,range-l:100:10,range-l:1000:100,range-s:1000:100,"
-        + "txn:100:10,mixed:100:10,watch:100:10,lease:100:10";
-
-    public const string OfZooKeeper =
-        "getData:1,getData:100,getData:1000,setData:1,setData:100,setData:1000,multi:1,multi:100,multi:1000,"
-        + "create:1,create:100,create:1000";
-
-    public static LoadShape Parse(string text)
-    {
-        var parts = text.Split(':');
-        return new LoadShape(parts[0], int.Parse(parts[1]), int.Parse(parts[^1]));
-    }
-
-    public override string ToString() => $"{Operation}:{Clients}:{Connections}";
-}
-
-/// <summary>The command-line options of the benchmark.</summary>
-internal sealed record Options(
-    bool ZooKeeper,
-    int Rounds,
-    double Seconds,
-    IReadOnlyList<LoadShape> Loads,
-    string Up,
-    string Down,
-    bool Help
-)
+/// <summary>The command-line options of the benchmark. Null selects the default of the comparison.</summary>
+internal sealed record Options
 {
     public const string Usage = """
-        Compares a three-node PaxosStore cluster with a three-node etcd or ZooKeeper cluster on this machine.
-        The systems alternate (A B, B A, ...) and start with empty data.
+        Compares PaxosStore with etcd 3.5, Consul or ZooKeeper on this Linux machine. Prints a Markdown table to standard
+        output, and its progress to standard error.
 
-          scripts/bench.sh [--against etcd|zookeeper] [--rounds 3] [--seconds 4] [--loads op:clients:connections,...]
+          scripts/bench.sh                                  three nodes, beside etcd
+          scripts/bench.sh --against consul --charts out    beside Consul, with a chart
+          scripts/bench.sh --profile million --keys 100000  one node with many keys
+          scripts/bench.sh --loads put:leader --before old/PaxosStore.Server.dll
 
-        etcd operations: put, range-l (linearizable), range-s (serializable), txn (compare and put), mixed (80% range-l,
-        20% put), watch (put with 100 watchers on the prefix; counts delivered events), lease (grant and revoke).
+        Options:
+          --against NAME   etcd (default), consul or zookeeper. scripts/install-test-tools.sh installs them.
+          --profile NAME   local    Three nodes on the loopback interface (default).
+                           zones    Three nodes with a round trip of about 1 ms between them, through a proxy.
+                           million  One node: loads keys of 1 KB, overwrites them with 50 clients, and restarts
+                                    after kill -9.
+                           zones and million compare with etcd only.
+          --rounds N       Runs of each system (3). The systems take turns, A B B A, and start with empty data.
+          --seconds S      Duration of each row (2; ZooKeeper 1.5; million 10).
+          --warm-up S      Duration of the warm-up between the cold and the warm rows (8; Consul and zones 6).
+          --loads LIST     The warm rows, such as put:100,put:leader. Each is OPERATION:N for N clients spread over
+                           all nodes, or OPERATION:leader or OPERATION:follower for one client of that node.
+          --keys N         Number of keys of the profile million (1000000).
+          --before DLL     Also measures this other build of PaxosStore.Server.dll.
+          --charts DIR     Writes the throughput ratios to an SVG file in this directory.
 
-        ZooKeeper operations: getData, setData, multi (a check and two setData), create (sequential). Each client has
-        its own session and connection. Both clusters first run every workload briefly to warm up their JIT compilers.
+        Operations, all with values of 256 bytes:
+          etcd       put, range (linearizable), range-serializable, txn (compare and put), mixed (80% range, 20% put),
+                     watch (put with 100 watchers), lease (grant and revoke). Ten clients share a connection.
+          consul     put, get-consistent, get-stale. Each client has its own connection and key.
+          zookeeper  getData, setData, multi (a check and two setData), create (sequential). Each client has its own
+                     session and znode.
 
-        Each client waits for a reply before it sends its next request. The load generator shares the machine with
-        the servers, so only the ratios are meaningful.
+        Each client waits for a reply before it sends its next request. The cold rows run straight after the start. The
+        load generator shares the machine with the servers, so trust the ratios and the CPU time per request.
 
-          --up     Command that starts PaxosStore (default: scripts/cluster.sh up 3).
-          --down   Command that stops PaxosStore (default: scripts/cluster.sh down).
+        The script publishes the server of this working tree. Set PAXOSSTORE_SERVER_DLL to measure another build.
+
+        Exit status: 0 if every request succeeded, 1 if the report lists errors, 2 for invalid usage.
         """;
 
+    public string Against { get; private init; } = "etcd";
+
+    public string Profile { get; private init; } = "local";
+
+    public int Rounds { get; private init; } = 3;
+
+    public TimeSpan? Duration { get; private init; }
+
+    public TimeSpan? WarmUp { get; private init; }
+
+    public string? Loads { get; private init; }
+
+    public int? Keys { get; private init; }
+
+    public string? Before { get; private init; }
+
+    public string? Charts { get; private init; }
+
+    public bool Help { get; private init; }
+
+    /// <summary>Parses the arguments. Throws <see cref="FormatException"/> if they are invalid.</summary>
     public static Options Parse(string[] arguments)
     {
-        var given = new Dictionary<string, string>();
-        for (var i = 0; i + 1 < arguments.Length; i += 2)
+        var options = new Options();
+        for (var i = 0; i < arguments.Length; i++)
         {
-            given[arguments[i]] = arguments[i + 1];
+            string Value() =>
+                ++i < arguments.Length ? arguments[i] : throw new FormatException($"{arguments[i - 1]} needs a value");
+            options = arguments[i] switch
+            {
+                "--help" or "-h" => options with { Help = true },
+                "--against" => options with { Against = Value() },
+                "--profile" => options with { Profile = Value() },
+                "--rounds" => options with { Rounds = ParseCount(Value()) },
+                "--seconds" => options with { Duration = ParseSeconds(Value()) },
+                "--warm-up" => options with { WarmUp = ParseSeconds(Value()) },
+                "--loads" => options with { Loads = Value() },
+                "--keys" => options with { Keys = ParseCount(Value()) },
+                "--before" => options with { Before = Value() },
+                "--charts" => options with { Charts = Value() },
+                var unknown => throw new FormatException($"unknown option {unknown}"),
+            };
         }
 
-        string Value(string name, string defaultValue) => given.Remove(name, out var value) ? value : defaultValue;
-        var zooKeeper = Value("--against", "etcd") switch
+        return options switch
         {
-            "etcd" => false,
-            "zookeeper" => true,
-            var other => throw new FormatException($"--against: '{other}' is neither etcd nor zookeeper"),
+            { Profile: "million" } and ({ Loads: not null } or { WarmUp: not null }) => throw new FormatException(
+                "the profile million takes neither --loads nor --warm-up"
+            ),
+            { Profile: not "million", Keys: not null } => throw new FormatException("--keys needs --profile million"),
+            _ => options,
         };
-        var options = new Options(
-            zooKeeper,
-            int.Parse(Value("--rounds", "3")),
-            double.Parse(Value("--seconds", "4")),
-            [.. Value("--loads", zooKeeper ? LoadShape.OfZooKeeper : LoadShape.All).Split(',').Select(LoadShape.Parse)],
-            Value("--up", (zooKeeper ? "PAXOSSTORE_ZOOKEEPER=1 " : "") + "scripts/cluster.sh up 3"),
-            Value("--down", "scripts/cluster.sh down"),
-            arguments.Length % 2 == 1
-        );
-        return given.Count == 0 ? options : throw new FormatException($"unknown option {given.Keys.First()}");
     }
+
+    /// <summary>Parses a positive integer.</summary>
+    public static int ParseCount(string text) =>
+        int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0
+            ? count
+            : throw new FormatException($"{text} is not a positive integer");
+
+    private static TimeSpan ParseSeconds(string text) =>
+        double.TryParse(text, CultureInfo.InvariantCulture, out var seconds) && seconds is > 0 and <= 3600
+            ? TimeSpan.FromSeconds(seconds)
+            : throw new FormatException($"{text} is not a number of seconds above 0 and up to 3600");
 }

@@ -1,0 +1,209 @@
+using System.Diagnostics;
+using Etcdserverpb;
+using Google.Protobuf;
+using Grpc.Core;
+using Grpc.Net.Client;
+
+namespace PaxosStore.Tools.Benchmarks;
+
+/// <summary>Loads for etcd's gRPC API. Each request picks one of <paramref name="keys"/> keys at random.</summary>
+internal sealed class EtcdApi(int keys = 10_000, int valueBytes = ClientApi.ValueBytes) : ClientApi
+{
+    private static readonly ByteString Prefix = ByteString.CopyFromUtf8("load/");
+    private static readonly ByteString PrefixEnd = ByteString.CopyFromUtf8("load0");
+
+    private readonly ByteString _value = ByteString.CopyFrom(CreateValue(valueBytes));
+
+    public override IReadOnlyList<string> Operations { get; } =
+    ["put", "range", "range-serializable", "txn", "mixed", "watch", "lease"];
+
+    /// <summary>Gets the size of all keys and their current values.</summary>
+    public long DataBytes => (long)keys * (Key(0).Length + valueBytes);
+
+    private static DateTime Deadline => TimeProvider.System.GetUtcNow().UtcDateTime + Timeout;
+
+    public override async Task ProbeAsync(NodePlan node)
+    {
+        using var connection = new Connection(node.ClientPort);
+        await connection.ProbeAsync();
+    }
+
+    public override async Task<bool> IsLeaderAsync(NodePlan node)
+    {
+        using var connection = new Connection(node.ClientPort);
+        var status = await connection.Maintenance.StatusAsync(new StatusRequest(), deadline: Deadline);
+        return status.Leader == status.Header.MemberId;
+    }
+
+    /// <summary>Writes all keys, with four writers and in transactions of 100 puts.</summary>
+    public override async Task FillAsync(int port)
+    {
+        using var connection = new Connection(port);
+        await Parallel.ForEachAsync(
+            Enumerable.Range(0, keys).Chunk(100),
+            new ParallelOptions { MaxDegreeOfParallelism = 4 },
+            async (chunk, cancellation) =>
+            {
+                var puts = chunk.Select(i => new RequestOp { RequestPut = Put(Key(i)) });
+                await connection.Kv.TxnAsync(new TxnRequest { Success = { puts } }, null, Deadline, cancellation);
+            }
+        );
+    }
+
+    /// <summary>Throws unless the store holds all keys.</summary>
+    public async Task VerifyKeysAsync(int port)
+    {
+        using var connection = new Connection(port);
+        var request = new RangeRequest
+        {
+            Key = Prefix,
+            RangeEnd = PrefixEnd,
+            CountOnly = true,
+        };
+        var count = (await connection.Kv.RangeAsync(request, deadline: Deadline)).Count;
+        if (count != keys)
+        {
+            throw new InvalidOperationException($"the store holds {count:N0} of {keys:N0} keys");
+        }
+    }
+
+    public override IClients CreateClients(Load load, int[] ports) => new Clients(this, load, ports);
+
+    private static ByteString Key(int index) => ByteString.CopyFromUtf8($"load/{index:x16}");
+
+    private ByteString RandomKey() => Key(Random.Shared.Next(keys));
+
+    private PutRequest Put(ByteString key) => new() { Key = key, Value = _value };
+
+    private TxnRequest CompareAndPut(ByteString key) =>
+        new()
+        {
+            Compare =
+            {
+                new Compare
+                {
+                    Key = key,
+                    Target = Compare.Types.CompareTarget.Version,
+                    Result = Compare.Types.CompareResult.Greater,
+                    Version = 0,
+                },
+            },
+            Success = { new RequestOp { RequestPut = Put(key) } },
+            Failure = { new RequestOp { RequestRange = new RangeRequest { Key = key } } },
+        };
+
+    private sealed class Clients(EtcdApi api, Load load, int[] ports) : IClients
+    {
+        private const int ClientsPerConnection = 10;
+        private const int Watchers = 100;
+
+        private readonly Connection[] _connections =
+        [
+            .. Enumerable
+                .Range(0, (load.Clients + ClientsPerConnection - 1) / ClientsPerConnection)
+                .Select(i => new Connection(ports[i % ports.Length])),
+        ];
+        private readonly List<Task> _watchers = [];
+        private long _missingEvents;
+
+        public async Task ConnectAsync()
+        {
+            await Task.WhenAll(_connections.Select(connection => connection.ProbeAsync()));
+            for (var i = 0; load.Operation == "watch" && i < Watchers; i++)
+            {
+                var call = _connections[i % _connections.Length].Watch.Watch();
+                var create = new WatchCreateRequest { Key = Prefix, RangeEnd = PrefixEnd };
+                await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create });
+                await call.ResponseStream.MoveNext();
+                _watchers.Add(CountEventsAsync(call.ResponseStream));
+            }
+        }
+
+        public async ValueTask SendAsync(int client)
+        {
+            var connection = _connections[client % _connections.Length];
+            var key = api.RandomKey();
+            switch (load.Operation)
+            {
+                case "put" or "watch":
+                case "mixed" when Random.Shared.Next(5) == 0:
+                    await connection.Kv.PutAsync(api.Put(key), deadline: Deadline);
+                    Interlocked.Add(ref _missingEvents, _watchers.Count);
+                    break;
+                case "txn":
+                    await connection.Kv.TxnAsync(api.CompareAndPut(key), deadline: Deadline);
+                    break;
+                case "lease":
+                    var leases = connection.Lease;
+                    var lease = await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 60 }, deadline: Deadline);
+                    await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease.ID }, deadline: Deadline);
+                    break;
+                default:
+                    var range = new RangeRequest { Key = key, Serializable = load.Operation == "range-serializable" };
+                    if ((await connection.Kv.RangeAsync(range, deadline: Deadline)).Kvs.Count != 1)
+                    {
+                        throw new InvalidOperationException($"the key {key.ToStringUtf8()} is missing");
+                    }
+
+                    break;
+            }
+        }
+
+        public async Task DrainAsync()
+        {
+            var stopwatch = Stopwatch.StartNew();
+            while (Interlocked.Read(ref _missingEvents) is > 0 and var missing)
+            {
+                if (stopwatch.Elapsed > 3 * Timeout)
+                {
+                    var cause = _watchers.Find(watcher => watcher.IsFaulted)?.Exception?.InnerException?.Message;
+                    throw new TimeoutException($"{missing:N0} watch events did not arrive. {cause}");
+                }
+
+                await Task.Delay(1);
+            }
+        }
+
+        /// <summary>Closes the connections, which also ends the watches.</summary>
+        public void Dispose() => Array.ForEach(_connections, connection => connection.Dispose());
+
+        private async Task CountEventsAsync(IAsyncStreamReader<WatchResponse> responses)
+        {
+            while (await responses.MoveNext())
+            {
+                Interlocked.Add(ref _missingEvents, -responses.Current.Events.Count);
+            }
+        }
+    }
+
+    private sealed class Connection : IDisposable
+    {
+        private readonly GrpcChannel _channel;
+
+        public Connection(int port)
+        {
+            _channel = GrpcChannel.ForAddress(
+                $"http://127.0.0.1:{port}",
+                new GrpcChannelOptions
+                {
+                    HttpHandler = new SocketsHttpHandler { UseProxy = false },
+                    DisposeHttpClient = true,
+                    MaxReceiveMessageSize = null,
+                }
+            );
+            Kv = new KV.KVClient(_channel);
+        }
+
+        public KV.KVClient Kv { get; }
+
+        public Lease.LeaseClient Lease => new(_channel);
+
+        public Watch.WatchClient Watch => new(_channel);
+
+        public Maintenance.MaintenanceClient Maintenance => new(_channel);
+
+        public async Task ProbeAsync() => await Kv.RangeAsync(new RangeRequest { Key = Prefix }, deadline: Deadline);
+
+        public void Dispose() => _channel.Dispose();
+    }
+}

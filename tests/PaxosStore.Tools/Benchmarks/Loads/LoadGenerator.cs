@@ -1,0 +1,97 @@
+using System.Diagnostics;
+
+namespace PaxosStore.Tools.Benchmarks;
+
+/// <summary>Runs loads against a cluster. Each client waits for a reply before it sends its next request.</summary>
+internal sealed class LoadGenerator(BenchmarkCluster cluster, ClientApi api, Action<string> reportError)
+{
+    /// <summary>Runs a load unmeasured for <paramref name="rampUp"/>, and then measures it.</summary>
+    public async Task<Sample> RunAsync(Load load, TimeSpan duration, TimeSpan rampUp = default)
+    {
+        var ports = await cluster.FindPortsAsync();
+        using var clients = api.CreateClients(load, load.SelectPorts(ports));
+        await clients.ConnectAsync().WaitAsync(3 * ClientApi.Timeout);
+        await RunClientsAsync(load, clients, rampUp);
+
+        var before = await cluster.ReadUsageAsync();
+        var stopwatch = Stopwatch.StartNew();
+        var latencies = await RunClientsAsync(load, clients, duration);
+        var elapsed = stopwatch.Elapsed;
+        var after = await cluster.ReadUsageAsync();
+
+        await clients.CloseAsync().WaitAsync(3 * ClientApi.Timeout);
+        if ((await cluster.FindPortsAsync())[0] != ports[0])
+        {
+            reportError($"{load}: the leader changed");
+        }
+
+        Array.Sort(latencies);
+        double Percentile(double part) =>
+            latencies.Length == 0 ? double.NaN : latencies[(int)(part * (latencies.Length - 1))];
+        return new Sample(
+            latencies.Length / elapsed.TotalSeconds,
+            Percentile(0.5),
+            Percentile(0.99),
+            Percentile(0.999),
+            after.ResidentBytes,
+            (after.CpuSeconds - before.CpuSeconds) * 1e6 / latencies.Length,
+            (after.AllocatedBytes - before.AllocatedBytes) / latencies.Length
+        );
+    }
+
+    /// <summary>Returns the latencies of the successful requests in milliseconds, and reports the others.</summary>
+    private async Task<double[]> RunClientsAsync(Load load, IClients clients, TimeSpan duration)
+    {
+        var failures = 0;
+        string? firstFailure = null;
+        var stopwatch = Stopwatch.StartNew();
+        var loops = Enumerable.Range(0, load.Clients).Select(client => Task.Run(() => LoopAsync(client)));
+        var results = await Task.WhenAll(loops).WaitAsync(duration + 3 * ClientApi.Timeout);
+        if (failures > 0)
+        {
+            reportError($"{load}: {failures:N0} requests failed, the first with: {firstFailure}");
+        }
+
+        await clients.DrainAsync();
+        return [.. results.SelectMany(latencies => latencies)];
+
+        async Task<List<double>> LoopAsync(int client)
+        {
+            var latencies = new List<double>();
+            for (var start = stopwatch.Elapsed; start < duration; start = stopwatch.Elapsed)
+            {
+                try
+                {
+                    await clients.SendAsync(client);
+                    latencies.Add((stopwatch.Elapsed - start).TotalMilliseconds);
+                }
+                catch (Exception e) when (ClientApi.IsFailure(e))
+                {
+                    Interlocked.Increment(ref failures);
+                    Interlocked.CompareExchange(ref firstFailure, e.Message, null);
+                }
+            }
+
+            return latencies;
+        }
+    }
+}
+
+/// <summary>
+/// The measurements of one load. Latencies are in milliseconds. Memory, CPU time and allocations are the sums of all
+/// nodes, the last two per successful request.
+/// </summary>
+internal sealed record Sample(
+    double PerSecond,
+    double P50,
+    double P99,
+    double P999,
+    double ResidentBytes,
+    double CpuMicroseconds,
+    double AllocatedBytes
+)
+{
+    public override string ToString() =>
+        $"{PerSecond, 7:N0}/s  p50 {P50, 6:F2} ms  p99 {P99, 6:F2} ms  CPU {CpuMicroseconds, 5:N0} µs  "
+        + $"{ResidentBytes / 1e6, 5:N0} MB";
+}

@@ -1,0 +1,28 @@
+using System.Text.RegularExpressions;
+
+namespace PaxosStore.Tools.Benchmarks;
+
+/// <summary>The outcome of a comparison: its method, its Markdown table, its worst rows and its chart.</summary>
+internal sealed partial record Report(string Method, string Table, string WorstRows, Chart Chart)
+{
+    /// <summary>Returns the text for docs/performance.md.</summary>
+    public string ToMarkdown(Contestants systems, int rounds, IReadOnlyList<string> errors)
+    {
+        var before = systems.Before is null ? "" : $" and the build {systems.Before.Title}";
+        var runs = rounds == 1 ? "one round" : $"medians of {rounds} rounds";
+        var setting = $"{systems.Ours.Title}{before} beside {systems.Reference.Title}";
+        string[] paragraphs =
+        [
+            Wrap($"{setting} on {Environment.ProcessorCount} cores, {runs}. {Method}"),
+            Table,
+            Wrap(WorstRows),
+            errors.Count == 0 ? "No request failed." : "Errors:\n\n" + string.Join('\n', errors.Select(e => $"- {e}")),
+        ];
+        return string.Join("\n\n", paragraphs) + "\n";
+    }
+
+    private static string Wrap(string text) => LineRegex().Replace(text, "$1\n").TrimEnd();
+
+    [GeneratedRegex("(.{1,120})(?: |$)")]
+    private static partial Regex LineRegex();
+}

@@ -1,0 +1,154 @@
+using System.Diagnostics;
+using System.Runtime.InteropServices;
+using PaxosStore.Testing;
+
+namespace PaxosStore.Tools.Benchmarks;
+
+/// <summary>The processes of one system, on free ports and with temporary data.</summary>
+internal sealed class BenchmarkCluster : IDisposable
+{
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromMinutes(2);
+
+    private readonly string _directory = Directory.CreateTempSubdirectory("paxosstore-bench-").FullName;
+    private readonly StoreSystem _system;
+    private readonly ClientApi _api;
+    private readonly List<NodePlan> _nodes = [];
+    private readonly List<Process> _processes = [];
+    private readonly List<IDisposable> _resources = [];
+    private int _disposed;
+
+    /// <summary>Plans the nodes. With <paramref name="delayed"/>, they reach each other through proxies.</summary>
+    public BenchmarkCluster(StoreSystem system, ClientApi api, int size, bool delayed = false)
+    {
+        _system = system;
+        _api = api;
+        for (var id = 1; id <= size; id++)
+        {
+            var peerPort = FreePorts.One();
+            var advertisedPort = peerPort;
+            if (delayed)
+            {
+                var proxy = new DelayProxy(peerPort);
+                _resources.Add(proxy);
+                advertisedPort = proxy.Port;
+            }
+
+            var directory = Directory.CreateDirectory(Path.Combine(_directory, $"{id}")).FullName;
+            _nodes.Add(new NodePlan(id, directory, FreePorts.One(), peerPort, advertisedPort, FreePorts.One()));
+        }
+
+        _resources.Add(PosixSignalRegistration.Create(PosixSignal.SIGINT, _ => Dispose()));
+        _resources.Add(PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => Dispose()));
+    }
+
+    /// <summary>Starts all nodes on their present data, and waits until each has answered a read.</summary>
+    public async Task StartAsync()
+    {
+        foreach (var node in _nodes)
+        {
+            string[] redirect = ["-c", "exec \"$@\" >>\"$0\" 2>&1 </dev/null", node.LogFile];
+            _processes.Add(Process.Start("/bin/sh", [.. redirect, .. _system.Prepare(node, _nodes)]));
+        }
+
+        foreach (var node in _nodes)
+        {
+            await RetryAsync(async () =>
+            {
+                await _api.ProbeAsync(node);
+                return node;
+            });
+        }
+    }
+
+    /// <summary>Kills all nodes with SIGKILL.</summary>
+    public void Kill()
+    {
+        _processes.ForEach(process => process.Kill());
+        foreach (var process in _processes)
+        {
+            process.WaitForExit();
+            process.Dispose();
+        }
+
+        _processes.Clear();
+    }
+
+    /// <summary>Returns the client ports, with that of the leader first.</summary>
+    public Task<int[]> FindPortsAsync() =>
+        RetryAsync(async () =>
+        {
+            var leads = await Task.WhenAll(_nodes.Select(_api.IsLeaderAsync));
+            return leads.Count(lead => lead) == 1
+                ? _nodes.OrderByDescending(node => leads[node.Id - 1]).Select(node => node.ClientPort).ToArray()
+                : throw new InvalidOperationException("the nodes do not agree on a leader");
+        });
+
+    /// <summary>Returns the resources that all nodes together use. Throws if a node has exited.</summary>
+    public async Task<Usage> ReadUsageAsync()
+    {
+        ThrowIfExited();
+        _processes.ForEach(process => process.Refresh());
+        return new Usage(
+            _processes.Sum(process => process.TotalProcessorTime.TotalSeconds),
+            _processes.Sum(process => ReadStatusBytes(process, "VmRSS:")),
+            _processes.Sum(process => ReadStatusBytes(process, "RssAnon:")),
+            (await Task.WhenAll(_nodes.Select(_system.ReadAllocatedBytesAsync))).Sum()
+        );
+    }
+
+    public void Dispose()
+    {
+        if (Interlocked.Exchange(ref _disposed, 1) == 0)
+        {
+            Kill();
+            Directory.Delete(_directory, recursive: true);
+            _resources.ForEach(resource => resource.Dispose());
+        }
+    }
+
+    private async Task<T> RetryAsync<T>(Func<Task<T>> attempt)
+    {
+        var stopwatch = Stopwatch.StartNew();
+        while (true)
+        {
+            ThrowIfExited();
+            try
+            {
+                return await attempt();
+            }
+            catch (Exception e) when (ClientApi.IsFailure(e) && stopwatch.Elapsed < StartTimeout)
+            {
+                await Task.Delay(50);
+            }
+        }
+    }
+
+    private void ThrowIfExited()
+    {
+        if (_processes.FindIndex(process => process.HasExited) is >= 0 and var i)
+        {
+            throw new InvalidOperationException(
+                $"{_nodes[i].Name} exited with code {_processes[i].ExitCode}; its log ends with: "
+                    + string.Join(" / ", File.ReadLines(_nodes[i].LogFile).TakeLast(5))
+            );
+        }
+    }
+
+    private static long ReadStatusBytes(Process process, string field)
+    {
+        var line = File.ReadLines($"/proc/{process.Id}/status")
+            .First(line => line.StartsWith(field, StringComparison.Ordinal));
+        return long.Parse(line[field.Length..^"kB".Length]) * 1024;
+    }
+}
+
+/// <summary>
+/// The resources of a cluster. CPU time and allocated bytes count from the start. Private memory is resident memory
+/// without mapped files.
+/// </summary>
+internal readonly record struct Usage(
+    double CpuSeconds,
+    double ResidentBytes,
+    double PrivateBytes,
+    double AllocatedBytes
+);

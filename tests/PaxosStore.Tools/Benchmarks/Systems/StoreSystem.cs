@@ -1,0 +1,60 @@
+namespace PaxosStore.Tools.Benchmarks;
+
+/// <summary>A server program that the benchmark measures.</summary>
+internal abstract class StoreSystem(string name, string version)
+{
+    /// <summary>Gets the name for column headings, such as "etcd".</summary>
+    public string Name => name;
+
+    /// <summary>Gets the name with the version or commit.</summary>
+    public string Title => $"{name} {version}";
+
+    /// <summary>Writes the configuration files of a node, and returns its command line.</summary>
+    public abstract string[] Prepare(NodePlan node, IReadOnlyList<NodePlan> members);
+
+    /// <summary>Returns the bytes that a node has allocated since its start, or NaN if they are unknown.</summary>
+    public virtual Task<double> ReadAllocatedBytesAsync(NodePlan node) => Task.FromResult(double.NaN);
+
+    /// <summary>Returns the flags that etcd and PaxosStore have in common.</summary>
+    protected static string[] EtcdFlags(NodePlan node, IReadOnlyList<NodePlan> members, int clientPort) =>
+        [
+            $"--name={node.Name}",
+            $"--data-dir={node.DataDirectory}",
+            $"--listen-client-urls=http://127.0.0.1:{clientPort}",
+            $"--advertise-client-urls=http://127.0.0.1:{clientPort}",
+            $"--listen-peer-urls=http://127.0.0.1:{node.PeerPort}",
+            $"--initial-advertise-peer-urls=http://127.0.0.1:{node.AdvertisedPeerPort}",
+            "--initial-cluster="
+                + string.Join(',', members.Select(m => $"{m.Name}=http://127.0.0.1:{m.AdvertisedPeerPort}")),
+            $"--quota-backend-bytes={4L << 30}",
+        ];
+}
+
+/// <summary>The directory and the loopback ports of a node.</summary>
+/// <param name="Id">The number of the node, from 1.</param>
+/// <param name="Directory">The directory for its configuration, log and data.</param>
+/// <param name="ClientPort">The port of the measured API.</param>
+/// <param name="PeerPort">The port on which it listens for the other members.</param>
+/// <param name="AdvertisedPeerPort">The port to which they connect: the peer port or its proxy.</param>
+/// <param name="ExtraPort">The port for gossip, for elections or for a second API.</param>
+internal sealed record NodePlan(
+    int Id,
+    string Directory,
+    int ClientPort,
+    int PeerPort,
+    int AdvertisedPeerPort,
+    int ExtraPort
+)
+{
+    public string Name => $"n{Id}";
+
+    public string DataDirectory => Path.Combine(Directory, "data");
+
+    public string LogFile => Path.Combine(Directory, "log");
+}
+
+/// <summary>The systems of one comparison. <paramref name="Before"/> is a second build of PaxosStore.</summary>
+internal sealed record Contestants(StoreSystem Reference, StoreSystem Ours, StoreSystem? Before)
+{
+    public IEnumerable<StoreSystem> All => Before is null ? [Reference, Ours] : [Reference, Ours, Before];
+}
