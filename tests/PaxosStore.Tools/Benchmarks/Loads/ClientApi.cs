@@ -15,7 +15,7 @@ internal abstract class ClientApi
     /// <summary>Gets the names of the operations.</summary>
     public abstract IReadOnlyList<string> Operations { get; }
 
-    /// <summary>Returns whether an exception reports a failed request or node, rather than a bug in this tool.</summary>
+    /// <summary>Returns whether an exception reports a failed request or node, not a bug in this tool.</summary>
     public static bool IsFailure(Exception e) =>
         e
             is RpcException

@@ -10,7 +10,7 @@ internal sealed class LoadGenerator(BenchmarkCluster cluster, ClientApi api, Act
     {
         var ports = await cluster.FindPortsAsync();
         using var clients = api.CreateClients(load, load.SelectPorts(ports));
-        await clients.ConnectAsync().WaitAsync(3 * ClientApi.Timeout);
+        await WaitAsync(clients.ConnectAsync(), TimeSpan.Zero, $"{load}: the clients could not connect");
         await RunClientsAsync(load, clients, rampUp);
 
         var before = await cluster.ReadUsageAsync();
@@ -19,7 +19,7 @@ internal sealed class LoadGenerator(BenchmarkCluster cluster, ClientApi api, Act
         var elapsed = stopwatch.Elapsed;
         var after = await cluster.ReadUsageAsync();
 
-        await clients.CloseAsync().WaitAsync(3 * ClientApi.Timeout);
+        await WaitAsync(clients.CloseAsync(), TimeSpan.Zero, $"{load}: the clients could not close their sessions");
         if ((await cluster.FindPortsAsync())[0] != ports[0])
         {
             reportError($"{load}: the leader changed");
@@ -46,14 +46,15 @@ internal sealed class LoadGenerator(BenchmarkCluster cluster, ClientApi api, Act
         string? firstFailure = null;
         var stopwatch = Stopwatch.StartNew();
         var loops = Enumerable.Range(0, load.Clients).Select(client => Task.Run(() => LoopAsync(client)));
-        var results = await Task.WhenAll(loops).WaitAsync(duration + 3 * ClientApi.Timeout);
+        var results = Task.WhenAll(loops);
+        await WaitAsync(results, duration, $"{load}: a request got no reply");
         if (failures > 0)
         {
             reportError($"{load}: {failures:N0} requests failed, the first with: {firstFailure}");
         }
 
         await clients.DrainAsync();
-        return [.. results.SelectMany(latencies => latencies)];
+        return [.. (await results).SelectMany(latencies => latencies)];
 
         async Task<List<double>> LoopAsync(int client)
         {
@@ -73,6 +74,19 @@ internal sealed class LoadGenerator(BenchmarkCluster cluster, ClientApi api, Act
             }
 
             return latencies;
+        }
+    }
+
+    private static async Task WaitAsync(Task task, TimeSpan expected, string failure)
+    {
+        var grace = 3 * ClientApi.Timeout;
+        try
+        {
+            await task.WaitAsync(expected + grace);
+        }
+        catch (TimeoutException e)
+        {
+            throw new TimeoutException($"{failure} within {grace.TotalSeconds} s", e);
         }
     }
 }

@@ -13,13 +13,7 @@ internal sealed class ZooKeeperApi : ClientApi
 
     public override IReadOnlyList<string> Operations { get; } = ["getData", "setData", "multi", "create"];
 
-    public override async Task ProbeAsync(NodePlan node)
-    {
-        // A ZooKeeper server that is starting may accept a connection and never answer.
-        using var session = new Session(node.ClientPort);
-        await session.ConnectAsync().WaitAsync(TimeSpan.FromSeconds(2));
-        await session.CloseAsync().WaitAsync(Timeout);
-    }
+    public override Task ProbeAsync(NodePlan node) => OpenAndCloseSessionAsync(node.ClientPort);
 
     public override async Task<bool> IsLeaderAsync(NodePlan node)
     {
@@ -33,26 +27,64 @@ internal sealed class ZooKeeperApi : ClientApi
 
     public override IClients CreateClients(Load load, int[] ports) => new Clients(load, ports);
 
+    private static async Task OpenAndCloseSessionAsync(int port)
+    {
+        // A ZooKeeper server that is starting may accept a connection and never answer.
+        var timeout = TimeSpan.FromSeconds(2);
+        using var session = new Session(port);
+        await session.ConnectAsync().WaitAsync(timeout);
+        await session.CloseAsync().WaitAsync(timeout);
+    }
+
     private sealed class Clients(Load load, int[] ports) : IClients
     {
         private readonly Session[] _sessions =
         [
             .. Enumerable.Range(0, load.Clients).Select(i => new Session(ports[i % ports.Length])),
         ];
+        private readonly PeriodicTimer _stallTimer = new(TimeSpan.FromMilliseconds(100));
 
-        // More attempts at once would overflow ZooKeeper's listen backlog of 50.
-        public Task ConnectAsync() =>
-            Parallel.ForEachAsync(
+        public Task ConnectAsync()
+        {
+            _ = ResolveStallsAsync();
+
+            // More attempts at once would overflow ZooKeeper's listen backlog of 50.
+            return Parallel.ForEachAsync(
                 _sessions,
                 new ParallelOptions { MaxDegreeOfParallelism = 45 },
                 async (session, _) => await session.ConnectAsync()
             );
+        }
 
         public ValueTask SendAsync(int client) => _sessions[client].SendAsync(load.Operation);
 
         public Task CloseAsync() => Task.WhenAll(_sessions.Select(session => session.CloseAsync()));
 
-        public void Dispose() => Array.ForEach(_sessions, session => session.Dispose());
+        public void Dispose()
+        {
+            _stallTimer.Dispose();
+            Array.ForEach(_sessions, session => session.Dispose());
+        }
+
+        /// <summary>
+        /// Commits a write whenever no client makes progress. ZooKeeper 3.8.0 can withhold a reply until the next
+        /// request or commit arrives (ZOOKEEPER-4537).
+        /// </summary>
+        private async Task ResolveStallsAsync()
+        {
+            var previous = -1L;
+            while (await _stallTimer.WaitForNextTickAsync())
+            {
+                var requests = _sessions.Sum(session => (long)session.Xid);
+                if (requests == previous)
+                {
+                    // The clients report a server that stays silent.
+                    await OpenAndCloseSessionAsync(ports[0]).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                }
+
+                previous = requests;
+            }
+        }
     }
 
     private sealed class Session(int port) : IDisposable
@@ -69,7 +101,9 @@ internal sealed class ZooKeeperApi : ClientApi
         };
         private readonly JuteWriter _request = new();
         private readonly byte[] _reply = new byte[1024];
-        private int _xid;
+
+        /// <summary>Gets the number of the latest request.</summary>
+        public int Xid { get; private set; }
 
         public async Task ConnectAsync()
         {
@@ -112,15 +146,15 @@ internal sealed class ZooKeeperApi : ClientApi
         private JuteWriter Create(string path, CreateMode mode) =>
             Begin(OpCode.Create).Text(path).Buffer(Value).Acl(ZnodeAcl.Open).Int((int)mode);
 
-        private JuteWriter Begin(OpCode type) => _request.Begin().Int(++_xid).Int((int)type);
+        private JuteWriter Begin(OpCode type) => _request.Begin().Int(++Xid).Int((int)type);
 
         private async ValueTask AskAsync(JuteWriter request)
         {
             await ExchangeAsync(request);
-            if (IntAt(XidOffset) != _xid || IntAt(ErrorOffset) != 0)
+            if (IntAt(XidOffset) != Xid || IntAt(ErrorOffset) != 0)
             {
                 throw new InvalidOperationException(
-                    $"request {_xid} got reply {IntAt(XidOffset)} with error {IntAt(ErrorOffset)}"
+                    $"request {Xid} got reply {IntAt(XidOffset)} with error {IntAt(ErrorOffset)}"
                 );
             }
         }

@@ -33,10 +33,10 @@ internal sealed class MillionKeysProfile(Options options) : IProfile
             new("p99.9 of those puts, ms", "F1", run => run.Puts.P999),
             new("CPU per put, µs", "N0", run => run.Puts.CpuMicroseconds),
             new("resident memory after the puts, MB", "N0", run => run.Puts.ResidentBytes / 1e6),
-            new("the same, divided by the live data", "F2", run => run.Puts.ResidentBytes / data),
+            new("resident memory after the puts ÷ live data", "F2", run => run.Puts.ResidentBytes / data),
             restart,
             new("resident memory after the restart, MB", "N0", run => run.Restarted.ResidentBytes / 1e6),
-            new("the same, divided by the live data", "F2", run => run.Restarted.ResidentBytes / data),
+            new("resident memory after the restart ÷ live data", "F2", run => run.Restarted.ResidentBytes / data),
             new("private memory after the restart, MB", "N0", run => run.Restarted.PrivateBytes / 1e6),
         ];
 

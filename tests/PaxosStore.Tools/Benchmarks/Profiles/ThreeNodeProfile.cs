@@ -56,7 +56,7 @@ internal sealed class ThreeNodeProfile : IProfile
             cold: "put:leader,put:64",
             warm: "get-consistent:leader,get-consistent:64,get-stale:64,put:leader,put:64",
             seconds: 2,
-            warmUp: 6
+            warmUp: 8
         );
 
     public static ThreeNodeProfile ZooKeeper(Options options) =>

@@ -8,7 +8,7 @@ internal sealed partial record Report(string Method, string Table, string WorstR
     /// <summary>Returns the text for docs/performance.md.</summary>
     public string ToMarkdown(Contestants systems, int rounds, IReadOnlyList<string> errors)
     {
-        var before = systems.Before is null ? "" : $" and the build {systems.Before.Title}";
+        var before = systems.Before is null ? "" : $" and {systems.Before.Title}";
         var runs = rounds == 1 ? "one round" : $"medians of {rounds} rounds";
         var setting = $"{systems.Ours.Title}{before} beside {systems.Reference.Title}";
         string[] paragraphs =

@@ -15,7 +15,7 @@ internal sealed class BenchmarkCluster : IDisposable
     private readonly List<NodePlan> _nodes = [];
     private readonly List<Process> _processes = [];
     private readonly List<IDisposable> _resources = [];
-    private int _disposed;
+    private readonly Lock _gate = new();
 
     /// <summary>Plans the nodes. With <paramref name="delayed"/>, they reach each other through proxies.</summary>
     public BenchmarkCluster(StoreSystem system, ClientApi api, int size, bool delayed = false)
@@ -37,8 +37,8 @@ internal sealed class BenchmarkCluster : IDisposable
             _nodes.Add(new NodePlan(id, directory, FreePorts.One(), peerPort, advertisedPort, FreePorts.One()));
         }
 
-        _resources.Add(PosixSignalRegistration.Create(PosixSignal.SIGINT, _ => Dispose()));
-        _resources.Add(PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => Dispose()));
+        _resources.Add(PosixSignalRegistration.Create(PosixSignal.SIGINT, OnSignal));
+        _resources.Add(PosixSignalRegistration.Create(PosixSignal.SIGTERM, OnSignal));
     }
 
     /// <summary>Starts all nodes on their present data, and waits until each has answered a read.</summary>
@@ -98,12 +98,19 @@ internal sealed class BenchmarkCluster : IDisposable
 
     public void Dispose()
     {
-        if (Interlocked.Exchange(ref _disposed, 1) == 0)
+        lock (_gate)
         {
             Kill();
             Directory.Delete(_directory, recursive: true);
             _resources.ForEach(resource => resource.Dispose());
         }
+    }
+
+    private void OnSignal(PosixSignalContext context)
+    {
+        // The handler keeps the lock, so that the runner cannot start the next cluster before the process ends.
+        _gate.Enter();
+        Dispose();
     }
 
     private async Task<T> RetryAsync<T>(Func<Task<T>> attempt)

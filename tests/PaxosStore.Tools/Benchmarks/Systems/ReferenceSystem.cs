@@ -10,7 +10,7 @@ internal static partial class ReferenceSystem
 {
     private const string ZooKeeperJar = "/usr/share/java/zookeeper.jar";
 
-    /// <summary>Returns etcd, consul or zookeeper. Throws <see cref="FileNotFoundException"/> if it is missing.</summary>
+    /// <summary>Returns a system by name. Throws <see cref="FileNotFoundException"/> if it is missing.</summary>
     public static async Task<StoreSystem> FindAsync(string name)
     {
         return name switch
@@ -100,7 +100,15 @@ internal static partial class ReferenceSystem
                     .. members.Select(m => $"server.{m.Id}=127.0.0.1:{m.PeerPort}:{m.ExtraPort}"),
                 ]
             );
-            return ["java", "-Xmx1000m", "-cp", ZooKeeperJar, "org.apache.zookeeper.server.quorum.QuorumPeerMain", file];
+            return
+            [
+                "java",
+                "-Xmx1000m",
+                "-cp",
+                ZooKeeperJar,
+                "org.apache.zookeeper.server.quorum.QuorumPeerMain",
+                file,
+            ];
         }
     }
 }
