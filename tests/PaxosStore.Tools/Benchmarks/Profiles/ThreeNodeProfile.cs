@@ -160,5 +160,8 @@ internal sealed class ThreeNodeProfile : IProfile
         {
             await generator.RunAsync(load, duration / steps.Length);
         }
+
+        // The compilers of .NET and Java work off their queues in the background, which would slow the first rows.
+        await cluster.WaitUntilQuietAsync(limit: TimeSpan.FromSeconds(5));
     }
 }

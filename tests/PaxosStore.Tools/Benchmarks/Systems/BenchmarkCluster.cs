@@ -86,14 +86,27 @@ internal sealed class BenchmarkCluster : IDisposable
     /// <summary>Returns the resources that all nodes together use. Throws if a node has exited.</summary>
     public async Task<Usage> ReadUsageAsync()
     {
-        ThrowIfExited();
-        _processes.ForEach(process => process.Refresh());
         return new Usage(
-            _processes.Sum(process => process.TotalProcessorTime.TotalSeconds),
+            ReadCpuSeconds(),
             _processes.Sum(process => ReadStatusBytes(process, "VmRSS:")),
             _processes.Sum(process => ReadStatusBytes(process, "RssAnon:")),
             (await Task.WhenAll(_nodes.Select(_system.ReadAllocatedBytesAsync))).Sum()
         );
+    }
+
+    /// <summary>Waits until all nodes together use less than 40% of a core, but no longer than the limit.</summary>
+    public async Task WaitUntilQuietAsync(TimeSpan limit)
+    {
+        var interval = TimeSpan.FromMilliseconds(200);
+        for (var waited = TimeSpan.Zero; waited < limit; waited += interval)
+        {
+            var before = ReadCpuSeconds();
+            await Task.Delay(interval);
+            if (ReadCpuSeconds() - before < 0.4 * interval.TotalSeconds)
+            {
+                return;
+            }
+        }
     }
 
     public void Dispose()
@@ -128,6 +141,13 @@ internal sealed class BenchmarkCluster : IDisposable
                 await Task.Delay(50);
             }
         }
+    }
+
+    private double ReadCpuSeconds()
+    {
+        ThrowIfExited();
+        _processes.ForEach(process => process.Refresh());
+        return _processes.Sum(process => process.TotalProcessorTime.TotalSeconds);
     }
 
     private void ThrowIfExited()
