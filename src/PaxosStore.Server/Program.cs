@@ -1,7 +1,9 @@
 using System.Collections;
+using PaxosStore.Formats;
 using PaxosStore.Server.Agent;
 using PaxosStore.Server.Hosting;
 
+HomeDirectory.EnsureSet();
 if (args is ["agent", .. var agentArguments])
 {
     return await AgentProgram.MainAsync(agentArguments, Console.Out, Console.Error);

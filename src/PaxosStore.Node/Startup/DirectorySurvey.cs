@@ -38,21 +38,35 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
                 return new DirectorySurvey(facts, snapshots);
             }
 
-            // The snapshot comes first, so that the part of the journal that it covers takes no memory.
+            // The snapshot and the journal are read at the same time. The commands that the snapshot covers take no
+            // memory, so the journal must be read again if the newest snapshot turns out to be unusable.
             reading = "a snapshot";
-            if (facts.Identity is { } identity)
+            var member = facts.Identity ?? flags.Founder;
+            var manifests = facts.Identity is null ? [] : files.List();
+            var expected = manifests is [var newest, ..] ? newest.Base.Through : Slot.Zero;
+            var journal = OwnThread.RunAsync(() => ReadJournal(settings, member, expected), CancellationToken.None);
+            try
             {
-                snapshots = SnapshotSurvey.Read(files, identity.Node.Incarnation, log);
+                snapshots = SnapshotSurvey.Read(files, manifests, member.Node.Incarnation, log);
+            }
+            finally
+            {
+                // No reader may outlive the survey. WaitAny does not throw the task's exception.
+                Task.WaitAny(journal);
             }
 
             reading = "the journal";
             var covered = snapshots.LatestSnapshot?.Base.Through ?? Slot.Zero;
-            facts = facts with { Journal = ReadJournal(settings, facts.Identity ?? flags.Founder, covered) };
+            facts = facts with
+            {
+                Journal =
+                    covered == expected ? journal.GetAwaiter().GetResult() : ReadJournal(settings, member, covered),
+            };
 
             reading = "a snapshot";
             if (facts is { Identity: null, Journal.Owners: [var owner] })
             {
-                snapshots = SnapshotSurvey.Read(files, owner.Incarnation, log);
+                snapshots = SnapshotSurvey.Read(files, files.List(), owner.Incarnation, log);
             }
 
             facts = facts with { Snapshot = snapshots.LatestSnapshot?.Base };

@@ -60,7 +60,8 @@ public sealed class OfflineLog
         }
 
         var files = new SnapshotFiles(directory.SnapshotPath, NullLogger.Instance);
-        var snapshots = SnapshotSurvey.Read(files, identity.Node.Incarnation, NullLogger.Instance, maxSnapshot);
+        var manifests = files.List().Where(manifest => manifest.Slot <= maxSnapshot);
+        var snapshots = SnapshotSurvey.Read(files, manifests, identity.Node.Incarnation, NullLogger.Instance);
         var log = new LogOutline(
             identity.Start,
             journal.Writes.SelectMany(write => write.Records),

@@ -17,13 +17,18 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
     /// <summary>The snapshot that holds <see cref="State"/>.</summary>
     public SnapshotManifest? LatestSnapshot => Usable.Count > 0 ? Usable[0] : null;
 
-    /// <summary>Loads the newest valid snapshot that an incarnation wrote. Modifies no file.</summary>
+    /// <summary>Loads the first of the snapshots that is valid and that an incarnation wrote. Modifies no file.</summary>
     /// <exception cref="FormatException">A snapshot has a valid checksum but an unsupported format.</exception>
-    public static SnapshotSurvey Read(SnapshotFiles files, ulong owner, ILogger log, long maxSlot = long.MaxValue)
+    public static SnapshotSurvey Read(
+        SnapshotFiles files,
+        IEnumerable<SnapshotManifest> manifests,
+        ulong owner,
+        ILogger log
+    )
     {
         var usable = new List<SnapshotManifest>();
         KvStateMachine? state = null;
-        foreach (var manifest in files.List().Where(manifest => manifest.Slot <= maxSlot))
+        foreach (var manifest in manifests)
         {
             if (manifest.Owner != owner)
             {
