@@ -23,7 +23,7 @@ internal sealed record Options
                            zones and million compare with etcd only.
           --rounds N       Runs of each system (3). The systems take turns, A B B A, and start with empty data.
           --seconds S      Duration of each row (2; ZooKeeper 1.5; million 10).
-          --warm-up S      Duration of the warm-up between the cold and the warm rows (8; zones 6). The servers
+          --warm-up S      Duration of the warm-up between the cold and the warm rows (15). The servers
                            then get up to 5 s to finish compiling in the background.
           --loads LIST     The warm rows, such as put:100,put:leader. Each is OPERATION:N for N clients spread over
                            all nodes, or OPERATION:leader or OPERATION:follower for one client of that node.

@@ -13,13 +13,13 @@ internal sealed class ThreeNodeProfile : IProfile
     private readonly TimeSpan _duration;
     private readonly TimeSpan _warmUp;
 
-    private ThreeNodeProfile(Options options, ClientApi api, string cold, string warm, double seconds, double warmUp)
+    private ThreeNodeProfile(Options options, ClientApi api, string cold, string warm, double seconds)
     {
         _api = api;
         _cold = Load.ParseList(cold, api);
         _warm = Load.ParseList(options.Loads ?? warm, api);
         _duration = options.Duration ?? TimeSpan.FromSeconds(seconds);
-        _warmUp = options.WarmUp ?? TimeSpan.FromSeconds(warmUp);
+        _warmUp = options.WarmUp ?? TimeSpan.FromSeconds(15);
     }
 
     /// <summary>Gets the round trip between the members, or null if they connect without a proxy.</summary>
@@ -32,8 +32,7 @@ internal sealed class ThreeNodeProfile : IProfile
             cold: "put:leader,put:100",
             warm: "range:follower,range:100,range-serializable:1000,put:leader,put:follower,put:100,put:1000,txn:100,"
                 + "watch:100",
-            seconds: 2,
-            warmUp: 8
+            seconds: 2
         );
 
     public static ThreeNodeProfile Zones(Options options) =>
@@ -42,8 +41,7 @@ internal sealed class ThreeNodeProfile : IProfile
             new EtcdApi(),
             cold: "put:leader,put:100",
             warm: "range:follower,put:leader,put:follower,put:100",
-            seconds: 2,
-            warmUp: 6
+            seconds: 2
         )
         {
             RoundTrip = DelayProxy.MeasureRoundTrip(),
@@ -55,8 +53,7 @@ internal sealed class ThreeNodeProfile : IProfile
             new ConsulApi(),
             cold: "put:leader,put:64",
             warm: "get-consistent:leader,get-consistent:64,get-stale:64,put:leader,put:64",
-            seconds: 2,
-            warmUp: 8
+            seconds: 2
         );
 
     public static ThreeNodeProfile ZooKeeper(Options options) =>
@@ -66,8 +63,7 @@ internal sealed class ThreeNodeProfile : IProfile
             cold: "setData:leader,setData:100",
             warm: "getData:follower,getData:100,setData:leader,setData:follower,setData:100,setData:1000,"
                 + "multi:leader,multi:100,create:leader,create:100",
-            seconds: 1.5,
-            warmUp: 8
+            seconds: 1.5
         );
 
     public async Task RehearseAsync(StoreSystem system, Results results)
