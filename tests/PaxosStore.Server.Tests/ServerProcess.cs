@@ -9,6 +9,7 @@ internal sealed class ServerProcess : IAsyncDisposable
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(60);
     private readonly Process _process;
     private readonly ConcurrentQueue<string> _log = [];
+    private readonly TaskCompletionSource _firstLine = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     private ServerProcess(ProcessStartInfo start)
@@ -57,6 +58,9 @@ internal sealed class ServerProcess : IAsyncDisposable
         return new ServerProcess(start);
     }
 
+    /// <summary>Waits until the server has logged a line.</summary>
+    internal Task FirstLineAsync() => _firstLine.Task.WaitAsync(MaxWait);
+
     /// <summary>Waits until the server serves clients.</summary>
     internal Task ReadyAsync() => _ready.Task.WaitAsync(MaxWait);
 
@@ -92,6 +96,7 @@ internal sealed class ServerProcess : IAsyncDisposable
     private void Add(string line)
     {
         _log.Enqueue(line);
+        _firstLine.TrySetResult();
         if (line.Contains("ready to serve client requests", StringComparison.Ordinal))
         {
             _ready.TrySetResult();

@@ -68,7 +68,8 @@ internal static class AgentProgram
         return builder;
     }
 
-    private static async Task<int> RunAsync(WebApplication app, AgentOptions options)
+    /// <summary>Runs the agent until it is asked to stop or fails, and returns the exit code.</summary>
+    internal static async Task<int> RunAsync(WebApplication app, AgentOptions options)
     {
         Ports.RequireFree([("--client or --http-port", new Uri($"http://{options.HttpEndPoint}"))]);
         if (options.DnsEndPoint is { } dns)
@@ -82,7 +83,16 @@ internal static class AgentProgram
             signal.Cancel = true;
             ConsulAgent.RequestReload(app.Services);
         });
-        await app.StartAsync(CancellationToken.None);
+        try
+        {
+            await app.StartAsync(CancellationToken.None);
+        }
+        catch (OperationCanceledException) when (app.Lifetime.ApplicationStopping.IsCancellationRequested)
+        {
+            await app.StopAsync(CancellationToken.None);
+            return Lifecycle.Success;
+        }
+
         manager.Ready($"serving node {options.NodeName} at {options.HttpEndPoint}");
         await app.WaitForShutdownAsync();
         var services = app.Services.GetServices<IHostedService>().OfType<BackgroundService>();

@@ -94,6 +94,7 @@ internal static class Lifecycle
     private static async Task<int> RunAsync(ServerOptions options)
     {
         await using var app = ServerApp.Build(options);
+        using var signals = new StopSignals(app.Lifetime);
         var logger = app.Services.GetRequiredService<ILoggerFactory>().CreateLogger("PaxosStore.Server");
         logger.Starting(Version, options.Node.Name, Environment.Version.ToString(), Environment.ProcessId);
         foreach (var notice in options.Notices)
