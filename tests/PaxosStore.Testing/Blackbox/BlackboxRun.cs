@@ -74,9 +74,7 @@ public sealed class BlackboxRun
             Wrapper = node =>
                 [
                     .. _plan.Has("full-disk") && FaultTools.OwnNamespaces ? DiskFaults.SmallDiskWrapper(node) : [],
-                    .. node.Name == _plan.ClockNode && FaultTools.FakeTime is not null
-                        ? NodeFaults.ClockWrapper(node)
-                        : [],
+                    .. _plan.Has("clock") && FaultTools.FakeTime is not null ? NodeFaults.ClockWrapper(node) : [],
                 ],
         };
 

@@ -66,11 +66,8 @@ public sealed record RunOptions
     /// </summary>
     public double MinRate { get; init; } = 100;
 
-    /// <summary>
-    /// Returns the minimum rate for a plan. The rate is lower with more nodes or a shifted clock, because all nodes
-    /// share one machine and libfaketime is slow.
-    /// </summary>
-    public double MinRateOf(RunPlan plan) => MinRate * 3 / plan.Nodes / (plan.ClockNode is null ? 1 : 2);
+    /// <summary>Returns the minimum rate for a plan. It is lower with more nodes, which share one machine.</summary>
+    public double MinRateOf(RunPlan plan) => MinRate * 3 / plan.Nodes;
 
     /// <summary>Returns whether a run did enough work to pass.</summary>
     public bool IsValid(RunPlan plan, double rate, IReadOnlyDictionary<ClientKind, ClientCounts> clients) =>

@@ -69,14 +69,6 @@ public sealed record RunPlan
     /// <summary>Returns whether any fault is of this kind.</summary>
     public bool Has(string kind) => Faults.Any(f => f.Kind == kind);
 
-    /// <summary>
-    /// Gets the node that the first clock fault targets, or null. Only this node runs with libfaketime, which makes a
-    /// node several times slower.
-    /// </summary>
-    [JsonIgnore]
-    public string? ClockNode =>
-        Faults.Where(f => f.Kind == "clock").Select(f => f.Target is ['n', ..] ? f.Target : "n1").FirstOrDefault();
-
     public string ToJson() => JsonSerializer.Serialize(this, Json);
 
     /// <summary>Reads the output of <see cref="ToJson"/>.</summary>

@@ -115,11 +115,7 @@ internal static class AdminFaults
     }
 
     /// <summary>Transfers leadership to another node.</summary>
-    public static Task MoveLeaderAsync(FaultContext context, PlannedFault fault, CancellationToken heal) =>
-        MoveLeaderAsync(context, (string?)null, heal);
-
-    /// <summary>Transfers leadership to the node <paramref name="to"/>, or to any node if it is null.</summary>
-    public static async Task MoveLeaderAsync(FaultContext context, string? to, CancellationToken heal)
+    public static async Task MoveLeaderAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
         var from = HistoryRecorder.Now;
         var nodes = context.Cluster.Nodes;
@@ -134,10 +130,14 @@ internal static class AdminFaults
                     cancellationToken: heal
                 )
             ).Members;
-            var next = members.FirstOrDefault(m => m.Name == to)
-                ?? members.First(m =>
-                    m.Name != leader.Name && !m.IsLearner && nodes.Any(n => n.Name == m.Name && n.IsRunning)
-                );
+            var next = members.FirstOrDefault(m =>
+                m.Name != leader.Name && !m.IsLearner && nodes.Any(n => n.Name == m.Name && n.IsRunning)
+            );
+            if (next is null)
+            {
+                return;
+            }
+
             await client.Maintenance.MoveLeaderAsync(
                 new MoveLeaderRequest { TargetID = next.ID },
                 deadline: NodeClient.Within(CallTimeout),

@@ -107,22 +107,10 @@ internal static class NodeFaults
         }
     }
 
-    /// <summary>
-    /// Temporarily shifts the wall clock of the plan's clock node by the fault's amount, in seconds. If the fault
-    /// targets the leader, leadership is first transferred to that node.
-    /// </summary>
+    /// <summary>Temporarily shifts the wall clock of one node by the fault's amount, in seconds.</summary>
     public static async Task ShiftClockAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
-        if (context.Cluster.Nodes.FirstOrDefault(n => File.Exists(ClockFile(n))) is not { } node)
-        {
-            return;
-        }
-
-        if (fault.Target == "leader" && context.Find("leader")[0] != node)
-        {
-            await AdminFaults.MoveLeaderAsync(context, node.Name, heal);
-        }
-
+        var node = context.Find(fault.Target)[0];
         var from = HistoryRecorder.Now;
         Set(node, fault.Amount);
         context.Counts.Add("wall clock shifted", 1);
@@ -145,6 +133,8 @@ internal static class NodeFaults
             $"FAKETIME_TIMESTAMP_FILE={ClockFile(node)}",
             "FAKETIME_CACHE_DURATION=1",
             "FAKETIME_DONT_FAKE_MONOTONIC=1",
+            // Otherwise libfaketime 0.9.10 ends each timed wait of the runtime at once.
+            "FAKETIME_FORCE_MONOTONIC_FIX=0",
             "FAKETIME_DONT_RESET=1",
             "NO_FAKE_STAT=1",
         ];
