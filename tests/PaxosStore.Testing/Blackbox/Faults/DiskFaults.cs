@@ -24,15 +24,7 @@ internal static class DiskFaults
             async node =>
             {
                 // Wait for the node to exit, even after the fault phase ends.
-                for (
-                    var end = HistoryRecorder.Now + (long)ExitTimeout.TotalNanoseconds;
-                    node.IsRunning && HistoryRecorder.Now < end;
-
-                )
-                {
-                    await Task.Delay(20, CancellationToken.None);
-                }
-
+                await ExitsAsync(node);
                 await FaultContext.WaitAsync(fault, heal);
             }
         );
@@ -121,13 +113,27 @@ internal static class DiskFaults
 
         var hits = CountHits(output, died: !node.IsRunning && fault.Kind == "kill-at-sync");
         context.Counts.Add(what, hits);
-        if (fault.Kind == "disk-error" && hits > 0 && node.IsRunning)
+
+        // The first flush may have failed just now, so the node gets the full timeout from here.
+        if (fault.Kind == "disk-error" && hits > 0 && !await ExitsAsync(node))
         {
             context.AddViolation($"{node} kept running although {hits} of its calls failed ({what})");
         }
 
         context.Release([node]);
         context.Mark(what, node.Name, from);
+    }
+
+    /// <summary>Returns whether the node exits within <see cref="ExitTimeout"/>.</summary>
+    private static async Task<bool> ExitsAsync(NodeProcess node)
+    {
+        var waited = Stopwatch.StartNew();
+        while (node.IsRunning && waited.Elapsed < ExitTimeout)
+        {
+            await Task.Delay(20);
+        }
+
+        return !node.IsRunning;
     }
 
     /// <summary>
