@@ -13,8 +13,11 @@ internal sealed class LeaderClock(SafetyRules rules, TimeSpan start, TimeSpan no
     private readonly Queue<(long Number, TimeSpan Time, TimeSpan Elapsed)> _unacknowledged = new();
     private TimeSpan _offset = start - now;
 
-    // The latest log time that a quorum acknowledged, and the local time at which it was sent.
-    private TimeSpan _acknowledgedTime = start;
+    // The clock may exceed the latest log time that a quorum acknowledged by the limit. The start does not count as
+    // acknowledged: it may come from one acceptor, so a member could otherwise gain one limit with each election.
+    private TimeSpan _maxTime = start;
+
+    // The local time at which the latest acknowledged request was sent.
     private TimeSpan _acknowledgedSentAt = now;
 
     /// <summary>
@@ -29,7 +32,7 @@ internal sealed class LeaderClock(SafetyRules rules, TimeSpan start, TimeSpan no
     /// </summary>
     public TimeSpan Read(TimeSpan elapsed)
     {
-        var reading = rules.LogTime(_offset + elapsed, _acknowledgedTime + limit);
+        var reading = rules.LogTime(_offset + elapsed, _maxTime);
         _offset = reading - elapsed;
         return reading;
     }
@@ -47,7 +50,9 @@ internal sealed class LeaderClock(SafetyRules rules, TimeSpan start, TimeSpan no
     {
         while (_unacknowledged.TryPeek(out var request) && request.Number <= number)
         {
-            (_, _acknowledgedTime, _acknowledgedSentAt) = _unacknowledged.Dequeue();
+            _unacknowledged.Dequeue();
+            _maxTime = request.Time + limit;
+            _acknowledgedSentAt = request.Elapsed;
         }
     }
 }

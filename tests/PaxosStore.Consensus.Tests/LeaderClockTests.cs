@@ -8,22 +8,35 @@ public class LeaderClockTests
     public void The_clock_adds_elapsed_time_to_the_log_time_at_takeover()
     {
         var clock = new LeaderClock(SafetyRules.Paxos, start: S(100), now: S(7), limit: S(1));
+        clock.RecordRequest(1, S(7));
+        clock.Acknowledge(1);
 
         Assert.Equal(S(100.5), clock.Read(S(7.5)));
+    }
+
+    [Fact]
+    public void The_clock_does_not_run_until_a_quorum_knows_its_start()
+    {
+        var clock = new LeaderClock(SafetyRules.Paxos, start: S(100), now: S(0), limit: S(1));
+        clock.RecordRequest(1, S(0));
+        Assert.Equal(S(100), clock.Read(S(0.5)));
+
+        clock.Acknowledge(1);
+        Assert.Equal(S(100.25), clock.Read(S(0.75)));
     }
 
     [Fact]
     public void An_unconfirmed_clock_stops_and_does_not_make_up_the_missed_time()
     {
         var clock = new LeaderClock(SafetyRules.Paxos, start: S(100), now: S(0), limit: S(1));
-        Assert.Equal(S(100.5), clock.RecordRequest(1, S(0.5)));
+        Assert.Equal(S(100), clock.RecordRequest(1, S(0)));
         clock.Acknowledge(1);
 
-        Assert.Equal(S(101.5), clock.RecordRequest(2, S(3600)));
-        Assert.Equal(S(101.5), clock.Read(S(3601)));
+        Assert.Equal(S(101), clock.RecordRequest(2, S(3600)));
+        Assert.Equal(S(101), clock.Read(S(3601)));
 
         clock.Acknowledge(2);
-        Assert.Equal(S(101.7), clock.Read(S(3601.2)));
+        Assert.Equal(S(101.2), clock.Read(S(3601.2)));
     }
 
     /// <summary>
