@@ -29,6 +29,7 @@ public sealed class Acceptor
     // time is lower, which happens when a quorum lost the older time in a crash. A later leader that resumed from the
     // older time would shorten every key lease renewed since the crash.
     private (Ballot Leader, TimeSpan Time) _leaderTime;
+    private TimeSpan? _leaderTimeReceivedAt;
 
     private Ballot _leaderRelayed;
     private TimeSpan _leaderRelayedAt = TimeSpan.MinValue;
@@ -216,7 +217,7 @@ public sealed class Acceptor
             case Prepare m:
                 if (_rules.MayVote(IsAdmitted))
                 {
-                    OnPrepare(from, m);
+                    OnPrepare(from, m, now);
                 }
 
                 break;
@@ -398,7 +399,7 @@ public sealed class Acceptor
         }
     }
 
-    private void OnPrepare(NodeId from, Prepare m)
+    private void OnPrepare(NodeId from, Prepare m, TimeSpan now)
     {
         // Reject a proposer that is too far behind to be sent all missing votes. Send entries so that the proposer can
         // catch up, because its node may not know a leader to ask.
@@ -417,6 +418,8 @@ public sealed class Acceptor
         Promise(m.Ballot);
         var outbox = _rules.PromiseWaitsForDisk ? _effects.AfterDurable : _effects.ImmediateMessages;
         var governing = Configurations;
+        var silence = now - _leaderTimeReceivedAt;
+        var leaderTime = silence < _options.ElectionTimeout ? _leaderTime.Time + silence : null;
         var held = Slot.Min(m.Held, _log.Chosen);
         var first = held.Next;
         var part = ImmutableArray.CreateBuilder<AcceptedEntry>();
@@ -430,13 +433,7 @@ public sealed class Acceptor
 
             if (part.Count > 0 && size + value.Size > _options.MessageBytes)
             {
-                outbox.Add(
-                    new Outgoing(
-                        from,
-                        Role.Proposer,
-                        new Promise(m.Ballot, _log.Chosen, LogTime, first, slot + -1, part.ToImmutable(), governing)
-                    )
-                );
+                SendPart(slot + -1);
                 part.Clear();
                 first = slot;
                 size = 0;
@@ -446,13 +443,14 @@ public sealed class Acceptor
             size += value.Size;
         }
 
-        outbox.Add(
-            new Outgoing(
-                from,
-                Role.Proposer,
-                new Promise(m.Ballot, _log.Chosen, LogTime, first, Slot.End, part.ToImmutable(), governing)
-            )
-        );
+        SendPart(Slot.End);
+
+        void SendPart(Slot last)
+        {
+            var entries = part.ToImmutable();
+            var promise = new Promise(m.Ballot, _log.Chosen, LogTime, first, last, entries, governing, leaderTime);
+            outbox.Add(new Outgoing(from, Role.Proposer, promise));
+        }
     }
 
     private void OnAccept(NodeId from, Accept m, TimeSpan now)
@@ -581,9 +579,10 @@ public sealed class Acceptor
             return;
         }
 
-        if (m.Ballot > _leaderTime.Leader || m.LogTime > _leaderTime.Time)
+        if (m.Ballot > _leaderTime.Leader || m.LogTime >= _leaderTime.Time)
         {
             _leaderTime = (m.Ballot, m.LogTime);
+            _leaderTimeReceivedAt = now;
         }
 
         _effects.Send(from, Role.Proposer, new Confirmed(m.Ballot, m.Number, _log.Chosen));

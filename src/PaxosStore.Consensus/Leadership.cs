@@ -132,8 +132,17 @@ internal sealed class Leadership
         }
 
         SendInPieces(_recipients, _chosenSlot.Next, _adoptedValues, effects);
-        _isNoOpRequested = true;
-        Flush(now, effects);
+
+        // The clock is still paused, but a no-op renews no key lease.
+        if (HasRoom)
+        {
+            Propose(new Value(Ballot.Round, LogTime(now), now.WallClock, []), now, effects);
+        }
+        else
+        {
+            _isNoOpRequested = true;
+        }
+
         SendHeartbeat(now, effects);
     }
 
@@ -238,7 +247,7 @@ internal sealed class Leadership
 
         _followers.Acknowledge(from, m.Chosen, m.Number);
         var quorumNumber = _reads.Confirm(from, m.Number, _activeConfigurations, effects);
-        _clock.Acknowledge(quorumNumber);
+        _clock.Acknowledge(quorumNumber, now.Elapsed);
         if (quorumNumber > _quorumNumberSeen)
         {
             _quorumNumberSeen = quorumNumber;

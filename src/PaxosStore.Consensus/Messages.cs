@@ -49,6 +49,10 @@ public sealed record Prepare(Ballot Ballot, Slot Held) : Message;
 /// <param name="Last">Last slot this part covers; <see cref="Slot.End"/> in the final part.</param>
 /// <param name="Entries">All of the acceptor's votes in the range.</param>
 /// <param name="Governing">The known configurations that govern the slots after <paramref name="Chosen"/>.</param>
+/// <param name="LeaderTime">
+/// The clock of the leader that the acceptor confirmed last, advanced to now. Null if it has confirmed none within an
+/// election timeout.
+/// </param>
 public sealed record Promise(
     Ballot Ballot,
     Slot Chosen,
@@ -56,7 +60,8 @@ public sealed record Promise(
     Slot First,
     Slot Last,
     ImmutableArray<AcceptedEntry> Entries,
-    ImmutableArray<EffectiveConfiguration> Governing
+    ImmutableArray<EffectiveConfiguration> Governing,
+    TimeSpan? LeaderTime = null
 ) : Message;
 
 /// <summary>Rejects a phase 1 request.</summary>

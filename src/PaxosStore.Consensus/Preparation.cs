@@ -19,6 +19,9 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
     private ImmutableArray<EffectiveConfiguration> _activeConfigurations = governing;
     private bool _reportsNext;
 
+    // The lowest clock of a recent leader that the promises report, minus the local time.
+    private TimeSpan? _leaderOffset;
+
     /// <summary>
     /// Whether the voters of the whole suffix are known. A node that joined, or that started from such a node's
     /// snapshot, does not know the voters of slots before the configurations that it received on joining.
@@ -54,9 +57,16 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
     /// <summary>Highest log time that the promises report.</summary>
     public TimeSpan HighestLogTime { get; private set; }
 
+    /// <summary>
+    /// Gets the local time at which the clocks of all recent leaders have reached <see cref="HighestLogTime"/>, or null
+    /// if none was reported. That log time may come from a deposed leader. If this node led earlier, log time would
+    /// jump ahead of those clocks, and the key leases renewed by them would expire early.
+    /// </summary>
+    public TimeSpan? LeadsAt => rules.WaitsForRecentLeaders ? HighestLogTime - _leaderOffset : null;
+
     public bool HasPromised(NodeId voter) => _promised.Contains(voter);
 
-    public void Add(NodeId from, Promise m)
+    public void Add(NodeId from, Promise m, TimeSpan now)
     {
         if (from == self && !HasPromised(self) && m.Chosen >= Held)
         {
@@ -71,6 +81,11 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
 
         covered[m.First.Number] = Math.Max(m.Last.Number, covered.GetValueOrDefault(m.First.Number));
         RaiseLogTime(m.LogTime);
+        if (m.LeaderTime - now is { } offset && (_leaderOffset is null || offset < _leaderOffset))
+        {
+            _leaderOffset = offset;
+        }
+
         foreach (var vote in m.Entries)
         {
             if (!_votes.TryGetValue(vote.Slot.Number, out var best) || rules.Supersedes(vote.Ballot, best.Ballot))

@@ -120,8 +120,9 @@ public sealed class Proposer
     /// <summary>Gets the chosen watermark, or null if this node is not the leader.</summary>
     public Slot? Chosen => _leadership?.Chosen;
 
-    /// <summary>Returns when the current batch needs a <see cref="Tick"/>, or null if no batch is waiting.</summary>
-    public TimeSpan? GetBatchDeadline(Instant now) => _leadership?.GetBatchDeadline(now);
+    /// <summary>Returns when a waiting batch or takeover needs a <see cref="Tick"/>, or null if none waits.</summary>
+    public TimeSpan? GetTickDeadline(Instant now) =>
+        IsElected && _preparation.LeadsAt < _deadline ? _preparation.LeadsAt : _leadership?.GetBatchDeadline(now);
 
     /// <summary>Handles one input and returns all its effects.</summary>
     /// <exception cref="InvariantViolationException">The node must stop.</exception>
@@ -203,6 +204,10 @@ public sealed class Proposer
             if (_rules.MayLead(_activeConfigurations.IsVoterInAll(_self)))
             {
                 TickElection(now.Elapsed);
+                if (IsElected)
+                {
+                    LeadIfDue(now);
+                }
             }
             else
             {
@@ -320,10 +325,10 @@ public sealed class Proposer
         }
 
         var asked = _preparation.HasPromised(_self) ? _preparation.Voters : [];
-        _preparation.Add(from, m);
+        _preparation.Add(from, m, now.Elapsed);
         if (_preparation.HasQuorum && _preparation.MayLead)
         {
-            BecomeLeader(now);
+            LeadIfDue(now);
         }
         else if (_preparation.HasQuorum)
         {
@@ -335,8 +340,15 @@ public sealed class Proposer
         }
     }
 
-    private void BecomeLeader(Instant now)
+    private bool IsElected => _phase == ProposerPhase.Preparing && _preparation.HasQuorum && _preparation.MayLead;
+
+    private void LeadIfDue(Instant now)
     {
+        if (now.Elapsed < _preparation.LeadsAt)
+        {
+            return;
+        }
+
         _phase = ProposerPhase.Leading;
         _failedAttempts = 0;
         _deadline = null;

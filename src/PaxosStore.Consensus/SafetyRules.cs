@@ -113,6 +113,9 @@ internal class SafetyRules
     /// </summary>
     public virtual TimeSpan LogTime(TimeSpan clock, TimeSpan max) => clock < max ? clock : max;
 
+    /// <summary>A new leader waits until the clocks of recent leaders have reached its own start.</summary>
+    public virtual bool WaitsForRecentLeaders => true;
+
     /// <summary>A leader stamps values only while its clock runs.</summary>
     public virtual bool MayStamp(bool isPaused) => !isPaused;
 

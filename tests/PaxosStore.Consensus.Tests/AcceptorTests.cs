@@ -45,6 +45,20 @@ public class AcceptorTests
     private static Promise[] Promises(Acceptor acceptor, long round = 9, long held = 0) =>
         [.. MessagesTo(acceptor.Step(N3, new Prepare(new Ballot(round, N3), new Slot(held)), Now), N3).Cast<Promise>()];
 
+    [Theory]
+    [InlineData(200, 5200)]
+    [InlineData(60_000, null)]
+    public void A_promise_reports_the_clock_of_a_recent_leader(int silenceMs, int? leaderTimeMs)
+    {
+        var acceptor = Admitted();
+        acceptor.Step(N2, new Confirm(Leader, 1, Slot.Zero, TimeSpan.FromSeconds(5)), Now);
+
+        var later = Now + TimeSpan.FromMilliseconds(silenceMs);
+        var replies = MessagesTo(acceptor.Step(N3, new Prepare(new Ballot(9, N3), Slot.Zero), later), N3);
+
+        Assert.Equal(leaderTimeMs, (int?)Assert.IsType<Promise>(Assert.Single(replies)).LeaderTime?.TotalMilliseconds);
+    }
+
     [Fact]
     public void Recovery_restores_promises_votes_chosen_slots_and_known_incarnations()
     {

@@ -155,7 +155,8 @@ public class ConfigurationHistoryTests
                     ];
             preparation.Add(
                 node,
-                new Promise(OwnBallot, Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, votes, governing)
+                new Promise(OwnBallot, Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, votes, governing),
+                TimeSpan.Zero
             );
         }
 

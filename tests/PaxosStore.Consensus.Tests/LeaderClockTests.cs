@@ -9,7 +9,7 @@ public class LeaderClockTests
     {
         var clock = new LeaderClock(SafetyRules.Paxos, start: S(100), now: S(7), limit: S(1));
         clock.RecordRequest(1, S(7));
-        clock.Acknowledge(1);
+        clock.Acknowledge(1, S(7));
 
         Assert.Equal(S(100.5), clock.Read(S(7.5)));
     }
@@ -20,9 +20,11 @@ public class LeaderClockTests
         var clock = new LeaderClock(SafetyRules.Paxos, start: S(100), now: S(0), limit: S(1));
         clock.RecordRequest(1, S(0));
         Assert.Equal(S(100), clock.Read(S(0.5)));
+        Assert.True(clock.IsPaused(S(0.5)));
 
-        clock.Acknowledge(1);
-        Assert.Equal(S(100.25), clock.Read(S(0.75)));
+        // A successor may have resumed from the request as soon as it was sent.
+        clock.Acknowledge(1, S(0.5));
+        Assert.Equal(S(100.75), clock.Read(S(0.75)));
     }
 
     [Fact]
@@ -30,13 +32,13 @@ public class LeaderClockTests
     {
         var clock = new LeaderClock(SafetyRules.Paxos, start: S(100), now: S(0), limit: S(1));
         Assert.Equal(S(100), clock.RecordRequest(1, S(0)));
-        clock.Acknowledge(1);
+        clock.Acknowledge(1, S(0));
 
         Assert.Equal(S(101), clock.RecordRequest(2, S(3600)));
-        Assert.Equal(S(101), clock.Read(S(3601)));
+        Assert.Equal(S(101), clock.Read(S(3600.25)));
 
-        clock.Acknowledge(2);
-        Assert.Equal(S(101.2), clock.Read(S(3601.2)));
+        clock.Acknowledge(2, S(3600.25));
+        Assert.Equal(S(101.5), clock.Read(S(3600.5)));
     }
 
     /// <summary>
@@ -46,13 +48,15 @@ public class LeaderClockTests
     public void A_response_to_a_message_from_before_a_pause_does_not_restart_the_clock()
     {
         var clock = new LeaderClock(SafetyRules.Paxos, start: S(100), now: S(0), limit: S(1));
-        clock.RecordRequest(1, S(0.5));
-        clock.RecordRequest(2, S(3600));
+        clock.RecordRequest(1, S(0));
+        clock.Acknowledge(1, S(0));
+        clock.RecordRequest(2, S(0.5));
+        clock.RecordRequest(3, S(3600));
 
-        clock.Acknowledge(1);
+        clock.Acknowledge(2, S(3600));
         Assert.True(clock.IsPaused(S(3600)));
 
-        clock.Acknowledge(2);
+        clock.Acknowledge(3, S(3600));
         Assert.False(clock.IsPaused(S(3600)));
     }
 }

@@ -49,6 +49,8 @@ public class LeaderTests
         Assert.True(Assert.Single(Assert.Single(Sent(N2)).Values).IsNoOp);
         Sent(N1);
         Sent(N3);
+        Step(N1, new Confirmed(_leader.Ballot, 1, Slot.Zero));
+        Step(N2, new Confirmed(_leader.Ballot, 1, Slot.Zero));
     }
 
     private Instant Now => new(TimeSpan.FromMilliseconds(_ms), 0);
@@ -214,11 +216,11 @@ public class LeaderTests
         Choose(2);
         Propose(4);
         AssertProposed();
-        Assert.Equal(TimeSpan.FromMilliseconds(_ms + 4), _leader.GetBatchDeadline(Now));
+        Assert.Equal(TimeSpan.FromMilliseconds(_ms + 4), _leader.GetTickDeadline(Now));
 
         Propose(5);
         AssertProposed("3: 3 4 5");
-        Assert.Null(_leader.GetBatchDeadline(Now));
+        Assert.Null(_leader.GetTickDeadline(Now));
     }
 
     [Theory]

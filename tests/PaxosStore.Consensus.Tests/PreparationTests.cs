@@ -42,8 +42,8 @@ public class PreparationTests
             for (var b = 0; b <= 3; b++)
             {
                 var p = new Preparation(N1, Three, SafetyRules.Paxos);
-                p.Add(N1, a == 0 ? Part(0, 1, null) : Part(0, 1, null, (1, a, Named($"v{a}"))));
-                p.Add(N2, b == 0 ? Part(0, 1, null) : Part(0, 1, null, (1, b, Named($"v{b}"))));
+                p.Add(N1, a == 0 ? Part(0, 1, null) : Part(0, 1, null, (1, a, Named($"v{a}"))), TimeSpan.Zero);
+                p.Add(N2, b == 0 ? Part(0, 1, null) : Part(0, 1, null, (1, b, Named($"v{b}"))), TimeSpan.Zero);
                 Assert.True(p.HasQuorum);
                 var highest = Math.Max(a, b);
                 if (highest == 0)
@@ -62,11 +62,11 @@ public class PreparationTests
     public void A_quorum_of_promises_must_include_this_node()
     {
         var p = new Preparation(N1, Three, SafetyRules.Paxos);
-        p.Add(N2, Part(0, 1, null));
-        p.Add(N3, Part(0, 1, null));
+        p.Add(N2, Part(0, 1, null), TimeSpan.Zero);
+        p.Add(N3, Part(0, 1, null), TimeSpan.Zero);
         Assert.False(p.HasQuorum);
 
-        p.Add(N1, Part(0, 1, null));
+        p.Add(N1, Part(0, 1, null), TimeSpan.Zero);
         Assert.True(p.HasQuorum);
     }
 
@@ -74,8 +74,8 @@ public class PreparationTests
     public void Gaps_between_reported_votes_are_filled_with_no_ops()
     {
         var p = new Preparation(N1, Three, SafetyRules.Paxos);
-        p.Add(N1, Part(2, 3, null, (4, 1, Named("x"))));
-        p.Add(N3, Part(0, 3, null, (6, 1, Named("y"))));
+        p.Add(N1, Part(2, 3, null, (4, 1, Named("x"))), TimeSpan.Zero);
+        p.Add(N3, Part(0, 3, null, (6, 1, Named("y"))), TimeSpan.Zero);
 
         Assert.Equal(
             ["NoOp", "x", "NoOp", "y"],
@@ -87,8 +87,8 @@ public class PreparationTests
     public void A_value_reported_as_chosen_is_proposed_again_unless_this_node_holds_it()
     {
         var p = new Preparation(N1, Three, SafetyRules.Paxos);
-        p.Add(N1, Part(1, 2, null));
-        p.Add(N2, Part(3, 2, null, (2, long.MaxValue, Named("a")), (3, long.MaxValue, Named("b"))));
+        p.Add(N1, Part(1, 2, null), TimeSpan.Zero);
+        p.Add(N2, Part(3, 2, null, (2, long.MaxValue, Named("a")), (3, long.MaxValue, Named("b"))), TimeSpan.Zero);
 
         Assert.Equal(new Slot(1), p.Held);
         Assert.Equal<Value>([Named("a"), Named("b")], [.. Adopt(p)], (x, y) => x.Equals(y));
@@ -102,20 +102,20 @@ public class PreparationTests
     public void Only_parts_that_cover_the_whole_suffix_are_a_promise(bool first, bool second, bool third, bool whole)
     {
         var p = new Preparation(N1, Three, SafetyRules.Paxos);
-        p.Add(N1, Part(0, 1, null));
+        p.Add(N1, Part(0, 1, null), TimeSpan.Zero);
         if (third)
         {
-            p.Add(N2, Part(0, 5, null));
+            p.Add(N2, Part(0, 5, null), TimeSpan.Zero);
         }
 
         if (second)
         {
-            p.Add(N2, Part(0, 3, 4));
+            p.Add(N2, Part(0, 3, 4), TimeSpan.Zero);
         }
 
         if (first)
         {
-            p.Add(N2, Part(0, 1, 2));
+            p.Add(N2, Part(0, 1, 2), TimeSpan.Zero);
         }
 
         Assert.Equal(whole, p.HasQuorum);
@@ -127,12 +127,12 @@ public class PreparationTests
         // The first report has the parts [1..3] [4..6] [7..]. The second, sent after more slots were chosen, has [6..8]
         // [9..]. The first part of one report and the last part of the other do not make a complete report.
         var p = new Preparation(N1, Three, SafetyRules.Paxos);
-        p.Add(N1, Part(0, 1, null));
-        p.Add(N2, Part(0, 1, 3));
-        p.Add(N2, Part(5, 9, null));
+        p.Add(N1, Part(0, 1, null), TimeSpan.Zero);
+        p.Add(N2, Part(0, 1, 3), TimeSpan.Zero);
+        p.Add(N2, Part(5, 9, null), TimeSpan.Zero);
         Assert.False(p.HasQuorum);
 
-        p.Add(N2, Part(5, 4, 8, (7, 1, Named("late"))));
+        p.Add(N2, Part(5, 4, 8, (7, 1, Named("late"))), TimeSpan.Zero);
         Assert.True(p.HasQuorum);
         Assert.Equal(Named("late"), Adopt(p)[6]);
     }
@@ -141,9 +141,9 @@ public class PreparationTests
     public void Duplicate_promises_and_promises_from_non_voters_do_not_count()
     {
         var p = new Preparation(N1, Three, SafetyRules.Paxos);
-        p.Add(N1, Part(0, 1, null));
-        p.Add(N1, Part(0, 1, null));
-        p.Add(new NodeId(7), Part(0, 1, null));
+        p.Add(N1, Part(0, 1, null), TimeSpan.Zero);
+        p.Add(N1, Part(0, 1, null), TimeSpan.Zero);
+        p.Add(new NodeId(7), Part(0, 1, null), TimeSpan.Zero);
 
         Assert.False(p.HasQuorum);
     }

@@ -86,6 +86,19 @@ public class ProposerTests
     }
 
     [Fact]
+    public void A_proposer_leads_only_when_the_last_leaders_clock_has_reached_the_highest_log_time()
+    {
+        Prepares();
+        var promise = new Promise(_proposer.Ballot, Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, [], Three);
+        var elected = _ms;
+        Step(N1, promise with { LogTime = TimeSpan.FromMilliseconds(5300) });
+        Step(N2, promise with { LeaderTime = TimeSpan.FromMilliseconds(5000) });
+
+        Assert.Equal(TimeSpan.FromMilliseconds(elected + 300), _proposer.GetTickDeadline(default));
+        Assert.Equal(elected + 300, UntilPhase(ProposerPhase.Leading, Timeout));
+    }
+
+    [Fact]
     public void A_proposer_without_a_leader_probes_all_voters_after_one_to_two_election_timeouts()
     {
         var times = new List<long>();

@@ -24,7 +24,7 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
     private ProposerPhase _phase;
 
     // The batch deadline for which an extra tick is scheduled.
-    private TimeSpan? _batchDeadline;
+    private TimeSpan? _tickDeadline;
 
     public ProposerActor(NodeContext node, Replica replica, NodeProgress progress, IActorRef facade, ILogger log)
     {
@@ -65,7 +65,7 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
     private void OnTick()
     {
         var now = _node.Now;
-        _batchDeadline = null;
+        _tickDeadline = null;
         Dispatch(_replica.Tick(Role.Proposer, now));
         if (_logTimeTrigger.IsDue(Proposer.LogTime(now), _progress.View))
         {
@@ -76,7 +76,7 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
     private void Dispatch(ReplicaOutput output)
     {
         _node.Send(output.MessagesToSend);
-        if (Proposer.GetBatchDeadline(_node.Now) is { } until && until != _batchDeadline)
+        if (Proposer.GetTickDeadline(_node.Now) is { } until && until != _tickDeadline)
         {
             TickAt(until);
         }
@@ -126,11 +126,11 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
     }
 
     /// <summary>
-    /// Schedules an extra tick, because Akka's timers are too coarse for a batch delay of a few milliseconds.
+    /// Schedules an extra tick, because Akka's timers are too coarse for a delay of a few milliseconds.
     /// </summary>
     private void TickAt(TimeSpan time)
     {
-        _batchDeadline = time;
+        _tickDeadline = time;
         var wait = Math.Max(1, Math.Ceiling((time - _node.Elapsed).TotalMilliseconds));
         Task.Delay((int)wait).PipeTo(Self, ActorRefs.NoSender, () => Tick.Instance);
     }

@@ -350,6 +350,11 @@ internal static class WireCodec
             First = p.First.Number,
             Last = p.Last.Number,
         };
+        if (p.LeaderTime is { } leaderTime)
+        {
+            wire.LeaderTimeTicks = leaderTime.Ticks;
+        }
+
         wire.Entries.AddRange(p.Entries.Select(ToWire));
         wire.Governing.AddRange(p.Governing.Select(ToWire));
         return wire;
@@ -363,7 +368,8 @@ internal static class WireCodec
             First: new Slot(p.First),
             Last: new Slot(p.Last),
             Entries: [.. p.Entries.Select(FromWire)],
-            Governing: [.. p.Governing.Select(FromWire)]
+            Governing: [.. p.Governing.Select(FromWire)],
+            LeaderTime: p.HasLeaderTimeTicks ? new TimeSpan(p.LeaderTimeTicks) : null
         );
 
     private static WireWelcome ToWire(Welcome w) =>

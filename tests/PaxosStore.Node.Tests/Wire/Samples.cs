@@ -118,6 +118,10 @@ internal static class Samples
                 "Promise+Governing",
                 new Promise(Ballot, new Slot(8), TimeSpan.FromTicks(70), new Slot(9), Slot.End, [], Base.Configurations)
             ),
+            (
+                "Promise+LeaderTime",
+                new Promise(Ballot, new Slot(8), TimeSpan.Zero, new Slot(9), Slot.End, [], [], TimeSpan.FromTicks(60))
+            ),
             ("Accept+Next", new Accept(Ballot, new Slot(9), [Change], new Slot(8))),
             ("Accept+NotifyLearners", new Accept(Ballot, new Slot(9), [Change], new Slot(8), NotifyLearners: true)),
             ("Confirmed+Chosen", new Confirmed(Ballot, 12, new Slot(8))),

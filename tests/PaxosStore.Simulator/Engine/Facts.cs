@@ -193,20 +193,21 @@ internal sealed class NodeFacts
 /// <summary>
 /// Compares log time with true time. Between two slots, log time must not advance faster than the fastest clock,
 /// measured from when the first slot is proposed until the second is chosen. Otherwise a lease renewed in the first
-/// slot could expire early. Two deviations are tolerated. A deposed leader's clock may run unnoticed for one election
-/// timeout. After a crash, log time may be off by the longest interval without a chosen value, because no disk records
-/// time during that interval.
+/// slot could expire early. Nothing is tolerated after a slot with commands in a run without crashes. A no-op renews no
+/// lease, so its stamp may be stale by an election timeout. A crash adds the longest interval without a chosen value,
+/// because no disk records time during that interval.
 /// </summary>
 internal sealed class ClockCheck(bool crashes)
 {
     private const double FastestClock = 1.1;
+    private const double StaleStamp = 1.2 * Plan.ElectionTimeout;
 
     private TimeSpan _logTime;
     private double _bound = double.MaxValue;
     private long _chosenAt;
     private long _quiet;
 
-    private double Tolerance => (1.2 * Plan.ElectionTimeout) + (crashes ? FastestClock * _quiet : 0);
+    private double Tolerance => crashes ? StaleStamp + (FastestClock * _quiet) : 1;
 
     /// <summary>Records that a slot was chosen.</summary>
     public void Chosen(long now)
@@ -237,7 +238,8 @@ internal sealed class ClockCheck(bool crashes)
             );
         }
 
-        _bound = Math.Min(_bound, micros - (FastestClock * proposedAt));
+        var allowance = delivered.Value.Commands.IsEmpty && !crashes ? StaleStamp : 0;
+        _bound = Math.Min(_bound, micros - (FastestClock * proposedAt) + allowance);
     }
 }
 

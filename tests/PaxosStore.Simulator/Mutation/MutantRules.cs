@@ -107,6 +107,11 @@ internal sealed partial record Mutant
         public override TimeSpan TakeoverLogTime(TimeSpan highest) => highest + TimeSpan.FromSeconds(1);
     }
 
+    private sealed class LeadsAtOnce : SafetyRules
+    {
+        public override bool WaitsForRecentLeaders => false;
+    }
+
     private sealed class VoteEarly : SafetyRules
     {
         public override bool VoteWaitsForDisk => false;

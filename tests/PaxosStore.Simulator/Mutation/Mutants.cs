@@ -77,6 +77,12 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
             new UnheardStamps()
         ),
         CreateRuleMutant("log-time-runs-ahead", 12, "a new leader starts ahead of the log's time", new LogTimeAhead()),
+        CreateRuleMutant(
+            "leads-at-once",
+            12,
+            "a new leader starts ahead of its predecessor's clock",
+            new LeadsAtOnce()
+        ),
         CreateRuleMutant("vote-before-durable", 15, "a vote is sent before it is on disk", new VoteEarly()),
         new(
             "ack-before-chosen",
