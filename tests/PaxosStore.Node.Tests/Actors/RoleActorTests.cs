@@ -108,6 +108,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         acceptor.FishForMessage(m =>
             m is PeerMessage { Message: Accept a } && a.Ballot == prepare.Ballot && a.Values[0].IsNoOp
         );
+        proposer.Tell(TestNode.MessageToSelf(node, new Confirmed(prepare.Ballot, 1, Slot.Zero)));
         return (proposer, prepare.Ballot);
     }
 
