@@ -23,7 +23,7 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
     private NodeId? _leader;
     private ProposerPhase _phase;
 
-    // The batch deadline for which an extra tick is scheduled.
+    // The deadline for which an extra tick is scheduled.
     private TimeSpan? _tickDeadline;
 
     public ProposerActor(NodeContext node, Replica replica, NodeProgress progress, IActorRef facade, ILogger log)
