@@ -1,3 +1,4 @@
+using PaxosStore.Consensus;
 using PaxosStore.Simulator.Exploring;
 
 namespace PaxosStore.Simulator.Tests;
@@ -104,10 +105,14 @@ public class ExplorerTests
 
     private static void Holds(Bounds bounds)
     {
-        var found = new Explorer(bounds, Defects.None).Run();
+        var results = new HashSet<string>();
+        var found = new Explorer(bounds, Defects.None) { Results = results }.Run();
 
         Assert.True(found.Violation is null, string.Join('\n', found.Trace));
         Assert.True(found.Complete && found.States > 100, $"{found.States} states");
+
+        // An exploration that never fills its last slot checks less than its bounds say.
+        Assert.Contains(results, result => result.EndsWith($"n3 {new Slot(bounds.Slots)}", StringComparison.Ordinal));
     }
 
     private static HashSet<string> Results(Bounds bounds)

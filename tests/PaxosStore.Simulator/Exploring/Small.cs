@@ -3,13 +3,17 @@ namespace PaxosStore.Simulator.Exploring;
 /// <summary>Explorations that take seconds.</summary>
 internal static class Small
 {
+    // A mutant that survives would otherwise be explored until the memory is full.
+    private const long MaxStates = 2_000_000;
+
     private static readonly Bounds One = new()
     {
         Slots = 1,
         Commands = 0,
         Fetches = 0,
+        MaxStates = MaxStates,
     };
-    private static readonly Bounds Two = new() { Fetches = 0 };
+    private static readonly Bounds Two = new() { Fetches = 0, MaxStates = MaxStates };
 
     /// <summary>Gets the mutants that a small exploration detects, each with suitable bounds.</summary>
     public static IReadOnlyList<(string Name, Bounds Bounds)> Mutants { get; } =
