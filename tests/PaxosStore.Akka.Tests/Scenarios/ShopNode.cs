@@ -53,6 +53,7 @@ internal sealed class ShopNode : IAsyncDisposable
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
     private readonly IHost _host;
+    private Task _managementServer = null!;
 
     public ShopNode(int clusterSize, Dictionary<string, FencedResource> resources, Action<IServiceCollection> addStore)
     {
@@ -92,6 +93,13 @@ internal sealed class ShopNode : IAsyncDisposable
         await ClusterBootstrap.Get(System).Start();
     }
 
+    /// <summary>Fails with the cause if the node no longer answers the probes of Cluster Bootstrap.</summary>
+    public void AssertServing() =>
+        Assert.False(
+            _managementServer.IsCompleted,
+            $"The management server of {Address} ended: {_managementServer.Exception?.ToString() ?? "its host stopped"}"
+        );
+
     public async Task BlackholeAsync(ShopNode other)
     {
         var command = new SetThrottle(other.Address, ThrottleTransportAdapter.Direction.Both, Blackhole.Instance);
@@ -120,7 +128,7 @@ internal sealed class ShopNode : IAsyncDisposable
         var config = new ServerConfig { Router = new AkkaRouter(System, management.Routes()) };
         var endpoint = new IPEndPoint(IPAddress.Loopback, management.Settings.Http.Port);
         var stopping = Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping;
-        _ = HttpServer.ListenAsync(endpoint, usessl: false, config, stopping);
+        _managementServer = HttpServer.ListenAsync(endpoint, usessl: false, config, stopping);
     }
 
     private void Configure(AkkaConfigurationBuilder akka, int clusterSize, Dictionary<string, FencedResource> resources)

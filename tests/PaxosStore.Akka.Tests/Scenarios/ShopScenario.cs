@@ -48,6 +48,7 @@ public abstract class ShopScenario(ITestOutputHelper output) : TestKit("akka.log
 
         bool SeesAllUp(ShopNode node)
         {
+            node.AssertServing();
             var members = node.Cluster.State.Members;
             return addresses.SetEquals(members.Select(member => member.Address))
                 && members.All(member => member.Status == MemberStatus.Up);
