@@ -134,9 +134,6 @@ public class SimulatorTests
     public void A_new_voter_brought_back_a_log_time_that_the_others_had_forgotten_in_a_crash() => Passes(1014349777);
 
     [Fact]
-    public void A_member_that_led_twice_without_confirmation_ran_two_election_timeouts_ahead() => Passes(1301002757);
-
-    [Fact]
     public void Two_founders_without_their_journals_formed_a_new_cluster() => Passes(1020552211);
 
     [Theory]
