@@ -25,12 +25,6 @@ public sealed class Acceptor
     // The highest slot that the local proposer proposed while the disk was behind.
     private Slot _highestProposedSlot;
 
-    // The log time last reported by the newest known leader. This time replaces an older leader's time even if the new
-    // time is lower, which happens when a quorum lost the older time in a crash. A later leader that resumed from the
-    // older time would shorten every key lease renewed since the crash.
-    private (Ballot Leader, TimeSpan Time) _leaderTime;
-    private TimeSpan? _leaderTimeReceivedAt;
-
     private Ballot _leaderRelayed;
     private TimeSpan _leaderRelayedAt = TimeSpan.MinValue;
 
@@ -115,9 +109,6 @@ public sealed class Acceptor
 
     /// <summary>Gets the known configurations that govern the slots after <see cref="Chosen"/>.</summary>
     public ImmutableArray<EffectiveConfiguration> Configurations => _log.Configurations;
-
-    /// <summary>Gets the latest known log time. Promises report it so that a new leader can resume from it.</summary>
-    public TimeSpan LogTime => _leaderTime.Time > _log.LogTime ? _leaderTime.Time : _log.LogTime;
 
     /// <summary>Replays the records of the journal, in the order written.</summary>
     public void Recover(IReadOnlyList<JournalRecord> records)
@@ -217,7 +208,7 @@ public sealed class Acceptor
             case Prepare m:
                 if (_rules.MayVote(IsAdmitted))
                 {
-                    OnPrepare(from, m, now);
+                    OnPrepare(from, m);
                 }
 
                 break;
@@ -399,7 +390,7 @@ public sealed class Acceptor
         }
     }
 
-    private void OnPrepare(NodeId from, Prepare m, TimeSpan now)
+    private void OnPrepare(NodeId from, Prepare m)
     {
         // Reject a proposer that is too far behind to be sent all missing votes. Send entries so that the proposer can
         // catch up, because its node may not know a leader to ask.
@@ -418,8 +409,6 @@ public sealed class Acceptor
         Promise(m.Ballot);
         var outbox = _rules.PromiseWaitsForDisk ? _effects.AfterDurable : _effects.ImmediateMessages;
         var governing = Configurations;
-        var silence = now - _leaderTimeReceivedAt;
-        var leaderTime = silence < _options.ElectionTimeout ? _leaderTime.Time + silence : null;
         var held = Slot.Min(m.Held, _log.Chosen);
         var first = held.Next;
         var part = ImmutableArray.CreateBuilder<AcceptedEntry>();
@@ -448,7 +437,7 @@ public sealed class Acceptor
         void SendPart(Slot last)
         {
             var entries = part.ToImmutable();
-            var promise = new Promise(m.Ballot, _log.Chosen, LogTime, first, last, entries, governing, leaderTime);
+            var promise = new Promise(m.Ballot, _log.Chosen, first, last, entries, governing);
             outbox.Add(new Outgoing(from, Role.Proposer, promise));
         }
     }
@@ -577,12 +566,6 @@ public sealed class Acceptor
         {
             _effects.Send(from, Role.Proposer, new ConfirmRejected(m.Ballot, _promisedBallot));
             return;
-        }
-
-        if (m.Ballot > _leaderTime.Leader || m.LogTime >= _leaderTime.Time)
-        {
-            _leaderTime = (m.Ballot, m.LogTime);
-            _leaderTimeReceivedAt = now;
         }
 
         _effects.Send(from, Role.Proposer, new Confirmed(m.Ballot, m.Number, _log.Chosen));

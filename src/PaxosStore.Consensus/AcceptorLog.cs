@@ -45,9 +45,6 @@ internal sealed class AcceptorLog
     /// <summary>Gets the highest slot that has a vote.</summary>
     public Slot Last => _votes.Last;
 
-    /// <summary>Gets the highest log time of any value stored so far. Never decreases.</summary>
-    public TimeSpan LogTime { get; private set; }
-
     /// <summary>Gets the known configurations that govern the slots after <see cref="Chosen"/>.</summary>
     public ImmutableArray<EffectiveConfiguration> Configurations => _configurations.From(Chosen.Next);
 
@@ -61,14 +58,7 @@ internal sealed class AcceptorLog
 
     public bool IsChosen(Slot slot, Ballot held) => slot <= Chosen || held == Decided;
 
-    public void Hold(Slot slot, Ballot ballot, Value value)
-    {
-        _votes.Set(slot, ballot, value);
-        if (value.LogTime > LogTime)
-        {
-            LogTime = value.LogTime;
-        }
-    }
+    public void Hold(Slot slot, Ballot ballot, Value value) => _votes.Set(slot, ballot, value);
 
     /// <summary>Truncates the log through the slot of <paramref name="start"/> and keeps later votes.</summary>
     public void Rebase(LogBase start)
@@ -80,11 +70,6 @@ internal sealed class AcceptorLog
 
         Base = start.Through;
         _votes.DropThrough(Base);
-        if (start.LogTime > LogTime)
-        {
-            LogTime = start.LogTime;
-        }
-
         if (Base < Chosen)
         {
             return;

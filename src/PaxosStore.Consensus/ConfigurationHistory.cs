@@ -11,15 +11,15 @@ public readonly record struct EffectiveConfiguration(Slot From, Configuration Co
 /// The starting point of a truncated log. Together with a snapshot of the state, it replaces all earlier slots.
 /// </summary>
 /// <param name="Through">The last slot that the snapshot covers.</param>
-/// <param name="LogTime">The highest log time in the covered slots.</param>
+/// <param name="Clock">The log clock after the covered slots.</param>
 /// <param name="Configurations">
 /// The known configurations that govern the slots after <paramref name="Through"/>, in slot order.
 /// </param>
-public sealed record LogBase(Slot Through, TimeSpan LogTime, ImmutableArray<EffectiveConfiguration> Configurations)
+public sealed record LogBase(Slot Through, LogClock Clock, ImmutableArray<EffectiveConfiguration> Configurations)
 {
     /// <summary>The beginning of a new cluster's log.</summary>
     public static LogBase Initial(Configuration configuration) =>
-        new(Slot.Zero, TimeSpan.Zero, [new EffectiveConfiguration(Slot.Zero.Next, configuration)]);
+        new(Slot.Zero, default, [new EffectiveConfiguration(Slot.Zero.Next, configuration)]);
 
     /// <summary>Gets the initial voters, or an empty array if the membership has changed.</summary>
     internal ImmutableArray<NodeId> Founders =>
@@ -29,7 +29,7 @@ public sealed record LogBase(Slot Through, TimeSpan LogTime, ImmutableArray<Effe
     public bool Equals(LogBase? other) =>
         other is not null
         && Through == other.Through
-        && LogTime == other.LogTime
+        && Clock == other.Clock
         && Configurations.AsSpan().SequenceEqual(other.Configurations.AsSpan());
 
     /// <inheritdoc/>

@@ -22,7 +22,8 @@ public readonly record struct Outgoing(NodeId To, Role Role, Message Message)
 /// <param name="Next">
 /// The new configuration, or null if the value contains none or an earlier change has the same configuration version.
 /// </param>
-public readonly record struct ChosenValue(Slot Slot, Value Value, Configuration? Next);
+/// <param name="LogTime">The log time of the slot. It never decreases.</param>
+public readonly record struct ChosenValue(Slot Slot, Value Value, Configuration? Next, TimeSpan LogTime);
 
 /// <summary>A change to the acceptor's state that must survive a restart.</summary>
 public abstract record JournalRecord

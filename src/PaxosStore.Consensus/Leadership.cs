@@ -42,7 +42,7 @@ internal sealed class Leadership
     private readonly CommandQueue _queue;
     private bool _isNoOpRequested;
 
-    private readonly LeaderClock _clock;
+    private readonly LeaderStopwatch _stopwatch;
 
     private TimeSpan _heartbeatAt = TimeSpan.MinValue;
     private int _heartbeatsWithoutQuorum;
@@ -61,16 +61,11 @@ internal sealed class Leadership
         Ballot = ballot;
         _options = options;
         _rules = rules;
-        _clock = new LeaderClock(
-            rules,
-            rules.TakeoverLogTime(preparation.HighestLogTime),
-            now.Elapsed,
-            options.ElectionTimeout
-        );
+        _stopwatch = new LeaderStopwatch(options.ElectionTimeout);
         _followers = new Followers(HeartbeatsInElectionTimeout);
         _queue = new CommandQueue(options);
         _chosenSlot = _announcedSlot = preparation.Held;
-        _adoptedValues = [.. preparation.Adopted(ballot, now.WallClock)];
+        _adoptedValues = [.. preparation.Adopted(now.WallClock)];
         FirstOwnSlot = _chosenSlot + _adoptedValues.Length + 1;
         _configurations = new ConfigurationHistory(preparation.GoverningFromHeld);
         FillUntilNewestGoverns();
@@ -122,8 +117,6 @@ internal sealed class Leadership
     /// <summary>Returns the deadline of the current batch, or null if it is not waiting for more commands.</summary>
     public TimeSpan? GetBatchDeadline(Instant now) => _queue.GetBatchDeadline(now.Elapsed);
 
-    public TimeSpan LogTime(Instant now) => _clock.Read(now.Elapsed);
-
     public void Start(Instant now, Effects effects)
     {
         foreach (var value in _adoptedValues)
@@ -132,11 +125,10 @@ internal sealed class Leadership
         }
 
         SendInPieces(_recipients, _chosenSlot.Next, _adoptedValues, effects);
-
-        // The clock is still paused, but a no-op renews no key lease.
+        StartStopwatchIfDue(now.Elapsed);
         if (HasRoom)
         {
-            Propose(new Value(Ballot.Round, LogTime(now), now.WallClock, []), now, effects);
+            Propose(CreateValue([], now), now, effects);
         }
         else
         {
@@ -162,7 +154,7 @@ internal sealed class Leadership
         Flush(now, effects);
     }
 
-    public void OnReadBarrierRequest(NodeId from, ReadBarrierRequest m, Instant now, Effects effects)
+    public void OnReadBarrierRequest(NodeId from, ReadBarrierRequest m, Effects effects)
     {
         if (!_reads.TryAdd(from, m.Number))
         {
@@ -170,7 +162,7 @@ internal sealed class Leadership
         }
         else
         {
-            StartReadRound(now, effects);
+            StartReadRound(effects);
         }
     }
 
@@ -212,7 +204,7 @@ internal sealed class Leadership
             Announce(effects);
         }
 
-        StartReadRound(now, effects);
+        StartReadRound(effects);
     }
 
     /// <summary>
@@ -238,7 +230,7 @@ internal sealed class Leadership
 
     private bool HasVoted(NodeId node, Slot slot) => _votedSlot.GetValueOrDefault(node) >= slot;
 
-    public void OnConfirmed(NodeId from, Confirmed m, Instant now, Effects effects)
+    public void OnConfirmed(NodeId from, Confirmed m, Effects effects)
     {
         if (!_rules.ConfirmationCounts(Ballot, m.Ballot))
         {
@@ -247,19 +239,18 @@ internal sealed class Leadership
 
         _followers.Acknowledge(from, m.Chosen, m.Number);
         var quorumNumber = _reads.Confirm(from, m.Number, _activeConfigurations, effects);
-        _clock.Acknowledge(quorumNumber, now.Elapsed);
         if (quorumNumber > _quorumNumberSeen)
         {
             _quorumNumberSeen = quorumNumber;
             _heartbeatsWithoutQuorum = 0;
-            Flush(now, effects);
         }
 
-        StartReadRound(now, effects);
+        StartReadRound(effects);
     }
 
     public void Tick(Instant now, Effects effects)
     {
+        _stopwatch.Advance(now.Elapsed);
         if (now.Elapsed - _heartbeatAt >= _options.HeartbeatInterval)
         {
             SendHeartbeat(now, effects);
@@ -301,12 +292,12 @@ internal sealed class Leadership
             return Rejection.TooFewAlive;
         }
 
-        if (!MayPropose(now))
+        if (!HasRoom)
         {
             return Rejection.Overloaded;
         }
 
-        Propose(new Value(Ballot.Round, LogTime(now), now.WallClock, [], next), now, effects);
+        Propose(CreateValue([], now, next), now, effects);
         Flush(now, effects);
         return null;
     }
@@ -367,6 +358,7 @@ internal sealed class Leadership
 
         _inFlight.RemoveRange(0, done);
         _chosenSlot += done;
+        StartStopwatchIfDue(now);
         if (done > 0 && _inFlight.Count == 0)
         {
             _queue.OnAnswered(answered, now - sentAt, now);
@@ -377,6 +369,17 @@ internal sealed class Leadership
             RefreshConfigurations();
         }
     }
+
+    private void StartStopwatchIfDue(TimeSpan now)
+    {
+        if (_rules.StopwatchRuns(_chosenSlot, FirstOwnSlot))
+        {
+            _stopwatch.Start(now);
+        }
+    }
+
+    private Value CreateValue(ImmutableArray<ReadOnlyMemory<byte>> commands, Instant now, Configuration? next = null) =>
+        new(Ballot, _stopwatch.Advance(now.Elapsed), now.WallClock, commands, next);
 
     private bool HasQuorum(InFlight slot) =>
         _rules.IsQuorum(_rules.CountVoters(slot.Votes, slot.Messages), slot.Configuration);
@@ -407,8 +410,6 @@ internal sealed class Leadership
 
     private Slot NextSlot => _chosenSlot + _inFlight.Count + 1;
 
-    private bool MayPropose(Instant now) => HasRoom && _rules.MayStamp(_clock.IsPaused(now.Elapsed));
-
     private bool HasRoom =>
         _inFlight.Count < _options.PipelineWindow
         && _inFlightBytes < _options.PipelineBytes
@@ -420,10 +421,10 @@ internal sealed class Leadership
     /// </summary>
     private void Flush(Instant now, Effects effects)
     {
-        while (MayPropose(now) && (NextSlot <= _fillThrough || (HasPendingWork && IsBatchReady(now.Elapsed))))
+        while (HasRoom && (NextSlot <= _fillThrough || (HasPendingWork && IsBatchReady(now.Elapsed))))
         {
             _isNoOpRequested = false;
-            Propose(new Value(Ballot.Round, LogTime(now), now.WallClock, _queue.Take()), now, effects);
+            Propose(CreateValue(_queue.Take(), now), now, effects);
         }
     }
 
@@ -480,20 +481,19 @@ internal sealed class Leadership
         _heartbeatsWithoutQuorum++;
         var number = _reads.NextNumber();
         _followers.RecordHeartbeat(number, _chosenSlot);
-        effects.SendTo(_recipients, Role.Acceptor, CreateConfirm(number, now));
+        effects.SendTo(_recipients, Role.Acceptor, CreateConfirm(number));
     }
 
-    private Confirm CreateConfirm(long number, Instant now) =>
-        new(Ballot, number, _chosenSlot, _clock.RecordRequest(number, now.Elapsed));
+    private Confirm CreateConfirm(long number) => new(Ballot, number, _chosenSlot);
 
-    private void StartReadRound(Instant now, Effects effects)
+    private void StartReadRound(Effects effects)
     {
         if (!_rules.ReadsOpen(_chosenSlot, FirstOwnSlot) || !_reads.TryBegin(Barrier, out var number))
         {
             return;
         }
 
-        effects.SendTo(_activeConfigurations.Voters(), Role.Acceptor, CreateConfirm(number, now));
+        effects.SendTo(_activeConfigurations.Voters(), Role.Acceptor, CreateConfirm(number));
         _reads.CompleteConfirmed(_activeConfigurations, effects);
     }
 

@@ -31,6 +31,7 @@ public sealed class Learner
     private Slot _highestChosenSlot;
     private (Ballot Ballot, Slot Chosen) _watermark;
     private NodeId? _leader;
+    private LogClock _clock;
 
     // The latest votes received from the local acceptor and from the leader's acceptor.
     private (Ballot Ballot, Slot Slot) _ownVote;
@@ -68,18 +69,15 @@ public sealed class Learner
         _snapshotFetch = new SnapshotFetch(options);
         _configurations = new ConfigurationHistory(start.Configurations);
         _lastDeliveredSlot = start.Through;
-        LogTime = start.LogTime;
+        _clock = start.Clock;
         RefreshConfigurations();
     }
 
     /// <summary>Gets the known configurations that govern the slots after <see cref="LastDeliveredSlot"/>.</summary>
     public ImmutableArray<EffectiveConfiguration> ActiveConfigurations => _activeConfigurations;
 
-    /// <summary>Highest log time delivered.</summary>
-    public TimeSpan LogTime { get; private set; }
-
     /// <summary>Gets the log base for a snapshot taken at <see cref="LastDeliveredSlot"/>.</summary>
-    public LogBase Base => new(_lastDeliveredSlot, LogTime, _activeConfigurations);
+    public LogBase Base => new(_lastDeliveredSlot, _clock, _activeConfigurations);
 
     /// <summary>Highest slot delivered.</summary>
     public Slot LastDeliveredSlot => _lastDeliveredSlot;
@@ -197,11 +195,7 @@ public sealed class Learner
         if (snapshot.Through > _lastDeliveredSlot)
         {
             _lastDeliveredSlot = snapshot.Through;
-            if (snapshot.LogTime > LogTime)
-            {
-                LogTime = snapshot.LogTime;
-            }
-
+            _clock = snapshot.Clock;
             foreach (var slot in _votes.Keys.Where(s => s <= _lastDeliveredSlot.Number).ToArray())
             {
                 _votes.Remove(slot);
@@ -415,13 +409,9 @@ public sealed class Learner
     {
         _lastDeliveredSlot = Slot.Max(_lastDeliveredSlot, slot);
         _votes.Remove(slot.Number);
-        if (value.LogTime > LogTime)
-        {
-            LogTime = value.LogTime;
-        }
-
+        _clock = _clock.After(value, _rules);
         var isNext = value.Next is { } next && _configurations.Add(slot, next, _rules);
-        _effects.Deliver.Add(new ChosenValue(slot, value, isNext ? value.Next : null));
+        _effects.Deliver.Add(new ChosenValue(slot, value, isNext ? value.Next : null, _clock.Time));
         if (_configurations.RemoveBefore(_lastDeliveredSlot.Next) || isNext)
         {
             RefreshConfigurations();

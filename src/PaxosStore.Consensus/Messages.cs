@@ -44,24 +44,17 @@ public sealed record Prepare(Ballot Ballot, Slot Held) : Message;
 /// </summary>
 /// <param name="Ballot">The ballot promised.</param>
 /// <param name="Chosen">The acceptor's chosen watermark.</param>
-/// <param name="LogTime">The highest log time that the acceptor knows from votes and confirmations.</param>
 /// <param name="First">First slot this part covers.</param>
 /// <param name="Last">Last slot this part covers; <see cref="Slot.End"/> in the final part.</param>
 /// <param name="Entries">All of the acceptor's votes in the range.</param>
 /// <param name="Governing">The known configurations that govern the slots after <paramref name="Chosen"/>.</param>
-/// <param name="LeaderTime">
-/// The clock of the leader that the acceptor confirmed last, advanced to now. Null if it has confirmed none within an
-/// election timeout.
-/// </param>
 public sealed record Promise(
     Ballot Ballot,
     Slot Chosen,
-    TimeSpan LogTime,
     Slot First,
     Slot Last,
     ImmutableArray<AcceptedEntry> Entries,
-    ImmutableArray<EffectiveConfiguration> Governing,
-    TimeSpan? LeaderTime = null
+    ImmutableArray<EffectiveConfiguration> Governing
 ) : Message;
 
 /// <summary>Rejects a phase 1 request.</summary>
@@ -98,8 +91,7 @@ public sealed record AcceptRejected(Ballot Ballot, Ballot Promised) : Message;
 /// <param name="Ballot">The leader's ballot.</param>
 /// <param name="Number">A sequence number within the ballot. The reply echoes the ballot and the number.</param>
 /// <param name="Chosen">The leader's chosen watermark, for the learner.</param>
-/// <param name="LogTime">The leader's clock. The clock of the next leader continues from it.</param>
-public sealed record Confirm(Ballot Ballot, long Number, Slot Chosen, TimeSpan LogTime) : Message;
+public sealed record Confirm(Ballot Ballot, long Number, Slot Chosen) : Message;
 
 /// <summary>The acceptor had promised no newer ballot when confirmation <paramref name="Number"/> arrived.</summary>
 /// <param name="Ballot">The ballot confirmed.</param>

@@ -19,9 +19,6 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
     private ImmutableArray<EffectiveConfiguration> _activeConfigurations = governing;
     private bool _reportsNext;
 
-    // The lowest clock of a recent leader that the promises report, minus the local time.
-    private TimeSpan? _leaderOffset;
-
     /// <summary>
     /// Whether the voters of the whole suffix are known. A node that joined, or that started from such a node's
     /// snapshot, does not know the voters of slots before the configurations that it received on joining.
@@ -54,19 +51,9 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
     /// <summary>Gets the local acceptor's chosen watermark at the time of its promise.</summary>
     public Slot Held { get; private set; }
 
-    /// <summary>Highest log time that the promises report.</summary>
-    public TimeSpan HighestLogTime { get; private set; }
-
-    /// <summary>
-    /// Gets the local time at which the clocks of all recent leaders have reached <see cref="HighestLogTime"/>, or null
-    /// if none was reported. That log time may come from a deposed leader. If this node led earlier, log time would
-    /// jump ahead of those clocks, and the key leases renewed by them would expire early.
-    /// </summary>
-    public TimeSpan? LeadsAt => rules.WaitsForRecentLeaders ? HighestLogTime - _leaderOffset : null;
-
     public bool HasPromised(NodeId voter) => _promised.Contains(voter);
 
-    public void Add(NodeId from, Promise m, TimeSpan now)
+    public void Add(NodeId from, Promise m)
     {
         if (from == self && !HasPromised(self) && m.Chosen >= Held)
         {
@@ -80,12 +67,6 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
         }
 
         covered[m.First.Number] = Math.Max(m.Last.Number, covered.GetValueOrDefault(m.First.Number));
-        RaiseLogTime(m.LogTime);
-        if (m.LeaderTime - now is { } offset && (_leaderOffset is null || offset < _leaderOffset))
-        {
-            _leaderOffset = offset;
-        }
-
         foreach (var vote in m.Entries)
         {
             if (!_votes.TryGetValue(vote.Slot.Number, out var best) || rules.Supersedes(vote.Ballot, best.Ballot))
@@ -94,7 +75,6 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
             }
 
             _reportsNext |= vote.Value.Next is not null;
-            RaiseLogTime(vote.Value.LogTime);
         }
 
         FindGoverning();
@@ -157,7 +137,7 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
     /// Returns the values to propose again after <see cref="Held"/>. Each slot gets the reported value with the highest
     /// ballot, or a no-op if the quorum reported no vote, in which case nothing can have been chosen.
     /// </summary>
-    public IEnumerable<Value> Adopted(Ballot ballot, long wallClock)
+    public IEnumerable<Value> Adopted(long wallClock)
     {
         if (!rules.AdoptsReportedValues)
         {
@@ -174,19 +154,11 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
 
             for (; next.Number < slot; next = next.Next)
             {
-                yield return new Value(ballot.Round, HighestLogTime, wallClock, []);
+                yield return new Value(Ballot.None, TimeSpan.Zero, wallClock, []);
             }
 
             yield return vote.Value;
             next = next.Next;
-        }
-    }
-
-    private void RaiseLogTime(TimeSpan logTime)
-    {
-        if (logTime > HighestLogTime)
-        {
-            HighestLogTime = logTime;
         }
     }
 }

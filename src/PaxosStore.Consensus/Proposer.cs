@@ -20,7 +20,7 @@ public enum ProposerPhase
 }
 
 /// <summary>The current time, which the host passes to each step.</summary>
-/// <param name="Elapsed">Monotonic time of this node; only differences matter.</param>
+/// <param name="Elapsed">Monotonic time of this node, read after the input arrived.</param>
 /// <param name="WallClock">Unix milliseconds, stamped on values. No decision depends on it.</param>
 public readonly record struct Instant(TimeSpan Elapsed, long WallClock);
 
@@ -114,15 +114,11 @@ public sealed class Proposer
             _ => null,
         };
 
-    /// <summary>Returns the current log time, or null if this node is not the leader.</summary>
-    public TimeSpan? LogTime(Instant now) => _leadership?.LogTime(now);
-
     /// <summary>Gets the chosen watermark, or null if this node is not the leader.</summary>
     public Slot? Chosen => _leadership?.Chosen;
 
-    /// <summary>Returns when a waiting batch or takeover needs a <see cref="Tick"/>, or null if none waits.</summary>
-    public TimeSpan? GetTickDeadline(Instant now) =>
-        IsElected && _preparation.LeadsAt < _deadline ? _preparation.LeadsAt : _leadership?.GetBatchDeadline(now);
+    /// <summary>Returns when a waiting batch needs a <see cref="Tick"/>, or null if none waits.</summary>
+    public TimeSpan? GetTickDeadline(Instant now) => _leadership?.GetBatchDeadline(now);
 
     /// <summary>Handles one input and returns all its effects.</summary>
     /// <exception cref="InvariantViolationException">The node must stop.</exception>
@@ -156,13 +152,13 @@ public sealed class Proposer
                 _leadership?.OnAccepted(from, m, now, _effects);
                 break;
             case Confirmed m:
-                _leadership?.OnConfirmed(from, m, now, _effects);
+                _leadership?.OnConfirmed(from, m, _effects);
                 break;
             case Propose m:
                 OnPropose(from, m, now);
                 break;
             case ReadBarrierRequest m:
-                OnReadBarrierRequest(from, m, now);
+                OnReadBarrierRequest(from, m);
                 break;
             case Reconfigure m:
                 OnReconfigure(from, m, now);
@@ -204,10 +200,6 @@ public sealed class Proposer
             if (_rules.MayLead(_activeConfigurations.IsVoterInAll(_self)))
             {
                 TickElection(now.Elapsed);
-                if (IsElected)
-                {
-                    LeadIfDue(now);
-                }
             }
             else
             {
@@ -325,10 +317,10 @@ public sealed class Proposer
         }
 
         var asked = _preparation.HasPromised(_self) ? _preparation.Voters : [];
-        _preparation.Add(from, m, now.Elapsed);
+        _preparation.Add(from, m);
         if (_preparation.HasQuorum && _preparation.MayLead)
         {
-            LeadIfDue(now);
+            Lead(now);
         }
         else if (_preparation.HasQuorum)
         {
@@ -340,15 +332,8 @@ public sealed class Proposer
         }
     }
 
-    private bool IsElected => _phase == ProposerPhase.Preparing && _preparation.HasQuorum && _preparation.MayLead;
-
-    private void LeadIfDue(Instant now)
+    private void Lead(Instant now)
     {
-        if (now.Elapsed < _preparation.LeadsAt)
-        {
-            return;
-        }
-
         _phase = ProposerPhase.Leading;
         _failedAttempts = 0;
         _deadline = null;
@@ -471,7 +456,7 @@ public sealed class Proposer
         }
     }
 
-    private void OnReadBarrierRequest(NodeId from, ReadBarrierRequest m, Instant now)
+    private void OnReadBarrierRequest(NodeId from, ReadBarrierRequest m)
     {
         if (_leadership is not { } leadership)
         {
@@ -479,7 +464,7 @@ public sealed class Proposer
         }
         else
         {
-            leadership.OnReadBarrierRequest(from, m, now, _effects);
+            leadership.OnReadBarrierRequest(from, m, _effects);
         }
     }
 

@@ -130,7 +130,7 @@ public sealed class Replica
         var learnerBase = start.Snapshot ?? logBase;
         if (LacksState)
         {
-            learnerBase = new LogBase(Slot.Zero, TimeSpan.Zero, Acceptor.Configurations);
+            learnerBase = new LogBase(Slot.Zero, default, Acceptor.Configurations);
             _minSlotToLead = Acceptor.Chosen;
         }
 

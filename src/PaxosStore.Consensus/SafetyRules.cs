@@ -103,21 +103,21 @@ internal class SafetyRules
     /// <summary>A confirmation counts for its own ballot only.</summary>
     public virtual bool ConfirmationCounts(Ballot current, Ballot confirmed) => confirmed == current;
 
-    /// <summary>Log time continues from the highest that the log or an earlier leader has reached.</summary>
-    public virtual TimeSpan TakeoverLogTime(TimeSpan highest) => highest;
+    // Log time.
 
     /// <summary>
-    /// The leader's clock pauses when no quorum has replied for too long. The leader may have been deposed, yet its
-    /// proposals may still be chosen. If its time were ahead of its successor's, key leases renewed by the successor
-    /// would expire early.
+    /// A leader starts its stopwatch only when its first own slot is chosen. Until then another leader's value, which
+    /// may renew a key lease, can still win an earlier slot.
     /// </summary>
-    public virtual TimeSpan LogTime(TimeSpan clock, TimeSpan max) => clock < max ? clock : max;
+    public virtual bool StopwatchRuns(Slot chosen, Slot ownFirst) => chosen >= ownFirst;
 
-    /// <summary>A new leader waits until the clocks of recent leaders have reached its own start.</summary>
-    public virtual bool WaitsForRecentLeaders => true;
+    /// <summary>Only the first value of a ballot higher than all before it starts a run.</summary>
+    public virtual bool StartsRun(Ballot value, Ballot highest) => value > highest;
 
-    /// <summary>A leader stamps values only while its clock runs.</summary>
-    public virtual bool MayStamp(bool isPaused) => !isPaused;
+    /// <summary>
+    /// Any other value ends a run. It may have been proposed after the intervals that the rest of the run measures.
+    /// </summary>
+    public virtual bool ForeignValueEndsRun => true;
 
     // Configurations.
 

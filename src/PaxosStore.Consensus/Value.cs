@@ -6,17 +6,16 @@ namespace PaxosStore.Consensus;
 /// The content of one slot: a batch of opaque commands or a new configuration, with the timestamps of its first
 /// proposer. A leader that adopts a value in phase 1 proposes it unchanged, so all nodes see the same timestamps.
 /// </summary>
-/// <param name="Round">The round in which the value was first proposed.</param>
-/// <param name="LogTime">
-/// The first proposer's log time. Values adopted from different leaders may be out of order, so the state machine uses
-/// the highest time so far.
+/// <param name="Ballot">
+/// The ballot in which the value was first proposed, or <see cref="Ballot.None"/> for a no-op that fills a gap.
 /// </param>
+/// <param name="Stopwatch">The reading of that ballot's stopwatch; see <see cref="LogClock"/>.</param>
 /// <param name="WallClock">The leader's Unix time in milliseconds. The protocol does not use it.</param>
 /// <param name="Commands">The batch, in order.</param>
 /// <param name="Next">The configuration that takes effect α slots later, or null if there is no change.</param>
 public sealed record Value(
-    long Round,
-    TimeSpan LogTime,
+    Ballot Ballot,
+    TimeSpan Stopwatch,
     long WallClock,
     ImmutableArray<ReadOnlyMemory<byte>> Commands,
     Configuration? Next = null
@@ -42,7 +41,7 @@ public sealed record Value(
             return false;
         }
 
-        var sameStamps = Round == other.Round && LogTime == other.LogTime && WallClock == other.WallClock;
+        var sameStamps = Ballot == other.Ballot && Stopwatch == other.Stopwatch && WallClock == other.WallClock;
         if (!sameStamps || Commands.Length != other.Commands.Length || !Equals(Next, other.Next))
         {
             return false;
@@ -60,14 +59,14 @@ public sealed record Value(
     }
 
     /// <inheritdoc/>
-    public override int GetHashCode() => unchecked((int)(Round * 397) ^ (int)LogTime.Ticks ^ Commands.Length);
+    public override int GetHashCode() => unchecked((int)(Ballot.Round * 397) ^ (int)Stopwatch.Ticks ^ Commands.Length);
 
     /// <inheritdoc/>
     public override string ToString() =>
         Next switch
         {
-            null when IsNoOp => $"NoOp@{Round}",
-            null => $"Commands({Commands.Length})@{Round}",
-            _ => $"{Next}@{Round}",
+            null when IsNoOp => $"NoOp@{Ballot.Round}",
+            null => $"Commands({Commands.Length})@{Ballot.Round}",
+            _ => $"{Next}@{Ballot.Round}",
         };
 }

@@ -5,7 +5,7 @@ namespace PaxosStore.Node;
 /// <summary>The progress of the node. Each value has one writer; any thread may read it.</summary>
 internal sealed class NodeProgress(KvView initial)
 {
-    private sealed record Point(KvView View, TimeSpan At);
+    public sealed record Point(KvView View, TimeSpan At);
 
     private const long Never = long.MinValue;
 
@@ -22,6 +22,9 @@ internal sealed class NodeProgress(KvView initial)
     public Actors.ApplyWatchdog Watchdog { get; } = new();
 
     public KvView View => Volatile.Read(ref _applied).View;
+
+    /// <summary>The applied state, and the elapsed time at which the node applied its last slot.</summary>
+    public Point Applied => Volatile.Read(ref _applied);
 
     public ulong Leader
     {

@@ -18,7 +18,7 @@ public class AcceptorSpaceTests
             b => new long[] { 1, 2 },
             (b, slot) => new Accept(b, new Slot(slot), [ValueOf(b)], Slot.Zero)
         ),
-        .. Ballots.Select(b => new Confirm(b, 1, Slot.Zero, TimeSpan.Zero)),
+        .. Ballots.Select(b => new Confirm(b, 1, Slot.Zero)),
     ];
 
     [Fact]
@@ -128,7 +128,7 @@ public class AcceptorSpaceTests
     }
 
     private static Value ValueOf(Ballot ballot) =>
-        new(ballot.Round, TimeSpan.Zero, 0, [new byte[] { (byte)ballot.Round, (byte)ballot.Node.Value }]);
+        new(ballot, TimeSpan.Zero, 0, [new byte[] { (byte)ballot.Round, (byte)ballot.Node.Value }]);
 
     [Fact]
     public void A_promise_raised_by_a_vote_for_a_chosen_slot_is_durable_before_the_reply()

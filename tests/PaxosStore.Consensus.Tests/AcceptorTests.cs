@@ -16,17 +16,13 @@ public class AcceptorTests
     private static readonly Ballot Leader = new(3, N2);
     private static readonly TimeSpan Now = TimeSpan.FromSeconds(1);
 
-    private static Value V(int number, int logTime = 0, Configuration? next = null) =>
-        new(1, TimeSpan.FromSeconds(logTime), 0, [new byte[] { (byte)number }], next);
+    private static Value V(int number, Configuration? next = null) =>
+        new(Leader, TimeSpan.Zero, 0, [new byte[] { (byte)number }], next);
 
-    private static Value Sized(int bytes) => new(1, TimeSpan.Zero, 0, [new byte[bytes]]);
+    private static Value Sized(int bytes) => new(Leader, TimeSpan.Zero, 0, [new byte[bytes]]);
 
-    private static LogBase At(long slot, int logTime = 0, Configuration? configuration = null) =>
-        new(
-            new Slot(slot),
-            TimeSpan.FromSeconds(logTime),
-            [new EffectiveConfiguration(new Slot(slot + 1), configuration ?? Three)]
-        );
+    private static LogBase At(long slot, Configuration? configuration = null) =>
+        new(new Slot(slot), default, [new EffectiveConfiguration(new Slot(slot + 1), configuration ?? Three)]);
 
     private static Acceptor Admitted(params JournalRecord[] records) => With(new PaxosOptions(), records);
 
@@ -37,7 +33,7 @@ public class AcceptorTests
         return acceptor;
     }
 
-    private static AcceptRecord Vote(int slot, int logTime = 0) => new(new Slot(slot), Leader, V(slot, logTime));
+    private static AcceptRecord Vote(int slot) => new(new Slot(slot), Leader, V(slot));
 
     private static Message[] MessagesTo(Effects effects, NodeId to) =>
         [.. effects.ImmediateMessages.Concat(effects.AfterDurable).Where(o => o.To == to).Select(o => o.Message)];
@@ -45,31 +41,17 @@ public class AcceptorTests
     private static Promise[] Promises(Acceptor acceptor, long round = 9, long held = 0) =>
         [.. MessagesTo(acceptor.Step(N3, new Prepare(new Ballot(round, N3), new Slot(held)), Now), N3).Cast<Promise>()];
 
-    [Theory]
-    [InlineData(200, 5200)]
-    [InlineData(60_000, null)]
-    public void A_promise_reports_the_clock_of_a_recent_leader(int silenceMs, int? leaderTimeMs)
-    {
-        var acceptor = Admitted();
-        acceptor.Step(N2, new Confirm(Leader, 1, Slot.Zero, TimeSpan.FromSeconds(5)), Now);
-
-        var later = Now + TimeSpan.FromMilliseconds(silenceMs);
-        var replies = MessagesTo(acceptor.Step(N3, new Prepare(new Ballot(9, N3), Slot.Zero), later), N3);
-
-        Assert.Equal(leaderTimeMs, (int?)Assert.IsType<Promise>(Assert.Single(replies)).LeaderTime?.TotalMilliseconds);
-    }
-
     [Fact]
     public void Recovery_restores_promises_votes_chosen_slots_and_known_incarnations()
     {
         var acceptor = Admitted(
             Vote(1),
             Vote(2),
-            new BaseRecord(At(2, logTime: 7), new Ballot(5, N3), new Slot(3), [new PeerIncarnationRecord(N2, 20)]),
+            new BaseRecord(At(2), new Ballot(5, N3), new Slot(3), [new PeerIncarnationRecord(N2, 20)]),
             Vote(2),
             new LearnRecord(new Slot(2), V(2)),
             new LearnRecord(new Slot(3), V(3)),
-            Vote(4, logTime: 8),
+            Vote(4),
             new PeerIncarnationRecord(N3, 30),
             new ChosenRecord(new Slot(4)),
             Vote(5)
@@ -79,7 +61,6 @@ public class AcceptorTests
             (new Ballot(5, N3), new Slot(4), new Slot(5), new Slot(2)),
             (acceptor.Promised, acceptor.Chosen, acceptor.Last, acceptor.Base)
         );
-        Assert.Equal(TimeSpan.FromSeconds(8), acceptor.LogTime);
         Assert.Equal(
             20UL,
             Assert
@@ -140,12 +121,9 @@ public class AcceptorTests
     public void A_promise_reports_votes_beyond_the_proposers_log_and_marks_decided_ones()
     {
         var promise = Assert.Single(
-            Promises(Admitted(Vote(1), Vote(2, logTime: 6), Vote(4), new ChosenRecord(new Slot(2))), held: 1)
+            Promises(Admitted(Vote(1), Vote(2), Vote(4), new ChosenRecord(new Slot(2))), held: 1)
         );
-        Assert.Equal(
-            (new Slot(2), Slot.End, new Slot(2), TimeSpan.FromSeconds(6)),
-            (promise.First, promise.Last, promise.Chosen, promise.LogTime)
-        );
+        Assert.Equal((new Slot(2), Slot.End, new Slot(2)), (promise.First, promise.Last, promise.Chosen));
         Assert.Equal(
             ["2 decided", "4 3.2"],
             promise.Entries.Select(e =>
@@ -211,9 +189,8 @@ public class AcceptorTests
 
         effects = acceptor.Step(N3, new Accept(newer, new Slot(1), [V(99), V(2)], Slot.Zero), Now);
         Assert.Empty(effects.Records);
-        effects = acceptor.Step(N3, new Accept(newer, new Slot(3), [V(8, logTime: 5)], Slot.Zero), Now);
-        Assert.Equal([new AcceptRecord(new Slot(3), newer, V(8, logTime: 5))], effects.Records);
-        Assert.Equal(TimeSpan.FromSeconds(5), acceptor.LogTime);
+        effects = acceptor.Step(N3, new Accept(newer, new Slot(3), [V(8)], Slot.Zero), Now);
+        Assert.Equal([new AcceptRecord(new Slot(3), newer, V(8))], effects.Records);
     }
 
     [Fact]
@@ -223,47 +200,16 @@ public class AcceptorTests
         );
 
     [Fact]
-    public void Log_time_is_the_maximum_received()
-    {
-        var acceptor = Admitted(Vote(1, logTime: 4));
-        acceptor.Step(N2, new Confirm(Leader, 1, Slot.Zero, TimeSpan.FromSeconds(3)), Now);
-        Assert.Equal(TimeSpan.FromSeconds(4), acceptor.LogTime);
-        acceptor.Step(N2, new Accept(Leader, new Slot(2), [V(2, logTime: 2)], Slot.Zero), Now);
-        acceptor.Step(Self, new Truncate(At(0, logTime: 1)), Now);
-        Assert.Equal(TimeSpan.FromSeconds(4), acceptor.LogTime);
-        acceptor.Step(N2, new Confirm(Leader, 2, Slot.Zero, TimeSpan.FromSeconds(9)), Now);
-        Assert.Equal(TimeSpan.FromSeconds(9), acceptor.LogTime);
-        acceptor.Step(Self, new Installed(At(7, logTime: 12)), Now);
-        Assert.Equal(TimeSpan.FromSeconds(12), acceptor.LogTime);
-    }
-
-    /// <summary>
-    /// The quorum that elected the newer leader may have forgotten the older log time in a crash. If that time came
-    /// back with a later leader, key leases renewed meanwhile would end early.
-    /// </summary>
-    [Fact]
-    public void Log_time_from_a_newer_leader_replaces_log_time_from_an_older_leader()
-    {
-        var acceptor = Admitted(Vote(1, logTime: 4));
-        var newer = new Ballot(Leader.Round + 1, N3);
-        acceptor.Step(N2, new Confirm(Leader, 1, Slot.Zero, TimeSpan.FromSeconds(9)), Now);
-        acceptor.Step(N3, new Confirm(newer, 1, Slot.Zero, TimeSpan.FromSeconds(5)), Now);
-        Assert.Equal(TimeSpan.FromSeconds(5), acceptor.LogTime);
-        acceptor.Step(N3, new Confirm(newer, 2, Slot.Zero, TimeSpan.FromSeconds(3)), Now);
-        Assert.Equal(TimeSpan.FromSeconds(5), acceptor.LogTime);
-    }
-
-    [Fact]
     public void A_confirmation_notifies_the_local_learner_and_proposer()
     {
         var acceptor = Admitted(Vote(1), new ChosenRecord(new Slot(1)));
-        var effects = acceptor.Step(N2, new Confirm(Leader, 5, new Slot(2), TimeSpan.Zero), Now);
+        var effects = acceptor.Step(N2, new Confirm(Leader, 5, new Slot(2)), Now);
         Assert.Equal([new Confirmed(Leader, 5, new Slot(1))], MessagesTo(effects, N2));
         Assert.Equal([new ChosenUpTo(Leader, new Slot(2)), new LeaderSeen(Leader)], MessagesTo(effects, Self));
-        Assert.Empty(MessagesTo(acceptor.Step(N2, new Confirm(Leader, 6, new Slot(1), TimeSpan.Zero), Now), Self));
+        Assert.Empty(MessagesTo(acceptor.Step(N2, new Confirm(Leader, 6, new Slot(1)), Now), Self));
         Assert.Equal(
             [new ConfirmRejected(new Ballot(2, N3), Leader)],
-            MessagesTo(acceptor.Step(N3, new Confirm(new Ballot(2, N3), 1, Slot.Zero, TimeSpan.Zero), Now), N3)
+            MessagesTo(acceptor.Step(N3, new Confirm(new Ballot(2, N3), 1, Slot.Zero), Now), N3)
         );
     }
 
@@ -272,10 +218,7 @@ public class AcceptorTests
     {
         var acceptor = Admitted();
         bool Tells(int ms, Ballot ballot) =>
-            MessagesTo(
-                    acceptor.Step(N2, new Confirm(ballot, 1, Slot.Zero, TimeSpan.Zero), TimeSpan.FromMilliseconds(ms)),
-                    Self
-                )
+            MessagesTo(acceptor.Step(N2, new Confirm(ballot, 1, Slot.Zero), TimeSpan.FromMilliseconds(ms)), Self)
                 .OfType<LeaderSeen>()
                 .Any();
         Assert.True(Tells(0, Leader));
@@ -288,10 +231,10 @@ public class AcceptorTests
     public void An_unadmitted_acceptor_forwards_messages_locally_but_does_not_reply()
     {
         var acceptor = new Acceptor(Self, LogBase.Initial(Three), new PaxosOptions(), incarnation: 10);
-        var effects = acceptor.Step(N2, new Confirm(Leader, 5, new Slot(2), TimeSpan.Zero), Now);
+        var effects = acceptor.Step(N2, new Confirm(Leader, 5, new Slot(2)), Now);
         Assert.Equal([new ChosenUpTo(Leader, new Slot(2)), new LeaderSeen(Leader)], MessagesTo(effects, Self));
         Assert.Empty(MessagesTo(effects, N2));
-        Assert.Empty(MessagesTo(acceptor.Step(N2, new Confirm(Leader, 6, Slot.Zero, TimeSpan.Zero), Now), Self));
+        Assert.Empty(MessagesTo(acceptor.Step(N2, new Confirm(Leader, 6, Slot.Zero), Now), Self));
         foreach (
             var message in (Message[])
                 [new Prepare(Leader, Slot.Zero), new Accept(Leader, new Slot(1), [V(1)], Slot.Zero)]
@@ -433,7 +376,7 @@ public class AcceptorTests
 
         foreach (
             var message in (Message[])
-                [new Confirm(Leader, 1, Slot.Zero, TimeSpan.Zero), new Fetch(new Slot(2)), new Learned(Slot.Zero, [])]
+                [new Confirm(Leader, 1, Slot.Zero), new Fetch(new Slot(2)), new Learned(Slot.Zero, [])]
         )
         {
             Assert.False(acceptor.ShouldDropWhileDiskIsBehind(N3, message), $"{message}");

@@ -238,7 +238,7 @@ public class AdmissionTests
         [
             new Probe(1),
             new Prepare(new Ballot(4, later), Slot.Zero),
-            new Confirm(new Ballot(4, later), 1, Slot.Zero, TimeSpan.Zero),
+            new Confirm(new Ballot(4, later), 1, Slot.Zero),
         ];
         foreach (var sign in signs)
         {
@@ -289,13 +289,13 @@ public class AdmissionTests
         var later = new NodeId(3);
         var first = new Configuration([Self]);
         var joined = new Value(
-            1,
+            new Ballot(1, default),
             TimeSpan.Zero,
             0,
             [],
             first.With([.. first.Members, new Member(later, MemberKind.Voter)], 1)
         );
-        var written = new Value(1, TimeSpan.Zero, 0, [new byte[] { 7 }]);
+        var written = new Value(new Ballot(1, default), TimeSpan.Zero, 0, [new byte[] { 7 }]);
         var ballot = new Ballot(1, Self);
         Assert.True(Founder(1).ShowsMissedHistory(later, new Probe(1)));
         Assert.True(
@@ -435,23 +435,19 @@ public class AdmissionTests
         var leader = new NodeId(2);
         var candidate = new NodeId(3);
         var before = Governing(1, (1, MemberKind.Voter), (2, MemberKind.Voter), (3, MemberKind.Candidate));
-        var acceptor = new Acceptor(
-            Self,
-            new LogBase(Slot.Zero, TimeSpan.Zero, before),
-            new PaxosOptions(),
-            incarnation: 10
-        );
+        var acceptor = new Acceptor(Self, new LogBase(Slot.Zero, default, before), new PaxosOptions(), incarnation: 10);
         acceptor.Recover([new AdmittedRecord()]);
         Assert.Single(acceptor.Step(candidate, new Hello(30, false), TimeSpan.Zero).AfterDurable);
 
-        var further = new Acceptor(
-            Self,
-            new LogBase(Slot.Zero, TimeSpan.Zero, before),
-            new PaxosOptions(),
-            incarnation: 10
-        );
+        var further = new Acceptor(Self, new LogBase(Slot.Zero, default, before), new PaxosOptions(), incarnation: 10);
         further.Recover([new AdmittedRecord()]);
-        var promotion = new Value(1, TimeSpan.Zero, 0, [], before[0].Configuration.With(candidate, MemberKind.Voter));
+        var promotion = new Value(
+            new Ballot(1, default),
+            TimeSpan.Zero,
+            0,
+            [],
+            before[0].Configuration.With(candidate, MemberKind.Voter)
+        );
         further.Step(leader, new Accept(new Ballot(1, leader), new Slot(1), [promotion], Slot.Zero), TimeSpan.Zero);
         var effects = further.Step(candidate, new Hello(31, false), TimeSpan.Zero);
         Assert.Empty(effects.AfterDurable);
@@ -546,7 +542,10 @@ public class AdmissionTests
         var proposal = new Accept(
             new Ballot(1, new NodeId(leader)),
             new Slot(3),
-            [new Value(1, TimeSpan.Zero, 0, []), new Value(1, TimeSpan.Zero, 0, [])],
+            [
+                new Value(new Ballot(1, default), TimeSpan.Zero, 0, []),
+                new Value(new Ballot(1, default), TimeSpan.Zero, 0, []),
+            ],
             Slot.Zero
         );
         Assert.True(acceptor.ShouldDropWhileDiskIsBehind(new NodeId(leader), proposal));
@@ -573,7 +572,7 @@ public class AdmissionTests
             incarnation: 10,
             hasLostRecords
         );
-        var value = new Value(1, TimeSpan.Zero, 0, [new byte[] { 7 }]);
+        var value = new Value(new Ballot(1, default), TimeSpan.Zero, 0, [new byte[] { 7 }]);
         acceptor.Recover([
             .. hasLostRecords ? [] : new JournalRecord[] { new AdmittedRecord() },
             new AcceptRecord(new Slot(1), new Ballot(1, new NodeId(2)), value),

@@ -164,9 +164,9 @@ internal sealed class ChangingCluster
     }
 
     private LogBase BaseAt(int change) =>
-        new(SlotOf(change), TimeSpan.Zero, [new EffectiveConfiguration(SlotOf(change).Next, _configurations[change])]);
+        new(SlotOf(change), default, [new EffectiveConfiguration(SlotOf(change).Next, _configurations[change])]);
 
-    private Value ValueOf(int change) => new(1, TimeSpan.Zero, 0, [], _configurations[change]);
+    private Value ValueOf(int change) => new(new Ballot(1, default), TimeSpan.Zero, 0, [], _configurations[change]);
 
     private static Slot SlotOf(int change) => new(2 * change);
 }

@@ -150,14 +150,10 @@ public class ConfigurationHistoryTests
                         new AcceptedEntry(
                             new Slot(1),
                             new Ballot(1, Self),
-                            new Value(1, TimeSpan.Zero, 0, [], reported)
+                            new Value(new Ballot(1, default), TimeSpan.Zero, 0, [], reported)
                         ),
                     ];
-            preparation.Add(
-                node,
-                new Promise(OwnBallot, Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, votes, governing),
-                TimeSpan.Zero
-            );
+            preparation.Add(node, new Promise(OwnBallot, Slot.Zero, new Slot(1), Slot.End, votes, governing));
         }
 
         return preparation.HasQuorum && preparation.MayLead;

@@ -4,7 +4,7 @@ namespace PaxosStore.Consensus.Tests;
 public class JournalTruncationTests
 {
     private static readonly Ballot Ballot = new(1, new NodeId(1));
-    private static readonly Value NoOp = new(1, TimeSpan.Zero, 0, []);
+    private static readonly Value NoOp = new(new Ballot(1, default), TimeSpan.Zero, 0, []);
     private static readonly Configuration Alone = new([new NodeId(1)]);
 
     private readonly JournalTruncation _cut = new(SafetyRules.Paxos);

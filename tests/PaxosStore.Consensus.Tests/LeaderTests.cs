@@ -39,10 +39,7 @@ public class LeaderTests
         Step(N2, new TakeOver(Ballot.None));
         foreach (var voter in new[] { N1, N2 })
         {
-            Step(
-                voter,
-                new Promise(_leader.Ballot, Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, [], governing ?? Three)
-            );
+            Step(voter, new Promise(_leader.Ballot, Slot.Zero, new Slot(1), Slot.End, [], governing ?? Three));
         }
 
         Assert.Equal(ProposerPhase.Leading, _leader.Phase);
@@ -114,32 +111,34 @@ public class LeaderTests
                 )
         );
 
-    /// <summary>
-    /// After a pause, another node may be the leader and advance log time. The old leader waits until a quorum responds
-    /// or it learns that it was replaced.
-    /// </summary>
     [Fact]
-    public void A_leader_unconfirmed_for_an_election_timeout_stops_proposing_until_confirmed()
+    public void The_stopwatch_starts_when_the_first_own_slot_is_chosen()
+    {
+        Lead(new PaxosOptions { MaxBatchDelay = TimeSpan.Zero, EagerSlots = 2 });
+        _ms = 40;
+        Assert.Equal(0, ProposeAndReadStopwatch());
+
+        _ms = 50;
+        Choose(1);
+        _ms = 70;
+        Assert.Equal(20, ProposeAndReadStopwatch());
+    }
+
+    [Fact]
+    public void A_suspension_of_the_leader_counts_as_one_election_timeout()
     {
         var options = new PaxosOptions { MaxBatchDelay = TimeSpan.Zero };
         Lead(options);
         Choose(1);
-        _ms = (long)options.ElectionTimeout.TotalMilliseconds - 1;
+        TickAt(30);
+        _ms = 3_600_000;
+        Assert.Equal(30 + options.ElectionTimeout.TotalMilliseconds, ProposeAndReadStopwatch());
+    }
+
+    private double ProposeAndReadStopwatch()
+    {
         Propose(1);
-        AssertProposed("2: 1");
-
-        _ms += 1;
-        Propose(2);
-        TickAt(_ms);
-        Choose(2);
-        AssertProposed();
-
-        foreach (var voter in new[] { N1, N2 })
-        {
-            Step(voter, new Confirmed(_leader.Ballot, 2, new Slot(2)));
-        }
-
-        AssertProposed("3: 2");
+        return Assert.Single(Assert.Single(Sent(N2)).Values).Stopwatch.TotalMilliseconds;
     }
 
     /// <summary>

@@ -17,8 +17,8 @@ public class LearnerCatchUpTests
 
     private Learner _learner = new(N1, LogBase.Initial(Three), new PaxosOptions());
 
-    private static Value V(int number, Configuration? next = null, int logTime = 0) =>
-        new(number, TimeSpan.FromSeconds(logTime), 0, [], next);
+    private static Value V(int number, Configuration? next = null) =>
+        new(new Ballot(number, N2), TimeSpan.Zero, 0, [], next);
 
     private Effects Step(NodeId from, Message message, int ms = 0) =>
         _learner.Step(from, message, TimeSpan.FromMilliseconds(ms));
@@ -157,7 +157,11 @@ public class LearnerCatchUpTests
         Assert.Equal(new Slot(7), _learner.HighestChosenSlot);
         Assert.Empty(Fetches(Tick(Heartbeat)));
         var piece = new SnapshotPiece(
-            new LogBase(new Slot(6), TimeSpan.FromSeconds(4), [new EffectiveConfiguration(new Slot(1), Three)]),
+            new LogBase(
+                new Slot(6),
+                new LogClock(TimeSpan.FromSeconds(4)),
+                [new EffectiveConfiguration(new Slot(1), Three)]
+            ),
             1,
             0,
             new byte[] { 1 },
@@ -184,7 +188,7 @@ public class LearnerCatchUpTests
         var next = Three.With(N3, MemberKind.NonVoting);
         var snapshot = new LogBase(
             new Slot(3),
-            TimeSpan.FromSeconds(5),
+            new LogClock(TimeSpan.FromSeconds(5)),
             [new EffectiveConfiguration(new Slot(1), next)]
         );
         var effects = _learner.Install(snapshot, TimeSpan.Zero);
@@ -192,13 +196,17 @@ public class LearnerCatchUpTests
         Assert.Equal([4], Delivered(effects));
         Assert.Equal(
             (new Slot(4), TimeSpan.FromSeconds(5), next),
-            (_learner.LastDeliveredSlot, _learner.LogTime, _learner.ActiveConfigurations[^1].Configuration)
+            (_learner.LastDeliveredSlot, _learner.Base.Clock.Time, _learner.ActiveConfigurations[^1].Configuration)
         );
 
         Assert.Empty(
             _learner
                 .Install(
-                    new LogBase(new Slot(4), TimeSpan.FromSeconds(9), [new EffectiveConfiguration(new Slot(1), Three)]),
+                    new LogBase(
+                        new Slot(4),
+                        new LogClock(TimeSpan.FromSeconds(9)),
+                        [new EffectiveConfiguration(new Slot(1), Three)]
+                    ),
                     TimeSpan.Zero
                 )
                 .ImmediateMessages
@@ -207,19 +215,19 @@ public class LearnerCatchUpTests
     }
 
     [Fact]
-    public void Log_time_is_the_maximum_delivered()
+    public void A_run_of_log_time_continues_across_a_restart_and_an_installed_snapshot()
     {
-        Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1, logTime: 5), V(2, logTime: 3)], new Slot(2)));
-        Assert.Equal(TimeSpan.FromSeconds(5), _learner.LogTime);
-        _learner.Install(
-            new LogBase(new Slot(4), TimeSpan.FromSeconds(2), [new EffectiveConfiguration(new Slot(1), Three)]),
-            TimeSpan.Zero
-        );
-        Assert.Equal(TimeSpan.FromSeconds(5), _learner.LogTime);
-        Assert.Equal(
-            new LogBase(new Slot(4), TimeSpan.FromSeconds(5), [new EffectiveConfiguration(new Slot(1), Three)]),
-            _learner.Base
-        );
+        Value At(int seconds) => new(Leader, TimeSpan.FromSeconds(seconds), 0, []);
+        Step(N2, new Entries(new Slot(1), [At(0), At(5)], new Slot(2)));
+        var restarted = new Learner(N1, _learner.Base, new PaxosOptions());
+        var lagging = new Learner(N3, LogBase.Initial(Three), new PaxosOptions());
+        lagging.Install(_learner.Base, TimeSpan.Zero);
+
+        foreach (var learner in new[] { _learner, restarted, lagging })
+        {
+            var effects = learner.Step(N2, new Entries(new Slot(3), [At(7)], new Slot(3)), TimeSpan.Zero);
+            Assert.Equal(TimeSpan.FromSeconds(7), Assert.Single(effects.Deliver).LogTime);
+        }
     }
 
     [Fact]

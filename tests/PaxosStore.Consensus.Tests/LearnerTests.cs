@@ -32,9 +32,14 @@ public class LearnerTests
     private static long Run(SplitMix random)
     {
         var chosenUnderFirst = random.Below(Slots + 1);
-        var first = Enumerable.Range(1, Slots).Select(s => new Value(1, TimeSpan.Zero, s, [])).ToArray();
+        var first = Enumerable
+            .Range(1, Slots)
+            .Select(s => new Value(new Ballot(1, default), TimeSpan.Zero, s, []))
+            .ToArray();
         var second = first
-            .Select((v, i) => i < chosenUnderFirst || random.Below(2) == 0 ? v : v with { Round = 2 })
+            .Select(
+                (v, i) => i < chosenUnderFirst || random.Below(2) == 0 ? v : v with { Ballot = new Ballot(2, default) }
+            )
             .ToArray();
         var learner = new Learner(new NodeId(3), Start, new PaxosOptions { LearnerWindow = 1 + random.Below(Slots) });
         var delivered = 0L;

@@ -71,10 +71,7 @@ public class ProposerTests
     }
 
     private void Promises(NodeId from, long held = 0) =>
-        Step(
-            from,
-            new Promise(_proposer.Ballot, new Slot(held), TimeSpan.Zero, new Slot(held + 1), Slot.End, [], Three)
-        );
+        Step(from, new Promise(_proposer.Ballot, new Slot(held), new Slot(held + 1), Slot.End, [], Three));
 
     private void Leads()
     {
@@ -83,19 +80,6 @@ public class ProposerTests
         Promises(N2);
         Assert.Equal(ProposerPhase.Leading, _proposer.Phase);
         _sent.Clear();
-    }
-
-    [Fact]
-    public void A_proposer_leads_only_when_the_last_leaders_clock_has_reached_the_highest_log_time()
-    {
-        Prepares();
-        var promise = new Promise(_proposer.Ballot, Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, [], Three);
-        var elected = _ms;
-        Step(N1, promise with { LogTime = TimeSpan.FromMilliseconds(5300) });
-        Step(N2, promise with { LeaderTime = TimeSpan.FromMilliseconds(5000) });
-
-        Assert.Equal(TimeSpan.FromMilliseconds(elected + 300), _proposer.GetTickDeadline(default));
-        Assert.Equal(elected + 300, UntilPhase(ProposerPhase.Leading, Timeout));
     }
 
     [Fact]
@@ -200,7 +184,7 @@ public class ProposerTests
         Assert.Equal(3, Answer(N2).Round);
         Step(N1, new PrepareRejected(new Ballot(1, N1), new Ballot(8, N3)));
         Assert.Equal(8, Answer(N2).Round);
-        Step(N2, new Promise(new Ballot(9, N1), Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, [], Three));
+        Step(N2, new Promise(new Ballot(9, N1), Slot.Zero, new Slot(1), Slot.End, [], Three));
         Assert.Equal(9, Answer(N2).Round);
     }
 
@@ -421,14 +405,14 @@ public class ProposerTests
         Promises(N1);
         Sent<Message>();
         var change = new Value(
-            1,
+            new Ballot(1, default),
             TimeSpan.Zero,
             0,
             [],
             Three[0].Configuration.With(keep.Select(n => new Member(new NodeId((ulong)n), MemberKind.Voter)), 1)
         );
         var held = new AcceptedEntry(new Slot(1), new Ballot(1, N3), change);
-        Step(N3, new Promise(_proposer.Ballot, Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, [held], Three));
+        Step(N3, new Promise(_proposer.Ballot, Slot.Zero, new Slot(1), Slot.End, [held], Three));
         if (keep.Length == 2)
         {
             Assert.Equal(ProposerPhase.Preparing, _proposer.Phase);

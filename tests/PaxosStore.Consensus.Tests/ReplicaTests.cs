@@ -41,7 +41,7 @@ public class ReplicaTests
         Assert.Empty(Step(Role.Learner, entries).ValuesToApply);
 
         // Heartbeats still get an answer.
-        Assert.Contains(Step(Role.Acceptor, new Confirm(Ballot, 1, Slot.Zero, TimeSpan.Zero)).MessagesToSend, o =>
+        Assert.Contains(Step(Role.Acceptor, new Confirm(Ballot, 1, Slot.Zero)).MessagesToSend, o =>
             o.Message is Confirmed
         );
         while (_replica.IsDiskBehind)
@@ -112,7 +112,7 @@ public class ReplicaTests
         var alone = LogBase.Initial(new Configuration([Self]));
         var later = new NodeId(7);
         var grown = new Value(
-            1,
+            new Ballot(1, default),
             TimeSpan.Zero,
             0,
             [],
@@ -125,7 +125,11 @@ public class ReplicaTests
         );
         var noOps = Enumerable
             .Range(2, Configuration.DefaultAlpha)
-            .Select(s => new AcceptRecord(new Slot(s), Ballot, new Value(1, TimeSpan.Zero, 0, [])));
+            .Select(s => new AcceptRecord(
+                new Slot(s),
+                Ballot,
+                new Value(new Ballot(1, default), TimeSpan.Zero, 0, [])
+            ));
         var journal = new JournalWrite(
             1,
             [
@@ -153,7 +157,7 @@ public class ReplicaTests
         var joined = before.With([.. before.Members, new Member(four, MemberKind.NonVoting)], change: 1);
         var start = new ReplicaStart(
             four,
-            new LogBase(Slot.Zero, TimeSpan.Zero, [new EffectiveConfiguration(new Slot(1), joined)]),
+            new LogBase(Slot.Zero, default, [new EffectiveConfiguration(new Slot(1), joined)]),
             10
         )
         {
@@ -161,7 +165,7 @@ public class ReplicaTests
         };
         var first = new Replica(start, new PaxosOptions());
         var journal = new List<JournalWrite> { new(1, first.Begin().RecordsToWrite) };
-        var snapshot = new LogBase(new Slot(9), TimeSpan.Zero, [new EffectiveConfiguration(new Slot(1), before)]);
+        var snapshot = new LogBase(new Slot(9), default, [new EffectiveConfiguration(new Slot(1), before)]);
         first.OnWritten();
         journal.Add(
             new JournalWrite(2, first.Step(Role.Acceptor, four, new Installed(snapshot), At(0)).RecordsToWrite)
@@ -185,7 +189,7 @@ public class ReplicaTests
 
     private ReplicaOutput Step(Role role, Message message) => _replica.Step(role, Leader, message, At(0));
 
-    private static Value Value(byte[] command) => new(1, TimeSpan.Zero, 0, [command]);
+    private static Value Value(byte[] command) => new(new Ballot(1, default), TimeSpan.Zero, 0, [command]);
 
     private static Instant At(int second) => new(TimeSpan.FromSeconds(second), 0);
 

@@ -38,7 +38,7 @@ internal sealed partial class Script
 
     private void Join(string name, Node sourceNode)
     {
-        var joinBase = new LogBase(Slot.Zero, TimeSpan.Zero, sourceNode.Replica.Learner.ActiveConfigurations);
+        var joinBase = new LogBase(Slot.Zero, default, sourceNode.Replica.Learner.ActiveConfigurations);
         Start(
             _nodes[IdOf(name).Value] = new Node(
                 IdOf(name),
@@ -87,9 +87,10 @@ internal sealed partial class Script
     private static string Text(Value value) =>
         value switch
         {
-            { IsNoOp: true } => $"NoOp@{value.Round}",
-            { Next: { } next } => $"{next}@{value.Round}",
-            _ => $"[{string.Join(' ', value.Commands.Select(c => Encoding.UTF8.GetString(c.Span)))}]@{value.Round}",
+            { IsNoOp: true } => $"NoOp@{value.Ballot.Round}",
+            { Next: { } next } => $"{next}@{value.Ballot.Round}",
+            _ =>
+                $"[{string.Join(' ', value.Commands.Select(c => Encoding.UTF8.GetString(c.Span)))}]@{value.Ballot.Round}",
         };
 
     private static string Text(AcceptedEntry e, Slot chosen) =>

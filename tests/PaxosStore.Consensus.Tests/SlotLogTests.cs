@@ -25,7 +25,7 @@ public class SlotLogTests
             {
                 var slot = cut + 1 + random.Below(12);
                 var ballot = new Ballot(step, new NodeId(1));
-                var value = new Value(step, TimeSpan.Zero, 0, []);
+                var value = new Value(new Ballot(step, default), TimeSpan.Zero, 0, []);
                 log.Set(new Slot(slot), ballot, value);
                 model[slot] = (ballot, value);
             }

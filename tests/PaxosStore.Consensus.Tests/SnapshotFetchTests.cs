@@ -15,7 +15,7 @@ public class SnapshotFetchTests
 
     private static SnapshotPiece Piece(int index, long through = 10, int digest = 1, int count = 3) =>
         new(
-            new LogBase(new Slot(through), TimeSpan.Zero, [new(new Slot(1), Three)]),
+            new LogBase(new Slot(through), default, [new(new Slot(1), Three)]),
             count,
             index,
             new[] { (byte)digest },

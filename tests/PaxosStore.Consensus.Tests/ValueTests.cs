@@ -16,7 +16,14 @@ public class ValueTests
         byte first = 6,
         byte last = 7,
         Configuration? next = null
-    ) => new(round, TimeSpan.FromSeconds(seconds), wall, [new byte[] { first }, new byte[] { 1, last }], next);
+    ) =>
+        new(
+            new Ballot(round, default),
+            TimeSpan.FromSeconds(seconds),
+            wall,
+            [new byte[] { first }, new byte[] { 1, last }],
+            next
+        );
 
     [Fact]
     public void Values_are_equal_when_all_fields_are_equal()
@@ -46,7 +53,7 @@ public class ValueTests
     [Fact]
     public void The_size_of_a_value_reflects_its_contents()
     {
-        Assert.Equal(64, new Value(1, TimeSpan.Zero, 0, []).Size);
+        Assert.Equal(64, new Value(new Ballot(1, default), TimeSpan.Zero, 0, []).Size);
         Assert.Equal(64 + 9 + 10, Example().Size);
         Assert.Equal(64 + 9 + 10 + 35 + 34, Example(next: Changed).Size);
         Assert.Equal(128 + 83, new AcceptRecord(new Slot(1), Ballot.None, Example()).Size);
@@ -58,7 +65,7 @@ public class ValueTests
     public void The_backlog_size_includes_all_votes_in_a_promise()
     {
         var entry = new AcceptedEntry(new Slot(1), Ballot.None, Example());
-        var promise = new Promise(Ballot.None, Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, [entry, entry], []);
+        var promise = new Promise(Ballot.None, Slot.Zero, new Slot(1), Slot.End, [entry, entry], []);
         Assert.Equal(3 * 128, new Outgoing(new NodeId(1), Role.Proposer, promise).WaitingSize);
         Assert.Equal(
             128,
@@ -69,9 +76,9 @@ public class ValueTests
     [Fact]
     public void ToString_describes_a_value()
     {
-        Assert.Equal("NoOp@1", new Value(1, TimeSpan.Zero, 0, []).ToString());
+        Assert.Equal("NoOp@1", new Value(new Ballot(1, default), TimeSpan.Zero, 0, []).ToString());
         Assert.Equal("Commands(2)@3", Example().ToString());
-        Assert.Equal($"{Changed}@1", new Value(1, TimeSpan.Zero, 0, [], Changed).ToString());
+        Assert.Equal($"{Changed}@1", new Value(new Ballot(1, default), TimeSpan.Zero, 0, [], Changed).ToString());
     }
 
     [Fact]
@@ -155,7 +162,7 @@ public class ValueTests
     {
         BaseRecord Record(long through = 1, long promised = 2, long chosen = 3, ulong met = 4) =>
             new(
-                new LogBase(new Slot(through), TimeSpan.Zero, [new EffectiveConfiguration(new Slot(1), Changed)]),
+                new LogBase(new Slot(through), default, [new EffectiveConfiguration(new Slot(1), Changed)]),
                 new Ballot(promised, new NodeId(1)),
                 new Slot(chosen),
                 [new PeerIncarnationRecord(new NodeId(1), met)]

@@ -29,5 +29,5 @@ internal static class TestNode
         new(node.ClusterId, node.Self, message);
 
     public static Value Value(params byte[][] commands) =>
-        new(1, TimeSpan.FromSeconds(1), 1_000, [.. commands.Select(c => (ReadOnlyMemory<byte>)c)]);
+        new(new Ballot(1, default), TimeSpan.FromSeconds(1), 1_000, [.. commands.Select(c => (ReadOnlyMemory<byte>)c)]);
 }

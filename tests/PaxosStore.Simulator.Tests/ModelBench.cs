@@ -68,11 +68,11 @@ internal sealed class ModelBench
     )
     {
         var slot = _machine.View.AppliedSlot + 1;
-        var value = new Value(1, _time, 0, [logged]);
+        var value = new Value(new Ballot(1, default), _time, 0, [logged]);
         var results = _machine.Apply(new LogBatch(slot, 1, _time, 0, [applied]));
         Checker.OnApplied(
             0,
-            new ChosenValue(new Slot(slot), value, null),
+            new ChosenValue(new Slot(slot), value, null, _time),
             _machine.View,
             [.. results.Select(r => change?.Invoke(r) ?? r)]
         );
@@ -87,7 +87,7 @@ internal sealed class ModelBench
         var results = _machine.Apply(new LogBatch(slot, 1, _time, 0, commands));
         Checker.OnApplied(
             0,
-            new ChosenValue(new Slot(slot), new Value(1, _time, 0, [.. commands]), null),
+            new ChosenValue(new Slot(slot), new Value(new Ballot(1, default), _time, 0, [.. commands]), null, _time),
             _machine.View,
             results
         );
@@ -99,7 +99,12 @@ internal sealed class ModelBench
     {
         var slot = _machine.View.AppliedSlot + 1;
         var results = _machine.Apply(new LogBatch(slot, 1, storesTime, 0, []));
-        Checker.OnApplied(0, new ChosenValue(new Slot(slot), new Value(1, _time, 0, []), null), _machine.View, results);
+        Checker.OnApplied(
+            0,
+            new ChosenValue(new Slot(slot), new Value(new Ballot(1, default), _time, 0, []), null, _time),
+            _machine.View,
+            results
+        );
     }
 
     public byte[] Encode(KvCommand command, Call call)

@@ -85,9 +85,6 @@ public class SimulatorTests
         Passes(seed);
 
     [Fact]
-    public void Clock_of_a_replaced_leader_made_leases_of_its_successor_expire_early() => Passes(2157);
-
-    [Fact]
     public void A_new_member_with_a_snapshot_from_before_it_joined_considered_itself_removed() => Passes(3287);
 
     [Fact]

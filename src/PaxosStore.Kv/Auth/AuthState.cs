@@ -80,6 +80,9 @@ public sealed class AuthState
 
     internal AuthTokens Tokens { get; }
 
+    /// <summary>The log time at which the next token expires, or null if there is no token.</summary>
+    public TimeSpan? NextTokenDeadline => Tokens.NextDeadline;
+
     /// <summary>Gets whether the auth state was never used, in which case snapshots and checksums omit it.</summary>
     internal bool IsUntouched =>
         ReferenceEquals(this, Initial)

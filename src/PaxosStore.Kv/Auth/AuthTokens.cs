@@ -39,6 +39,9 @@ internal sealed class AuthTokens
     /// <summary>Sum of the hashes of all tokens.</summary>
     public UInt128 Sum { get; }
 
+    /// <summary>The earliest deadline, or null if there is no token.</summary>
+    public TimeSpan? NextDeadline => _byDeadline.IsEmpty ? null : _byDeadline.Min.Deadline;
+
     public AuthToken? Find(string id) => _byId.GetValueOrDefault(id);
 
     public AuthTokens Set(string id, AuthToken token)

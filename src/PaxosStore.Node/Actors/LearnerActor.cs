@@ -187,8 +187,8 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
 
     private void Apply(ChosenValue chosen)
     {
-        var (slot, value, adoptedConfiguration) = chosen;
-        var batch = new LogBatch(slot.Number, (ulong)value.Round, value.LogTime, value.WallClock, value.Commands);
+        var (slot, value, adoptedConfiguration, logTime) = chosen;
+        var batch = new LogBatch(slot.Number, (ulong)value.Ballot.Round, logTime, value.WallClock, value.Commands);
         var writtenBefore = _state.View.WrittenBytes;
         _progress.Watchdog.Begin(batch, _node.Elapsed);
         var commands = ApplyFailedException.ApplyOrThrow(_state, batch);

@@ -1,3 +1,4 @@
+using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Node.Actors;
@@ -5,39 +6,41 @@ namespace PaxosStore.Node.Actors;
 /// <summary>Decides when an idle leader advances the log time.</summary>
 internal sealed class LogTimeTrigger
 {
-    // While key leases exist, the leader records the log time at least this often. This limits the log time lost if all
-    // acceptors crash.
-    private static readonly TimeSpan MaxIdleTime = TimeSpan.FromSeconds(1);
+    // A leader change loses the time since the last value, so key leases last longer by up to this interval.
+    private static readonly TimeSpan MaxIdleTime = TimeSpan.FromMilliseconds(250);
 
-    private TimeSpan _lastProposed;
+    private Slot? _proposedAfter;
+    private TimeSpan _proposedAt;
 
     /// <summary>
-    /// Returns whether the leader must propose an empty batch, because a key lease is due to expire or because leases
-    /// exist and the log has been idle too long. The leader then waits for that batch to be applied; otherwise a leader
-    /// with an apply backlog would propose one on every tick.
+    /// Returns whether the leader must propose an empty batch, because a key lease or a token is due to expire, or
+    /// because leases exist and the log has been idle too long.
     /// </summary>
-    /// <param name="logTime">The log time of a batch proposed now; null when this node does not lead.</param>
+    /// <param name="chosen">The leader's chosen watermark; null when this node does not lead.</param>
     /// <param name="applied">The applied state.</param>
-    public bool IsDue(TimeSpan? logTime, KvView applied)
+    /// <param name="appliedAt">The elapsed time at which this node applied the last slot.</param>
+    /// <param name="now">The elapsed time.</param>
+    public bool IsDue(Slot? chosen, KvView applied, TimeSpan appliedAt, TimeSpan now)
     {
-        if (logTime is null)
-        {
-            _lastProposed = default;
-        }
-
-        if (logTime is not { } now || applied.NextLeaseDeadline is not { } deadline)
+        if (chosen is not { } slot || slot == _proposedAfter)
         {
             return false;
         }
 
-        var isInFlight = applied.LogTime < _lastProposed && now - _lastProposed < MaxIdleTime;
-        var isUpToDate = now >= deadline ? applied.LogTime >= now : now - applied.LogTime < MaxIdleTime;
-        if (isInFlight || isUpToDate)
+        var logTime = applied.LogTime + (now - appliedAt);
+        var isIdle = now - appliedAt >= MaxIdleTime && now - _proposedAt >= MaxIdleTime;
+
+        // A state that lags shows deadlines that a chosen value may have passed already.
+        var hasExpired =
+            applied.AppliedSlot >= slot.Number
+            && (logTime >= applied.NextLeaseDeadline || logTime >= applied.Auth.NextTokenDeadline);
+        if (!hasExpired && !(isIdle && applied.NextLeaseDeadline is not null))
         {
             return false;
         }
 
-        _lastProposed = now;
+        _proposedAfter = slot;
+        _proposedAt = now;
         return true;
     }
 }

@@ -195,12 +195,7 @@ internal sealed class NodeSupervisor : UntypedActor
         }
 
         return refusal is null
-            ? new JoinAnswer(
-                _node.ClusterId,
-                member!.Id.Value,
-                new LogBase(Slot.Zero, TimeSpan.Zero, _node.Governing),
-                ""
-            )
+            ? new JoinAnswer(_node.ClusterId, member!.Id.Value, new LogBase(Slot.Zero, default, _node.Governing), "")
             : new JoinAnswer(_node.ClusterId, 0, null, refusal);
     }
 

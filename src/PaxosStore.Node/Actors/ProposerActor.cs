@@ -67,7 +67,8 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
         var now = _node.Now;
         _tickDeadline = null;
         Dispatch(_replica.Tick(Role.Proposer, now));
-        if (_logTimeTrigger.IsDue(Proposer.LogTime(now), _progress.View))
+        var (view, appliedAt) = _progress.Applied;
+        if (_logTimeTrigger.IsDue(Proposer.Chosen, view, appliedAt, now.Elapsed))
         {
             Dispatch(_replica.Step(Role.Proposer, _node.Self, new Propose(0, []), now));
         }

@@ -77,9 +77,17 @@ internal sealed class LogOutline
     /// <summary>Returns <see cref="Values"/> as batches for the state machine.</summary>
     public IEnumerable<LogBatch> Batches()
     {
+        var clock = _newestBase.Clock;
         foreach (var (slot, value) in Values())
         {
-            yield return new LogBatch(slot.Number, (ulong)value.Round, value.LogTime, value.WallClock, value.Commands);
+            clock = clock.After(value);
+            yield return new LogBatch(
+                slot.Number,
+                (ulong)value.Ballot.Round,
+                clock.Time,
+                value.WallClock,
+                value.Commands
+            );
         }
     }
 

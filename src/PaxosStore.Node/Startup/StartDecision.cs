@@ -224,7 +224,7 @@ internal static class StartDecision
         var repairing = identity with
         {
             Node = identity.Node with { HasLostRecords = true, JournalId = flags.RandomId },
-            Start = new LogBase(Slot.Zero, TimeSpan.Zero, log.Base.Configurations),
+            Start = new LogBase(Slot.Zero, default, log.Base.Configurations),
             Extent = default,
             Recovered = false,
         };
@@ -301,7 +301,11 @@ internal static class StartDecision
         var identity = founder with
         {
             Node = founder.Node with { ClusterId = clusterId, JournalId = journalId },
-            Start = new LogBase(backup.Slot, backup.LogTime, [new EffectiveConfiguration(backup.Slot.Next, members)]),
+            Start = new LogBase(
+                backup.Slot,
+                new LogClock(backup.LogTime),
+                [new EffectiveConfiguration(backup.Slot.Next, members)]
+            ),
         };
         return new StartPlan(StartAction.Import, identity, flags.PeerUrl);
     }
@@ -330,14 +334,11 @@ internal static class StartDecision
         }
 
         var through = disk.Snapshot?.Through ?? Slot.Zero;
-        var logTime = disk.Snapshot?.LogTime ?? TimeSpan.Zero;
-        foreach (var (slot, value) in log.Values())
+        var logTime = disk.Snapshot?.Clock.Time ?? TimeSpan.Zero;
+        foreach (var batch in log.Batches())
         {
-            through = slot;
-            if (value.LogTime > logTime)
-            {
-                logTime = value.LogTime;
-            }
+            through = new Slot(batch.Slot);
+            logTime = batch.LogTime;
         }
 
         if (through == Slot.Zero)
@@ -354,7 +355,7 @@ internal static class StartDecision
         var identity = founder with
         {
             Node = founder.Node with { ClusterId = clusterId, Self = self.Id, JournalId = flags.RandomId },
-            Start = new LogBase(through, logTime, [new EffectiveConfiguration(through.Next, alone)]),
+            Start = new LogBase(through, new LogClock(logTime), [new EffectiveConfiguration(through.Next, alone)]),
             FeatureLevel = (disk.Identity ?? founder).FeatureLevel,
             Recovered = true,
         };

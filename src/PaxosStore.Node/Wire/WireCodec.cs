@@ -54,7 +54,6 @@ internal static class WireCodec
                     Ballot = ToWire(b.Ballot),
                     Number = b.Number,
                     Chosen = b.Chosen.Number,
-                    LogTimeTicks = b.LogTime.Ticks,
                 };
                 break;
             case Confirmed b:
@@ -212,8 +211,7 @@ internal static class WireCodec
             WirePeerMessage.BodyOneofCase.Confirm => new Confirm(
                 FromWire(w.Confirm.Ballot),
                 w.Confirm.Number,
-                new Slot(w.Confirm.Chosen),
-                new TimeSpan(w.Confirm.LogTimeTicks)
+                new Slot(w.Confirm.Chosen)
             ),
             WirePeerMessage.BodyOneofCase.Confirmed => new Confirmed(
                 FromWire(w.Confirmed.Ballot),
@@ -346,15 +344,9 @@ internal static class WireCodec
         {
             Ballot = ToWire(p.Ballot),
             Chosen = p.Chosen.Number,
-            LogTimeTicks = p.LogTime.Ticks,
             First = p.First.Number,
             Last = p.Last.Number,
         };
-        if (p.LeaderTime is { } leaderTime)
-        {
-            wire.LeaderTimeTicks = leaderTime.Ticks;
-        }
-
         wire.Entries.AddRange(p.Entries.Select(ToWire));
         wire.Governing.AddRange(p.Governing.Select(ToWire));
         return wire;
@@ -364,12 +356,10 @@ internal static class WireCodec
         new(
             Ballot: FromWire(p.Ballot),
             Chosen: new Slot(p.Chosen),
-            LogTime: new TimeSpan(p.LogTimeTicks),
             First: new Slot(p.First),
             Last: new Slot(p.Last),
             Entries: [.. p.Entries.Select(FromWire)],
-            Governing: [.. p.Governing.Select(FromWire)],
-            LeaderTime: p.HasLeaderTimeTicks ? new TimeSpan(p.LeaderTimeTicks) : null
+            Governing: [.. p.Governing.Select(FromWire)]
         );
 
     private static WireWelcome ToWire(Welcome w) =>
@@ -392,8 +382,9 @@ internal static class WireCodec
     {
         var wire = new WireValue
         {
-            Round = v.Round,
-            LogTimeTicks = v.LogTime.Ticks,
+            Round = v.Ballot.Round,
+            Leader = v.Ballot.Node.Value,
+            StopwatchTicks = v.Stopwatch.Ticks,
             WallClock = v.WallClock,
         };
         foreach (var command in v.Commands)
@@ -411,7 +402,17 @@ internal static class WireCodec
 
     public static WireLogBase ToWire(LogBase b)
     {
-        var wire = new WireLogBase { Through = b.Through.Number, LogTimeTicks = b.LogTime.Ticks };
+        var wire = new WireLogBase
+        {
+            Through = b.Through.Number,
+            LogTimeTicks = b.Clock.Time.Ticks,
+            ClockBallot = b.Clock.Ballot == Ballot.None ? null : ToWire(b.Clock.Ballot),
+        };
+        if (b.Clock.Reading is { } reading)
+        {
+            wire.ClockReadingTicks = reading.Ticks;
+        }
+
         wire.Configurations.AddRange(b.Configurations.Select(ToWire));
         return wire;
     }
@@ -419,8 +420,15 @@ internal static class WireCodec
     /// <exception cref="InvalidDataException">There is no base, or it has no configuration.</exception>
     public static LogBase FromWire(WireLogBase? b) =>
         b is { Configurations.Count: > 0 }
-            ? new LogBase(new Slot(b.Through), new TimeSpan(b.LogTimeTicks), [.. b.Configurations.Select(FromWire)])
+            ? new LogBase(new Slot(b.Through), GetClock(b), [.. b.Configurations.Select(FromWire)])
             : throw new InvalidDataException("The log base has no configuration.");
+
+    private static LogClock GetClock(WireLogBase b) =>
+        new(
+            new TimeSpan(b.LogTimeTicks),
+            FromWire(b.ClockBallot),
+            b.HasClockReadingTicks ? new TimeSpan(b.ClockReadingTicks) : null
+        );
 
     private static WireGoverning ToWire(EffectiveConfiguration g) =>
         new() { FromSlot = g.From.Number, Configuration = ToWire(g.Configuration) };
@@ -502,8 +510,8 @@ internal static class WireCodec
         }
 
         return new Value(
-            v.Round,
-            new TimeSpan(v.LogTimeTicks),
+            new Ballot(v.Round, new NodeId(v.Leader)),
+            new TimeSpan(v.StopwatchTicks),
             v.WallClock,
             commands.MoveToImmutable(),
             v.Next is null ? null : FromWire(v.Next)

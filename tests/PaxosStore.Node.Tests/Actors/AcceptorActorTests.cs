@@ -199,7 +199,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         var disk = new TaskCompletionSource();
         _journal.Gate = disk.Task;
         acceptor.Tell(new StartAcceptor(Replica([])));
-        acceptor.Tell(TestNode.MessageToSelf(_node, new Confirm(Ballot, 7, Slot.Zero, TimeSpan.Zero)));
+        acceptor.Tell(TestNode.MessageToSelf(_node, new Confirm(Ballot, 7, Slot.Zero)));
         Message<LeaderSeen>(_proposer);
         Assert.True(store.Status.LacksVote);
 
@@ -226,7 +226,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
             acceptor.Tell(TestNode.MessageToSelf(_node, new Prepare(Ballot, Slot.Zero)));
         }
 
-        acceptor.Tell(TestNode.MessageToSelf(_node, new Confirm(Ballot, 7, Slot.Zero, TimeSpan.Zero)));
+        acceptor.Tell(TestNode.MessageToSelf(_node, new Confirm(Ballot, 7, Slot.Zero)));
         Assert.Equal(7, Message<Confirmed>(_proposer).Number);
         var taken = 0;
         while (_learner.HasMessages)

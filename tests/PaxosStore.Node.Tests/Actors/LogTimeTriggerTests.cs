@@ -1,6 +1,8 @@
+using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Users;
 using PaxosStore.Node.Actors;
 
 namespace PaxosStore.Node.Tests.Actors;
@@ -11,6 +13,8 @@ public sealed class LogTimeTriggerTests
     private readonly KvStateMachine _state = new();
     private readonly LogTimeTrigger _trigger = new();
     private long _slot;
+    private long _request;
+    private TimeSpan _appliedAt;
 
     public LogTimeTriggerTests()
     {
@@ -22,62 +26,78 @@ public sealed class LogTimeTriggerTests
 
     private void Apply(double logTime, params KvCommand[] commands)
     {
-        var encoded = commands.Select((command, i) => (ReadOnlyMemory<byte>)CommandCodec.Encode(1, i, 0, command));
+        var encoded = commands.Select(command => (ReadOnlyMemory<byte>)CommandCodec.Encode(1, _request++, 0, command));
         _state.Apply(new LogBatch(++_slot, 1, Seconds(logTime), 0, [.. encoded]));
+        _appliedAt = Seconds(logTime);
     }
 
-    private bool IsDueAt(double logTime) => _trigger.IsDue(Seconds(logTime), _state.View);
+    private bool IsDueAt(double now, int lag = 0) =>
+        _trigger.IsDue(new Slot(_slot + lag), _state.View, _appliedAt, Seconds(now));
 
     [Fact]
-    public void Log_time_advances_every_second_while_leases_exist()
+    public void Log_time_advances_four_times_a_second_while_leases_exist()
     {
-        Assert.False(IsDueAt(0.9));
-        Assert.True(IsDueAt(1));
-        Apply(1);
-        Assert.False(IsDueAt(1.9));
+        Assert.False(IsDueAt(0.24));
+        Assert.True(IsDueAt(0.25));
+        Apply(0.25);
+        Assert.False(IsDueAt(0.49));
+        Assert.True(IsDueAt(0.5));
     }
+
+    [Fact]
+    public void A_store_without_leases_stays_idle()
+    {
+        Apply(5);
+        Assert.False(IsDueAt(3600));
+    }
+
+    [Fact]
+    public void Only_the_leader_advances_log_time() =>
+        Assert.False(_trigger.IsDue(null, _state.View, _appliedAt, Seconds(3)));
 
     [Fact]
     public void A_lease_deadline_advances_log_time_immediately()
     {
-        Apply(1.5);
-        Assert.False(IsDueAt(1.9));
+        Apply(1.9);
+        Assert.False(IsDueAt(1.99));
         Assert.True(IsDueAt(2));
         Apply(2);
         Assert.Equal(Seconds(5), _state.View.NextLeaseDeadline);
     }
 
-    /// <summary>
-    /// Without the rate limit, a lagging leader appends batches faster than a slow disk can write them (simulator:
-    /// <c>--whole</c>, seed 1000021973).
-    /// </summary>
+    /// <summary>A leader change loses the idle time, so a token that the log has not expired would come back.</summary>
     [Fact]
-    public void A_lagging_leader_proposes_at_most_one_batch_per_second()
+    public void A_token_deadline_advances_log_time_once()
     {
-        Apply(1.5);
-        Assert.True(IsDueAt(2));
-        Assert.All([2.01, 2.1, 2.5, 2.99], later => Assert.False(IsDueAt(later)));
-        Assert.True(IsDueAt(3));
-        Assert.False(IsDueAt(3.9));
+        Apply(
+            5,
+            new UserAddCommand("root", "hash"),
+            new UserRoleCommand("root", "root", Grant: true),
+            new AuthSwitchCommand(true)
+        );
+        Apply(5, new AuthenticateCommand("root", _state.View.Auth.Revision, "token", TtlSeconds: 300));
+        Assert.False(IsDueAt(304.9));
+        Assert.True(IsDueAt(305));
+        Apply(305);
+        Assert.False(IsDueAt(3600));
     }
 
     [Fact]
-    public void The_rate_limit_resets_when_the_previous_batch_is_applied()
+    public void A_leader_waits_until_its_empty_batch_is_chosen()
     {
-        Apply(0.1, new LeaseGrantCommand(9, 2));
-        Apply(1.5);
+        Apply(1.9);
         Assert.True(IsDueAt(2));
-        Apply(2);
-        Assert.False(IsDueAt(2.05));
-        Assert.True(IsDueAt(2.1));
+        Assert.All([2.01, 2.5, 10], later => Assert.False(IsDueAt(later)));
     }
 
+    /// <summary>Without the limit, a lagging leader appends batches faster than a slow disk can write them.</summary>
     [Fact]
-    public void The_rate_limit_resets_when_leadership_is_lost()
+    public void A_lagging_leader_proposes_no_faster_than_an_idle_one()
     {
-        Apply(1.5);
-        Assert.True(IsDueAt(2.5));
-        Assert.False(_trigger.IsDue(null, _state.View));
-        Assert.True(IsDueAt(2.2));
+        Apply(1.9);
+        Assert.True(IsDueAt(2));
+        Assert.False(IsDueAt(2.24, lag: 1));
+        Assert.True(IsDueAt(2.25, lag: 1));
+        Assert.False(IsDueAt(2.49, lag: 2));
     }
 }

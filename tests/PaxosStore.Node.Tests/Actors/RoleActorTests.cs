@@ -102,7 +102,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         proposer.Tell(
             TestNode.MessageToSelf(
                 node,
-                new Promise(prepare.Ballot, Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, [], node.Governing)
+                new Promise(prepare.Ballot, Slot.Zero, new Slot(1), Slot.End, [], node.Governing)
             )
         );
         acceptor.FishForMessage(m =>

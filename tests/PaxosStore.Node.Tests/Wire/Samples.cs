@@ -14,7 +14,7 @@ internal static class Samples
     private static readonly Ballot Ballot = new(3, new NodeId(0x1122));
     private static readonly Ballot Promised = new(4, new NodeId(0x3344));
     private static readonly Value Value = new(
-        3,
+        new Ballot(3, default),
         TimeSpan.FromTicks(70),
         1_700_000_000_000,
         [new byte[] { 1, 2 }, new byte[] { 3 }]
@@ -31,10 +31,16 @@ internal static class Samples
     );
     private static readonly LogBase Base = new(
         new Slot(8),
-        TimeSpan.FromTicks(70),
+        new LogClock(TimeSpan.FromTicks(70)),
         [new EffectiveConfiguration(new Slot(5), Configuration)]
     );
-    private static readonly Value Change = new(3, TimeSpan.FromTicks(70), 1_700_000_000_000, [], Configuration);
+    private static readonly Value Change = new(
+        new Ballot(3, default),
+        TimeSpan.FromTicks(70),
+        1_700_000_000_000,
+        [],
+        Configuration
+    );
 
     public static IEnumerable<(string Name, object Message)> All =>
         Messages
@@ -82,7 +88,6 @@ internal static class Samples
             new Promise(
                 Ballot,
                 new Slot(8),
-                TimeSpan.FromTicks(70),
                 new Slot(9),
                 Slot.End,
                 [new AcceptedEntry(new Slot(9), Ballot, Value)],
@@ -92,12 +97,12 @@ internal static class Samples
             new Accept(
                 Ballot,
                 new Slot(9),
-                [Value, new Value(3, TimeSpan.FromTicks(71), 1_700_000_000_001, [])],
+                [Value, new Value(new Ballot(3, default), TimeSpan.FromTicks(71), 1_700_000_000_001, [])],
                 new Slot(8)
             ),
             new Accepted(Ballot, new Slot(9), 2),
             new AcceptRejected(Ballot, Promised),
-            new Confirm(Ballot, 12, new Slot(8), TimeSpan.FromTicks(71)),
+            new Confirm(Ballot, 12, new Slot(8)),
             new Confirmed(Ballot, 12, Slot.Zero),
             new ConfirmRejected(Ballot, Promised),
             new ChosenUpTo(Ballot, new Slot(8)),
@@ -114,13 +119,20 @@ internal static class Samples
 
     private static IEnumerable<(string Name, Message Message)> LaterMessages =>
         [
+            ("Promise+Governing", new Promise(Ballot, new Slot(8), new Slot(9), Slot.End, [], Base.Configurations)),
+            ("Entries+Leader", new Entries(new Slot(9), [Value with { Ballot = Ballot }], new Slot(9))),
             (
-                "Promise+Governing",
-                new Promise(Ballot, new Slot(8), TimeSpan.FromTicks(70), new Slot(9), Slot.End, [], Base.Configurations)
-            ),
-            (
-                "Promise+LeaderTime",
-                new Promise(Ballot, new Slot(8), TimeSpan.Zero, new Slot(9), Slot.End, [], [], TimeSpan.FromTicks(60))
+                "SnapshotPiece+Run",
+                new SnapshotPiece(
+                    Base with
+                    {
+                        Clock = new LogClock(TimeSpan.FromTicks(70), Ballot, TimeSpan.Zero),
+                    },
+                    1,
+                    0,
+                    default,
+                    default
+                )
             ),
             ("Accept+Next", new Accept(Ballot, new Slot(9), [Change], new Slot(8))),
             ("Accept+NotifyLearners", new Accept(Ballot, new Slot(9), [Change], new Slot(8), NotifyLearners: true)),

@@ -5,7 +5,7 @@ namespace PaxosStore.Simulator;
 /// <summary>Checks the chosen log: its configurations, the values that nodes apply, and snapshots.</summary>
 internal sealed partial class ProtocolChecker
 {
-    private readonly ClockCheck _clock;
+    private readonly ClockCheck _clock = new();
     private readonly Dictionary<(int Client, int Request), long> _effects = [];
 
     // Every configuration that the log has named, in ascending order. All slots ≤ _watermark are chosen, so the voters
@@ -63,10 +63,8 @@ internal sealed partial class ProtocolChecker
 
     private void MoveWatermark()
     {
-        while (_watermark.Number < _slots.Count && GetSlotFacts(_watermark.Next) is { Chosen: { } value } facts)
+        while (_watermark.Number < _slots.Count && GetSlotFacts(_watermark.Next) is { Chosen: { } value })
         {
-            var before = _watermark == Slot.Zero ? TimeSpan.Zero : GetSlotFacts(_watermark).LogTime;
-            facts.LogTime = value.LogTime > before ? value.LogTime : before;
             _watermark = _watermark.Next;
             if (value.Next is not { } next || next.Version != Newest.Version + 1)
             {
@@ -112,7 +110,7 @@ internal sealed partial class ProtocolChecker
         if (facts.Chain is { } other)
         {
             Check(
-                other == state.Chain && facts.State == state.Digest,
+                other == state.Chain && facts.State == state.Digest && facts.LogTime == delivered.LogTime,
                 "applied logs differ",
                 $"n{node + 1} at {delivered.Slot}"
             );
@@ -121,6 +119,7 @@ internal sealed partial class ProtocolChecker
 
         facts.Chain = state.Chain;
         facts.State = state.Digest;
+        facts.LogTime = delivered.LogTime;
         AppliedAnywhere = Math.Max(AppliedAnywhere, delivered.Slot.Number);
         _clock.Applied(delivered, facts.FirstProposedAt(delivered.Value), now);
     }
@@ -187,9 +186,9 @@ internal sealed partial class ProtocolChecker
         );
         var logTime = found.Through == Slot.Zero ? TimeSpan.Zero : GetSlotFacts(found.Through).LogTime;
         Check(
-            found.LogTime == logTime,
+            found.Clock.Time == logTime,
             "base with another log time",
-            $"n{node + 1} says {found.LogTime} at {found.Through}, it is {logTime}"
+            $"n{node + 1} says {found.Clock.Time} at {found.Through}, it is {logTime}"
         );
         var first = found.Configurations[0].From;
         var all =

@@ -60,7 +60,7 @@ internal sealed partial class ProtocolChecker
                         m.Kind == MemberKind.Candidate && next.Equals(b.With(m.Id, MemberKind.Voter))
                     );
         Check(asked, "validity", $"nobody asked for {next}");
-        if (value.Round != m.Ballot.Round || GetSlotFacts(slot).Proposals.Count > 0)
+        if (value.Ballot != m.Ballot || GetSlotFacts(slot).Proposals.Count > 0)
         {
             return;
         }

@@ -164,7 +164,7 @@ internal sealed partial class ProtocolChecker
                     $"{slot} is proposed while all up to {_watermark} is chosen"
                 );
                 ValidateValue(slot, value, m);
-                if (value.Round == m.Ballot.Round)
+                if (value.Ballot == m.Ballot)
                 {
                     _ownFirst.TryAdd(m.Ballot, slot);
                 }

@@ -26,7 +26,6 @@ internal sealed partial class ProtocolChecker
     {
         _isLeading = leads;
         _nodes = [.. Enumerable.Range(0, plan.Nodes).Select(_ => new NodeFacts())];
-        _clock = new ClockCheck(plan.HasCrashes);
         _governing.Add(new EffectiveConfiguration(Slot.Zero.Next, first));
     }
 
@@ -148,7 +147,6 @@ internal sealed partial class ProtocolChecker
         {
             slot.Chosen = proposal.Value;
             slot.ChosenUnder = r.Ballot;
-            _clock.Chosen(now);
             Chosen++;
             MoveWatermark();
         }

@@ -35,7 +35,7 @@ internal sealed class SlotFacts
 
     public Ballot ChosenUnder { get; set; }
 
-    /// <summary>Gets or sets the highest log time up to here; set once all earlier slots are chosen.</summary>
+    /// <summary>Gets or sets the log time with which the first node applied the slot.</summary>
     public TimeSpan LogTime { get; set; }
 
     /// <summary>Hash chain of the first node that applied the slot.</summary>
@@ -193,53 +193,36 @@ internal sealed class NodeFacts
 /// <summary>
 /// Compares log time with true time. Between two slots, log time must not advance faster than the fastest clock,
 /// measured from when the first slot is proposed until the second is chosen. Otherwise a lease renewed in the first
-/// slot could expire early. Nothing is tolerated after a slot with commands in a run without crashes. A no-op renews no
-/// lease, so its stamp may be stale by an election timeout. A crash adds the longest interval without a chosen value,
-/// because no disk records time during that interval.
+/// slot could expire early. The check treats every value as a renewal.
 /// </summary>
-internal sealed class ClockCheck(bool crashes)
+internal sealed class ClockCheck
 {
     private const double FastestClock = 1.1;
-    private const double StaleStamp = 1.2 * Plan.ElectionTimeout;
 
-    private TimeSpan _logTime;
+    // Clocks have a finer resolution than true time, which counts whole microseconds.
+    private const double Rounding = 1;
+
     private double _bound = double.MaxValue;
-    private long _chosenAt;
-    private long _quiet;
-
-    private double Tolerance => crashes ? StaleStamp + (FastestClock * _quiet) : 1;
-
-    /// <summary>Records that a slot was chosen.</summary>
-    public void Chosen(long now)
-    {
-        _quiet = Math.Max(_quiet, now - _chosenAt);
-        _chosenAt = now;
-    }
 
     public void Applied(ChosenValue delivered, long proposedAt, long now)
     {
-        if (delivered.Value.LogTime > _logTime)
+        var logTime = delivered.LogTime;
+        var micros = logTime.Ticks / 10.0;
+        if (micros > (FastestClock * now) + Rounding)
         {
-            _logTime = delivered.Value.LogTime;
+            throw new ViolationException("log time runs ahead", $"{logTime} at {delivered.Slot}, true time {now} us");
         }
 
-        var micros = _logTime.Ticks / 10.0;
-        if (micros > (FastestClock * now) + 1)
-        {
-            throw new ViolationException("log time runs ahead", $"{_logTime} at {delivered.Slot}, true time {now} us");
-        }
-
-        if (micros - (FastestClock * now) > _bound + Tolerance)
+        if (micros - (FastestClock * now) > _bound + Rounding)
         {
             var early = micros - (FastestClock * now) - _bound;
             throw new ViolationException(
                 "log time jumps",
-                $"{_logTime} at {delivered.Slot}: a lease renewed before would expire {early:F0} us early"
+                $"{logTime} at {delivered.Slot}: a lease renewed before would expire {early:F0} us early"
             );
         }
 
-        var allowance = delivered.Value.Commands.IsEmpty && !crashes ? StaleStamp : 0;
-        _bound = Math.Min(_bound, micros - (FastestClock * proposedAt) + allowance);
+        _bound = Math.Min(_bound, micros - (FastestClock * proposedAt));
     }
 }
 

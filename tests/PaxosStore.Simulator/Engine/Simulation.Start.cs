@@ -179,10 +179,6 @@ internal sealed partial class Simulation
             .ToArray();
         return peers.Length == 0
             ? null
-            : new LogBase(
-                Slot.Zero,
-                TimeSpan.Zero,
-                peers[_storageRandom.Below(peers.Length)].Learner.ActiveConfigurations
-            );
+            : new LogBase(Slot.Zero, default, peers[_storageRandom.Below(peers.Length)].Learner.ActiveConfigurations);
     }
 }

@@ -67,7 +67,7 @@ internal sealed partial class Simulation
             return;
         }
 
-        var unchosen = new Truncate(new LogBase(acceptor.Last, acceptor.LogTime, acceptor.Configurations));
+        var unchosen = new Truncate(new LogBase(acceptor.Last, default, acceptor.Configurations));
         Perform(node, Role.Acceptor, node.Replica.Step(Role.Acceptor, node.Id, unchosen, node.Instant(_now)));
     }
 

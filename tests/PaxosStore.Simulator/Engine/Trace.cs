@@ -19,7 +19,7 @@ internal sealed class Trace(Action<string>? line = null)
         Mix((ulong)now, (ulong)node, chain);
         line?.Invoke(
             $"{now, 9} n{node + 1} applies {chosen.Slot} {chosen.Value} logtime "
-                + $"{chosen.Value.LogTime.TotalMicroseconds:F0}"
+                + $"{chosen.LogTime.TotalMicroseconds:F0}"
         );
     }
 

@@ -298,7 +298,11 @@ internal sealed class Roles
         return (machine, cause) switch
         {
             (Proposer p, Cause.Elect) => Elect(p, now),
-            (Proposer p, Cause.Command) => Command(p, new NodeId((ulong)state.Node + 1), now),
+            (Proposer p, Cause.Command) => p.Step(
+                new NodeId((ulong)state.Node + 1),
+                new Propose(1, [new byte[] { 1 }]),
+                now
+            ),
             (Proposer p, Cause.Packet) => p.Step(GetSender(argument), _packets[argument].Message, now),
             (Acceptor a, Cause.Packet) => a.Step(GetSender(argument), _packets[argument].Message, now.Elapsed),
             (Learner l, Cause.Packet) => l.Step(GetSender(argument), _packets[argument].Message, now.Elapsed),
@@ -327,20 +331,6 @@ internal sealed class Roles
         }
 
         return effects;
-    }
-
-    /// <summary>
-    /// Proposes a command. A leader holds commands until a quorum confirms its clock. Agreement must not depend on
-    /// those confirmations, so the exploration answers the first heartbeat for all voters.
-    /// </summary>
-    private Effects Command(Proposer proposer, NodeId self, Instant now)
-    {
-        foreach (var voter in _start.Configurations.Voters())
-        {
-            proposer.Step(voter, new Confirmed(proposer.Ballot, Number: 1, Slot.Zero), now);
-        }
-
-        return proposer.Step(self, new Propose(1, [new byte[] { 1 }]), now);
     }
 
     // States.

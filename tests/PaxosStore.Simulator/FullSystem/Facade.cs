@@ -91,6 +91,9 @@ internal sealed class Facade
     /// <summary>Decides when this node advances log time.</summary>
     public LogTimeTrigger Pace { get; } = new();
 
+    /// <summary>Gets or sets the elapsed time at which the node applied its last slot.</summary>
+    public TimeSpan AppliedAt { get; set; }
+
     /// <summary>Checksums of this node's state and of the others' states.</summary>
     public ChecksumLedger Checksums { get; } = new();
 

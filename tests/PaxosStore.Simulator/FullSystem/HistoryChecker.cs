@@ -81,7 +81,7 @@ internal sealed class HistoryChecker
         if (slot == Model.Last.Slot + 1)
         {
             var before = Model.Last;
-            Model.Apply(chosen.Value, bytes => _asked[bytes], i => ChosenId(applied[i].Result));
+            Model.Apply(chosen, bytes => _asked[bytes], i => ChosenId(applied[i].Result));
             foreach (var outcome in Model.Last.Outcomes)
             {
                 RecordLeaseGrant(slot, outcome);

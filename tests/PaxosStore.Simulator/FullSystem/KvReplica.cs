@@ -50,8 +50,8 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
 
     public void Apply(ChosenValue chosen, ProtocolChecker checker)
     {
-        var (slot, value, _) = chosen;
-        var batch = new LogBatch(slot.Number, (ulong)value.Round, value.LogTime, value.WallClock, value.Commands);
+        var (slot, value, _, logTime) = chosen;
+        var batch = new LogBatch(slot.Number, (ulong)value.Ballot.Round, logTime, value.WallClock, value.Commands);
         var asked = batch;
         var before = Machine.View;
         if (defects.SystemDefect != FullSystemDefect.None)

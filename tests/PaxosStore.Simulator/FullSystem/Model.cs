@@ -85,20 +85,17 @@ internal sealed class Model
     public Action<Asked, long, string> Effect { get; init; } = (_, _, _) => { };
 
     /// <summary>Applies the next slot of the log.</summary>
-    /// <param name="value">The chosen value.</param>
+    /// <param name="chosen">The chosen value.</param>
     /// <param name="find">Maps encoded bytes to their command.</param>
     /// <param name="chosenId">
     /// Returns the lease or session ID that the store generated for the command at an index in the batch.
     /// </param>
-    public ModelSlot Apply(Value value, Func<ReadOnlyMemory<byte>, Asked> find, Func<int, long> chosenId)
+    public ModelSlot Apply(ChosenValue chosen, Func<ReadOnlyMemory<byte>, Asked> find, Func<int, long> chosenId)
     {
         var slot = Last.Slot + 1;
-        _term = Math.Max(_term, (ulong)value.Round);
-        if (value.LogTime > _logTime)
-        {
-            _logTime = value.LogTime;
-        }
-
+        var value = chosen.Value;
+        _term = Math.Max(_term, (ulong)value.Ballot.Round);
+        _logTime = chosen.LogTime;
         Catalog.Time = _logTime;
         Znodes.SetClocks(_logTime, value.WallClock);
         while (

@@ -345,7 +345,12 @@ internal sealed class Users : IWorkload
         Pump(node);
         if (
             _defect != FullSystemDefect.IdleStoreForgetsLeases
-            && facade.Pace.IsDue(node.Proposer.LogTime(node.Instant(_simulation.Now)), facade.Replica.Machine.View)
+            && facade.Pace.IsDue(
+                node.Proposer.Chosen,
+                facade.Replica.Machine.View,
+                facade.AppliedAt,
+                node.Elapsed(_simulation.Now)
+            )
         )
         {
             _simulation.ProposeHere(node, new Propose(0, []));
@@ -356,6 +361,7 @@ internal sealed class Users : IWorkload
     {
         var replica = (KvReplica)node.State;
         _checker.OnApplied(node.Index, chosen, replica.Machine.View, replica.LastApplied);
+        _facades[node.Index]!.AppliedAt = node.Elapsed(_simulation.Now);
         _simulation.SendLocally(
             node,
             Role.Learner,

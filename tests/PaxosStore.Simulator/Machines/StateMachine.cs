@@ -65,7 +65,7 @@ internal sealed class StateMachine(int clients, int snapshotEvery, Defects defec
 
         Applied = chosen.Slot.Number;
         var value = chosen.Value;
-        Chain = Hash(Hash(Hash(Chain, (ulong)Applied), (ulong)value.Round), (ulong)value.LogTime.Ticks);
+        Chain = Hash(Hash(Hash(Chain, (ulong)Applied), (ulong)value.Ballot.Round), (ulong)value.Stopwatch.Ticks);
         if (value.Next is { } next)
         {
             Chain = Hash(Hash(Chain, (ulong)next.Version), next.Change);

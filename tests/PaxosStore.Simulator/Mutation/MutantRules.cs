@@ -97,19 +97,19 @@ internal sealed partial record Mutant
         public override bool ConfirmationCounts(Ballot current, Ballot confirmed) => true;
     }
 
-    private sealed class UnheardStamps : SafetyRules
+    private sealed class StopwatchStartsAtElection : SafetyRules
     {
-        public override TimeSpan LogTime(TimeSpan clock, TimeSpan max) => clock;
+        public override bool StopwatchRuns(Slot chosen, Slot ownFirst) => true;
     }
 
-    private sealed class LogTimeAhead : SafetyRules
+    private sealed class EveryRunCounts : SafetyRules
     {
-        public override TimeSpan TakeoverLogTime(TimeSpan highest) => highest + TimeSpan.FromSeconds(1);
+        public override bool StartsRun(Ballot value, Ballot highest) => value != highest;
     }
 
-    private sealed class LeadsAtOnce : SafetyRules
+    private sealed class RunSurvivesForeignValue : SafetyRules
     {
-        public override bool WaitsForRecentLeaders => false;
+        public override bool ForeignValueEndsRun => false;
     }
 
     private sealed class VoteEarly : SafetyRules
@@ -251,11 +251,6 @@ internal sealed partial record Mutant
     private sealed class StrangersVouch : SafetyRules
     {
         public override bool MayVouch(bool isNewcomer, bool isFounder, bool hasLostRecords) => true;
-    }
-
-    private sealed class StampsStandingStill : SafetyRules
-    {
-        public override bool MayStamp(bool isPaused) => true;
     }
 
     private sealed class OldWelcome : SafetyRules

@@ -71,17 +71,22 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
             new ConfirmationOfOther()
         ),
         CreateRuleMutant(
-            "unheard-clock-runs-on",
+            "every-run-counts",
             11,
-            "the clock of a leader without a quorum keeps running",
-            new UnheardStamps()
+            "a deposed leader's values start a new run of log time",
+            new EveryRunCounts()
         ),
-        CreateRuleMutant("log-time-runs-ahead", 12, "a new leader starts ahead of the log's time", new LogTimeAhead()),
         CreateRuleMutant(
-            "leads-at-once",
+            "run-survives-foreign-value",
+            11,
+            "a run of log time continues after a value of a lower ballot or a filled gap",
+            new RunSurvivesForeignValue()
+        ),
+        CreateRuleMutant(
+            "stopwatch-starts-at-election",
             12,
-            "a new leader starts ahead of its predecessor's clock",
-            new LeadsAtOnce()
+            "a leader measures time before its first own slot is chosen",
+            new StopwatchStartsAtElection()
         ),
         CreateRuleMutant("vote-before-durable", 15, "a vote is sent before it is on disk", new VoteEarly()),
         new(
@@ -248,12 +253,6 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
             new OtherIncarnation()
         ),
         CreateRuleMutant("strangers-vouch", 38, "a node vouches for a voter that it never met", new StrangersVouch()),
-        CreateRuleMutant(
-            "stamps-unheard",
-            11,
-            "a leader without a quorum stamps values with the time at which its clock stood still",
-            new StampsStandingStill()
-        ),
         CreateRuleMutant(
             "old-welcome-counts",
             4,

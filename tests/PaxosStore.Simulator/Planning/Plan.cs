@@ -48,24 +48,6 @@ internal sealed record Plan
 
     public int Nodes => FirstNodes + Extras.Spares;
 
-    /// <summary>Gets whether nodes may crash, so that acceptors forget what they had only in memory.</summary>
-    public bool HasCrashes =>
-        Faults.Any(f =>
-            f.Kind
-                is not (
-                    FaultKind.Pause
-                    or FaultKind.Isolate
-                    or FaultKind.Mute
-                    or FaultKind.Deafen
-                    or FaultKind.CutLink
-                    or FaultKind.Split
-                    or FaultKind.LoseValues
-                    or FaultKind.DiskStall
-                    or FaultKind.Drift
-                    or FaultKind.WallJump
-                )
-        );
-
     public static Plan FromSeed(ulong seed)
     {
         if (seed >= RarePlans.First)
