@@ -165,7 +165,6 @@ public sealed class PaxosNode : IAsyncDisposable
         system.ActorOf(Props.Create(() => new NodeSupervisor(_context, services)), AkkaNames.RootActor);
         system.ActorOf(Props.Create(() => new PeerLinkLog(_log, new LogThrottle(TimeProvider.System))), "peer-links");
         system.ActorOf(Props.Create(() => new PeerPings(_context, _store)), "peer-pings");
-        system.ActorOf(Props.Create(() => new GossipMembership(_context, _progress)), "gossip-membership");
     }
 
     private ActorSystem CreateSystem(BulkLane bulk)

@@ -102,7 +102,7 @@ internal static class AkkaConfig
               stdout-loglevel = OFF
               log-dead-letters = off
               log-dead-letters-during-shutdown = off
-              # Leaving the Akka cluster runs the coordinated shutdown. Only the node may end its ActorSystem.
+              # Only the node may end its ActorSystem.
               coordinated-shutdown.terminate-actor-system = off
               coordinated-shutdown.run-by-actor-system-terminate = off
               coordinated-shutdown.exit-clr = off
@@ -114,7 +114,7 @@ internal static class AkkaConfig
                 25
             )}}ms
               actor {
-                provider = cluster
+                provider = remote
                 ask-timeout = 10s
                 # These actors never block and do little work per message, so they run on the sender's thread. The
                 # learner stays on the thread pool, because a long apply must not hold up heartbeats.
@@ -146,7 +146,6 @@ internal static class AkkaConfig
                 prune-quarantine-marker-after = 1ms
                 # A peer can neither stop, watch nor deploy actors.
                 untrusted-mode = on
-                trusted-selection-paths = ["/system/cluster/core/daemon", "/system/cluster/heartbeatReceiver"]
                 # Each node writes only on connections that it opened. Otherwise, when two nodes connect at the same
                 # time, Akka.Remote can leave one reading from a connection on which the other no longer writes.
                 use-passive-connections = off
@@ -162,13 +161,6 @@ internal static class AkkaConfig
                   public-hostname = "{{settings.AdvertisePeerUrl.Host}}"
                   public-port = {{settings.AdvertisePeerUrl.Port}}
                 }
-              }
-              cluster {
-                # GossipMembership joins the cluster. A downed member keeps running.
-                run-coordinated-shutdown-when-down = off
-                downing-provider-class = ""
-                log-info = off
-                min-nr-of-members = 1
               }
               inline {
                 type = Dispatcher

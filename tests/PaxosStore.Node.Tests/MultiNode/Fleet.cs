@@ -77,9 +77,6 @@ internal sealed class Fleet : IAsyncDisposable
             ConfigurationFactory.ParseString(
                 $$"""
                 akka.loglevel = OFF
-                akka.cluster.seed-node-timeout = 1s
-                akka.cluster.gossip-interval = 300ms
-                akka.cluster.leader-actions-interval = 300ms
                 akka.persistence.journal.files.file-size = 4KiB
                 paxosstore {
                   request-timeout = 3s

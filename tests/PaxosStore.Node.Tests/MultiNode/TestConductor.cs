@@ -169,7 +169,6 @@ public sealed class TestConductor : IAsyncDisposable
             ConfigurationFactory.ParseString(
                 $$"""
                 akka.loglevel = OFF
-                akka.cluster.seed-node-timeout = 1s
                 paxosstore {
                   {{_config.CommonConfig}}
                   name = "{{role}}"
