@@ -20,7 +20,6 @@ internal static class CommandTable
             LeaseKeepAliveCommand.Tag => LeaseKeepAliveCommand.Read(ref reader),
             PublishMemberCommand.Tag => PublishMemberCommand.Read(ref reader),
             OpenClientSessionCommand.Tag => new OpenClientSessionCommand(),
-            PublishMemberCommand.TagWithIncarnation => PublishMemberCommand.ReadWithIncarnation(ref reader),
             AlarmCommand.Tag => AlarmCommand.Read(ref reader),
             AuthSwitchCommand.Tag => AuthSwitchCommand.Read(ref reader),
             UserAddCommand.Tag => UserAddCommand.Read(ref reader),

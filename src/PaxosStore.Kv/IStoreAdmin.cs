@@ -27,7 +27,7 @@ public interface IStoreAdmin
     /// <summary>Adds a read replica: a member that serves all requests and never votes.</summary>
     /// <returns>The new member, with its assigned ID.</returns>
     /// <exception cref="KvException">
-    /// <see cref="KvErrorCode.PeerUrlExists"/>, <see cref="KvErrorCode.FeatureLevelTooLow"/>, …
+    /// <see cref="KvErrorCode.PeerUrlExists"/>, or any error of <see cref="IKvStore.ExecuteAsync"/>.
     /// </exception>
     ValueTask<MemberInfo> AddReplicaAsync(string peerUrl, CancellationToken cancellationToken);
 

@@ -28,9 +28,6 @@ public sealed record NumberedWriteCommand(long ClientId, long Number, long Ackno
     /// <inheritdoc/>
     public override bool WritesRawRecords() => Inner.WritesRawRecords();
 
-    /// <inheritdoc/>
-    public override int RequiredLevel() => FeatureLevel.NumberedWrites;
-
     internal static NumberedWriteCommand Read(ref ByteReader reader) =>
         new(reader.Signed(), reader.Signed(), reader.Signed(), WriteCommand.Read(ref reader).Op);
 

@@ -26,14 +26,6 @@ public class RetryTests
         );
     }
 
-    [Fact]
-    public async Task Writes_work_below_feature_level_3()
-    {
-        await using var server = await StartStoreAsync(options => options.Settings["max-feature-level"] = "2");
-        using var client = new PaxosStoreClient(server.Endpoint);
-        Assert.Equal(2, (await client.PutAsync("k", "v")).Revision);
-    }
-
     [SkippableFact]
     [Trait("Suite", "Long")]
     public async Task On_etcd_an_ambiguous_write_is_not_repeated()

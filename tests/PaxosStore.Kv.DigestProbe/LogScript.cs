@@ -63,7 +63,8 @@ public static class LogScript
             5 => new PublishMemberCommand(
                 (ulong)random.Below(3),
                 "müller" + random.Below(3).ToString(CultureInfo.InvariantCulture),
-                ["http://a:1", "http://b:2"]
+                ["http://a:1", "http://b:2"],
+                1
             ),
             6 => new PublishMemberCommand((ulong)random.Below(3), "n", ["http://c:3"], (ulong)random.Below(3)),
 

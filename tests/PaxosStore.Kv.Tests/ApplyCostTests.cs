@@ -230,7 +230,7 @@ public partial class ApplyCostTests
     [Fact]
     public void Only_root_may_raise_the_revision_by_restoring_a_znode()
     {
-        var restore = new ZnodeRestore("/e0", new ZnodeStat { Czxid = 1_000_000 }, KeepsZxids: true);
+        var restore = new ZnodeRestore("/e0", new ZnodeStat { Czxid = 1_000_000 });
         var create = Ephemerals(_machine, 1);
         _machine.Run(create);
         AddTokens(_machine, 1);

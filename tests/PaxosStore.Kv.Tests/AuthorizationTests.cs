@@ -125,14 +125,12 @@ public class AuthorizationTests
             Assert.Equal((own, other), (auth.CheckRoleGet(caller, "hers"), auth.CheckRoleGet(caller, "other")));
         }
 
-        Assert.Equal(Caller.Node, auth.ThisNode);
         ApplyAsNode(new AuthSwitchCommand(Enable: false));
         auth = _machine.View.Auth;
         Assert.Equal(
             (KvErrorCode.None, KvErrorCode.None),
             (auth.CheckUserGet(null, "root"), auth.CheckRoleGet(null, "other"))
         );
-        Assert.Null(auth.ThisNode);
     }
 
     /// <summary>As in etcd, both ends of a reversed range must lie within one granted range.</summary>

@@ -14,7 +14,7 @@ public class CodecTests
         new LeaseGrantCommand(long.MaxValue, long.MinValue),
         new LeaseRevokeCommand(1),
         new LeaseKeepAliveCommand([1, -1, 0]),
-        new PublishMemberCommand(ulong.MaxValue, "n\u00e9\u6f22", ["http://a", ""]),
+        new PublishMemberCommand(ulong.MaxValue, "n\u00e9\u6f22", ["http://a", ""], 0),
         new OpenClientSessionCommand(),
         new PublishMemberCommand(1, "n", [], ulong.MaxValue),
         new AlarmCommand(true, 0, AlarmKind.Corrupt),
@@ -293,18 +293,6 @@ public class CodecTests
         {
             Assert.Throws<FormatException>(() => new ByteReader(bytes).Unsigned());
         }
-    }
-
-    [Fact]
-    public void An_explicitly_encoded_incarnation_must_not_be_zero()
-    {
-        var bytes = CommandCodec.Encode(1, 2, 3, new PublishMemberCommand(4, "n", [], 0x5A));
-        bytes[Array.IndexOf(bytes, (byte)0x5A)] = 0;
-        Assert.Contains(
-            "incarnation",
-            Assert.Throws<FormatException>(() => CommandCodec.Decode(bytes)).Message,
-            StringComparison.Ordinal
-        );
     }
 
     [Fact]

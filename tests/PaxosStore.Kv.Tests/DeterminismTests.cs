@@ -67,7 +67,6 @@ public class DeterminismTests
             new LeaseKeepAliveCommand([1]),
             new LeaseRevokeCommand(1),
             new CompactCommand(2),
-            new PublishMemberCommand(1, "n", ["u"]),
             new LeaseGrantCommand(8, 11),
             new PublishMemberCommand(1, "n", ["u"], 7),
             new PublishMemberCommand(1, "n", ["u"], 8),

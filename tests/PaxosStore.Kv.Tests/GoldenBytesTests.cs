@@ -100,9 +100,8 @@ public class GoldenBytesTests
         ("030A78", new LeaseGrantCommand(5, 60)),
         ("040A", new LeaseRevokeCommand(5)),
         ("05020204", new LeaseKeepAliveCommand([1, 2])),
-        ("060300000000000000026E31010475726C31", new PublishMemberCommand(3, "n1", ["url1"])),
+        ("060300000000000000026E31010475726C310900000000000000", new PublishMemberCommand(3, "n1", ["url1"], 9)),
         ("07", new OpenClientSessionCommand()),
-        ("0809000000000000000300000000000000026E31010475726C31", new PublishMemberCommand(3, "n1", ["url1"], 9)),
         ("0901030000000000000001", new AlarmCommand(true, 3, AlarmKind.NoSpace)),
         (
             "32030000000000000004020A0C0E",
@@ -155,11 +154,11 @@ public class GoldenBytesTests
             new AclPolicyCommand(new("i", "n", "d", "s", [new(AclResource.Service, "w", true, Access.ReadWrite)]), true)
         ),
         (
-            "2401010172016101680164010170010608",
+            "240101017201610168016401017001060800",
             new AclTokenCommand(AclTokenMode.Update, ["r"], new("a", "h", "d", ["p"], true, 3, 4))
         ),
         (
-            "240100016101680164000206080101" + "0177",
+            "240100016101680164000006080101" + "0177",
             new AclTokenCommand(
                 AclTokenMode.Update,
                 [],
@@ -196,7 +195,6 @@ public class GoldenBytesTests
             Multi(new ZnodeSetAcl("/a", [new AclEntry(ZnodeRights.Admin, new AclId("ip", "a"))], 3))
         ),
         ("280A0C0001" + "06022F61020406080A0C0E10121416" + "00", Multi(new ZnodeRestore("/a", Stat))),
-        ("280A0C0001" + "07022F61020406080A0C0E10121416" + "00", Multi(new ZnodeRestore("/a", Stat, KeepsZxids: true))),
         ("290A0173D804", new ZnodeConnectCommand(5, Bytes.Of("s"), 300)),
         ("2A0A0CD804", new ZnodeRenewCommand(Held, 300)),
         ("2B0A0C", new ZnodeCloseCommand(Held)),

@@ -83,10 +83,6 @@ internal sealed class Handshake(
                 await connection.Transport.Output.WriteAsync(Encoding.UTF8.GetBytes(answer), cancellation.Token);
             }
         }
-        catch (KvException e) when (e.Code == KvErrorCode.FeatureLevelTooLow)
-        {
-            refusals.FeatureLevelTooLow(connection.RemoteEndPoint);
-        }
         catch (Exception e) when (e is KvException or FormatException or IOException or OperationCanceledException)
         {
             // Close without an error code, so that the client tries another server and keeps its locks.

@@ -84,12 +84,4 @@ internal static partial class Log
             + "--zookeeper-enforce-quota"
     )]
     internal static partial void ZnodeQuotaExceeded(this ILogger logger, EndPoint? address);
-
-    [LoggerMessage(
-        EventId = 2211,
-        Level = LogLevel.Warning,
-        Message = "ZooKeeper client {Address} needs feature level 3 for SASL or a copy; upgrade all members and "
-            + "remove --max-feature-level"
-    )]
-    internal static partial void FeatureLevelTooLow(this ILogger logger, EndPoint? address);
 }

@@ -54,7 +54,7 @@ public sealed class MemberClient
     ) => SendAddAsync(new MemberAddRequest { PeerURLs = { peerUrl }, IsLearner = !isVoting }, cancellationToken);
 
     /// <summary>Adds a read replica, which serves all requests and never votes. Start its process afterwards.</summary>
-    /// <exception cref="PaxosStoreException">The cluster is etcd, or is below feature level 4.</exception>
+    /// <exception cref="PaxosStoreException">The cluster is etcd.</exception>
     public async Task<ClusterMember> AddReplicaAsync(string peerUrl, CancellationToken cancellationToken = default)
     {
         var request = new MemberAddRequest
@@ -69,12 +69,12 @@ public sealed class MemberClient
             return added;
         }
 
-        // A server that does not know the field has added a learner.
+        // etcd does not know the field, and has added a learner.
         await RemoveAsync(added.Id, CancellationToken.None).ConfigureAwait(false);
         throw new PaxosStoreException(
             StoreError.FailedPrecondition,
             Outcome.DidNotHappen,
-            "the cluster has no read replicas: they need PaxosStore at feature level 4"
+            "etcd has no read replicas: add a non-voting member instead"
         );
     }
 

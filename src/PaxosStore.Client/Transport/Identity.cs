@@ -74,10 +74,5 @@ internal sealed class Identity
             _isEtcd = true;
             return null;
         }
-        catch (RpcException e) when (e.Status.Detail == "etcdserver: not capable")
-        {
-            // The cluster's feature level does not support deduplication yet.
-            return null;
-        }
     }
 }

@@ -72,12 +72,6 @@ public sealed class AuthState
     /// <summary>Roles by name.</summary>
     public ImmutableSortedDictionary<string, AuthRole> Roles { get; }
 
-    /// <summary>
-    /// Gets the caller for this node's own commands: <see cref="Caller.Node"/>, or null while authentication is
-    /// disabled, so that older members can read the log during an upgrade.
-    /// </summary>
-    public Caller? ThisNode => Enabled ? Caller.Node : null;
-
     internal AuthTokens Tokens { get; }
 
     /// <summary>Gets whether the auth state was never used, in which case snapshots and checksums omit it.</summary>

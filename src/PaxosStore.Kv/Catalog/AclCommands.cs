@@ -43,12 +43,6 @@ public sealed record AclPolicyCommand(AclPolicy Policy, bool IsNew) : AclCommand
     internal const byte Tag = 35;
 
     /// <inheritdoc/>
-    public override int RequiredLevel() =>
-        Policy.Rules.Any(rule => rule.Resource == AclResource.Query)
-            ? FeatureLevel.ConsulRolesAndQueries
-            : FeatureLevel.Initial;
-
-    /// <inheritdoc/>
     public override long AddedBytes() => base.AddedBytes() + Policy.Source.Length;
 
     internal static AclPolicyCommand Read(ref ByteReader reader) => new(AclPolicy.Read(ref reader), reader.Flag());
@@ -101,10 +95,6 @@ public enum AclTokenMode : byte
 public sealed record AclTokenCommand(AclTokenMode Mode, ImmutableArray<string> Roles, AclToken Token) : AclCommand
 {
     internal const byte Tag = 36;
-
-    /// <inheritdoc/>
-    public override int RequiredLevel() =>
-        Token.Grants.IsEmpty ? FeatureLevel.Initial : FeatureLevel.ConsulRolesAndQueries;
 
     internal static AclTokenCommand Read(ref ByteReader reader) =>
         new(reader.Enum<AclTokenMode>(), reader.Texts(), AclToken.Read(ref reader));

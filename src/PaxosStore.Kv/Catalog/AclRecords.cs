@@ -85,35 +85,23 @@ public sealed record AclToken(
     /// <summary>Returns whether the token has expired at the given time.</summary>
     public bool HasExpired(long unixMs) => ExpiresUnixMs != 0 && ExpiresUnixMs <= unixMs;
 
-    internal static AclToken Read(ref ByteReader reader)
-    {
-        var token = Anonymous with
+    internal static AclToken Read(ref ByteReader reader) =>
+        new(
+            reader.Text(),
+            reader.Text(),
+            reader.Text(),
+            reader.Texts(),
+            reader.Flag(),
+            reader.Signed(),
+            reader.Signed()
+        )
         {
-            Accessor = reader.Text(),
-            Digest = reader.Text(),
-            Description = reader.Text(),
-            Policies = reader.Texts(),
+            Grants = reader.List(AclGrant.Read),
         };
-        var flags = reader.Flags(2);
-        var hasGrants = (flags & 2) != 0;
-        token = token with
-        {
-            IsLocal = (flags & 1) != 0,
-            CreatedUnixMs = reader.Signed(),
-            ExpiresUnixMs = reader.Signed(),
-            Grants = hasGrants ? reader.List(AclGrant.Read) : [],
-        };
-        return hasGrants && token.Grants.IsEmpty ? throw ByteReader.Malformed("list of grants is empty") : token;
-    }
 
-    // A token without grants keeps the encoding of the first feature level.
     internal void Write(ByteWriter writer)
     {
         writer.Text(Accessor).Text(Digest).Text(Description).Texts(Policies);
-        writer.Flags(IsLocal, !Grants.IsEmpty).Signed(CreatedUnixMs).Signed(ExpiresUnixMs);
-        if (!Grants.IsEmpty)
-        {
-            writer.List(Grants, AclGrant.Write);
-        }
+        writer.Flag(IsLocal).Signed(CreatedUnixMs).Signed(ExpiresUnixMs).List(Grants, AclGrant.Write);
     }
 }

@@ -36,9 +36,6 @@ public sealed record AclRoleCommand(AclRole Role, bool IsNew) : AclCommand
 {
     internal const byte Tag = 70;
 
-    /// <inheritdoc/>
-    public override int RequiredLevel() => FeatureLevel.ConsulRolesAndQueries;
-
     internal static AclRoleCommand Read(ref ByteReader reader) => new(AclRole.Read(ref reader), reader.Flag());
 
     internal override void Write(ByteWriter writer)
@@ -68,9 +65,6 @@ public sealed record AclRoleCommand(AclRole Role, bool IsNew) : AclCommand
 public sealed record AclRoleDeleteCommand(string Id) : AclCommand
 {
     internal const byte Tag = 71;
-
-    /// <inheritdoc/>
-    public override int RequiredLevel() => FeatureLevel.ConsulRolesAndQueries;
 
     /// <inheritdoc/>
     public override long AddedBytes() => 0;

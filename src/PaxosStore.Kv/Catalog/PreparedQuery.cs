@@ -35,9 +35,6 @@ public sealed record QueryPutCommand(PreparedQuery Query, bool IsNew) : CatalogC
     internal const byte Tag = 72;
 
     /// <inheritdoc/>
-    public override int RequiredLevel() => FeatureLevel.ConsulRolesAndQueries;
-
-    /// <inheritdoc/>
     public override long AddedBytes() => base.AddedBytes() + RecordBytes + Query.Key.Length + Query.NameKey.Length;
 
     internal static QueryPutCommand Read(ref ByteReader reader) => new(PreparedQuery.Read(ref reader), reader.Flag());
@@ -94,9 +91,6 @@ public sealed record QueryPutCommand(PreparedQuery Query, bool IsNew) : CatalogC
 public sealed record QueryDeleteCommand(string Id) : CatalogCommand
 {
     internal const byte Tag = 73;
-
-    /// <inheritdoc/>
-    public override int RequiredLevel() => FeatureLevel.ConsulRolesAndQueries;
 
     /// <inheritdoc/>
     public override long AddedBytes() => 0;

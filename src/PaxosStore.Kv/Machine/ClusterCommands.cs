@@ -50,9 +50,6 @@ public sealed record ForgetMemberCommand(ulong MemberId) : KvCommand
 {
     internal const byte Tag = 52;
 
-    /// <inheritdoc/>
-    public override int RequiredLevel() => FeatureLevel.ForgetMembers;
-
     internal override bool RunsWhenCorrupt => true;
 
     internal static ForgetMemberCommand Read(ref ByteReader reader) => new(reader.Fixed64());

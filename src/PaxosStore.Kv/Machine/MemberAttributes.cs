@@ -5,8 +5,8 @@ namespace PaxosStore.Kv.Machine;
 /// <summary>The attributes that a member publishes.</summary>
 /// <param name="Name">The human-readable name.</param>
 /// <param name="ClientUrls">The client URLs.</param>
-/// <param name="Incarnation">The first nonzero incarnation that the member published, or 0.</param>
-public sealed record MemberAttributes(string Name, ImmutableArray<string> ClientUrls, ulong Incarnation = 0)
+/// <param name="Incarnation">The first incarnation that the member published.</param>
+public sealed record MemberAttributes(string Name, ImmutableArray<string> ClientUrls, ulong Incarnation)
 {
     /// <summary>Compares by content.</summary>
     public bool Equals(MemberAttributes? other) =>

@@ -15,54 +15,27 @@ public sealed record PublishMemberCommand(
     ulong MemberId,
     string Name,
     ImmutableArray<string> ClientUrls,
-    ulong Incarnation = 0
+    ulong Incarnation
 ) : KvCommand
 {
     internal const byte Tag = 6;
-    internal const byte TagWithIncarnation = 8;
 
     internal override bool RunsWhenCorrupt => true;
 
     internal static PublishMemberCommand Read(ref ByteReader reader) =>
-        new(reader.Fixed64(), reader.Text(), reader.Texts());
+        new(reader.Fixed64(), reader.Text(), reader.Texts(), reader.Fixed64());
 
-    internal static PublishMemberCommand ReadWithIncarnation(ref ByteReader reader)
-    {
-        var incarnation = reader.Fixed64();
-        if (incarnation == 0)
-        {
-            throw ByteReader.Malformed("incarnation is missing");
-        }
-
-        return Read(ref reader) with
-        {
-            Incarnation = incarnation,
-        };
-    }
-
-    internal override void Write(ByteWriter writer)
-    {
-        writer.Byte(Incarnation == 0 ? Tag : TagWithIncarnation);
-        if (Incarnation != 0)
-        {
-            writer.Fixed64(Incarnation);
-        }
-
-        writer.Fixed64(MemberId).Text(Name).Texts(ClientUrls);
-    }
+    internal override void Write(ByteWriter writer) =>
+        writer.Byte(Tag).Fixed64(MemberId).Text(Name).Texts(ClientUrls).Fixed64(Incarnation);
 
     internal override KvResult Apply(KvState state)
     {
-        var knownIncarnation = state.Members.GetValueOrDefault(MemberId)?.Incarnation ?? 0;
-        if (knownIncarnation != 0 && Incarnation != 0 && Incarnation != knownIncarnation)
+        if (state.Members.TryGetValue(MemberId, out var known) && known.Incarnation != Incarnation)
         {
             return new RefusedResult(KvErrorCode.WrongIncarnation);
         }
 
-        state.Members = state.Members.SetItem(
-            MemberId,
-            new MemberAttributes(Name, ClientUrls, knownIncarnation != 0 ? knownIncarnation : Incarnation)
-        );
+        state.Members = state.Members.SetItem(MemberId, new MemberAttributes(Name, ClientUrls, Incarnation));
         return new DoneResult();
     }
 }

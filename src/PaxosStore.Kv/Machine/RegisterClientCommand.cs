@@ -12,9 +12,6 @@ public sealed record RegisterClientCommand(long ClientId) : KvCommand
 {
     internal const byte Tag = 60;
 
-    /// <inheritdoc/>
-    public override int RequiredLevel() => FeatureLevel.NumberedWrites;
-
     internal static RegisterClientCommand Read(ref ByteReader reader) => new(reader.Signed());
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Signed(ClientId);

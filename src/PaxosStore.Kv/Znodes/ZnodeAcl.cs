@@ -98,11 +98,7 @@ public static class ZnodeAcl
     /// Removes duplicates and replaces <c>auth</c> entries with the caller's identities. Returns null if the ACL is
     /// invalid.
     /// </summary>
-    internal static ImmutableArray<AclEntry>? Resolve(
-        ImmutableArray<AclEntry> acl,
-        ImmutableArray<AclId> ids,
-        bool allowsSasl
-    )
+    internal static ImmutableArray<AclEntry>? Resolve(ImmutableArray<AclEntry> acl, ImmutableArray<AclId> ids)
     {
         if (IsOpen(acl))
         {
@@ -119,7 +115,7 @@ public static class ZnodeAcl
             {
                 resolved.AddRange(authenticated.Select(id => entry with { Id = id }));
             }
-            else if (IsValid(entry.Id) && (allowsSasl || !entry.Id.IsSasl))
+            else if (IsValid(entry.Id))
             {
                 resolved.Add(entry);
             }

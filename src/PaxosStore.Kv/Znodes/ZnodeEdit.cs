@@ -38,9 +38,6 @@ internal sealed class ZnodeEdit(KvState state)
     /// <summary>Gets or sets the lowest revision for the changes. The store skips the revisions before it.</summary>
     public long MinZxid { get; set; }
 
-    /// <summary>Gets whether <c>sasl</c> is a valid scheme. Logs of lower levels must replay unchanged.</summary>
-    public bool AllowsSasl => state.Cluster.Settings.FeatureLevel >= FeatureLevel.ZooKeeperMigration;
-
     /// <summary>Gets the tree without the staged changes.</summary>
     private ZnodeTree Stored => new(_store.Reader, Zxid);
 

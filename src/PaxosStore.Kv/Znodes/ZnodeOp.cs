@@ -40,7 +40,6 @@ public abstract record ZnodeOp(string Path)
             ZnodeSetAcl.Tag => new ZnodeSetAcl(reader.Text(), ZnodeAcl.Read(ref reader), reader.Int()),
             ZnodeCheck.Tag => new ZnodeCheck(reader.Text(), reader.Int()),
             ZnodeRestore.Tag => new ZnodeRestore(reader.Text(), ZnodeStat.Read(ref reader)),
-            ZnodeRestore.TagWithZxids => new ZnodeRestore(reader.Text(), ZnodeStat.Read(ref reader), KeepsZxids: true),
             _ => throw ByteReader.Malformed("operation is unknown"),
         };
 
@@ -112,7 +111,7 @@ public sealed record ZnodeCreate(
             return new(ZnodeError.BadArguments);
         }
 
-        if (ZnodeAcl.Resolve(Acl, command.Ids, edit.AllowsSasl) is not { } acl)
+        if (ZnodeAcl.Resolve(Acl, command.Ids) is not { } acl)
         {
             return new(ZnodeError.InvalidAcl);
         }
@@ -268,7 +267,7 @@ public sealed record ZnodeSetAcl(string Path, ImmutableArray<AclEntry> Acl, int 
             return new(ZnodeError.BadArguments);
         }
 
-        if (ZnodeAcl.Resolve(Acl, command.Ids, edit.AllowsSasl) is not { } acl)
+        if (ZnodeAcl.Resolve(Acl, command.Ids) is not { } acl)
         {
             return new(ZnodeError.InvalidAcl);
         }
@@ -323,26 +322,21 @@ public sealed record ZnodeCheck(string Path, int Version) : ZnodeOp(Path)
 }
 
 /// <summary>
-/// Restores the timestamps, version and sequence counter of a copied znode. The sequence counter ensures that new
-/// sequential children sort after the copied ones. Counters never decrease.
+/// Restores the zxids, timestamps, versions and sequence counter of a copied znode. The store's revision moves past the
+/// original's zxids, and new sequential children sort after the copied ones. Counters never decrease.
 /// </summary>
 /// <param name="Path">The path of the copy.</param>
 /// <param name="Original">The metadata of the source.</param>
-/// <param name="KeepsZxids">
-/// Whether to also set the czxid, mzxid and ACL version. The store's revision then moves past the original's zxids.
-/// </param>
-public sealed record ZnodeRestore(string Path, ZnodeStat Original, bool KeepsZxids = false) : ZnodeOp(Path)
+public sealed record ZnodeRestore(string Path, ZnodeStat Original) : ZnodeOp(Path)
 {
     /// <summary>The highest zxid to restore. Later revisions stay exact in clients that use doubles.</summary>
     public const long MaxZxid = 1L << 52;
 
     internal const byte Tag = 6;
-    internal const byte TagWithZxids = 7;
 
     internal override long AddedBytes(ImmutableArray<AclId> ids) => RecordBytes + Path.Length;
 
-    internal override void Write(ByteWriter writer) =>
-        Original.Write(writer.Byte(KeepsZxids ? TagWithZxids : Tag).Text(Path));
+    internal override void Write(ByteWriter writer) => Original.Write(writer.Byte(Tag).Text(Path));
 
     internal override ZnodeOutcome Run(ZnodeEdit edit, ZnodeWriteCommand command)
     {
@@ -361,28 +355,26 @@ public sealed record ZnodeRestore(string Path, ZnodeStat Original, bool KeepsZxi
             return new(ZnodeError.NoAuth);
         }
 
-        if (KeepsZxids)
+        long[] zxids = [Original.Czxid, Original.Mzxid, Original.Pzxid];
+        if (zxids.Any(zxid => zxid is < 0 or > MaxZxid))
         {
-            long[] zxids = [Original.Czxid, Original.Mzxid, Original.Pzxid];
-            if (zxids.Any(zxid => zxid is < 0 or > MaxZxid))
-            {
-                return new(ZnodeError.BadArguments);
-            }
-
-            // A jump of the revision affects the clients of all APIs.
-            if (zxids.Max() >= edit.Zxid && !edit.IsRoot(command.Caller))
-            {
-                return new(ZnodeError.NoAuth);
-            }
-
-            edit.MinZxid = Math.Max(edit.MinZxid, zxids.Max() + 1);
-            node = node with { Czxid = Original.Czxid, Mzxid = Original.Mzxid, Aversion = Original.Aversion };
+            return new(ZnodeError.BadArguments);
         }
 
+        // A jump of the revision affects the clients of all APIs.
+        if (zxids.Max() >= edit.Zxid && !edit.IsRoot(command.Caller))
+        {
+            return new(ZnodeError.NoAuth);
+        }
+
+        edit.MinZxid = Math.Max(edit.MinZxid, zxids.Max() + 1);
         edit.Put(
             Path,
             node with
             {
+                Czxid = Original.Czxid,
+                Mzxid = Original.Mzxid,
+                Aversion = Original.Aversion,
                 Ctime = Original.Ctime,
                 Mtime = Original.Mtime,
                 Version = Math.Max(node.Version, Original.Version),

@@ -37,14 +37,6 @@ public sealed record ZnodeWriteCommand(
         return bytes;
     }
 
-    /// <inheritdoc/>
-    public override int RequiredLevel()
-    {
-        var usesSasl = Ids.Any(static id => id.IsSasl) || Ops.Any(static op => op.HasSaslAcl());
-        var keepsZxids = Ops.Any(static op => op is ZnodeRestore { KeepsZxids: true });
-        return usesSasl || keepsZxids ? FeatureLevel.ZooKeeperMigration : FeatureLevel.Initial;
-    }
-
     internal static ZnodeWriteCommand Read(ref ByteReader reader) =>
         new(ZnodeSession.Read(ref reader), reader.List(AclId.Read), reader.List(ZnodeOp.Read), reader.Flag());
 

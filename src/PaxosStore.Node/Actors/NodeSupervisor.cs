@@ -185,7 +185,6 @@ internal sealed class NodeSupervisor : UntypedActor
         }
         else if (
             _services.Progress.View.Members.TryGetValue(member.Id.Value, out var knownMember)
-            && knownMember.Incarnation != 0
             && knownMember.Incarnation != request.Incarnation
         )
         {

@@ -47,7 +47,7 @@ internal sealed class PeerPings(NodeContext node, PaxosKvStore store) : UntypedA
             _unanswered.Remove(former);
         }
 
-        DiskStatus? status = null;
+        MemberStatus? status = null;
         foreach (var peer in peers)
         {
             if (_unanswered.TryGetValue(peer.Id, out var ping))
@@ -68,7 +68,7 @@ internal sealed class PeerPings(NodeContext node, PaxosKvStore store) : UntypedA
 
             _unanswered[peer.Id] = new Ping(++_last, now);
             node.RootAt(url).Tell(new Identify(_last), Self);
-            status ??= new DiskStatus(node.Health.IsDiskFull(node.Self), store.CreateReport());
+            status ??= new MemberStatus(node.Health.IsDiskFull(node.Self), store.CreateReport());
             node.Send(new Outgoing(peer.Id, Role.Facade, status));
         }
     }

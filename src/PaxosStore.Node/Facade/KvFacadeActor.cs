@@ -69,13 +69,9 @@ internal sealed class KvFacadeActor : UntypedActor, IWithTimers
             case PeerMessage { Message: ReconfigureRejected rejected } m when _node.Accepts(m):
                 _changes.Step(rejected);
                 break;
-            case PeerMessage { Message: DiskStatus disk } m when _node.Accepts(m):
-                _node.Health.SetDiskFull(m.From, disk.IsFull);
-                if (disk.Report is { } report)
-                {
-                    _node.Health.SetReport(m.From, report, now);
-                }
-
+            case PeerMessage { Message: MemberStatus status } m when _node.Accepts(m):
+                _node.Health.SetDiskFull(m.From, status.IsDiskFull);
+                _node.Health.SetReport(m.From, status.Report, now);
                 break;
             case PeerMessage m when _node.Accepts(m):
                 _requests.Step(m.Message, now);

@@ -17,17 +17,8 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
     public ValueTask<MemberInfo> AddMemberAsync(string peerUrl, bool nonVoting, CancellationToken cancellationToken) =>
         AddAsync(peerUrl, nonVoting ? MemberKind.NonVoting : MemberKind.Candidate, cancellationToken);
 
-    public async ValueTask<MemberInfo> AddReplicaAsync(string peerUrl, CancellationToken cancellationToken)
-    {
-        // The level never decreases, so it still holds when the change is chosen.
-        var view = await store.ReadAsync(ReadConsistency.Linearizable, cancellationToken).ConfigureAwait(false);
-        if (view.Cluster.Settings.FeatureLevel < FeatureLevel.ReadReplicas)
-        {
-            throw new KvException(KvErrorCode.FeatureLevelTooLow);
-        }
-
-        return await AddAsync(peerUrl, MemberKind.ReadReplica, cancellationToken).ConfigureAwait(false);
-    }
+    public ValueTask<MemberInfo> AddReplicaAsync(string peerUrl, CancellationToken cancellationToken) =>
+        AddAsync(peerUrl, MemberKind.ReadReplica, cancellationToken);
 
     private async ValueTask<MemberInfo> AddAsync(string peerUrl, MemberKind kind, CancellationToken cancellationToken)
     {

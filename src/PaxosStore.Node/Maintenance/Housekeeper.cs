@@ -143,7 +143,7 @@ internal sealed partial class Housekeeper(
             return new ConfigureCommand(members);
         }
 
-        if (IsLeader && view.Cluster.Settings.FeatureLevel >= FeatureLevel.ForgetMembers)
+        if (IsLeader)
         {
             var removed = view.Members.Keys.Concat(view.Cluster.Published.Keys).Except(members);
             return removed.Select(id => new ForgetMemberCommand(id)).FirstOrDefault();

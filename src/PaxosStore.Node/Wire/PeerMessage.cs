@@ -21,10 +21,10 @@ internal sealed record PeerMessage(ulong ClusterId, NodeId From, Message Message
 /// <param name="Checksum">See <see cref="KvView.Checksum"/>.</param>
 internal sealed record StateChecksum(Slot Slot, UInt128 Checksum) : Message;
 
-/// <summary>Tells a peer whether the sender's disk is full. Members send it with each ping.</summary>
-/// <param name="IsFull">Whether the disk is full.</param>
-/// <param name="Report">Null if the sender's version sends none.</param>
-internal sealed record DiskStatus(bool IsFull, MemberReport? Report = null) : Message;
+/// <summary>The sender's condition. Members send it with each ping.</summary>
+/// <param name="IsDiskFull">Whether the sender's disk is full.</param>
+/// <param name="Report">What status displays show about the sender.</param>
+internal sealed record MemberStatus(bool IsDiskFull, MemberReport Report) : Message;
 
 /// <summary>A member's progress, storage and backups, for status displays only.</summary>
 /// <param name="AppliedSlot">The highest applied slot.</param>

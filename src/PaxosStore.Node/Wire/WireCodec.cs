@@ -159,9 +159,9 @@ internal static class WireCodec
             case ReconfigureRejected b:
                 wire.ReconfigureRejected = new WireRequestRejected { Number = b.Number, Reason = (int)b.Reason };
                 break;
-            case DiskStatus b:
-                wire.DiskFull = b.IsFull;
-                wire.Report = b.Report is null ? null : ToWire(b.Report);
+            case MemberStatus b:
+                wire.Status = ToWire(b.Report);
+                wire.Status.DiskFull = b.IsDiskFull;
                 break;
             case StateChecksum b:
                 wire.StateChecksum = new WireStateChecksum
@@ -291,10 +291,7 @@ internal static class WireCodec
                 w.ReconfigureRejected.Number,
                 (Rejection)w.ReconfigureRejected.Reason
             ),
-            WirePeerMessage.BodyOneofCase.DiskFull => new DiskStatus(
-                w.DiskFull,
-                w.Report is null ? null : FromWire(w.Report)
-            ),
+            WirePeerMessage.BodyOneofCase.Status => new MemberStatus(w.Status.DiskFull, FromWire(w.Status)),
             WirePeerMessage.BodyOneofCase.StateChecksum => new StateChecksum(
                 new Slot(w.StateChecksum.Slot),
                 new UInt128(w.StateChecksum.High, w.StateChecksum.Low)
@@ -529,9 +526,9 @@ internal static class WireCodec
         return values.MoveToImmutable();
     }
 
-    private static WireMemberReport ToWire(MemberReport report)
+    private static WireMemberStatus ToWire(MemberReport report)
     {
-        var wire = new WireMemberReport { AppliedSlot = report.AppliedSlot, StorageBytes = report.StorageBytes };
+        var wire = new WireMemberStatus { AppliedSlot = report.AppliedSlot, StorageBytes = report.StorageBytes };
         if (report.Backups is { } backups)
         {
             wire.BackupIntervalTicks = backups.Interval.Ticks;
@@ -545,7 +542,7 @@ internal static class WireCodec
         return wire;
     }
 
-    private static MemberReport FromWire(WireMemberReport w)
+    private static MemberReport FromWire(WireMemberStatus w)
     {
         TimeSpan? age = w.HasBackupAgeTicks ? new TimeSpan(w.BackupAgeTicks) : null;
         BackupStatus? backups = w.HasBackupIntervalTicks

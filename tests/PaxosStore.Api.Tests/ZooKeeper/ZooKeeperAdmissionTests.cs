@@ -69,15 +69,6 @@ public sealed class ZooKeeperAdmissionTests : ZooKeeperTest
         Assert.Equal(expected, (await client.AskAsync(GetData("/a"))).Error);
     }
 
-    [Fact]
-    public async Task The_state_machine_rejects_sasl_acls_below_feature_level_3()
-    {
-        var client = await ConnectAsync(await AddSaslHostAsync());
-        await SignInAsync(client, "kafka");
-
-        Assert.Equal(ZkError.InvalidAcl, (await client.AskAsync(Create("/a", acl: KafkaOnly))).Error);
-    }
-
     [Theory]
     [InlineData(120_000, 120_000)]
     [InlineData(6_000, 6_000)]

@@ -24,17 +24,6 @@ public class DotNetClientTests(ITestOutputHelper output)
         await using var cluster = await TestCluster.StartAsync("exactly-once", 3, "--snapshot-count=100");
         await cluster.RunAsync(async () =>
         {
-            using var http = new HttpClient();
-            foreach (var node in cluster.Nodes)
-            {
-                await Poll.UntilAsync($"{node} accepts numbered writes", async () =>
-                    (await http.GetStringAsync(node.ClientUrl + "/metrics")).Contains(
-                        $"paxosstore_feature_level {Kv.Machine.FeatureLevel.Latest}",
-                        StringComparison.Ordinal
-                    )
-                );
-            }
-
             using var first = Connect(cluster, 0);
             using var second = Connect(cluster, 1);
             using var third = Connect(cluster, 2);

@@ -1,4 +1,3 @@
-using PaxosStore.Kv.Machine;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 using static PaxosStore.Testing.ZkRequest;
@@ -40,7 +39,6 @@ public sealed class ZooKeeperSaslTests
         await cluster.RunAsync(async () =>
         {
             await cluster.StartAllAsync();
-            await WaitForLatestLevelAsync(cluster.Nodes[0]);
             await CopyAsync(real.Port, ports[0], otherMember: ports[1]);
 
             foreach (var port in (int[])[real.Port, ports[0]])
@@ -48,18 +46,6 @@ public sealed class ZooKeeperSaslTests
                 await CheckClientsAsync(port);
             }
         });
-    }
-
-    private static async Task WaitForLatestLevelAsync(NodeProcess node)
-    {
-        using var http = new HttpClient();
-        using var limit = new CancellationTokenSource(Ensemble.MaxWait);
-        var metrics = new Uri($"{node.ClientUrl}/metrics");
-        var expected = $"paxosstore_feature_level {FeatureLevel.Latest}";
-        while (!(await http.GetStringAsync(metrics, limit.Token)).Contains(expected, StringComparison.Ordinal))
-        {
-            await Task.Delay(100, limit.Token);
-        }
     }
 
     private static async Task CopyAsync(int from, int to, int otherMember)

@@ -91,7 +91,7 @@ internal sealed class CommandGenerator
 
     public KvCommand NextCommand(Type type)
     {
-        var caller = OneIn(10) ? new Caller(NextName(), View.Auth.Revision) : View.Auth.ThisNode;
+        var caller = OneIn(10) ? new Caller(NextName(), View.Auth.Revision) : Caller.Node;
         return (KvCommand)Next(type)! with { Caller = caller };
     }
 

@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
@@ -5,35 +6,56 @@ using PaxosStore.Node.Tests.MultiNode;
 
 namespace PaxosStore.Node.Tests.Maintenance;
 
-/// <summary>A cluster accepts a command only after it has reached the command's feature level.</summary>
+/// <summary>
+/// Upgrades to a version that does not exist yet. Its members support one more level, and it has one new command.
+/// </summary>
 public sealed class FeatureLevelTests
 {
-    private static readonly PublishMemberCommand RemovedMember = new(7, "removed", []);
+    private const int Old = FeatureLevel.Latest;
+    private const int New = Old + 1;
+
+    private static readonly string[] Names = ["a", "b", "c"];
 
     [Fact]
-    public async Task A_command_above_the_level_never_reaches_the_log()
+    public void No_option_enables_a_level_that_this_version_lacks()
     {
-        await using var fleet = await Fleet.FormAsync("max-feature-level = 1", "a");
-        var store = fleet["a"].Store;
-        await store.ExecuteAsync(RemovedMember, fleet.End);
-        var forget = new ForgetMemberCommand(RemovedMember.MemberId);
-        foreach (var command in (KvCommand[])[forget, new SequenceCommand([forget])])
+        var error = Assert.ThrowsAny<Exception>(() => TestNode.Settings($"max-feature-level = {New}"));
+        Assert.Contains("max-feature-level", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_command_reaches_the_log_only_at_its_level()
+    {
+        await using var fleet = await Fleet.FormAsync("", "a");
+        var write = new NewCommand(Commands.Put("key", "value"));
+        foreach (var command in (KvCommand[])[write, new SequenceCommand([write])])
         {
-            var error = await Assert.ThrowsAsync<KvException>(() => store.ExecuteAsync(command, fleet.End).AsTask());
+            var error = await Assert.ThrowsAsync<KvException>(() =>
+                fleet["a"].Store.ExecuteAsync(command, fleet.End).AsTask()
+            );
             Assert.Equal(KvErrorCode.FeatureLevelTooLow, error.Code);
         }
 
-        Assert.Contains(RemovedMember.MemberId, store.View.Members);
+        Assert.Null(fleet.Local("a", "key"));
+
+        await RestartAsync(fleet, "a", New);
+        await WaitForLevelAsync(fleet, New);
+        await fleet["a"].Store.ExecuteAsync(write, fleet.End);
+        Assert.Equal("value", fleet.Local("a", "key"));
     }
 
     [Fact]
     public async Task A_member_below_the_cluster_feature_level_cannot_join()
     {
-        await using var fleet = await Fleet.FormAsync("", "a");
+        await using var fleet = new Fleet();
+        fleet.Start("a", ["a"], adjust: Version(New));
+        await WaitForLevelAsync(fleet, New);
         await fleet["a"].Admin.AddMemberAsync(fleet.PeerUrl("b"), nonVoting: false, fleet.End);
-        fleet.Start("b", ["a", "b"], existing: true, adjust: settings => settings with { MaxFeatureLevel = 1 });
+
+        fleet.Start("b", ["a", "b"], existing: true, Version(Old));
+
         Assert.StartsWith(
-            $"the cluster is at feature level {FeatureLevel.Latest}",
+            $"the cluster is at feature level {New}",
             await fleet.FailureAsync("b"),
             StringComparison.Ordinal
         );
@@ -41,22 +63,73 @@ public sealed class FeatureLevelTests
     }
 
     [Fact]
-    public async Task A_read_replica_needs_level_4()
+    [Trait("Suite", "Long")]
+    public async Task A_member_can_roll_back_until_the_last_one_is_upgraded()
     {
-        await using var fleet = await Fleet.FormAsync("max-feature-level = 3", "a");
-        var adding = fleet["a"].Admin.AddReplicaAsync(fleet.PeerUrl("b"), fleet.End).AsTask();
-        Assert.Equal(KvErrorCode.FeatureLevelTooLow, (await Assert.ThrowsAsync<KvException>(() => adding)).Code);
-        Assert.Single(fleet["a"].Store.Status.Members);
+        await using var fleet = await Fleet.FormAsync("", Names);
+        (string Name, int Level)[] restarts = [("a", New), ("b", New), ("a", Old), ("c", New)];
+        foreach (var (name, level) in restarts)
+        {
+            await RestartAsync(fleet, name, level);
+            await fleet.PutAsync(name, $"{name}{level}", "value");
+            Assert.Equal(Old, fleet[name].Store.View.Cluster.Settings.FeatureLevel);
+        }
+
+        await RestartAsync(fleet, "a", New);
+
+        await WaitForLevelAsync(fleet, New);
+        Assert.All(restarts, restart => Assert.Equal("value", fleet.Local("a", $"{restart.Name}{restart.Level}")));
+
+        await fleet.StopAsync("b");
+        var files = HashFiles(fleet.DirectoryOf("b"));
+        var refusal = Assert.Throws<NodeStartupException>(() => fleet.Start("b", Names, adjust: Version(Old)));
+        Assert.Contains($"needs feature level {New}", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal(files, HashFiles(fleet.DirectoryOf("b")));
     }
 
     [Fact]
-    public async Task At_level_2_the_leader_forgets_removed_members()
+    public async Task The_leader_forgets_removed_members()
     {
         await using var fleet = await Fleet.FormAsync("", "a");
         var store = fleet["a"].Store;
-        await store.ExecuteAsync(RemovedMember, fleet.End);
+        await store.ExecuteAsync(new PublishMemberCommand(7, "removed", [], 1), fleet.End);
         await fleet.EventuallyAsync("one member is left", () =>
             store.View.Members.Keys.SequenceEqual([store.Status.MemberId])
         );
+    }
+
+    private static Func<NodeSettings, NodeSettings> Version(int level) =>
+        settings => settings with { MaxFeatureLevel = level };
+
+    /// <summary>Restarts a member in another version, and waits until it has published its level.</summary>
+    private static async Task RestartAsync(Fleet fleet, string name, int level)
+    {
+        var members = fleet.Nodes.Select(fleet.NameOf).ToArray();
+        await fleet.StopAsync(name);
+        var store = fleet.Start(name, members, adjust: Version(level)).Store;
+        await fleet.ReadyAsync(name);
+        await fleet.EventuallyAsync($"{name} has published level {level}", () =>
+            store.View.Cluster.Published.GetValueOrDefault(store.Status.MemberId).SupportedLevel == level
+        );
+    }
+
+    private static Task WaitForLevelAsync(Fleet fleet, int level) =>
+        fleet.EventuallyAsync($"the cluster is at level {level}", () =>
+            fleet.Nodes.All(node => node.Store.View.Cluster.Settings.FeatureLevel == level)
+        );
+
+    private static Dictionary<string, string> HashFiles(string directory) =>
+        Directory
+            .GetFiles(directory, "*", SearchOption.AllDirectories)
+            .ToDictionary(file => file, file => Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file))));
+
+    /// <summary>A command of the new level. It enters the log as the command that it wraps.</summary>
+    private sealed record NewCommand(KvCommand Inner) : KvCommand
+    {
+        public override int RequiredLevel() => New;
+
+        internal override void Write(ByteWriter writer) => Inner.Write(writer);
+
+        internal override KvResult Apply(KvState state) => Inner.Apply(state);
     }
 }

@@ -137,10 +137,9 @@ internal static class Samples
             ("TakeOver", new TakeOver(Ballot)),
             ("Reconfigure", new Reconfigure(6, Configuration)),
             ("ReconfigureRejected", new ReconfigureRejected(6, Rejection.NotCaughtUp)),
-            ("DiskStatus", new DiskStatus(IsFull: true)),
             (
-                "DiskStatusWithReport",
-                new DiskStatus(IsFull: true, new MemberReport(5, 6, new(new TimeSpan(7), TimeSpan.Zero)))
+                "MemberStatus",
+                new MemberStatus(IsDiskFull: true, new MemberReport(5, 6, new(new TimeSpan(7), TimeSpan.Zero)))
             ),
             ("StateChecksum", new StateChecksum(new Slot(256), new UInt128(0x1122334455667788, 0x99AABBCCDDEEFF00))),
         ];

@@ -342,6 +342,9 @@ internal sealed class ModelZnodes(ModelKeys keys)
         {
             Stat = node.Stat with
             {
+                Czxid = was.Czxid,
+                Mzxid = was.Mzxid,
+                Aversion = was.Aversion,
                 Ctime = was.Ctime,
                 Mtime = was.Mtime,
                 Version = Math.Max(node.Stat.Version, was.Version),

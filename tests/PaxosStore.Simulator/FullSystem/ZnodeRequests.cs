@@ -200,6 +200,10 @@ internal sealed class ZnodeRequests(Step step, KvView view, SplitMix r)
             PickPath(),
             new ZnodeStat
             {
+                // The model has no jump of the revision, so the zxids lie in the past.
+                Czxid = 1,
+                Mzxid = 2,
+                Aversion = 3,
                 Ctime = step.Key,
                 Mtime = step.Arg,
                 Version = Pick([0, 3, int.MaxValue]),

@@ -98,8 +98,7 @@ internal sealed class CallerStore(
         var view = await store.ReadAsync(ReadConsistency.Serializable, cancellation);
         for (var attempt = 1; ; attempt++)
         {
-            var caller =
-                renews && _renewsWithoutAuth ? view.Auth.ThisNode : await AuthorizeAsync(command, view, cancellation);
+            var caller = renews && _renewsWithoutAuth ? Caller.Node : await AuthorizeAsync(command, view, cancellation);
             try
             {
                 var result = await store.ExecuteAsync(

@@ -76,11 +76,7 @@ internal abstract record Request
             or OpCode.SetData
             or OpCode.Check => new Write([ParseOp(type, body)], [type], IsMulti: false),
             OpCode.SetAcl => new Write([new ZnodeSetAcl(body.Text(), body.Acl(), body.Int())], [type], IsMulti: false),
-            OpCode.Restore => new Write(
-                [new ZnodeRestore(body.Text(), body.Stat(), KeepsZxids: true)],
-                [type],
-                IsMulti: false
-            ),
+            OpCode.Restore => new Write([new ZnodeRestore(body.Text(), body.Stat())], [type], IsMulti: false),
             OpCode.Multi => ParseMulti(body),
             OpCode.Exists or OpCode.GetData or OpCode.GetChildren or OpCode.GetChildren2 => new Read(
                 type,

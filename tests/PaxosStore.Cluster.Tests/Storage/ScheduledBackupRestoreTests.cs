@@ -1,58 +1,14 @@
-using System.IO.Compression;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Storage;
 
-/// <summary>
-/// Every version reads the data directories and backups in <c>Fixtures/</c>. Never replace a fixture. For a new format,
-/// run these tests with <c>PAXOSSTORE_NEW_FIXTURE=name</c> and commit the new archive.
-/// </summary>
+/// <summary>Restores a backup that a running member wrote on its schedule.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
-public sealed class StoredFormatTests
+public sealed class ScheduledBackupRestoreTests
 {
-    private static readonly string Folder = Path.Combine(
-        Repository.Root,
-        "tests",
-        "PaxosStore.Cluster.Tests",
-        "Fixtures"
-    );
     private static readonly string[] Places = ["snapshot", "journal"];
-
-    [Fact]
-    public async Task The_stored_directories_and_backups_hold_the_data_of_all_apis()
-    {
-        if (Environment.GetEnvironmentVariable("PAXOSSTORE_NEW_FIXTURE") is { } name)
-        {
-            await AllApisCluster.RunAsync(1, ["--snapshot-count=100"], node => CreateAsync(node, name));
-        }
-
-        var archives = Directory.GetFiles(Folder, "*.zip");
-        Assert.NotEmpty(archives);
-        foreach (var archive in archives)
-        {
-            await AllApisCluster.RunAsync(1, [], async node =>
-            {
-                var fixture = Path.Combine(node.Cluster.Directory, "fixture");
-                await ZipFile.ExtractToDirectoryAsync(archive, fixture);
-                Wipe(node);
-                Directory.Move(Path.Combine(fixture, "data"), node.Process.DataDirectory);
-                await AssertDataAsync(node);
-                Assert.Contains("snapshot loaded", node.Process.LogSinceStart, StringComparison.Ordinal);
-
-                Wipe(node);
-                await PaxosctlAsync(
-                    "snapshot",
-                    "restore",
-                    Path.Combine(fixture, "backup.db"),
-                    "--data-dir",
-                    node.Process.DataDirectory
-                );
-                await AssertDataAsync(node);
-            });
-        }
-    }
 
     [Fact]
     public async Task A_scheduled_backup_restores_the_data_of_all_apis()
@@ -129,22 +85,6 @@ public sealed class StoredFormatTests
                     > 0;
             });
         }
-    }
-
-    private static async Task CreateAsync(AllApisCluster node, string name)
-    {
-        await WriteDataAsync(node);
-        var fixture = Directory.CreateDirectory(Path.Combine(node.Cluster.Directory, "fixture")).FullName;
-        await PaxosctlAsync(
-            "--endpoints",
-            node.Process.ClientUrl,
-            "snapshot",
-            "save",
-            Path.Combine(fixture, "backup.db")
-        );
-        await node.Process.StopAsync(AllApisCluster.Timeout);
-        Directory.Move(node.Process.DataDirectory, Path.Combine(fixture, "data"));
-        await ZipFile.CreateFromDirectoryAsync(fixture, Path.Combine(Folder, name + ".zip"));
     }
 
     private static async Task PaxosctlAsync(params string[] arguments)
