@@ -89,8 +89,8 @@ internal sealed partial class Script
         {
             { IsNoOp: true } => $"NoOp@{value.Ballot.Round}",
             { Next: { } next } => $"{next}@{value.Ballot.Round}",
-            _ =>
-                $"[{string.Join(' ', value.Commands.Select(c => Encoding.UTF8.GetString(c.Span)))}]@{value.Ballot.Round}",
+            _ => $"[{string.Join(' ', value.Commands.Select(c => Encoding.UTF8.GetString(c.Span)))}]"
+                + $"@{value.Ballot.Round}",
         };
 
     private static string Text(AcceptedEntry e, Slot chosen) =>

@@ -5,7 +5,7 @@ namespace PaxosStore.Simulator;
 /// <summary>Checks the chosen log: its configurations, the values that nodes apply, and snapshots.</summary>
 internal sealed partial class ProtocolChecker
 {
-    private readonly ClockCheck _clock = new();
+    private readonly ClockCheck _clock;
     private readonly Dictionary<(int Client, int Request), long> _effects = [];
 
     // Every configuration that the log has named, in ascending order. All slots ≤ _watermark are chosen, so the voters

@@ -167,6 +167,11 @@ internal sealed partial class ProtocolChecker
                 if (value.Ballot == m.Ballot)
                 {
                     _ownFirst.TryAdd(m.Ballot, slot);
+                    Check(
+                        value.Stopwatch == TimeSpan.Zero || _ownFirst[m.Ballot] <= _watermark,
+                        "stopwatch runs early",
+                        $"{slot} under {m.Ballot} reads {value.Stopwatch}, but {_ownFirst[m.Ballot]} is not chosen"
+                    );
                 }
 
                 facts.Propose(m.Ballot, value, now);

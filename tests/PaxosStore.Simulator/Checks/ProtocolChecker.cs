@@ -24,6 +24,7 @@ internal sealed partial class ProtocolChecker
 
     public ProtocolChecker(Plan plan, Configuration first, Func<Ballot, bool> leads)
     {
+        _clock = new ClockCheck(plan);
         _isLeading = leads;
         _nodes = [.. Enumerable.Range(0, plan.Nodes).Select(_ => new NodeFacts())];
         _governing.Add(new EffectiveConfiguration(Slot.Zero.Next, first));

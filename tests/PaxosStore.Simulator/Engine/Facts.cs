@@ -195,12 +195,16 @@ internal sealed class NodeFacts
 /// measured from when the first slot is proposed until the second is chosen. Otherwise a lease renewed in the first
 /// slot could expire early. The check treats every value as a renewal.
 /// </summary>
-internal sealed class ClockCheck
+internal sealed class ClockCheck(Plan plan)
 {
-    private const double FastestClock = 1.1;
-
     // Clocks have a finer resolution than true time, which counts whole microseconds.
     private const double Rounding = 1;
+
+    private readonly double _fastestClock = plan
+        .Faults.Where(f => f.Kind == FaultKind.Drift)
+        .Select(f => f.Arg / 1000.0)
+        .Concat(plan.Extras.Rates)
+        .Max();
 
     private double _bound = double.MaxValue;
 
@@ -208,21 +212,21 @@ internal sealed class ClockCheck
     {
         var logTime = delivered.LogTime;
         var micros = logTime.Ticks / 10.0;
-        if (micros > (FastestClock * now) + Rounding)
+        if (micros > (_fastestClock * now) + Rounding)
         {
             throw new ViolationException("log time runs ahead", $"{logTime} at {delivered.Slot}, true time {now} us");
         }
 
-        if (micros - (FastestClock * now) > _bound + Rounding)
+        if (micros - (_fastestClock * now) > _bound + Rounding)
         {
-            var early = micros - (FastestClock * now) - _bound;
+            var early = micros - (_fastestClock * now) - _bound;
             throw new ViolationException(
                 "log time jumps",
                 $"{logTime} at {delivered.Slot}: a lease renewed before would expire {early:F0} us early"
             );
         }
 
-        _bound = Math.Min(_bound, micros - (FastestClock * proposedAt));
+        _bound = Math.Min(_bound, micros - (_fastestClock * proposedAt));
     }
 }
 

@@ -1,0 +1,104 @@
+using System.Diagnostics;
+using System.Text.RegularExpressions;
+
+namespace PaxosStore.Simulator.Tests;
+
+/// <summary>
+/// Verifies the models in tests/Models with spin. Each macro of a model whose name starts with <c>WEAK_</c> weakens one
+/// rule, and spin must then find a counterexample.
+/// </summary>
+[Trait("Suite", "Long")]
+public sealed partial class ModelTests : IDisposable
+{
+    private const string Unchanged = "";
+
+    private static readonly string Folder = Path.Combine(AppContext.BaseDirectory, "Models");
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(5);
+
+    private readonly DirectoryInfo _work = Directory.CreateTempSubdirectory("paxosstore-spin-");
+
+    public static TheoryData<string, string> Variants()
+    {
+        var variants = new TheoryData<string, string>();
+        foreach (var path in Directory.GetFiles(Folder, "*.pml").Order())
+        {
+            foreach (var macro in GetWeakenings(path).Prepend(Unchanged))
+            {
+                variants.Add(Path.GetFileName(path), macro);
+            }
+        }
+
+        return variants;
+    }
+
+    [Fact]
+    public void Every_model_has_a_weakened_rule() =>
+        Assert.All(Directory.GetFiles(Folder, "*.pml"), path => Assert.NotEmpty(GetWeakenings(path)));
+
+    [SkippableTheory]
+    [MemberData(nameof(Variants))]
+    public async Task A_model_holds_unless_a_rule_is_weakened(string model, string weakening)
+    {
+        Require("spin");
+        Require("gcc");
+        File.Copy(Path.Combine(Folder, model), Path.Combine(_work.FullName, model));
+        var isWeakened = weakening != Unchanged;
+
+        // A counterexample is found sooner than the optimizer finishes.
+        await RunAsync("spin", isWeakened ? [$"-D{weakening}", "-a", model] : ["-a", model]);
+        await RunAsync("gcc", [isWeakened ? "-O0" : "-O1", "-w", "-DSAFETY", "-DMEMLIM=2048", "-o", "pan", "pan.c"]);
+        var report = await RunAsync(Path.Combine(_work.FullName, "pan"), ["-n", "-m100000"]);
+
+        if (isWeakened)
+        {
+            Assert.True(report.Contains("assertion violated", StringComparison.Ordinal), report);
+        }
+        else
+        {
+            Assert.True(report.Contains("errors: 0", StringComparison.Ordinal), report);
+            Assert.False(IncompleteSearch().IsMatch(report), report);
+        }
+    }
+
+    public void Dispose() => _work.Delete(recursive: true);
+
+    private static IEnumerable<string> GetWeakenings(string path) =>
+        Weakening().Matches(File.ReadAllText(path)).Select(match => match.Value).Distinct();
+
+    /// <summary>Skips the test if a program is missing, or fails it with PAXOSSTORE_REQUIRE_ALL=1.</summary>
+    private static void Require(string program)
+    {
+        var folders = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator);
+        var isFound = folders.Any(folder => File.Exists(Path.Combine(folder, program)));
+        var missing = $"{program} is not on the PATH: run scripts/install-test-tools.sh";
+        Assert.True(isFound || Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") != "1", missing);
+        Skip.IfNot(isFound, missing);
+    }
+
+    private async Task<string> RunAsync(string program, string[] arguments)
+    {
+        var start = new ProcessStartInfo(program, arguments)
+        {
+            WorkingDirectory = _work.FullName,
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+        };
+        using var process = Process.Start(start)!;
+        using var timeout = new CancellationTokenSource(Timeout);
+        await using var kill = timeout.Token.Register(process.Kill);
+        var streams = await Task.WhenAll(
+            process.StandardOutput.ReadToEndAsync(),
+            process.StandardError.ReadToEndAsync()
+        );
+        await process.WaitForExitAsync();
+        var output = string.Concat(streams);
+        Assert.True(process.ExitCode == 0, $"{program} exited with code {process.ExitCode}:\n{output}");
+        return output;
+    }
+
+    [GeneratedRegex(@"\bWEAK_\w+")]
+    private static partial Regex Weakening();
+
+    [GeneratedRegex("Search not completed|max search depth too small|out of memory|reached -DMEMLIM")]
+    private static partial Regex IncompleteSearch();
+}
