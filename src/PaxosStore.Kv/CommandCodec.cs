@@ -11,6 +11,15 @@ namespace PaxosStore.Kv;
 /// </summary>
 public static class CommandCodec
 {
+    /// <summary>The highest value of <c>--max-request-bytes</c>.</summary>
+    public const int MaxRequestBytes = 32 << 20;
+
+    /// <summary>
+    /// The size of the largest encoded command that a member proposes: the largest request, with room for its caller
+    /// and for the key in a URL. Messages between members must hold one such command.
+    /// </summary>
+    public const int MaxCommandBytes = MaxRequestBytes + (4 << 20);
+
     // These reserved tags introduce the caller, which precedes the command. Unauthenticated commands have neither.
     private const byte ByUser = 32;
     private const byte ByNode = 33;

@@ -91,16 +91,11 @@ public sealed class EtcdFlagTests
     }
 
     [Fact]
-    public void An_excessive_request_size_limit_is_capped_and_reported()
+    public void The_request_limit_can_be_raised_to_32_MiB()
     {
-        var options = TestOptions.From("--max-request-bytes=33554432");
-
-        Assert.Equal(4 << 20, options.Get(OptionTable.MaxRequestBytes));
-        Assert.Contains(
-            "rejects writes of more than 4194304 bytes",
-            Assert.Single(options.Notices),
-            StringComparison.Ordinal
-        );
+        Assert.Null(TestOptions.From().MaxRequestBytes);
+        Assert.Equal(32 << 20, TestOptions.From("--max-request-bytes=33554432").MaxRequestBytes);
+        Assert.Contains("to 33554432", TestOptions.GetError("--max-request-bytes=33554433"), StringComparison.Ordinal);
     }
 
     [Fact]

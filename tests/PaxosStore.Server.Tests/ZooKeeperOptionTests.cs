@@ -28,8 +28,21 @@ public sealed class ZooKeeperOptionTests
         Assert.Equal(TimeSpan.FromSeconds(6), api.MinSessionTimeout);
         Assert.Equal(TimeSpan.FromSeconds(120), api.MaxSessionTimeout);
         Assert.Equal(7, api.MaxClientConnections);
-        Assert.Equal(10_485_760, api.MaxRequestBytes);
+        Assert.Equal(10_485_760, options.MaxRequestBytes);
         Assert.Contains($"{file.Path}: these settings have no effect: dataDir", options.Notices);
+    }
+
+    [Theory]
+    [InlineData(4096, null)]
+    [InlineData(1_100_000, 1_572_864)]
+    public void Jute_maxbuffer_never_lowers_the_limit_of_another_api(int maxBuffer, int? limit)
+    {
+        using var file = new TemporaryFile($"clientPort=2182\njute.maxbuffer={maxBuffer}");
+
+        var options = TestOptions.From("--zookeeper-config", file.Path);
+
+        Assert.Equal(limit, options.MaxRequestBytes);
+        Assert.Contains(options.Notices, notice => notice.Contains("jute.maxbuffer", StringComparison.Ordinal));
     }
 
     [Fact]
@@ -56,7 +69,7 @@ public sealed class ZooKeeperOptionTests
     [InlineData("config", "clientPort=1\nserver.1=a:1:2\nserver.2=b:1:2", "--initial-cluster")]
     [InlineData("config", "clientPort=1\nsessionRequireClientSASLAuth=true", "--zookeeper-jaas-file")]
     [InlineData("config", "enforce.auth.enabled=true\nenforce.auth.schemes=digest", "must be sasl")]
-    [InlineData("config", "jute.maxbuffer=50000000", "to 16777216")]
+    [InlineData("config", "jute.maxbuffer=50000000", "to 33554432")]
     [InlineData("jaas-file", "Server { Krb5LoginModule required useKeyTab=true; };", "Kerberos is not supported")]
     [InlineData("jaas-file", "Server { M required user_a=\"${secret}\"; };", "not substituted")]
     public void A_setting_that_cannot_take_effect_stops_the_start(string flag, string text, string message)

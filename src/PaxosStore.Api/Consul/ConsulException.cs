@@ -33,6 +33,7 @@ internal sealed class ConsulException(int status, string message) : Exception(me
             KvErrorCode.AuthFailed => Forbidden("ACL not found"),
             KvErrorCode.NoLeader or KvErrorCode.NotReady or KvErrorCode.Timeout or KvErrorCode.LeaderChanged =>
                 ServerError("No cluster leader"),
+            KvErrorCode.RequestTooLarge => TooLarge("Request is too large: split it"),
             KvErrorCode.TooCostly => TooLarge("Request reads too many records: split it"),
             KvErrorCode.NoSpace => ServerError("The store is full: delete data or raise --quota-backend-bytes"),
             KvErrorCode.Overloaded => ServerError("The store is overloaded: try again"),

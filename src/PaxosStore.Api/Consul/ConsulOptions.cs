@@ -10,6 +10,9 @@ public sealed record ConsulOptions(string NodeName, string Address)
     /// <summary>The name of the only datacenter.</summary>
     public string Datacenter { get; init; } = "dc1";
 
+    /// <summary>The maximum size of a request body in bytes. The default is Consul's.</summary>
+    public int MaxRequestBytes { get; init; } = 512 * 1024;
+
     /// <summary>The proxies whose <c>X-Forwarded-For</c> header identifies the client.</summary>
     public IReadOnlyList<IPNetwork> TrustedProxies { get; init; } = [];
 

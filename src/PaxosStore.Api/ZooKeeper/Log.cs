@@ -26,7 +26,7 @@ internal static partial class Log
         EventId = 2203,
         Level = LogLevel.Warning,
         Message = "ZooKeeper client {Address} sent a request of {Bytes} bytes, but the limit is {MaxBytes}; raise "
-            + "--zookeeper-max-request-bytes"
+            + "--max-request-bytes"
     )]
     internal static partial void RequestTooLarge(this ILogger logger, EndPoint? address, int bytes, int maxBytes);
 

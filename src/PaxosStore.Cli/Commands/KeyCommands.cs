@@ -10,8 +10,8 @@ internal static class KeyCommands
 {
     private const int PageSize = 500;
 
-    // Above the largest --max-request-bytes, so the cluster decides about smaller values.
-    private const int MaxValueBytes = 8 << 20;
+    // The cluster decides about smaller values.
+    private const int MaxValueBytes = Kv.CommandCodec.MaxRequestBytes;
 
     private static readonly Option<long?> Revision = Symbols.Integer(
         "--rev",

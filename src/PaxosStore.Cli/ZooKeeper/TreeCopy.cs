@@ -281,7 +281,7 @@ internal sealed class TreeCopy(Session session, string? digest)
         {
             throw new CtlException(
                 $"{_from.Path(largest.RelativePath)} has {largest.Stat.DataLength} bytes, so nothing was copied; "
-                    + "raise --zookeeper-max-request-bytes (at most 16777216), or shrink the znode"
+                    + $"raise --max-request-bytes (at most {Kv.CommandCodec.MaxRequestBytes}), or shrink the znode"
             );
         }
     }
@@ -373,7 +373,7 @@ internal sealed class TreeCopy(Session session, string? digest)
                     + "store has users",
             ZnodeError.BadVersion => "a client has changed it; copy to an unused path",
             ZnodeError.ConnectionLoss =>
-                "it is too large or the store is full; raise --zookeeper-max-request-bytes or --quota-backend-bytes",
+                "it is too large or the store is full; raise --max-request-bytes or --quota-backend-bytes",
             _ => error.ToString(),
         };
 

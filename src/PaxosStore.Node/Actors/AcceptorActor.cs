@@ -19,7 +19,7 @@ internal sealed record NodeFailure(string Reason);
 /// </summary>
 internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
 {
-    // The minimum free disk space for a write, roughly the size of the largest write.
+    // The minimum free disk space for a write. A batch with a large value needs its own size.
     private const int MinFreeBytes = 2 << 20;
 
     private readonly NodeContext _node;
@@ -173,7 +173,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
 
     private void Write()
     {
-        var isFull = !_hasRoom(MinFreeBytes);
+        var isFull = !_hasRoom(Math.Max(MinFreeBytes, _unwritten?.Records.Sum(record => record.Size) ?? 0));
         if (isFull != _node.Health.IsDiskFull(_node.Self))
         {
             _node.Health.SetDiskFull(_node.Self, isFull);

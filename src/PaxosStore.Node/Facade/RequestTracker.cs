@@ -342,9 +342,10 @@ internal sealed class RequestTracker
                     continue;
                 }
 
-                if (write.Number == 0)
+                if (write.Number == 0 && !TryAssignNumber(write, _lastNumber + 1))
                 {
-                    AssignNumber(write, _lastNumber + 1);
+                    write.Completion.TrySetException(new KvException(KvErrorCode.RequestTooLarge));
+                    continue;
                 }
 
                 writes.Add(write);
@@ -392,23 +393,34 @@ internal sealed class RequestTracker
     }
 
     /// <summary>Gives a write its number in the client session.</summary>
-    private void AssignNumber(PendingWrite write, long number)
+    /// <summary>
+    /// Returns false for a command that no message could carry. A request can grow when an API translates it, so the
+    /// APIs' limit is not enough.
+    /// </summary>
+    private bool TryAssignNumber(PendingWrite write, long number)
     {
-        _lastNumber = number;
-        write.Number = number;
-        _pendingWrites.Add(number, write);
-        while (!_pendingWrites.ContainsKey(_firstPending))
+        while (_firstPending < number && !_pendingWrites.ContainsKey(_firstPending))
         {
             _firstPending++;
         }
 
-        write.Encoded = CommandCodec.Encode(_clientId, number, _firstPending, write.Command);
+        var encoded = CommandCodec.Encode(_clientId, number, _firstPending, write.Command);
+        if (encoded.Length > CommandCodec.MaxCommandBytes)
+        {
+            return false;
+        }
+
+        _lastNumber = number;
+        write.Number = number;
+        write.Encoded = encoded;
+        _pendingWrites.Add(number, write);
+        return true;
     }
 
     private void OpenSession(TimeSpan now)
     {
         _opening = new PendingWrite(new OpenClientSessionCommand()) { Deadline = TimeSpan.MaxValue };
-        AssignNumber(_opening, 1);
+        _ = TryAssignNumber(_opening, 1);
         _sessionUsedAt = now;
     }
 

@@ -16,7 +16,7 @@ internal sealed class PeerConnection : AssociationHandle
     public const int MaxFrameBytes = 8 << 20;
 
     /// <summary>The maximum message size in bytes: the largest client request, with room for its batch.</summary>
-    public const int MaxMessageBytes = 24 << 20;
+    public const int MaxMessageBytes = 40 << 20;
 
     private const int LengthBytes = 4;
 

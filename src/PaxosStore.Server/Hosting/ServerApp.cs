@@ -59,7 +59,7 @@ internal static class ServerApp
         {
             api.ReportedVersion = options.Get(OptionTable.ReportedVersion);
             api.MaxTxnOps = options.Get(OptionTable.MaxTxnOps);
-            api.MaxRequestBytes = options.Get(OptionTable.MaxRequestBytes);
+            api.MaxRequestBytes = options.MaxRequestBytes ?? api.MaxRequestBytes;
             api.WatchProgressInterval = options.Get(OptionTable.WatchProgressInterval);
         });
         AddConsul(builder.Services, options);
@@ -110,6 +110,7 @@ internal static class ServerApp
             ServiceTtl = options.Get(OptionTable.ConsulServiceTtl),
             NodeTtl = options.Get(OptionTable.ConsulNodeTtl),
         };
+        consul = consul with { MaxRequestBytes = options.MaxRequestBytes ?? consul.MaxRequestBytes };
         services.AddConsulApi(consul).AddConsulChecks();
     }
 
@@ -123,6 +124,7 @@ internal static class ServerApp
         services.AddZooKeeperApi(api =>
         {
             api.ClientPort = first.Port;
+            api.MaxRequestBytes = options.MaxRequestBytes ?? api.MaxRequestBytes;
             options.ConfigureZooKeeper(api);
         });
     }

@@ -12,14 +12,11 @@ internal readonly record struct DetectedAddress(string UsedBy, string Urls, Conf
 /// <summary>Derives the values of omitted options from the other options.</summary>
 internal static class DerivedOptions
 {
-    // Several writes of this size fit in one peer message.
-    private const int MaxWriteBytes = 4 << 20;
-
     /// <returns>Whether the advertised peer address was detected automatically.</returns>
     /// <exception cref="NodeStartupException">An address can't be derived.</exception>
     internal static bool Complete(OptionValues values, List<string> notices)
     {
-        CompleteLimits(values, notices);
+        CompleteElectionTimeout(values);
         var detected = new List<DetectedAddress>();
         var peer = PeerAddresses.Complete(values, notices, detected);
         var peerIsDetected = detected.Count > 0;
@@ -70,7 +67,7 @@ internal static class DerivedOptions
 
     private static string Join(IEnumerable<string> parts) => string.Join(" and ", parts);
 
-    private static void CompleteLimits(OptionValues values, List<string> notices)
+    private static void CompleteElectionTimeout(OptionValues values)
     {
         // A heartbeat interval that is valid with etcd's default election timeout may be too long for the shorter
         // default here, so extend the timeout.
@@ -79,18 +76,6 @@ internal static class DerivedOptions
         {
             values.Set(NodeOptions.ElectionTimeout, minTimeout);
         }
-
-        var maxRequestBytes = values.Get(OptionTable.MaxRequestBytes);
-        if (maxRequestBytes <= MaxWriteBytes)
-        {
-            return;
-        }
-
-        notices.Add(
-            $"{OptionTable.MaxRequestBytes.Flag}={maxRequestBytes} is too large: the node rejects writes of more than "
-                + $"{MaxWriteBytes} bytes"
-        );
-        values.Set(OptionTable.MaxRequestBytes, MaxWriteBytes);
     }
 
     private static bool Covers(Uri first, Uri second) => first.Scheme == second.Scheme && Ports.Covers(first, second);

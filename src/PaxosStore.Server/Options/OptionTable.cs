@@ -108,11 +108,12 @@ internal static class OptionTable
         Clients,
         "max-request-bytes",
         "BYTES",
-        "Maximum size of a write request, up to 4 MiB. Use the same value on every node. Large writes delay "
-            + "other requests."
+        "Maximum size of a write request in all APIs, up to 32 MiB. Without it, each API has the limit of its "
+            + "original. Use the same value on every member. Large writes delay other requests.",
+        max: Kv.CommandCodec.MaxRequestBytes
     ) with
     {
-        Default = "1572864",
+        DerivedDefault = "etcd 1.5 MiB, Consul 512 KiB, ZooKeeper 1 MiB",
     };
 
     internal static readonly ConfigOption<uint> MaxConcurrentStreams = Number<uint>(

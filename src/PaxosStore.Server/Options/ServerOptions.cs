@@ -23,6 +23,9 @@ internal sealed record ServerOptions
     /// <summary>Applies the options of the ZooKeeper API.</summary>
     internal required Action<ZooKeeperOptions> ConfigureZooKeeper { get; init; }
 
+    /// <summary>The request limit of all APIs, or null if each keeps its default.</summary>
+    internal required int? MaxRequestBytes { get; init; }
+
     /// <summary>The Unix sockets that serve the etcd API.</summary>
     internal required IReadOnlyList<Uri> SocketUrls { get; init; }
 
@@ -88,6 +91,7 @@ internal sealed record ServerOptions
             Values = values,
             ClientTls = ClientTlsOptions.Read(values),
             ConfigureZooKeeper = ZooKeeperFlags.Read(values),
+            MaxRequestBytes = values.Has(OptionTable.MaxRequestBytes) ? values.Get(OptionTable.MaxRequestBytes) : null,
             SocketUrls = socketUrls,
             Notices = notices,
         };

@@ -2,6 +2,8 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Text.RegularExpressions;
+using PaxosStore.Api.Etcd;
+using PaxosStore.Api.ZooKeeper;
 using PaxosStore.Node;
 
 namespace PaxosStore.Server.Options;
@@ -9,6 +11,7 @@ namespace PaxosStore.Server.Options;
 /// <summary>Reads the client settings of ZooKeeper's <c>zoo.cfg</c>.</summary>
 internal static partial class ZooConfigFile
 {
+    private const string MaxBufferKey = "jute.maxbuffer";
     private const string RequireSaslKey = "sessionRequireClientSASLAuth";
 
     private static readonly (string Key, ConfigOption Option)[] Settings =
@@ -17,7 +20,6 @@ internal static partial class ZooConfigFile
         ("minSessionTimeout", ZooKeeperFlags.MinSessionTimeout),
         ("maxSessionTimeout", ZooKeeperFlags.MaxSessionTimeout),
         ("maxClientCnxns", ZooKeeperFlags.MaxClientConnections),
-        ("jute.maxbuffer", ZooKeeperFlags.MaxRequestBytes),
         ("enforceQuota", ZooKeeperFlags.EnforceQuota),
         ("DigestAuthenticationProvider.superDigest", ZooKeeperFlags.SuperDigest),
         ("superUser", ZooKeeperFlags.SuperUser),
@@ -44,6 +46,7 @@ internal static partial class ZooConfigFile
             }
         }
 
+        TakeMaxBuffer(entries, values, path, notices);
         if (entries.ContainsKey("secureClientPort") && !values.Has(TlsOptions.TrustedCaFile))
         {
             notices.Add($"{path}: secureClientPort checks no client certificates; set {TlsOptions.TrustedCaFile.Flag}");
@@ -85,6 +88,30 @@ internal static partial class ZooConfigFile
         }
 
         return entries;
+    }
+
+    /// <summary>Raises the request limit to <c>jute.maxbuffer</c>. It never lowers the limit of another API.</summary>
+    private static void TakeMaxBuffer(
+        Dictionary<string, string> entries,
+        OptionValues values,
+        string path,
+        List<string> notices
+    )
+    {
+        var option = OptionTable.MaxRequestBytes;
+        if (values.Has(option) || !entries.TryGetValue(MaxBufferKey, out var text) || text == "-1")
+        {
+            return;
+        }
+
+        var parsed = new OptionValues();
+        parsed.Read(option, HexToDecimal(text), $"{path}: {MaxBufferKey}");
+        if (parsed.Has(option) && parsed.Get(option) > new ZooKeeperOptions().MaxRequestBytes)
+        {
+            entries.Remove(MaxBufferKey);
+            values.Set(option, Math.Max(parsed.Get(option), new EtcdApiOptions().MaxRequestBytes));
+            notices.Add($"{path}: {MaxBufferKey} sets {option.Flag}={values.Get(option)} for all APIs");
+        }
     }
 
     private static void TakeEnforcedSchemes(Dictionary<string, string> entries, string path)

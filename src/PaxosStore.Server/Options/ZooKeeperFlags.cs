@@ -77,19 +77,6 @@ internal static class ZooKeeperFlags
         Default = "0",
     };
 
-    internal static readonly ConfigOption<int> MaxRequestBytes = Number<int>(
-        Group,
-        "zookeeper-max-request-bytes",
-        "BYTES",
-        "Maximum request size (jute.maxbuffer), up to 16 MiB. If you raise it, also raise it in Java clients "
-            + "so that they can read large znodes.",
-        min: 1024,
-        max: 16 << 20
-    ) with
-    {
-        Default = "1048575",
-    };
-
     internal static readonly ConfigOption<bool> EnforceQuota = Switch(
         Group,
         "zookeeper-enforce-quota",
@@ -159,7 +146,6 @@ internal static class ZooKeeperFlags
             api.MinSessionTimeout = minTimeout;
             api.MaxSessionTimeout = maxTimeout;
             api.MaxClientConnections = values.Get(MaxClientConnections);
-            api.MaxRequestBytes = values.Get(MaxRequestBytes);
             api.EnforceQuota = values.Get(EnforceQuota);
             api.SuperDigest = values.Get(SuperDigest);
             api.SaslUsers = users;

@@ -108,7 +108,7 @@ public sealed class ZooKeeperAdmissionTests : ZooKeeperTest
             await ConnectAsync(lastZxid: 1_000_000 + i);
         }
 
-        AssertLoggedOnce(Host, "--zookeeper-max-request-bytes");
+        AssertLoggedOnce(Host, "--max-request-bytes");
         AssertLoggedOnce(Host, "has seen zxid");
     }
 

@@ -31,7 +31,7 @@ public sealed class ZooKeeperSaslTests
                     [
                         $"--zookeeper-listen-urls=tcp://127.0.0.1:{ports[i]}",
                         $"--zookeeper-jaas-file={Jaas}",
-                        "--zookeeper-max-request-bytes=16777216",
+                        "--max-request-bytes=16777216",
                         "--request-timeout=30s",
                     ],
             }

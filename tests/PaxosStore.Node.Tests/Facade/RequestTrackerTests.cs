@@ -31,6 +31,21 @@ public sealed class RequestTrackerTests
     }
 
     [Fact]
+    public void A_command_that_no_message_could_carry_is_refused()
+    {
+        _harness.OpenSession();
+
+        var tooLarge = _harness.Write(new string('k', CommandCodec.MaxCommandBytes));
+
+        Assert.Empty(_harness.TakeSent());
+        AssertFailed(tooLarge.Completion.Task, KvErrorCode.RequestTooLarge, KvOutcome.DidNotHappen);
+        var next = _harness.Write("key");
+        _harness.Choose(_harness.ExpectProposal());
+        AssertCompleted(next);
+        Assert.Equal(0, _harness.Tracker.PendingWrites);
+    }
+
+    [Fact]
     public void Writes_are_batched_while_two_proposals_are_in_flight()
     {
         _harness.OpenSession();

@@ -45,6 +45,25 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
         Assert.False(Directory.Exists(DataDirectory.GetJournalPath(_path)));
     }
 
+    [SkippableTheory]
+    [Trait("Suite", "Long")]
+    [InlineData("SQLite.MS")]
+    [InlineData("PostgreSQL.15")]
+    public async Task The_largest_value_survives_a_restart(string provider)
+    {
+        var settings = Settings(await DatabaseAsync(provider)) with { RequestTimeout = MaxWait };
+        var value = new string('x', Kv.CommandCodec.MaxRequestBytes);
+        await using (var node = PaxosNode.Start(settings, NullLogger.Instance))
+        {
+            await node.Ready.WaitAsync(MaxWait);
+            await node.Store.ExecuteAsync(Commands.Put("key", value), CancellationToken.None);
+        }
+
+        await using var restarted = PaxosNode.Start(settings, NullLogger.Instance);
+        await restarted.Ready.WaitAsync(MaxWait);
+        Assert.Equal(value, Commands.Text(restarted.Store.View.Range(Commands.Range("key"))));
+    }
+
     [SkippableFact]
     public async Task Members_can_start_concurrently_on_one_empty_database()
     {

@@ -18,6 +18,9 @@ public static class ServerLimits
         kestrel.Limits.MinResponseDataRate = null;
         kestrel.Limits.MinRequestBodyDataRate = null;
 
+        // Each API enforces the request limit with its own error. Kestrel's default lies below the highest limit.
+        kestrel.Limits.MaxRequestBodySize = Kv.CommandCodec.MaxCommandBytes;
+
         // The budget needs the store, which must not be created while the web server is configured.
         kestrel.ConfigureEndpointDefaults(port =>
             port.Use(next =>

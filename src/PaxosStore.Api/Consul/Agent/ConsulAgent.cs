@@ -12,8 +12,8 @@ namespace PaxosStore.Api.Consul.Agent;
 /// </summary>
 public static class ConsulAgent
 {
-    // The agent buffers a body so that it can retry. This is more than the servers accept.
-    private const int MaxBodyBytes = 4 * 1024 * 1024;
+    // The agent buffers a body so that it can retry. The servers enforce their own limit.
+    private const int MaxBodyBytes = Kv.CommandCodec.MaxRequestBytes;
 
     /// <summary>Builds the agent's application.</summary>
     /// <exception cref="IOException">A definition file is unreadable or invalid.</exception>

@@ -15,16 +15,17 @@ namespace PaxosStore.Api.Consul.Http;
 /// <summary>One HTTP request and its response, read and written by Consul's rules.</summary>
 internal sealed partial class ConsulCall
 {
-    private const int MaxBodyBytes = 512 * 1024;
     private const string DecodeError = "Request decode failed: ";
 
     private readonly HttpContext _http;
+    private readonly int _maxBodyBytes;
     private readonly ILookup<string, string> _parameters;
 
     /// <exception cref="ConsulException">The target has an invalid percent escape.</exception>
-    internal ConsulCall(HttpContext http)
+    internal ConsulCall(HttpContext http, int maxBodyBytes)
     {
         _http = http;
+        _maxBodyBytes = maxBodyBytes;
         var target = http.Features.Get<IHttpRequestFeature>()!.RawTarget.Split('?', 2);
         Path = RequestTarget.Unescape(target[0]);
         RawQuery = target.Length > 1 ? target[1] : "";
@@ -115,7 +116,9 @@ internal sealed partial class ConsulCall
     /// <summary>Compiles <c>?filter=</c> for items of the given type.</summary>
     internal Func<T, bool> Filter<T>() => FilterParser.Parse(Parameter("filter"), ConsulJson.Contract<T>());
 
-    internal async ValueTask<byte[]> ReadBodyAsync(int maxBytes = MaxBodyBytes)
+    internal ValueTask<byte[]> ReadBodyAsync() => ReadBodyAsync(_maxBodyBytes);
+
+    internal async ValueTask<byte[]> ReadBodyAsync(int maxBytes)
     {
         CheckSize(_http.Request.ContentLength ?? 0);
         using var body = new MemoryStream();

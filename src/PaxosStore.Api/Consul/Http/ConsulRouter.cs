@@ -38,7 +38,7 @@ internal sealed class ConsulRouter(
         ConsulCall? call = null;
         try
         {
-            call = new ConsulCall(http);
+            call = new ConsulCall(http, options.MaxRequestBytes);
             call.Agent = await agents.AuthenticateAsync(call);
             await DispatchAsync(call);
         }
