@@ -104,6 +104,84 @@ public class SegmentLogTests
         Assert.Equal(3 * FileBytes, run.Found[run.Written - 1].Length);
     }
 
+    [Fact]
+    public void Forged_marks_in_a_recycled_file_are_not_framing()
+    {
+        // The client knows the format and even the salts of all files that existed before it wrote the value.
+        var directory = Directory.CreateTempSubdirectory("paxosstore-journal-");
+        try
+        {
+            var disk = new SegmentDirectory(directory.FullName);
+            var salts = new List<ulong> { 0, 1 };
+            for (var number = 1; number <= 12; number++)
+            {
+                using var log = SegmentLog.Open(disk, (_, _) => { }, FileBytes);
+                Assert.Equal(number - 1, log.Last);
+                Assert.False(log.HasUnreadableTail);
+
+                // A small record after two large ones leaves old values behind the end of the log.
+                var value = new byte[number % 3 == 0 ? 200 : FileBytes - 128];
+                var at = SegmentFormat.BlockBytes - SegmentFormat.HeaderBytes;
+                for (var i = 0; at + SegmentFormat.BlockBytes <= value.Length; i++, at += SegmentFormat.BlockBytes)
+                {
+                    new SegmentFormat(salts[i % salts.Count]).WriteMark(value.AsSpan(at), 100);
+                }
+
+                log.Append(number, value);
+                log.Truncate(number - 1);
+                using var file = disk.Open($"{log.TailFirst:x16}.log");
+                var header = new byte[SegmentFormat.HeaderBytes];
+                file.Read(0, header);
+                salts.Add(SegmentFormat.Header(header).Salt);
+            }
+        }
+        finally
+        {
+            directory.Delete(recursive: true);
+        }
+    }
+
+    [Fact]
+    public void A_process_that_is_killed_at_any_point_of_a_write_leaves_no_unreadable_tail()
+    {
+        var random = new SplitMix(1);
+        var disk = new SimulatedDisk();
+        var run = new Run(disk);
+        for (var round = 0; round < 2_000; round++)
+        {
+            run.Step(random);
+            disk.SectorsUntilKill = random.Below(25);
+            run.Die(random);
+            disk.SectorsUntilKill = null;
+            run.Restart(1);
+            Assert.False(run.HasUnreadableTail);
+        }
+    }
+
+    [Fact]
+    public void Damage_to_any_byte_of_the_last_record_shows_even_if_its_mark_is_lost()
+    {
+        const int Content = 100;
+        var size = SegmentFormat.GetSize(Content);
+        for (var at = 0; at < size; at++)
+        {
+            var disk = new SimulatedDisk();
+            using (var log = SegmentLog.Open(disk, (_, _) => { }, FileBytes))
+            {
+                log.Append(1, new byte[Content]);
+                log.Append(2, new byte[Content]);
+            }
+
+            var last = disk.Contents.Single().Content.AsSpan(SegmentFormat.BlockBytes + size);
+            last[at] ^= 1;
+            last[size..].Clear();
+
+            using var damaged = SegmentLog.Open(disk, (_, _) => { }, FileBytes);
+            Assert.Equal(1, damaged.Last);
+            Assert.True(damaged.HasUnreadableTail);
+        }
+    }
+
     /// <summary>A log and its expected contents.</summary>
     private sealed class Run(SimulatedDisk disk)
     {
@@ -112,6 +190,8 @@ public class SegmentLogTests
         private long _truncated;
 
         public long Written { get; private set; }
+
+        public bool HasUnreadableTail => _log.HasUnreadableTail;
 
         public Dictionary<long, byte[]> Found { get; private set; } = [];
 

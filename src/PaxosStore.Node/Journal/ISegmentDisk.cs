@@ -9,7 +9,7 @@ internal interface ISegmentDisk
     /// <summary>Opens a file for reading and writing.</summary>
     ISegment Open(string name);
 
-    /// <summary>Creates a zero-filled file. Its name and length are durable when this returns.</summary>
+    /// <summary>Creates or replaces a zero-filled file. Its name and length are durable when this returns.</summary>
     ISegment Create(string name, long bytes);
 
     /// <summary>Renames a file. The new name is durable when this returns.</summary>
@@ -17,6 +17,9 @@ internal interface ISegmentDisk
 
     /// <summary>Deletes a file.</summary>
     void Delete(string name);
+
+    /// <summary>Returns a number that no client can guess, for a new use of a file.</summary>
+    ulong CreateSalt();
 }
 
 /// <summary>One file of a journal. Its length never changes.</summary>

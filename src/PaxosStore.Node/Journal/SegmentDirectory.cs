@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using Microsoft.Win32.SafeHandles;
 using PaxosStore.Formats;
 
@@ -25,7 +26,6 @@ internal sealed class SegmentDirectory : ISegmentDisk
 
     public ISegment Create(string name, long bytes)
     {
-        // A crash may have left a file of this name that holds no records.
         using (var file = Durable.OpenPrivate(Path.Combine(_path, name), FileMode.Create, FileShare.Read, bytes))
         {
             file.SetLength(bytes);
@@ -40,11 +40,14 @@ internal sealed class SegmentDirectory : ISegmentDisk
 
     public void Delete(string name) => File.Delete(Path.Combine(_path, name));
 
+    public ulong CreateSalt() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
+
     private sealed class Segment : ISegment
     {
         private static readonly byte[] Zeros = new byte[256 << 10];
 
-        private readonly string _path;
+        // Errors name the directory, because the file may be renamed while it is open.
+        private readonly string _directory;
         private readonly SafeFileHandle _file;
 
         // The blocks from this offset on are allocated, but have never been written.
@@ -52,7 +55,7 @@ internal sealed class SegmentDirectory : ISegmentDisk
 
         public Segment(string path, FileAccess access, bool isNew = false)
         {
-            _path = path;
+            _directory = Path.GetDirectoryName(path)!;
             _file = File.OpenHandle(path, FileMode.Open, access, FileShare.ReadWrite | FileShare.Delete);
             Length = RandomAccess.GetLength(_file);
             _unwrittenFrom = isNew ? 0 : Length;
@@ -67,7 +70,7 @@ internal sealed class SegmentDirectory : ISegmentDisk
                 var read = RandomAccess.Read(_file, into, offset);
                 if (read == 0)
                 {
-                    throw new EndOfStreamException($"{_path} ends at {offset}");
+                    throw new EndOfStreamException($"a file in {_directory} ends at {offset}");
                 }
 
                 offset += read;
@@ -86,13 +89,13 @@ internal sealed class SegmentDirectory : ISegmentDisk
 
             // The first write to a block makes the flush write file system metadata too. Zeros after a small record
             // pay that cost once for many records.
-            var isSmall = bytes.Length is > SegmentFormat.HeaderBytes and < 16 << 10;
+            var isSmall = bytes.Length is > SegmentFormat.BlockBytes and < 16 << 10;
             var zeros = Zeros.AsSpan(0, isSmall ? (int)Math.Min(Zeros.Length, Length - end) : 0);
             RandomAccess.Write(_file, zeros, end);
             _unwrittenFrom = end + zeros.Length;
         }
 
-        public void Flush() => Durable.FlushContent(_file, _path);
+        public void Flush() => Durable.FlushContent(_file, _directory);
 
         public void Dispose() => _file.Dispose();
     }

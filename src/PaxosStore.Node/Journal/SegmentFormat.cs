@@ -4,44 +4,58 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Node.Journal;
 
 /// <summary>
-/// The format of a record in a file: length, CRC-32C and number, then the content, padded to eight bytes. A record
-/// without content is a mark: it proves that the record before it was durable.
+/// The format of a record in a file: length, CRC-32C, number and salt, then the content, padded to whole blocks.
+/// Between records there are two kinds of blocks without content. An end says that no record follows its number. A mark
+/// says so too, and proves that this record was durable. A file begins with the mark of the previous file's last record.
 /// </summary>
-/// <param name="first">
-/// Number of the file's first record. The checksum covers it, so that records from an earlier use of the file are
-/// invalid.
+/// <param name="salt">
+/// A random number for each use of a file. Clients never learn it, so neither a stored value nor a record from an
+/// earlier use can pass as a header.
 /// </param>
-internal readonly struct SegmentFormat(long first)
+internal readonly struct SegmentFormat(ulong salt)
 {
-    public const int HeaderBytes = 16;
-    private const int Alignment = 8;
+    /// <summary>The alignment of records. A block never spans two sectors or pages, so it is written whole.</summary>
+    public const int BlockBytes = 32;
+
+    public const int HeaderBytes = 24;
+
+    /// <summary>The length in the header of an end. A mark has the length 0.</summary>
+    public const int EndLength = -1;
+
+    public ulong Salt => salt;
 
     /// <summary>Size of a record with that many bytes of content.</summary>
-    public static int GetSize(int content) => HeaderBytes + ((content + Alignment - 1) / Alignment * Alignment);
+    public static int GetSize(int content) => (HeaderBytes + content + BlockBytes - 1) / BlockBytes * BlockBytes;
 
-    /// <summary>Reads the length and the number from a header without validating them.</summary>
-    public static (int Length, long Number) Header(ReadOnlySpan<byte> header) =>
-        (BinaryPrimitives.ReadInt32LittleEndian(header), BinaryPrimitives.ReadInt64LittleEndian(header[8..]));
+    /// <summary>Reads a header without validating it.</summary>
+    public static (int Length, long Number, ulong Salt) Header(ReadOnlySpan<byte> header) =>
+        (
+            BinaryPrimitives.ReadInt32LittleEndian(header),
+            BinaryPrimitives.ReadInt64LittleEndian(header[8..]),
+            BinaryPrimitives.ReadUInt64LittleEndian(header[16..])
+        );
 
-    public void Write(Span<byte> into, long number, ReadOnlySpan<byte> content)
+    /// <summary>Whether a record matches its checksum.</summary>
+    public static bool HasValidChecksum(ReadOnlySpan<byte> record) =>
+        BinaryPrimitives.ReadUInt32LittleEndian(record[4..]) == ComputeChecksum(record);
+
+    public void Write(Span<byte> into, long number, ReadOnlySpan<byte> content) =>
+        Write(into[..GetSize(content.Length)], content.Length, number, content);
+
+    public void WriteMark(Span<byte> into, long number) => Write(into[..BlockBytes], 0, number, []);
+
+    public void WriteEnd(Span<byte> into, long number) => Write(into[..BlockBytes], EndLength, number, []);
+
+    private static uint ComputeChecksum(ReadOnlySpan<byte> record) =>
+        Crc32C.Compute(record[8..], Crc32C.Compute(record[..4]));
+
+    private void Write(Span<byte> into, int length, long number, ReadOnlySpan<byte> content)
     {
-        BinaryPrimitives.WriteInt32LittleEndian(into, content.Length);
+        BinaryPrimitives.WriteInt32LittleEndian(into, length);
         BinaryPrimitives.WriteInt64LittleEndian(into[8..], number);
+        BinaryPrimitives.WriteUInt64LittleEndian(into[16..], salt);
         content.CopyTo(into[HeaderBytes..]);
         into[(HeaderBytes + content.Length)..].Clear();
         BinaryPrimitives.WriteUInt32LittleEndian(into[4..], ComputeChecksum(into));
-    }
-
-    /// <summary>Whether a record matches its checksum.</summary>
-    public bool HasValidChecksum(ReadOnlySpan<byte> record) =>
-        BinaryPrimitives.ReadUInt32LittleEndian(record[4..]) == ComputeChecksum(record);
-
-    private uint ComputeChecksum(ReadOnlySpan<byte> record)
-    {
-        Span<byte> header = stackalloc byte[HeaderBytes + sizeof(long)];
-        record[..HeaderBytes].CopyTo(header);
-        header[4..8].Clear();
-        BinaryPrimitives.WriteInt64LittleEndian(header[HeaderBytes..], first);
-        return Crc32C.Compute(record[HeaderBytes..], Crc32C.Compute(header));
     }
 }

@@ -5,13 +5,14 @@ namespace PaxosStore.Node.Journal;
 /// <summary>
 /// Stores numbered records in preallocated files. <see cref="Append"/> makes each record durable before the next is
 /// written. An unreadable record followed by a valid record or mark was therefore durable, and is damaged. An
-/// unreadable record at the very end is a torn write that was never acknowledged.
+/// unreadable record at the very end is either a torn write or damage; see <see cref="HasUnreadableTail"/>.
 /// </summary>
 internal sealed class SegmentLog : IDisposable
 {
     private const int DefaultFileBytes = 8 << 20;
     private const string Suffix = ".log";
     private const string Spare = "spare";
+    private const int BlockBytes = SegmentFormat.BlockBytes;
 
     private readonly ISegmentDisk _disk;
     private readonly int _fileBytes;
@@ -35,6 +36,12 @@ internal sealed class SegmentLog : IDisposable
 
     /// <summary>Number of the last record; 0 = none yet.</summary>
     public long Last { get; private set; }
+
+    /// <summary>
+    /// Whether something other than an end or a mark follows the last record. Either a power failure tore a write, or a
+    /// durable record is damaged and its mark is lost. A process that stops or is killed leaves no such tail.
+    /// </summary>
+    public bool HasUnreadableTail { get; private set; }
 
     /// <summary>Length of the file that holds the last record.</summary>
     public long TailBytes => _tail?.Length ?? 0;
@@ -72,11 +79,13 @@ internal sealed class SegmentLog : IDisposable
     }
 
     /// <summary>Replays the records as <see cref="Open"/> does, but writes nothing.</summary>
+    /// <returns>The value of <see cref="HasUnreadableTail"/>.</returns>
     /// <exception cref="JournalCorruptException">A record that was durable is missing or damaged.</exception>
-    public static void Read(ISegmentDisk disk, Action<long, ReadOnlyMemory<byte>> onRecord)
+    public static bool Read(ISegmentDisk disk, Action<long, ReadOnlyMemory<byte>> onRecord)
     {
         using var log = new SegmentLog(disk);
         log.Replay(onRecord);
+        return log.HasUnreadableTail;
     }
 
     /// <summary>
@@ -92,10 +101,11 @@ internal sealed class SegmentLog : IDisposable
     )
     {
         using var log = new SegmentLog(disk);
-        for (var number = log._segments.FindLast(first => first <= from); number > 0 && number <= through; )
+        for (var number = log._segments.FindLast(start => start <= from); number > 0 && number <= through; )
         {
             using var file = disk.Open(GetFileName(number));
-            var reader = new SegmentReader(file, new SegmentFormat(number));
+            var first = number;
+            var reader = new SegmentReader(file, first);
             for (; number <= through && reader.TryRead(number); number++)
             {
                 if (number >= from)
@@ -104,7 +114,7 @@ internal sealed class SegmentLog : IDisposable
                 }
             }
 
-            if (number <= through && (reader.Position == 0 || !log._segments.Contains(number)))
+            if (number <= through && (number == first || !log._segments.Contains(number)))
             {
                 throw new JournalCorruptException($"record {number} is damaged");
             }
@@ -132,7 +142,7 @@ internal sealed class SegmentLog : IDisposable
         foreach (var first in log._segments)
         {
             using var file = disk.Open(GetFileName(first));
-            var reader = new SegmentReader(file, new SegmentFormat(first));
+            var reader = new SegmentReader(file, first);
             while (reader.FindNext(first))
             {
                 yield return reader.Record;
@@ -141,7 +151,7 @@ internal sealed class SegmentLog : IDisposable
     }
 
     /// <summary>Whether a record with that many bytes of content would be the first of its file.</summary>
-    public bool WouldBeginFile(int bytes) => _end == 0 || NeedsNewFile(bytes);
+    public bool WouldBeginFile(int bytes) => TailFirst > Last || NeedsNewFile(bytes);
 
     /// <summary>Writes a record and makes it durable.</summary>
     /// <param name="number">One more than <see cref="Last"/>.</param>
@@ -154,26 +164,31 @@ internal sealed class SegmentLog : IDisposable
         var size = SegmentFormat.GetSize(bytes.Length);
         if (NeedsNewFile(bytes.Length))
         {
-            Begin(number, size + SegmentFormat.HeaderBytes);
+            Begin(number, BlockBytes + size + BlockBytes);
         }
 
-        if (_buffer.Length < size)
+        if (_buffer.Length < size + BlockBytes)
         {
-            _buffer = new byte[Math.Max(size, _buffer.Length * 2)];
+            _buffer = new byte[Math.Max(size + BlockBytes, _buffer.Length * 2)];
         }
 
-        var record = _buffer.AsSpan(0, size);
+        var record = _buffer.AsSpan(0, size + BlockBytes);
         _format.Write(record, number, bytes);
-        _tail!.Write(_end, record);
+        _format.WriteEnd(record[size..], number);
+
+        // A signal can kill the process in the middle of a write. The first block replaces the previous end, so it goes
+        // last.
+        _tail!.Write(_end + BlockBytes, record[BlockBytes..]);
+        _tail.Write(_end, record[..BlockBytes]);
         _tail.Flush();
         _end += size;
         Last = number;
+        HasUnreadableTail = false;
 
         // The mark proves that the record was durable. It is not flushed, because the page cache survives a process
         // crash. The next record overwrites it.
-        var mark = _buffer.AsSpan(0, SegmentFormat.HeaderBytes);
-        _format.Write(mark, number, []);
-        _tail.Write(_end, mark);
+        _format.WriteMark(record, number);
+        _tail.Write(_end, record[..BlockBytes]);
     }
 
     /// <summary>Deletes the files that contain no record after the given number. Keeps one of them for reuse.</summary>
@@ -213,7 +228,7 @@ internal sealed class SegmentLog : IDisposable
         return isNumber && name == GetFileName(first) ? first : null;
     }
 
-    private bool NeedsNewFile(int bytes) => _end + SegmentFormat.GetSize(bytes) + SegmentFormat.HeaderBytes > TailBytes;
+    private bool NeedsNewFile(int bytes) => _end + SegmentFormat.GetSize(bytes) + BlockBytes > TailBytes;
 
     /// <summary>Reads all records and returns the offset of the last one in the last file.</summary>
     private long Replay(Action<long, ReadOnlyMemory<byte>> onRecord)
@@ -234,15 +249,23 @@ internal sealed class SegmentLog : IDisposable
 
             _tail?.Dispose();
             _tail = _disk.Open(GetFileName(first));
-            _format = new SegmentFormat(first);
-            _end = 0;
-            var reader = new SegmentReader(_tail, _format);
-            for (lastAt = 0; reader.TryRead(Last + 1); _end = reader.Position)
+            var reader = new SegmentReader(_tail, first);
+            if (!reader.HasIntactStart)
+            {
+                throw new JournalCorruptException($"the file of record {first} is damaged");
+            }
+
+            _format = reader.Format;
+            _end = reader.Position;
+            for (lastAt = _end; reader.TryRead(Last + 1); _end = reader.Position)
             {
                 lastAt = _end;
+                HasUnreadableTail = false;
                 onRecord(++Last, reader.Record);
             }
 
+            // A new file without records does not hide the tail of the file before it.
+            HasUnreadableTail |= !reader.IsAtEndOf(Last);
             if (reader.FindNext(Last + 1))
             {
                 throw new JournalCorruptException($"record {Last + 1} is damaged");
@@ -253,31 +276,37 @@ internal sealed class SegmentLog : IDisposable
     }
 
     /// <summary>
-    /// Rewrites and flushes the last record. After a crash or a failed flush it may exist only in the page cache, but
-    /// from now on it is treated as durable.
+    /// Rewrites and flushes the last record and its end. After a crash or a failed flush it may exist only in the page
+    /// cache, but from now on it is treated as durable.
     /// </summary>
     private void RewriteLastRecord(long at)
     {
-        var record = new byte[_end - at];
+        var record = new byte[Math.Min(_end + BlockBytes, TailBytes) - at];
         _tail!.Read(at, record);
         _tail.Write(at, record);
         _tail.Flush();
     }
 
+    /// <summary>Starts a file. It gets its name only when its new salt is durable.</summary>
     private void Begin(long number, int minBytes)
     {
         _tail?.Dispose();
-        _tail = null;
-        if (_hasSpare && minBytes <= _fileBytes)
+        _tail = _hasSpare ? _disk.Open(Spare) : null;
+        if (_tail is null || _tail.Length < minBytes)
         {
-            _disk.Rename(Spare, GetFileName(number));
-            _hasSpare = false;
-            _tail = _disk.Open(GetFileName(number));
+            _tail?.Dispose();
+            _tail = _disk.Create(Spare, Math.Max(minBytes, _fileBytes));
         }
 
-        _tail ??= _disk.Create(GetFileName(number), Math.Max(minBytes, _fileBytes));
-        _format = new SegmentFormat(number);
-        _end = 0;
+        Span<byte> start = stackalloc byte[2 * BlockBytes];
+        _format = new SegmentFormat(_disk.CreateSalt());
+        _format.WriteMark(start, number - 1);
+        _format.WriteEnd(start[BlockBytes..], number - 1);
+        _tail.Write(0, start);
+        _tail.Flush();
+        _disk.Rename(Spare, GetFileName(number));
+        _hasSpare = false;
+        _end = BlockBytes;
         if (_segments.Count == 0 || _segments[^1] != number)
         {
             _segments.Add(number);

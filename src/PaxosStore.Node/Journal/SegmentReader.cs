@@ -1,13 +1,43 @@
 namespace PaxosStore.Node.Journal;
 
 /// <summary>Reads the records of one file in order.</summary>
-internal sealed class SegmentReader(ISegment file, SegmentFormat format)
+internal sealed class SegmentReader
 {
     private const int WindowBytes = 64 << 10;
+    private const int BlockBytes = SegmentFormat.BlockBytes;
 
-    private byte[] _window = new byte[Math.Min(WindowBytes, file.Length)];
+    private readonly ISegment _file;
+    private byte[] _window;
     private long _start;
     private int _length;
+
+    /// <param name="file">The file.</param>
+    /// <param name="first">The number of its first record.</param>
+    public SegmentReader(ISegment file, long first)
+    {
+        _file = file;
+        _window = new byte[Math.Min(WindowBytes, file.Length)];
+        if (file.Length < 2 * BlockBytes)
+        {
+            return;
+        }
+
+        Format = new SegmentFormat(Header(0).Salt);
+        HasIntactStart = ReadLength(first - 1) == 0;
+        if (!HasIntactStart)
+        {
+            // The second block is always a header too, so the records can still be salvaged.
+            Format = new SegmentFormat(Header(BlockBytes).Salt);
+        }
+
+        Position = BlockBytes;
+    }
+
+    /// <summary>The format of this use of the file.</summary>
+    public SegmentFormat Format { get; }
+
+    /// <summary>Whether the file begins with the mark that belongs to its name.</summary>
+    public bool HasIntactStart { get; }
 
     /// <summary>Offset of the next record.</summary>
     public long Position { get; private set; }
@@ -16,16 +46,18 @@ internal sealed class SegmentReader(ISegment file, SegmentFormat format)
     public ReadOnlyMemory<byte> Record { get; private set; }
 
     /// <summary>Reads the record at <see cref="Position"/> if it is valid and has this number.</summary>
-    public bool TryRead(long number) => Find(number) && Record.Length > 0 && Take();
+    public bool TryRead(long number) => ReadLength(number) > 0 && Take();
+
+    /// <summary>Whether the end or the mark of this record is at <see cref="Position"/>.</summary>
+    public bool IsAtEndOf(long number) => ReadLength(number) <= 0;
 
     /// <summary>Finds the next valid record or mark with at least this number, at any offset.</summary>
     public bool FindNext(long minNumber)
     {
-        for (; Position + SegmentFormat.HeaderBytes <= file.Length; Position += 8)
+        for (; Position + BlockBytes <= _file.Length; Position += BlockBytes)
         {
-            // Numbers grow by one with each record.
-            var (_, number) = SegmentFormat.Header(At(Position, SegmentFormat.HeaderBytes).Span);
-            if (number >= minNumber && number - minNumber <= file.Length && Find(number))
+            var number = Header(Position).Number;
+            if (number >= minNumber && ReadLength(number) >= 0)
             {
                 return Take();
             }
@@ -34,34 +66,36 @@ internal sealed class SegmentReader(ISegment file, SegmentFormat format)
         return false;
     }
 
-    private bool Find(long expected)
+    /// <summary>
+    /// Returns the length in the header at <see cref="Position"/>, or null unless a valid record, mark or end with this
+    /// number begins there.
+    /// </summary>
+    private int? ReadLength(long expected)
     {
-        if (Position + SegmentFormat.HeaderBytes > file.Length)
+        if (Position + BlockBytes > _file.Length)
         {
-            return false;
+            return null;
         }
 
-        var (length, number) = SegmentFormat.Header(At(Position, SegmentFormat.HeaderBytes).Span);
-        if (number != expected || length < 0 || length > file.Length - Position - SegmentFormat.HeaderBytes)
+        var (length, number, salt) = Header(Position);
+        var room = ((_file.Length - Position) / BlockBytes * BlockBytes) - SegmentFormat.HeaderBytes;
+        if (salt != Format.Salt || number != expected || length < SegmentFormat.EndLength || length > room)
         {
-            return false;
+            return null;
         }
 
-        var size = SegmentFormat.GetSize(length);
-        if (Position + size > file.Length)
+        var record = At(Position, SegmentFormat.GetSize(length));
+        if (!SegmentFormat.HasValidChecksum(record.Span))
         {
-            return false;
+            return null;
         }
 
-        var record = At(Position, size);
-        if (!format.HasValidChecksum(record.Span))
-        {
-            return false;
-        }
-
-        Record = record.Slice(SegmentFormat.HeaderBytes, length);
-        return true;
+        Record = record.Slice(SegmentFormat.HeaderBytes, Math.Max(length, 0));
+        return length;
     }
+
+    private (int Length, long Number, ulong Salt) Header(long offset) =>
+        SegmentFormat.Header(At(offset, SegmentFormat.HeaderBytes).Span);
 
     private bool Take()
     {
@@ -79,8 +113,8 @@ internal sealed class SegmentReader(ISegment file, SegmentFormat format)
             }
 
             _start = offset;
-            _length = (int)Math.Min(_window.Length, file.Length - offset);
-            file.Read(offset, _window.AsSpan(0, _length));
+            _length = (int)Math.Min(_window.Length, _file.Length - offset);
+            _file.Read(offset, _window.AsSpan(0, _length));
         }
 
         return _window.AsMemory((int)(offset - _start), count);

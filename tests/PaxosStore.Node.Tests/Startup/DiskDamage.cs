@@ -56,7 +56,7 @@ internal static class DiskDamage
     public static void Flip(string file)
     {
         var bytes = File.ReadAllBytes(file);
-        bytes[30] ^= 1;
+        bytes[62] ^= 1;
         File.WriteAllBytes(file, bytes);
     }
 
@@ -83,12 +83,9 @@ internal static class DiskDamage
                 break;
             case ".log":
                 // Zero is not a valid tag in the current encoding.
-                var (length, number) = SegmentFormat.Header(bytes);
-                new SegmentFormat(number).Write(
-                    bytes.AsSpan(0, SegmentFormat.GetSize(length)),
-                    number,
-                    new byte[length]
-                );
+                var record = bytes.AsSpan(SegmentFormat.BlockBytes);
+                var (length, number, salt) = SegmentFormat.Header(record);
+                new SegmentFormat(salt).Write(record, number, new byte[length]);
                 File.WriteAllBytes(file, bytes);
                 break;
             default:

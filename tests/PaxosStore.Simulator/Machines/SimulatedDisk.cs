@@ -8,6 +8,9 @@ namespace PaxosStore.Simulator;
 /// </summary>
 internal sealed class SimulatedDisk : ISegmentDisk
 {
+    /// <summary>The salt that hostile clients put into their values.</summary>
+    public const ulong GuessedSalt = 1;
+
     // Smaller than real sectors, so that more writes are torn.
     private const int SectorBytes = 64;
 
@@ -16,6 +19,7 @@ internal sealed class SimulatedDisk : ISegmentDisk
     // Deletions that are not durable yet, oldest first.
     private readonly List<(string Name, SimulatedFile File)> _deleted = [];
     private readonly List<string> _named = [];
+    private readonly SplitMix _salts = new(0);
 
     /// <summary>Gets all files and their content; callers may corrupt the content.</summary>
     public IEnumerable<(string Name, byte[] Content)> Contents =>
@@ -31,6 +35,14 @@ internal sealed class SimulatedDisk : ISegmentDisk
     /// For mutants: a power failure loses the files that were created or renamed since the previous power failure.
     /// </summary>
     public bool ForgetsNames { get; init; }
+
+    /// <summary>For mutants: every file gets <see cref="GuessedSalt"/>.</summary>
+    public bool HasGuessableSalt { get; init; }
+
+    /// <summary>Gets or sets how many more sectors the process writes before it is killed; null if it lives on.</summary>
+    public int? SectorsUntilKill { get; set; }
+
+    public ulong CreateSalt() => HasGuessableSalt ? GuessedSalt : _salts.Next();
 
     public IReadOnlyList<string> List() => [.. _files.Keys.Order(StringComparer.Ordinal)];
 
@@ -98,10 +110,18 @@ internal sealed class SimulatedDisk : ISegmentDisk
 
         public void Write(long offset, ReadOnlySpan<byte> bytes)
         {
-            bytes.CopyTo(Now.AsSpan((int)offset));
-            for (var sector = (int)offset / SectorBytes; sector * SectorBytes < offset + bytes.Length; sector++)
+            for (var at = (int)offset; !bytes.IsEmpty; )
             {
-                _dirty.Add(sector);
+                if (disk.SectorsUntilKill-- <= 0)
+                {
+                    throw new IOException("the process is killed");
+                }
+
+                var count = Math.Min(bytes.Length, SectorBytes - (at % SectorBytes));
+                bytes[..count].CopyTo(Now.AsSpan(at));
+                _dirty.Add(at / SectorBytes);
+                bytes = bytes[count..];
+                at += count;
             }
         }
 

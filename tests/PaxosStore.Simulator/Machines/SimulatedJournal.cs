@@ -12,7 +12,7 @@ namespace PaxosStore.Simulator;
 internal sealed class SimulatedJournal
 {
     // Small, so that the log often deletes and reuses files.
-    private const int FileBytes = 512;
+    private const int FileBytes = 1024;
 
     private readonly JournalDefect _defect;
     private readonly List<ImmutableArray<JournalRecord>> _written = [];
@@ -45,9 +45,15 @@ internal sealed class SimulatedJournal
     {
         _written.Add(records);
 
-        // The number identifies the records. The padding makes a write of many records more likely to be torn.
-        var bytes = new byte[sizeof(int) + (16 * records.Length)];
+        // The number identifies the records. Each record adds a hostile value that fills one block of the file.
+        const int FirstBlockAt = SegmentFormat.BlockBytes - SegmentFormat.HeaderBytes;
+        var bytes = new byte[FirstBlockAt + (SegmentFormat.BlockBytes * records.Length)];
         BitConverter.TryWriteBytes(bytes, _written.Count - 1);
+        for (var i = 0; i < records.Length; i++)
+        {
+            Forge(bytes.AsSpan(FirstBlockAt + (i * SegmentFormat.BlockBytes)), isMark: (_log.Last + i) % 2 == 0);
+        }
+
         _log.Append(_log.Last + 1, bytes);
         _writes.Add(new JournalWrite(_log.Last, records));
     }
@@ -84,6 +90,7 @@ internal sealed class SimulatedJournal
         var lastAcknowledged = _log.Last;
         if (inProgress.Length > 0 && random.Below(3) > 0)
         {
+            _disk.SectorsUntilKill = random.Below(4) == 0 ? random.Below(inProgress.Length + 1) : null;
             Interrupt(_defect == JournalDefect.SkipsTornRecord ? inProgress.RemoveAt(0) : inProgress);
         }
 
@@ -93,6 +100,7 @@ internal sealed class SimulatedJournal
         }
 
         IsBroken = false;
+        _disk.SectorsUntilKill = null;
         try
         {
             _writes = Read();
@@ -121,6 +129,7 @@ internal sealed class SimulatedJournal
         {
             IgnoresFlush = _defect == JournalDefect.NeverFlushes,
             ForgetsNames = _defect == JournalDefect.ForgetsNames,
+            HasGuessableSalt = _defect == JournalDefect.GuessableSalt,
         };
         _writes = Read();
         if (records.Length > 0)
@@ -166,6 +175,10 @@ internal sealed class SimulatedJournal
     /// <summary>Returns the readable records of a damaged journal.</summary>
     public IEnumerable<JournalRecord> Salvage() =>
         SegmentLog.Salvage(_disk).Where(r => r.Length > 0).SelectMany(bytes => Records(bytes));
+
+    /// <summary>Forges a mark or a record with a number that a later use of the file may reach.</summary>
+    private void Forge(Span<byte> block, bool isMark) =>
+        new SegmentFormat(SimulatedDisk.GuessedSalt).Write(block, _log.Last + 100, isMark ? [] : [0, 0, 0, 0]);
 
     /// <summary>Interrupts a write: the disk may keep all, some or none of the data.</summary>
     private void Interrupt(ImmutableArray<JournalRecord> inProgress)
@@ -234,4 +247,7 @@ internal enum JournalDefect
 
     /// <summary>Recovery skips the last write.</summary>
     LeavesOutLast,
+
+    /// <summary>Clients can guess the salt of a file.</summary>
+    GuessableSalt,
 }

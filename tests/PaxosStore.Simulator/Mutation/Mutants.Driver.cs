@@ -61,6 +61,11 @@ internal sealed partial record Mutant
                 "recovery omits the last write",
                 JournalDefect.LeavesOutLast
             ),
+            CreateJournalMutant(
+                "journal-salt-guessable",
+                "clients can forge the headers of journal records",
+                JournalDefect.GuessableSalt
+            ),
             CreateRuleMutant(
                 "reads-miss-learners",
                 8,
