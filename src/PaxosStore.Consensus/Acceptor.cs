@@ -529,8 +529,8 @@ public sealed class Acceptor
 
     private void Vote(Slot slot, Ballot ballot, Value value)
     {
-        // The slot is chosen, and truncated or evicted. A leader that still proposes for it has adopted the chosen
-        // value, and this node's promises never report an older vote for it.
+        // The slot is chosen, and truncated or evicted. A leader with another value for it is deposed and gets no
+        // quorum, and this node's promises never report a vote for it.
         if (slot <= _log.Evicted)
         {
             return;
@@ -621,6 +621,13 @@ public sealed class Acceptor
 
     private void OnLearned(Learned m)
     {
+        if (!_rules.FollowsChosen(m.First, _log.Chosen))
+        {
+            throw new InvariantViolationException(
+                $"the acceptor missed its learner's message about {_log.Chosen.Next}: start the node again"
+            );
+        }
+
         foreach (var (slot, value) in m.Missing)
         {
             if (slot <= _log.Chosen)

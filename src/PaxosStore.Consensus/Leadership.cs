@@ -282,6 +282,11 @@ internal sealed class Leadership
             return Rejection.NotNext;
         }
 
+        if (!_rules.IsSafeChange(LatestConfiguration, next))
+        {
+            return Rejection.UnsafeChange;
+        }
+
         if (next.Voters.Any(v => !LatestConfiguration.IsVoter(v) && !HasCaughtUp(v)))
         {
             return Rejection.NotCaughtUp;

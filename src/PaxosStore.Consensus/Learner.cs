@@ -285,7 +285,11 @@ public sealed class Learner
         if (_effects.Deliver.Count > 0)
         {
             _behindSince = _polledAt = now;
-            _effects.Send(_self, Role.Acceptor, new Learned(_lastDeliveredSlot, _missing.ToImmutable()));
+            _effects.Send(
+                _self,
+                Role.Acceptor,
+                new Learned(_effects.Deliver[0].Slot, _lastDeliveredSlot, _missing.ToImmutable())
+            );
         }
 
         if (_highestChosenSlot <= _lastDeliveredSlot)

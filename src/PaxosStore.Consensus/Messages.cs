@@ -19,7 +19,8 @@ public enum Role
 }
 
 /// <summary>
-/// A message between roles, on one node or between nodes. It may be lost, repeated, delayed and reordered.
+/// A message between roles. Between nodes it may be lost, repeated, delayed and reordered. Within a node the host
+/// delivers it once and in order.
 /// </summary>
 public abstract record Message;
 
@@ -221,9 +222,10 @@ public sealed record HandOver(NodeId? To) : Message;
 public sealed record LocallyAccepted(Ballot Ballot, Slot First, ImmutableArray<Value> Values, Slot Chosen) : Message;
 
 /// <summary>Learner to its acceptor: all slots ≤ <paramref name="Through"/> are chosen.</summary>
+/// <param name="First">The slot after those of the previous message, so that the acceptor notices a lost one.</param>
 /// <param name="Through">New chosen watermark.</param>
 /// <param name="Missing">Chosen values learned from peers, which the acceptor may lack.</param>
-public sealed record Learned(Slot Through, ImmutableArray<(Slot Slot, Value Value)> Missing) : Message;
+public sealed record Learned(Slot First, Slot Through, ImmutableArray<(Slot Slot, Value Value)> Missing) : Message;
 
 /// <summary>Acceptor to its proposer: a leader with this ballot is alive.</summary>
 public sealed record LeaderSeen(Ballot Ballot) : Message;
@@ -257,6 +259,11 @@ public enum Rejection
 
     /// <summary>Too few voters of the new configuration are alive.</summary>
     TooFewAlive,
+
+    /// <summary>
+    /// The change adds or removes more than one voter, demotes a voter, or changes α. Agreement would not be assured.
+    /// </summary>
+    UnsafeChange,
 }
 
 /// <summary>Rejects a batch. This attempt will never add any of its commands to the log.</summary>

@@ -40,6 +40,11 @@ internal class SafetyRules
     /// <summary>A promise reports every vote after the proposer's chosen watermark.</summary>
     public virtual bool PromiseReports(Slot slot, Slot held) => slot > held;
 
+    /// <summary>
+    /// The acceptor marks slots as chosen only if its learner reported every one. In a gap it may hold a vote that lost.
+    /// </summary>
+    public virtual bool FollowsChosen(Slot first, Slot chosen) => first <= chosen.Next;
+
     // Proposer.
 
     /// <summary>
@@ -149,6 +154,19 @@ internal class SafetyRules
     /// </summary>
     public virtual bool MayReconfigure(bool isNext, bool newestGoverns, bool ownChosen) =>
         isNext && newestGoverns && ownChosen;
+
+    /// <summary>
+    /// A leader runs no phase 1 for a configuration that it proposes. The quorum that chooses the change must therefore
+    /// overlap every quorum of the new voters, which holds if at most one voter differs (tests/Models/membership.pml).
+    /// Admission also assumes that a member without a vote has never had one, and every role that α is constant.
+    /// </summary>
+    public virtual bool IsSafeChange(Configuration current, Configuration next)
+    {
+        var removed = current.Voters.Where(voter => !next.IsVoter(voter)).ToArray();
+        var added = next.Voters.Count(voter => !current.IsVoter(voter));
+        var demotes = removed.Any(voter => next.Find(voter) is not null);
+        return removed.Length + added <= 1 && !demotes && next.Alpha == current.Alpha;
+    }
 
     /// <summary>
     /// A member is promoted only if its lag is small. <paramref name="behind"/> is the lag in slots at the last

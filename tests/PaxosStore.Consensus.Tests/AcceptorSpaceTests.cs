@@ -136,7 +136,7 @@ public class AcceptorSpaceTests
         var acceptor = Started();
         var value = ValueOf(Ballots[0]);
         acceptor.Step(new NodeId(1), new Accept(Ballots[0], new Slot(1), [value], Slot.Zero), TimeSpan.Zero);
-        acceptor.Step(Self, new Learned(new Slot(1), []), TimeSpan.Zero);
+        acceptor.Step(Self, new Learned(new Slot(1), new Slot(1), []), TimeSpan.Zero);
 
         var effects = acceptor.Step(
             new NodeId(1),
@@ -152,7 +152,7 @@ public class AcceptorSpaceTests
     {
         var acceptor = Started(new PaxosOptions { LearnerWindow = 2 });
         ImmutableArray<(Slot, Value)> log = [.. Enumerable.Range(1, 4).Select(i => (new Slot(i), ValueOf(Ballots[0])))];
-        acceptor.Step(Self, new Learned(new Slot(4), log), TimeSpan.Zero);
+        acceptor.Step(Self, new Learned(new Slot(1), new Slot(4), log), TimeSpan.Zero);
 
         // The acceptor sends the missing entries instead, because the node may know no leader.
         var answers = acceptor

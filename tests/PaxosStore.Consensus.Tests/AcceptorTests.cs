@@ -339,7 +339,11 @@ public class AcceptorTests
         var acceptor = Admitted(Vote(1), new ChosenRecord(new Slot(1)));
         var effects = acceptor.Step(
             Self,
-            new Learned(new Slot(3), [(new Slot(1), V(1)), (new Slot(2), V(2, next: next)), (new Slot(3), V(3))]),
+            new Learned(
+                new Slot(1),
+                new Slot(3),
+                [(new Slot(1), V(1)), (new Slot(2), V(2, next: next)), (new Slot(3), V(3))]
+            ),
             Now
         );
         Assert.Equal(
@@ -352,8 +356,19 @@ public class AcceptorTests
         );
         Assert.Equal(new EffectiveConfiguration(new Slot(4), next), Assert.Single(acceptor.Configurations));
         Assert.Throws<InvariantViolationException>(() =>
-            acceptor.Step(Self, new Learned(new Slot(5), [(new Slot(4), V(4))]), Now)
+            acceptor.Step(Self, new Learned(new Slot(1), new Slot(5), [(new Slot(4), V(4))]), Now)
         );
+    }
+
+    /// <summary>The vote in slot 1 lost to another value, which the missed message carried.</summary>
+    [Fact]
+    public void A_missed_message_of_the_learner_stops_the_node_before_a_stale_vote_counts_as_chosen()
+    {
+        var acceptor = Admitted(Vote(1));
+        var second = new Learned(new Slot(2), new Slot(2), [(new Slot(2), V(2))]);
+
+        Assert.Throws<InvariantViolationException>(() => acceptor.Step(Self, second, Now));
+        Assert.Equal(Slot.Zero, acceptor.Chosen);
     }
 
     [Fact]
@@ -376,7 +391,7 @@ public class AcceptorTests
 
         foreach (
             var message in (Message[])
-                [new Confirm(Leader, 1, Slot.Zero), new Fetch(new Slot(2)), new Learned(Slot.Zero, [])]
+                [new Confirm(Leader, 1, Slot.Zero), new Fetch(new Slot(2)), new Learned(new Slot(1), Slot.Zero, [])]
         )
         {
             Assert.False(acceptor.ShouldDropWhileDiskIsBehind(N3, message), $"{message}");

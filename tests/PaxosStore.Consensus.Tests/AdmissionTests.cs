@@ -577,7 +577,7 @@ public class AdmissionTests
             .. hasLostRecords ? [] : new JournalRecord[] { new AdmittedRecord() },
             new AcceptRecord(new Slot(1), new Ballot(1, new NodeId(2)), value),
         ]);
-        var effects = acceptor.Step(Self, new Learned(new Slot(1), [(new Slot(1), value)]), TimeSpan.Zero);
+        var effects = acceptor.Step(Self, new Learned(new Slot(1), new Slot(1), [(new Slot(1), value)]), TimeSpan.Zero);
 
         Assert.Equal(
             hasLostRecords ? [new LearnRecord(new Slot(1), value)] : [],

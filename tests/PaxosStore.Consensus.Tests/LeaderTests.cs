@@ -392,6 +392,38 @@ public class LeaderTests
         }
     }
 
+    /// <summary>Members 1 to 3 vote and 4 does not. In a change, V is a voter, N a non-voting member, - none.</summary>
+    [Theory]
+    [InlineData("VVVV", 0, true)]
+    [InlineData("VV-N", 0, true)]
+    [InlineData("VVV-", 0, true)]
+    [InlineData("VV-V", 0, false)]
+    [InlineData("V--N", 0, false)]
+    [InlineData("VVNN", 0, false)]
+    [InlineData("VVVN", 1, false)]
+    public void A_change_adds_or_removes_at_most_one_voter(string kinds, int alphaChange, bool isProposed)
+    {
+        Lead(
+            new PaxosOptions(),
+            [new EffectiveConfiguration(new Slot(1), new Configuration([N1, N2, N3], [Newcomer]))]
+        );
+        Step(N3, new Confirmed(_leader.Ballot, 1, Slot.Zero));
+        Step(Newcomer, new Confirmed(_leader.Ballot, 1, Slot.Zero));
+        Choose(1);
+        var members = kinds
+            .Index()
+            .Where(m => m.Item != '-')
+            .Select(m => new Member(
+                new NodeId((ulong)m.Index + 1),
+                m.Item == 'V' ? MemberKind.Voter : MemberKind.NonVoting
+            ));
+
+        Step(N1, new Reconfigure(5, new Configuration(1, Configuration.DefaultAlpha + alphaChange, members)));
+
+        Assert.Equal(isProposed, Sent(N2).SelectMany(a => a.Values).Any(v => v.Next is not null));
+        Assert.Equal(isProposed ? [] : [new ReconfigureRejected(5, Rejection.UnsafeChange)], _toClients);
+    }
+
     /// <summary>
     /// Between two heartbeats, a busy leader decides more slots than the maximum lag for a promotion. It must therefore
     /// measure lag against its log at the time of the heartbeat.

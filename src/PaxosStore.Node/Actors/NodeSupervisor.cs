@@ -132,8 +132,15 @@ internal sealed class NodeSupervisor : UntypedActor
             Props.Create(() => new AcceptorActor(_node, self, _services.Directory.HasRoom, _services.Log)),
             NodeContext.GetActorName(Role.Acceptor)
         );
+
+        // The learner starts last, because the other roles must receive all of its messages.
+        _acceptor.Tell(new StartAcceptor(replica));
         _node.Register(Role.Acceptor, _acceptor);
         Context.Watch(_acceptor);
+        Register(
+            Role.Proposer,
+            Props.Create(() => new ProposerActor(_node, replica, _services.Progress, _facade, log))
+        );
         var snapshots = Context.ActorOf(
             Props.Create(() =>
                 new SnapshotActor(_node, _files, m.Snapshots, _services.Directory.HasRoom, log, _services.Stopping)
@@ -157,11 +164,6 @@ internal sealed class NodeSupervisor : UntypedActor
                 )
             )
         );
-        Register(
-            Role.Proposer,
-            Props.Create(() => new ProposerActor(_node, replica, _services.Progress, _facade, log))
-        );
-        _acceptor.Tell(new StartAcceptor(replica));
         _hasStarted = true;
     }
 

@@ -93,6 +93,12 @@ internal sealed class ChangeTracker(TimeSpan requestTimeout, TimeSpan repeatAfte
             case Rejection.TooFewAlive:
                 Complete(change, ChangeOutcome.TooFewAlive);
                 break;
+            case Rejection.UnsafeChange:
+                _pending.Remove(change);
+                change.Completion.TrySetException(
+                    new InvalidOperationException($"{change.Next} is unsafe: add or remove one voter at a time.")
+                );
+                break;
             default:
                 change.Attempts--;
                 break; // NotLeader or Overloaded: this attempt had no effect, and a later tick retries.

@@ -117,7 +117,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     {
         var (reason, supervisor) = await StartNodeAsync();
         Sys.ActorSelection(supervisor.Path / "acceptor")
-            .Tell(TestNode.MessageToSelf(_node, new Learned(new Slot(1_000_000), [])));
+            .Tell(TestNode.MessageToSelf(_node, new Learned(new Slot(1), new Slot(1_000_000), [])));
         Assert.Contains(
             "a protocol invariant was violated",
             await reason.WaitAsync(TimeSpan.FromSeconds(10)),

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Numerics;
 using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator;
@@ -22,18 +23,6 @@ internal sealed partial class ProtocolChecker
             .Where(c => c.Version > Newest.Version);
 
     /// <summary>
-    /// Returns the changes that any of these nodes voted for and that are not known to be chosen. The next leader must
-    /// propose them again.
-    /// </summary>
-    public IEnumerable<Configuration> UndecidedAmong(ulong nodes) =>
-        _slots
-            .Skip((int)_watermark.Number)
-            .SelectMany(s => s.Proposals)
-            .Where(p => (p.Voters & nodes) != 0)
-            .Select(p => p.Value.Next)
-            .OfType<Configuration>();
-
-    /// <summary>
     /// Gets the number of membership changes in the log that took effect, and the number that were stale.
     /// </summary>
     public (long Effective, long Void) Changes =>
@@ -49,9 +38,20 @@ internal sealed partial class ProtocolChecker
     public bool WasMember(NodeId node, long version) =>
         _governing.Any(g => g.Configuration.Version <= version && g.Configuration.Find(node) is not null);
 
+    /// <summary>Returns whether a change keeps α, gives or takes at most one vote, and demotes no member.</summary>
+    public static bool IsSafeChange(Configuration before, Configuration next) =>
+        next.Alpha == before.Alpha
+        && BitOperations.PopCount(GetVoterMask(before) ^ GetVoterMask(next)) <= 1
+        && next.Members.All(m => m.Kind == MemberKind.Voter || !before.IsVoter(m.Id));
+
     private void ValidateChange(Slot slot, Value value, Configuration next, Accept m)
     {
         var before = _governing.Find(g => g.Configuration.Version == next.Version - 1);
+        Check(
+            before.Configuration is null || IsSafeChange(before.Configuration, next),
+            "unsafe change",
+            $"{next} after {before.Configuration}"
+        );
         var asked =
             next.Change != 0
                 ? _requestedChanges.TryGetValue(next.Change, out var wanted) && wanted.Equals(next)

@@ -30,6 +30,7 @@ internal sealed partial class Simulation
     private void HealCore()
     {
         _trace.Note(_now, -1, "faults end");
+        EndLateStarts();
         _core = _plan.Extras.CoreIsFound ? FindCore() : (ulong)_plan.Core;
         _healed = true;
         _network.StopFaults();
@@ -293,29 +294,11 @@ internal sealed partial class Simulation
     private long SumAppliedSlots() => _nodes.Where(n => n.Up).Sum(n => n.State.Applied);
 
     /// <summary>
-    /// Returns whether the faults exceeded what a cluster can tolerate. Planned faults preserve a quorum, with two
-    /// exceptions. Nodes may lose their journals just as they are promoted. Or one change may replace nearly all
-    /// voters, which the product never does, and every voter common to both configurations is gone or has lost its
-    /// journal.
+    /// Returns whether the faults exceeded what a cluster can tolerate. Planned faults preserve a quorum, but nodes
+    /// may lose their journals just as they are promoted.
     /// </summary>
     private bool QuorumIsLost()
     {
-        var leaders = _nodes
-            .Where(n =>
-                (InCore(n.Index) || n.Gone == StopReason.Removed)
-                && !HasLostItsJournal(n)
-                && !HasForgotten(n)
-                && IsVoterInAll(n)
-            )
-            .ToArray();
-        if (
-            leaders.Length == 0
-            || _checker.UndecidedAmong(_core).Any(change => !leaders.Any(n => change.IsVoter(n.Id)))
-        )
-        {
-            return true;
-        }
-
         var held = _nodes
             .Where(n => InCore(n.Index) && _checker.Newest.IsVoter(n.Id))
             .Select(KnownOn)

@@ -78,6 +78,7 @@ internal sealed partial class Simulation
             $"starts, promised {node.Acceptor.Promised}, chosen {node.Acceptor.Chosen}, base "
                 + $"{node.Acceptor.Base}, applied #{node.State.Applied}"
         );
+        DrawLateStarts(node);
         _workload.OnStarted(node);
         var startedIncarnation = node.Incarnation;
         Perform(node, Role.Acceptor, node.Replica.Begin());

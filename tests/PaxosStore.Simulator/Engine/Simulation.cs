@@ -233,23 +233,38 @@ internal sealed partial class Simulation
             e.Role == Role.Proposer && message is Probe && node.Acceptor.ShowsMissedHistory(from, message)
                 ? Role.Acceptor
                 : e.Role;
-        Perform(node, role, node.Replica.Step(role, from, message, node.Instant(_now)));
+        if (!HasStarted(node, role))
+        {
+            DropBeforeStart(node, message);
+        }
+        else if (node.MissedSlots && message is Learned learned)
+        {
+            ExpectStopAtGap(node, learned);
+        }
+        else
+        {
+            Perform(node, role, node.Replica.Step(role, from, message, node.Instant(_now)));
+        }
     }
 
     private void Tick(SimNode node, in Event e)
     {
-        Perform(node, Role.Proposer, node.Replica.Tick(Role.Proposer, node.Instant(_now)));
+        if (HasStarted(node, Role.Proposer))
+        {
+            Perform(node, Role.Proposer, node.Replica.Tick(Role.Proposer, node.Instant(_now)));
+        }
+
         if (IsStill(node, e))
         {
             _workload.OnTick(node);
         }
 
-        if (IsStill(node, e))
+        if (IsStill(node, e) && HasStarted(node, Role.Acceptor))
         {
             Perform(node, Role.Acceptor, node.Replica.Tick(Role.Acceptor, node.Instant(_now)));
         }
 
-        if (IsStill(node, e))
+        if (IsStill(node, e) && HasStarted(node, Role.Learner))
         {
             Perform(node, Role.Learner, node.Replica.Tick(Role.Learner, node.Instant(_now)));
         }

@@ -139,24 +139,26 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
             Churn.Replace => Replace(known),
             _ => PickArbitraryMembers(known, node),
         };
-        var voters = members?.Where(m => m.Kind == MemberKind.Voter).ToArray() ?? [];
-
-        // An operator must leave the cluster a quorum, and must not keep a node that lost its disk as a member without
-        // a vote.
-        var keepsWiped =
-            members is not null
-            && members.Any(m => nodes[(int)m.Id.Value - 1].Wiped && m.Kind != MemberKind.Voter && known.IsVoter(m.Id));
-        if (
-            members is null
-            || keepsWiped
-            || voters.Length == 0
-            || voters.Count(v => IsLost(v.Id)) > (voters.Length - 1) / 2
-        )
+        if (members is null || members.All(m => m.Kind != MemberKind.Voter))
         {
             return null;
         }
 
-        var next = known.With(members, ++_change);
+        var alpha = plan.Extras.Churn == Churn.Random && _random.Below(16) == 0 ? known.Alpha + 1 : known.Alpha;
+        var next = new Configuration(known.Version + 1, alpha, members, ++_change);
+        if (!ProtocolChecker.IsSafeChange(known, next))
+        {
+            // The leader must refuse it, so the operator does not wait for it.
+            simulation.SendFromClient(node, node.Proposer.Leader ?? node.Id, new Reconfigure(-1, next));
+            return null;
+        }
+
+        // An operator must leave the cluster a quorum.
+        if (next.Voters.Count(IsLost) > (next.Voters.Length - 1) / 2)
+        {
+            return null;
+        }
+
         checker.OnChangeRequested(next);
         return next;
     }

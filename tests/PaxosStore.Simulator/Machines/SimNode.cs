@@ -128,6 +128,15 @@ internal sealed class SimNode
     /// <summary>Gets or sets the time until which the node's disk is slow.</summary>
     public long DiskSlowUntil { get; set; }
 
+    /// <summary>Gets the true time at which each role of this process begins to receive input.</summary>
+    public long[] RoleStartsAt { get; } = new long[3];
+
+    /// <summary>Gets or sets whether the acceptor of this process has missed slots that its learner reported.</summary>
+    public bool MissedSlots { get; set; }
+
+    /// <summary>Gets or sets whether the proposer of this process has missed its learner's configurations.</summary>
+    public bool MissedConfigurations { get; set; }
+
     /// <summary>Wall clock minus true time, ms.</summary>
     public long WallOffset { get; set; }
 

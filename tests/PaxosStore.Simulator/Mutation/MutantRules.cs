@@ -212,6 +212,16 @@ internal sealed partial record Mutant
         public override bool MayReconfigure(bool isNext, bool newestGoverns, bool ownChosen) => isNext && newestGoverns;
     }
 
+    private sealed class AnyChange : SafetyRules
+    {
+        public override bool IsSafeChange(Configuration current, Configuration next) => true;
+    }
+
+    private sealed class GapIgnored : SafetyRules
+    {
+        public override bool FollowsChosen(Slot first, Slot chosen) => true;
+    }
+
     private sealed class BeyondAlpha : SafetyRules
     {
         public override bool KnowsVoters(Slot slot, Slot chosen, int alpha) => true;

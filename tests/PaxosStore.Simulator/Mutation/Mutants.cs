@@ -226,6 +226,18 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
             new ChangesFirst()
         ),
         CreateRuleMutant(
+            "unsafe-change-allowed",
+            35,
+            "a change may replace several voters, demote one or change α",
+            new AnyChange()
+        ),
+        CreateRuleMutant(
+            "local-gap-ignored",
+            5,
+            "an acceptor that missed a message of its learner marks its own votes as chosen",
+            new GapIgnored()
+        ),
+        CreateRuleMutant(
             "proposes-beyond-alpha",
             36,
             "slots are proposed whose voters are not decided",

@@ -8,7 +8,7 @@ internal enum Churn
     /// <summary>The membership never changes.</summary>
     None,
 
-    /// <summary>Random changes: add, promote, demote, remove, several at once, hand over leadership.</summary>
+    /// <summary>Random changes: add, promote, remove, hand over leadership, and changes that the leader must refuse.</summary>
     Random,
 
     /// <summary>Grow to five voters.</summary>
