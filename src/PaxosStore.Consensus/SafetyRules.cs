@@ -41,7 +41,7 @@ internal class SafetyRules
     public virtual bool PromiseReports(Slot slot, Slot held) => slot > held;
 
     /// <summary>
-    /// The acceptor marks slots as chosen only if its learner reported every one. In a gap it may hold a vote that lost.
+    /// The acceptor marks slots as chosen only if its learner reported every one. A gap may hide a vote that lost.
     /// </summary>
     public virtual bool FollowsChosen(Slot first, Slot chosen) => first <= chosen.Next;
 

@@ -8,7 +8,7 @@ internal enum Churn
     /// <summary>The membership never changes.</summary>
     None,
 
-    /// <summary>Random changes: add, promote, remove, hand over leadership, and changes that the leader must refuse.</summary>
+    /// <summary>Random changes: add, promote, remove, hand over leadership, and unsafe ones.</summary>
     Random,
 
     /// <summary>Grow to five voters.</summary>
