@@ -15,7 +15,13 @@ public readonly record struct EffectiveConfiguration(Slot From, Configuration Co
 /// <param name="Configurations">
 /// The known configurations that govern the slots after <paramref name="Through"/>, in slot order.
 /// </param>
-public sealed record LogBase(Slot Through, LogClock Clock, ImmutableArray<EffectiveConfiguration> Configurations)
+/// <param name="Hash">The hash of the covered slots.</param>
+public sealed record LogBase(
+    Slot Through,
+    LogClock Clock,
+    ImmutableArray<EffectiveConfiguration> Configurations,
+    LogHash Hash = default
+)
 {
     /// <summary>The beginning of a new cluster's log.</summary>
     public static LogBase Initial(Configuration configuration) =>
@@ -30,6 +36,7 @@ public sealed record LogBase(Slot Through, LogClock Clock, ImmutableArray<Effect
         other is not null
         && Through == other.Through
         && Clock == other.Clock
+        && Hash == other.Hash
         && Configurations.AsSpan().SequenceEqual(other.Configurations.AsSpan());
 
     /// <inheritdoc/>

@@ -23,7 +23,8 @@ public readonly record struct Outgoing(NodeId To, Role Role, Message Message)
 /// The new configuration, or null if the value contains none or an earlier change has the same configuration version.
 /// </param>
 /// <param name="LogTime">The log time of the slot. It never decreases.</param>
-public readonly record struct ChosenValue(Slot Slot, Value Value, Configuration? Next, TimeSpan LogTime);
+/// <param name="Hash">The hash of the log through the slot.</param>
+public readonly record struct ChosenValue(Slot Slot, Value Value, Configuration? Next, TimeSpan LogTime, LogHash Hash);
 
 /// <summary>A change to the acceptor's state that must survive a restart.</summary>
 public abstract record JournalRecord

@@ -32,6 +32,7 @@ public sealed class Learner
     private (Ballot Ballot, Slot Chosen) _watermark;
     private NodeId? _leader;
     private LogClock _clock;
+    private LogHash _hash;
 
     // The latest votes received from the local acceptor and from the leader's acceptor.
     private (Ballot Ballot, Slot Slot) _ownVote;
@@ -70,6 +71,7 @@ public sealed class Learner
         _configurations = new ConfigurationHistory(start.Configurations);
         _lastDeliveredSlot = start.Through;
         _clock = start.Clock;
+        _hash = start.Hash;
         RefreshConfigurations();
     }
 
@@ -77,7 +79,7 @@ public sealed class Learner
     public ImmutableArray<EffectiveConfiguration> ActiveConfigurations => _activeConfigurations;
 
     /// <summary>Gets the log base for a snapshot taken at <see cref="LastDeliveredSlot"/>.</summary>
-    public LogBase Base => new(_lastDeliveredSlot, _clock, _activeConfigurations);
+    public LogBase Base => new(_lastDeliveredSlot, _clock, _activeConfigurations, _hash);
 
     /// <summary>Highest slot delivered.</summary>
     public Slot LastDeliveredSlot => _lastDeliveredSlot;
@@ -196,6 +198,7 @@ public sealed class Learner
         {
             _lastDeliveredSlot = snapshot.Through;
             _clock = snapshot.Clock;
+            _hash = snapshot.Hash;
             foreach (var slot in _votes.Keys.Where(s => s <= _lastDeliveredSlot.Number).ToArray())
             {
                 _votes.Remove(slot);
@@ -414,8 +417,9 @@ public sealed class Learner
         _lastDeliveredSlot = Slot.Max(_lastDeliveredSlot, slot);
         _votes.Remove(slot.Number);
         _clock = _clock.After(value, _rules);
+        _hash = _hash.After(value);
         var isNext = value.Next is { } next && _configurations.Add(slot, next, _rules);
-        _effects.Deliver.Add(new ChosenValue(slot, value, isNext ? value.Next : null, _clock.Time));
+        _effects.Deliver.Add(new ChosenValue(slot, value, isNext ? value.Next : null, _clock.Time, _hash));
         if (_configurations.RemoveBefore(_lastDeliveredSlot.Next) || isNext)
         {
             RefreshConfigurations();

@@ -102,8 +102,8 @@ internal static partial class Log
     [LoggerMessage(21, LogLevel.Information, "handed leadership over to {Leader}")]
     public static partial void HandedOver(this ILogger log, string leader);
 
-    [LoggerMessage(22, LogLevel.Error, "the state differs from that of the other members at slot={Slot}")]
-    public static partial void StateDiffers(this ILogger log, long slot);
+    [LoggerMessage(22, LogLevel.Error, "the log or state differs from that of member={Member} at slot={Slot}")]
+    public static partial void StateDiffers(this ILogger log, string member, long slot);
 
     [LoggerMessage(23, LogLevel.Information, "connected to peer={Address}")]
     public static partial void PeerConnected(this ILogger log, string address);

@@ -72,7 +72,7 @@ internal sealed class ModelBench
         var results = _machine.Apply(new LogBatch(slot, 1, _time, 0, [applied]));
         Checker.OnApplied(
             0,
-            new ChosenValue(new Slot(slot), value, null, _time),
+            new ChosenValue(new Slot(slot), value, null, _time, default),
             _machine.View,
             [.. results.Select(r => change?.Invoke(r) ?? r)]
         );
@@ -87,7 +87,13 @@ internal sealed class ModelBench
         var results = _machine.Apply(new LogBatch(slot, 1, _time, 0, commands));
         Checker.OnApplied(
             0,
-            new ChosenValue(new Slot(slot), new Value(new Ballot(1, default), _time, 0, [.. commands]), null, _time),
+            new ChosenValue(
+                new Slot(slot),
+                new Value(new Ballot(1, default), _time, 0, [.. commands]),
+                null,
+                _time,
+                default
+            ),
             _machine.View,
             results
         );
@@ -101,7 +107,7 @@ internal sealed class ModelBench
         var results = _machine.Apply(new LogBatch(slot, 1, storesTime, 0, []));
         Checker.OnApplied(
             0,
-            new ChosenValue(new Slot(slot), new Value(new Ballot(1, default), _time, 0, []), null, _time),
+            new ChosenValue(new Slot(slot), new Value(new Ballot(1, default), _time, 0, []), null, _time, default),
             _machine.View,
             results
         );

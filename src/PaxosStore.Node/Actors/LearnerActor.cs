@@ -38,17 +38,12 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     private readonly IActorRef _parent;
     private readonly ILogger _log;
     private readonly Replica _replica;
-    private readonly ChecksumLedger _checksums = new();
+    private readonly ChecksumLedger _checksums;
     private readonly SnapshotTrigger _snapshotTrigger;
     private readonly ICancelable _watchdogTimer;
-
-    /// <summary>
-    /// The first slot applied in this run. Its checksum is always compared, because the nodes of a new cluster may have
-    /// been restored from different backups.
-    /// </summary>
-    private readonly Slot _firstAppliedSlot;
     private ImmutableArray<EffectiveConfiguration> _activeConfigurations;
     private bool _needsSnapshot;
+    private bool _mayServe;
 
     /// <param name="snapshotBytes">Size of the snapshot that the state was loaded from; 0 = none.</param>
     public LearnerActor(
@@ -73,7 +68,8 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
         _log = log;
         var headStart = SnapshotTrigger.GetHeadStart(Learner.ActiveConfigurations[^1].Configuration, node.Self);
         _snapshotTrigger = new SnapshotTrigger(node.Settings.SnapshotCount, snapshotBytes, headStart: headStart);
-        _firstAppliedSlot = Learner.LastDeliveredSlot.Next;
+        _checksums = new ChecksumLedger(node.Self, node.Settings.HeartbeatInterval);
+        _checksums.Record(Learner.LastDeliveredSlot, Learner.Base.Hash, state.View.Checksum);
 
         // The scheduler's thread runs this check, because a stuck learner handles no message.
         _watchdogTimer = Context.System.Scheduler.Advanced.ScheduleRepeatedlyCancelable(
@@ -86,6 +82,9 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
         {
             Dispatch(output);
         }
+
+        _checksums.Tick(node.Elapsed, node.Newest);
+        CompareChecksums();
     }
 
     private Learner Learner => _replica.Learner;
@@ -99,6 +98,12 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
 
     protected override void OnReceive(object message)
     {
+        // A corrupt member keeps its data as it is, because no other member may have its writes.
+        if (_checksums.CorruptSlot is not null)
+        {
+            return;
+        }
+
         switch (message)
         {
             case PeerMessage m when _node.Accepts(m):
@@ -106,6 +111,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
                 break;
             case Tick:
                 Dispatch(_replica.Tick(Role.Learner, _node.Now));
+                _checksums.Tick(_node.Elapsed, _node.Newest);
                 TrimHistory();
                 if (_needsSnapshot && !_snapshotTrigger.IsRunning)
                 {
@@ -130,14 +136,15 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
                 _snapshotTrigger.OnSnapshotFinished(m.Bytes);
                 break;
         }
+
+        CompareChecksums();
     }
 
     private void OnPeer(PeerMessage m)
     {
         if (m.Message is StateChecksum other)
         {
-            _checksums.AddPeer(m.From, other.Slot, other.Checksum);
-            CompareChecksums();
+            _checksums.OnReport(m.From, other);
         }
         else
         {
@@ -187,7 +194,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
 
     private void Apply(ChosenValue chosen)
     {
-        var (slot, value, adoptedConfiguration, logTime) = chosen;
+        var (slot, value, adoptedConfiguration, logTime, hash) = chosen;
         var batch = new LogBatch(slot.Number, (ulong)value.Ballot.Round, logTime, value.WallClock, value.Commands);
         var writtenBefore = _state.View.WrittenBytes;
         _progress.Watchdog.Begin(batch, _node.Elapsed);
@@ -203,21 +210,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
             _facade.Tell(new ConfigurationDecided(configuration, adoptedConfiguration is null), ActorRefs.NoSender);
         }
 
-        if (slot != _firstAppliedSlot && !ChecksumLedger.IsDue(slot))
-        {
-            return;
-        }
-
-        _checksums.AddLocal(slot, view.Checksum);
-        foreach (var node in _activeConfigurations.SelectMany(g => g.Configuration.Nodes).Distinct())
-        {
-            if (node != _node.Self)
-            {
-                _node.Send(new Outgoing(node, Role.Learner, new StateChecksum(slot, view.Checksum)));
-            }
-        }
-
-        CompareChecksums();
+        _checksums.Record(slot, hash, view.Checksum);
     }
 
     /// <summary>
@@ -267,6 +260,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
         {
             RequireSupportedLevel(received.State.View);
             _state.Install(received.State);
+            _checksums.Record(received.Base.Through, received.Base.Hash, _state.View.Checksum);
             _progress.RecordApplied(_state.View, _node.Elapsed);
             _snapshotTrigger.OnSnapshotFinished(received.Bytes);
             _facade.Tell(new StateInstalled(_state.View), ActorRefs.NoSender);
@@ -294,15 +288,45 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
 
     private void CompareChecksums()
     {
-        if (_checksums.FindCorruptSlot(_node.Self, _node.Newest) is { } slot)
+        _checksums.Evaluate(_node.Newest, _progress.Leader is not 0 and var leader ? new NodeId(leader) : null);
+        _node.Send(_checksums.Outbox);
+        _checksums.Outbox.Clear();
+        foreach (var (member, differsAt) in _checksums.Differences)
         {
-            _parent.Tell(new StateDiffers(slot.Number));
+            _log.StateDiffers(member.ToString(), differsAt.Number);
+        }
+
+        _checksums.Differences.Clear();
+        foreach (var member in _checksums.CorruptPeers)
+        {
+            _parent.Tell(new PeerDiffers(member));
+        }
+
+        _checksums.CorruptPeers.Clear();
+        if (_checksums.MayServe != _mayServe)
+        {
+            _mayServe = _checksums.MayServe;
+            _facade.Tell(new ServingChange(_mayServe), ActorRefs.NoSender);
+        }
+
+        if (_checksums.CorruptSlot is { } slot)
+        {
+            // The delay lets the last reports reach the other members, which raise the alarm.
+            Context.System.Scheduler.ScheduleTellOnce(
+                _node.Settings.ElectionTimeout,
+                _parent,
+                NodeFailures.Corrupt(_node, slot.Number),
+                Self
+            );
         }
     }
 }
 
-/// <summary>This node's state differs from that of the other members.</summary>
-internal sealed record StateDiffers(long Slot);
+/// <summary>The log or state of another member differs from that of a quorum.</summary>
+internal sealed record PeerDiffers(NodeId Member);
+
+/// <summary><see cref="ChecksumLedger.MayServe"/> has changed.</summary>
+internal sealed record ServingChange(bool MayServe);
 
 /// <summary>A timer fired.</summary>
 internal sealed record Tick

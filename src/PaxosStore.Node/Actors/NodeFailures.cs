@@ -15,7 +15,7 @@ internal static class NodeFailures
 
     public static NodeFailure Removed(NodeContext node) =>
         new(
-            $"member {node.Self} ('{node.Settings.Name}') was removed from the cluster. To rejoin, delete "
+            $"member {node.Self} ('{node.Settings.Name}') was removed from the cluster. To rejoin, move away "
                 + $"{node.Settings.DataDirectory}, which this start may have refilled, and start the node with "
                 + "--initial-cluster-state existing. If no replacement has been added yet ('paxosctl member replace' "
                 + "adds one), run 'paxosctl member add' before that start"
@@ -23,8 +23,11 @@ internal static class NodeFailures
 
     public static NodeFailure Corrupt(NodeContext node, long slot) =>
         new(
-            $"the state of member {node.Self} ('{node.Settings.Name}') differs from that of the other members "
-                + $"at slot {slot}. This member stops serving its data and raises the CORRUPT alarm. Replace the "
-                + "member (paxosctl member replace), and disarm the alarm (paxosctl alarm disarm)"
+            $"the log or state of member {node.Self} ('{node.Settings.Name}') differs from that of the other members "
+                + $"at slot {slot}, so it stops. Keep {node.Settings.DataDirectory}: it may hold the only copy of "
+                + "acknowledged writes. Save them with 'paxosctl log export FILE --data-dir "
+                + $"{node.Settings.DataDirectory}', and compare them with the cluster's data. Then run 'paxosctl "
+                + $"member replace {node.Settings.Name}', start the node on a new directory, and run 'paxosctl alarm "
+                + "disarm'"
         );
 }

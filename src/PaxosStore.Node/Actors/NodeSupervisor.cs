@@ -5,6 +5,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Facade;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
@@ -24,7 +25,6 @@ internal sealed class NodeSupervisor : UntypedActor
     private readonly IActorRef _facade;
     private IActorRef? _acceptor;
     private bool _hasStarted;
-    private bool _isCorrupt;
 
     public NodeSupervisor(NodeContext node, NodeServices services)
     {
@@ -77,8 +77,8 @@ internal sealed class NodeSupervisor : UntypedActor
             case NodeFailure m:
                 _services.Fail(m.Reason);
                 break;
-            case StateDiffers m when !_isCorrupt:
-                RaiseCorrupt(m.Slot);
+            case PeerDiffers m when _node.Newest.Find(m.Member) is not null:
+                RaiseCorrupt(m);
                 break;
             case JoinRequest m when _hasStarted:
                 Sender.Tell(Answer(m));
@@ -200,23 +200,25 @@ internal sealed class NodeSupervisor : UntypedActor
             : new JoinAnswer(_node.ClusterId, 0, null, refusal);
     }
 
-    /// <summary>Raises the cluster-wide CORRUPT alarm, then stops the node.</summary>
-    private void RaiseCorrupt(long slot)
+    /// <summary>Raises the cluster-wide CORRUPT alarm for a member, and tries again until that succeeds.</summary>
+    private void RaiseCorrupt(PeerDiffers difference)
     {
-        _isCorrupt = true;
-        _services.Log.StateDiffers(slot);
-        var alarm = new AlarmCommand(true, _node.Self.Value, AlarmKind.Corrupt) { Caller = Caller.Node };
-        _services
-            .Store.ExecuteAsync(alarm, _services.Stopping)
-            .AsTask()
-            .WaitAsync(TimeSpan.FromSeconds(2))
-            .ContinueWith(
-                _ => NodeFailures.Corrupt(_node, slot),
-                CancellationToken.None,
-                TaskContinuationOptions.None,
-                TaskScheduler.Default
-            )
-            .PipeTo(Self);
+        var alarm = new AlarmCommand(true, difference.Member.Value, AlarmKind.Corrupt) { Caller = Caller.Node };
+        var scheduler = Context.System.Scheduler;
+        var self = Self;
+        _ = RaiseAsync();
+
+        async Task RaiseAsync()
+        {
+            try
+            {
+                await _services.Store.ExecuteAsync(alarm, CancellationToken.None).ConfigureAwait(false);
+            }
+            catch (KvException e) when (e.Code != KvErrorCode.Stopped)
+            {
+                scheduler.ScheduleTellOnce(_node.Settings.ElectionTimeout, self, difference, self);
+            }
+        }
     }
 }
 

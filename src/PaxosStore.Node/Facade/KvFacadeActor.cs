@@ -20,6 +20,8 @@ internal sealed class KvFacadeActor : UntypedActor, IWithTimers
     private readonly PaxosKvStore _store;
     private readonly RequestTracker _requests;
     private readonly ChangeTracker _changes;
+    private NodeId? _leader;
+    private bool _mayServe;
 
     public KvFacadeActor(NodeContext node, PaxosKvStore store)
     {
@@ -77,8 +79,12 @@ internal sealed class KvFacadeActor : UntypedActor, IWithTimers
                 _requests.Step(m.Message, now);
                 break;
             case LeaderChange m:
-                _requests.OnLeaderChanged(m.Leader, now);
-                _changes.OnLeaderChanged(m.Leader, now);
+                _leader = m.Leader;
+                UpdateLeader(now);
+                break;
+            case ServingChange m:
+                _mayServe = m.MayServe;
+                UpdateLeader(now);
                 break;
             case Tick:
                 _requests.Tick(now);
@@ -90,6 +96,14 @@ internal sealed class KvFacadeActor : UntypedActor, IWithTimers
         _requests.Flush(now);
         Send(_requests.Outbox);
         Send(_changes.Outbox);
+    }
+
+    /// <summary>Hides the leader while this member's log may differ from the others', so that requests wait.</summary>
+    private void UpdateLeader(TimeSpan now)
+    {
+        var leader = _mayServe ? _leader : null;
+        _requests.OnLeaderChanged(leader, now);
+        _changes.OnLeaderChanged(leader, now);
     }
 
     private void Send(List<Outgoing> outbox)

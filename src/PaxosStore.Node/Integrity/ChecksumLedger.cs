@@ -1,85 +1,199 @@
 using PaxosStore.Consensus;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Integrity;
 
 /// <summary>
-/// Compares this node's state checksum with those of the other members at the same slots. Equal logs produce equal
-/// states, so a state is corrupt if a majority of the voters agree on a different checksum. If no checksum has a
-/// majority, all of the states are treated as corrupt.
+/// Compares this member's log and state with those of the other members. Each member reports the checksum of its last
+/// applied slot, and the receiver compares it with its own at that slot. A checksum includes the running hash of the
+/// log, so one match covers all earlier slots. Single-threaded, without side effects.
 /// </summary>
-internal sealed class ChecksumLedger
+/// <param name="self">This member.</param>
+/// <param name="interval">The time between two reports.</param>
+internal sealed class ChecksumLedger(NodeId self, TimeSpan interval)
 {
-    private const int SlotInterval = 256;
-    private const int MaxSlots = 64;
+    /// <summary>The number of recent slots whose checksums a member keeps.</summary>
+    public const int Window = 16_384;
 
-    // Invariant: at most MaxSlots slots, the highest ones.
-    private readonly SortedDictionary<Slot, Dictionary<NodeId, UInt128>> _peerChecksums = [];
-    private readonly SortedDictionary<Slot, UInt128> _localChecksums = [];
+    // An idle member repeats its report less often.
+    private const int IdleIntervals = 10;
 
-    /// <summary>Whether the members compare the state after this slot.</summary>
-    public static bool IsDue(Slot slot) => slot.Number % SlotInterval == 0;
+    // Invariant: holds the slots from _first through _last, each at its number modulo the window.
+    private readonly UInt128[] _checksums = new UInt128[Window];
+    private readonly Dictionary<NodeId, Peer> _peers = [];
+    private Slot _first = Slot.End;
+    private Slot _last;
 
-    public void AddLocal(Slot slot, UInt128 checksum)
-    {
-        _localChecksums[slot] = checksum;
-        if (_localChecksums.Count > MaxSlots)
-        {
-            _localChecksums.Remove(_localChecksums.Keys.First());
-        }
-    }
-
-    public void AddPeer(NodeId node, Slot slot, UInt128 checksum)
-    {
-        if (!_peerChecksums.TryGetValue(slot, out var reported))
-        {
-            _peerChecksums[slot] = reported = [];
-        }
-
-        reported[node] = checksum;
-        if (_peerChecksums.Count > MaxSlots)
-        {
-            _peerChecksums.Remove(_peerChecksums.Keys.First());
-        }
-    }
+    // The last slot that this process found on its own disk. A match before it says nothing about the later ones.
+    private Slot? _recovered;
+    private (Slot Slot, TimeSpan At)? _lastReport;
+    private bool _hasMatched;
 
     /// <summary>
-    /// Returns the first slot at which this node's state is corrupt, or null. Discards fully verified slots.
+    /// Whether this member may serve linearizable reads and writes: since its start it has matched a quorum of the
+    /// voters or the leader, and it is not corrupt.
     /// </summary>
-    public Slot? FindCorruptSlot(NodeId self, Configuration configuration)
+    public bool MayServe => _hasMatched && CorruptSlot is null;
+
+    /// <summary>A slot at which this member differs from so many voters that no quorum can match it, or null.</summary>
+    public Slot? CorruptSlot { get; private set; }
+
+    /// <summary>The reports to send. The caller clears the list.</summary>
+    public List<Outgoing> Outbox { get; } = [];
+
+    /// <summary>The members that were just found to differ from this one. The caller clears the list.</summary>
+    public List<(NodeId Member, Slot Slot)> Differences { get; } = [];
+
+    /// <summary>The members that were just found to differ from a quorum. The caller clears the list.</summary>
+    public List<NodeId> CorruptPeers { get; } = [];
+
+    /// <summary>Records the log and the state after an applied slot or a snapshot.</summary>
+    public void Record(Slot slot, LogHash log, UInt128 state)
     {
-        foreach (var (slot, reported) in _peerChecksums.ToArray())
+        _first = slot == _last.Next && _first != Slot.End ? Slot.Max(_first, slot + (1 - Window)) : slot;
+        _last = slot;
+        _checksums[slot.Number % Window] = state ^ log.Bits;
+        foreach (var (id, peer) in _peers)
         {
-            if (!_localChecksums.TryGetValue(slot, out var own))
+            if (peer.Ahead is { } report && report.Slot <= slot)
             {
-                continue;
-            }
-
-            var votes = configuration
-                .Voters.Where(v => v != self && reported.ContainsKey(v))
-                .Select(v => reported[v])
-                .ToList();
-            if (configuration.IsVoter(self))
-            {
-                votes.Add(own);
-            }
-
-            if (votes.Count(v => v == own) >= configuration.QuorumSize || reported.Values.All(v => v == own))
-            {
-                if (votes.Count == configuration.Voters.Length)
-                {
-                    _peerChecksums.Remove(slot);
-                }
-
-                continue;
-            }
-
-            var contradicted = votes.GroupBy(v => v).Any(g => g.Key != own && g.Count() >= configuration.QuorumSize);
-            if (contradicted || votes.Count == configuration.Voters.Length)
-            {
-                return slot;
+                peer.Ahead = null;
+                Compare(id, peer, report);
             }
         }
+    }
 
-        return null;
+    public void OnReport(NodeId from, StateChecksum report)
+    {
+        if (!_peers.TryGetValue(from, out var peer))
+        {
+            _peers[from] = peer = new Peer();
+        }
+
+        if (report.Slot <= _last)
+        {
+            Compare(from, peer, report);
+        }
+        else if (peer.Ahead is null || report.Slot < peer.Ahead.Slot)
+        {
+            // Keep the nearest report. A member that lags would never reach the newest one.
+            peer.Ahead = report;
+        }
+
+        if (report.WantsReply)
+        {
+            Send(from, _last);
+        }
+    }
+
+    /// <summary>Sends the reports that are due. Call it first when the member has replayed its journal.</summary>
+    public void Tick(TimeSpan now, Configuration members)
+    {
+        _recovered ??= _last;
+        var isIdle = _hasMatched && _lastReport?.Slot == _last;
+        if (now - _lastReport?.At < interval * (isIdle ? IdleIntervals : 1))
+        {
+            return;
+        }
+
+        _lastReport = (_last, now);
+        foreach (var member in members.IsVoter(self) ? members.Nodes : members.Voters)
+        {
+            if (member != self)
+            {
+                Send(member, _last, wantsReply: !_hasMatched);
+            }
+        }
+    }
+
+    /// <summary>Updates <see cref="MayServe"/>, <see cref="CorruptSlot"/> and <see cref="CorruptPeers"/>.</summary>
+    public void Evaluate(Configuration members, NodeId? leader)
+    {
+        if (!_hasMatched && _recovered is { } recovered)
+        {
+            _hasMatched = QuorumMatches(members, recovered) || (leader is { } id && Matches(id, recovered));
+        }
+
+        var differing = 0;
+        foreach (var (id, peer) in _peers)
+        {
+            if (peer.DiffersAt is not { } slot)
+            {
+                continue;
+            }
+
+            if (members.IsVoter(id) && ++differing > members.Voters.Length - members.QuorumSize)
+            {
+                CorruptSlot ??= slot;
+            }
+
+            if (!peer.IsCorrupt && members.Find(id) is not null && QuorumMatches(members, slot))
+            {
+                peer.IsCorrupt = true;
+                CorruptPeers.Add(id);
+            }
+        }
+    }
+
+    private bool QuorumMatches(Configuration members, Slot through) =>
+        members.Voters.Count(voter => voter == self || Matches(voter, through)) >= members.QuorumSize;
+
+    private bool Matches(NodeId member, Slot through) =>
+        _peers.TryGetValue(member, out var peer) && peer.DiffersAt is null && peer.MatchedAt >= through;
+
+    private void Compare(NodeId id, Peer peer, StateChecksum report)
+    {
+        if (report.Slot < _first)
+        {
+            return;
+        }
+
+        if (report.Checksum == _checksums[report.Slot.Number % Window])
+        {
+            peer.OnMatch(report.Slot);
+            return;
+        }
+
+        var isNews = peer.DiffersAt is null;
+        if (isNews)
+        {
+            peer.DiffersAt = report.Slot;
+            Differences.Add((id, report.Slot));
+        }
+
+        // With this reply the peer sees the difference before it adds other members' values to its own log.
+        if (isNews || report.WantsReply)
+        {
+            Send(id, report.Slot);
+        }
+    }
+
+    private void Send(NodeId to, Slot slot, bool wantsReply = false)
+    {
+        var report = new StateChecksum(slot, _checksums[slot.Number % Window], wantsReply);
+        Outbox.Add(new Outgoing(to, Role.Learner, report));
+    }
+
+    private sealed class Peer
+    {
+        /// <summary>A report for a slot that this member has not applied yet.</summary>
+        public StateChecksum? Ahead { get; set; }
+
+        public Slot? MatchedAt { get; private set; }
+
+        public Slot? DiffersAt { get; set; }
+
+        public bool IsCorrupt { get; set; }
+
+        /// <summary>Only a match at or after a difference ends it: a snapshot has replaced one of the states.</summary>
+        public void OnMatch(Slot slot)
+        {
+            MatchedAt = Slot.Max(MatchedAt ?? slot, slot);
+            if (slot >= DiffersAt)
+            {
+                DiffersAt = null;
+                IsCorrupt = false;
+            }
+        }
     }
 }

@@ -15,11 +15,12 @@ internal sealed record PeerMessage(ulong ClusterId, NodeId From, Message Message
 }
 
 /// <summary>
-/// Checksum of the sender's state after a slot. Nodes that applied the same log have the same checksum.
+/// Checksum of the sender's log and state after a slot. Nodes that applied the same log have the same checksum.
 /// </summary>
-/// <param name="Slot">The last applied slot.</param>
-/// <param name="Checksum">See <see cref="KvView.Checksum"/>.</param>
-internal sealed record StateChecksum(Slot Slot, UInt128 Checksum) : Message;
+/// <param name="Slot">An applied slot.</param>
+/// <param name="Checksum">Combines <see cref="LogHash"/> and <see cref="KvView.Checksum"/>.</param>
+/// <param name="WantsReply">Whether the sender waits for the receiver's checksum before it serves.</param>
+internal sealed record StateChecksum(Slot Slot, UInt128 Checksum, bool WantsReply = false) : Message;
 
 /// <summary>The sender's condition. Members send it with each ping.</summary>
 /// <param name="IsDiskFull">Whether the sender's disk is full.</param>

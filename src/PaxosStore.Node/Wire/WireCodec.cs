@@ -168,6 +168,7 @@ internal static class WireCodec
                     Slot = b.Slot.Number,
                     High = (ulong)(b.Checksum >> 64),
                     Low = (ulong)b.Checksum,
+                    WantsReply = b.WantsReply,
                 };
                 break;
             default:
@@ -292,7 +293,8 @@ internal static class WireCodec
             WirePeerMessage.BodyOneofCase.Status => new MemberStatus(w.Status.DiskFull, FromWire(w.Status)),
             WirePeerMessage.BodyOneofCase.StateChecksum => new StateChecksum(
                 new Slot(w.StateChecksum.Slot),
-                new UInt128(w.StateChecksum.High, w.StateChecksum.Low)
+                new UInt128(w.StateChecksum.High, w.StateChecksum.Low),
+                w.StateChecksum.WantsReply
             ),
             _ => throw new InvalidDataException(
                 "The peer message has an unknown type: is a newer node talking to an older one?"
@@ -404,6 +406,7 @@ internal static class WireCodec
             Through = b.Through.Number,
             LogTimeTicks = b.Clock.Time.Ticks,
             ClockBallot = b.Clock.Ballot == Ballot.None ? null : ToWire(b.Clock.Ballot),
+            Hash = b.Hash.Bits,
         };
         if (b.Clock.Reading is { } reading)
         {
@@ -417,7 +420,7 @@ internal static class WireCodec
     /// <exception cref="InvalidDataException">There is no base, or it has no configuration.</exception>
     public static LogBase FromWire(WireLogBase? b) =>
         b is { Configurations.Count: > 0 }
-            ? new LogBase(new Slot(b.Through), GetClock(b), [.. b.Configurations.Select(FromWire)])
+            ? new LogBase(new Slot(b.Through), GetClock(b), [.. b.Configurations.Select(FromWire)], new LogHash(b.Hash))
             : throw new InvalidDataException("The log base has no configuration.");
 
     private static LogClock GetClock(WireLogBase b) =>

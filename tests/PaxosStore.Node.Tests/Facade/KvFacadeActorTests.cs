@@ -34,6 +34,7 @@ public sealed class KvFacadeActorTests : LongTimeoutTestKit
         _facade = Sys.ActorOf(Props.Create(() => new KvFacadeActor(node, store)));
         _store = store;
         store.Attach(_facade);
+        _facade.Tell(new ServingChange(MayServe: true));
         _facade.Tell(new LeaderChange(_node.Self));
     }
 

@@ -1,114 +1,205 @@
 using PaxosStore.Consensus;
 using PaxosStore.Node.Integrity;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Tests.Integrity;
 
-/// <summary>
-/// A member's state is corrupt if a majority disagrees with its checksum. If no checksum has a majority, all
-/// conflicting states count as corrupt.
-/// </summary>
+/// <summary>Members 1, 2, … start with the given logs. Each letter is one value, and all states are equal.</summary>
 public sealed class ChecksumLedgerTests
 {
-    private static readonly Slot At = new(256);
-    private static readonly Configuration Three = Voters(1, 2, 3);
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
 
-    private readonly ChecksumLedger _ledger = new();
+    private readonly Dictionary<NodeId, ChecksumLedger> _members = [];
+    private readonly Dictionary<int, (Slot Slot, LogHash Hash)> _ends = [];
+    private Configuration _configuration = new([Id(1), Id(2), Id(3)]);
+    private NodeId? _leader;
+    private TimeSpan _now;
+
+    private ChecksumLedger this[int member] => _members[Id(member)];
 
     [Fact]
-    public void Matching_or_missing_checksums_do_not_indicate_corruption()
+    public void A_member_serves_only_after_a_quorum_has_matched_it()
     {
-        _ledger.AddLocal(At, 7);
-        Assert.Null(FindCorruptSlot(1, Three));
-        AddPeer(2, 7);
-        Assert.Null(FindCorruptSlot(1, Three));
-        AddPeer(3, 7);
-        Assert.Null(FindCorruptSlot(1, Three));
+        Start("abc");
+        Exchange();
+        Assert.False(this[1].MayServe);
+
+        Start("abc");
+        Exchange();
+        Assert.True(this[1].MayServe && this[2].MayServe);
     }
 
     [Fact]
-    public void Corruption_requires_a_mismatch_with_both_other_voters()
+    public void A_sole_voter_serves_at_once()
     {
-        _ledger.AddLocal(At, 7);
-        AddPeer(2, 8);
-        Assert.Null(FindCorruptSlot(1, Three));
-        AddPeer(3, 8);
-        Assert.Equal(At, FindCorruptSlot(1, Three));
+        _configuration = new Configuration([Id(1)]);
+        Start("abc");
+        Exchange();
+        Assert.True(this[1].MayServe);
     }
 
     [Fact]
-    public void A_member_that_matches_the_majority_is_not_corrupt()
+    public void A_member_that_reaches_only_the_leader_serves()
     {
-        _ledger.AddLocal(At, 7);
-        AddPeer(2, 8);
-        AddPeer(3, 7);
-        Assert.Null(FindCorruptSlot(1, Three));
+        _configuration = new Configuration([Id(1), Id(2), Id(3), Id(4), Id(5)]);
+        _leader = Id(1);
+        Start("abc", "abc");
+        Exchange();
+        Assert.Equal((false, true), (this[1].MayServe, this[2].MayServe));
     }
 
     [Fact]
-    public void A_member_counts_as_corrupt_when_all_checksums_differ()
+    public void A_match_with_a_shorter_log_does_not_vouch_for_the_rest()
     {
-        _ledger.AddLocal(At, 7);
-        AddPeer(2, 8);
-        AddPeer(3, 9);
-        Assert.Equal(At, FindCorruptSlot(1, Three));
+        Start("abc", "a");
+        Exchange();
+        Assert.False(this[1].MayServe);
+
+        Apply(2, "bc");
+        Exchange();
+        Assert.True(this[1].MayServe);
+    }
+
+    [Theory]
+    [InlineData("aXc")]
+    [InlineData("aX")]
+    [InlineData("aXcde")]
+    public void A_member_with_another_log_is_corrupt_and_the_others_name_it(string log)
+    {
+        Start(log, "abc", "abc");
+        Exchange();
+
+        Assert.False(this[1].MayServe);
+        Assert.NotNull(this[1].CorruptSlot);
+        Assert.All([this[2], this[3]], sound => Assert.True(sound.MayServe));
+        Assert.All([this[2], this[3]], sound => Assert.Equal([Id(1)], sound.CorruptPeers));
     }
 
     [Fact]
-    public void A_mismatch_in_a_two_member_cluster_counts_as_corruption()
+    public void A_state_that_differs_under_the_same_log_ends_serving()
     {
-        _ledger.AddLocal(At, 7);
-        AddPeer(2, 8);
-        Assert.Equal(At, FindCorruptSlot(1, Voters(1, 2)));
+        Start("a", "a", "a");
+        Exchange();
+        Apply(1, "b", state: 7);
+        Apply(2, "b");
+        Apply(3, "b");
+        Exchange();
+        Assert.Equal((false, new Slot(2)), (this[1].MayServe, this[1].CorruptSlot));
     }
 
     [Fact]
-    public void A_non_voting_member_is_checked_but_does_not_count_toward_the_majority()
+    public void Two_of_three_that_differ_report_it_but_blame_nobody()
     {
-        var withNonVoting = new Configuration([new NodeId(1), new NodeId(2), new NodeId(3)], [new NodeId(4)]);
-        _ledger.AddLocal(At, 7);
-        AddPeer(4, 8);
-        AddPeer(2, 7);
-        Assert.Null(FindCorruptSlot(1, withNonVoting));
+        Start("ab", "aX");
+        Exchange();
 
-        var nonVoting = new ChecksumLedger();
-        nonVoting.AddLocal(At, 8);
-        nonVoting.AddPeer(new NodeId(1), At, 7);
-        Assert.Null(nonVoting.FindCorruptSlot(new NodeId(4), withNonVoting));
-        nonVoting.AddPeer(new NodeId(2), At, 7);
-        Assert.Equal(At, nonVoting.FindCorruptSlot(new NodeId(4), withNonVoting));
+        Assert.Equal([(Id(2), new Slot(2))], this[1].Differences);
+        Assert.All(_members.Values, m => Assert.True(m is { MayServe: false, CorruptSlot: null, CorruptPeers: [] }));
+    }
+
+    [Theory]
+    [InlineData("a", "b")]
+    [InlineData("a", "b", "c")]
+    public void Without_a_majority_every_member_is_corrupt(params string[] logs)
+    {
+        _configuration = new Configuration(logs.Select((_, i) => Id(i + 1)));
+        Start(logs);
+        Exchange();
+        Assert.All(_members.Values, m => Assert.Equal(new Slot(1), m.CorruptSlot));
     }
 
     [Fact]
-    public void Early_peer_checksums_are_compared_when_the_local_checksum_arrives()
+    public void A_non_voting_member_is_checked_but_does_not_count()
     {
-        AddPeer(2, 8);
-        AddPeer(3, 8);
-        Assert.Null(FindCorruptSlot(1, Three));
-        _ledger.AddLocal(At, 7);
-        Assert.Equal(At, FindCorruptSlot(1, Three));
+        _configuration = new Configuration([Id(1)], [Id(2)]);
+        Start("a", "X");
+        Exchange();
+        Assert.Equal((true, new Slot(1)), (this[1].MayServe, this[2].CorruptSlot));
     }
 
     [Fact]
-    public void Checksums_for_old_or_unscheduled_slots_are_discarded()
+    public void A_member_that_lags_beyond_the_window_compares_when_it_has_caught_up()
     {
-        _ledger.AddPeer(new NodeId(2), At.Next, 8);
-        for (var i = 1; i <= 1000; i++)
+        var rest = new string('b', ChecksumLedger.Window);
+        Start("X", "a" + rest, "a" + rest);
+        Exchange();
+        Assert.True(this[1] is { MayServe: false, Differences: [] });
+
+        Apply(2, "c");
+        Apply(3, "c");
+        Exchange();
+        Apply(1, rest);
+        this[1].Evaluate(_configuration, _leader);
+        Assert.NotNull(this[1].CorruptSlot);
+    }
+
+    [Fact]
+    public void Slots_that_a_snapshot_skipped_are_not_compared()
+    {
+        Start("a", "abc", "abc");
+        Exchange();
+        Apply(2, "de");
+        this[1].Record(_ends[2].Slot, _ends[2].Hash, 0);
+        Exchange();
+        Assert.True(this[1] is { MayServe: true, Differences: [] });
+    }
+
+    [Fact]
+    public void An_idle_member_repeats_its_report_every_tenth_interval()
+    {
+        Start("a", "a");
+        Exchange();
+        Assert.Equal([0, 0, 0, 0, 0, 0, 0, 0, 0, 2], Enumerable.Range(0, 10).Select(_ => Exchange()));
+    }
+
+    private static NodeId Id(int member) => new((ulong)member);
+
+    private void Start(params string[] logs)
+    {
+        foreach (var log in logs)
         {
-            Assert.True(ChecksumLedger.IsDue(new Slot(i * 256)));
-            _ledger.AddPeer(new NodeId(2), new Slot(i * 256), 8);
-            _ledger.AddPeer(new NodeId(3), new Slot(i * 256), 8);
+            var member = _members.Count + 1;
+            _members[Id(member)] = new ChecksumLedger(Id(member), Interval);
+            Apply(member, log);
+        }
+    }
+
+    private void Apply(int member, string log, ulong state = 0)
+    {
+        foreach (var letter in log)
+        {
+            var (slot, hash) = _ends.GetValueOrDefault(member);
+            _ends[member] = (slot.Next, hash.After(TestNode.Value([(byte)letter])));
+            this[member].Record(slot.Next, _ends[member].Hash, state);
+        }
+    }
+
+    /// <summary>Lets one interval pass, and returns the number of reports that the started members received.</summary>
+    private int Exchange()
+    {
+        _now += Interval;
+        foreach (var member in _members.Values)
+        {
+            member.Tick(_now, _configuration);
         }
 
-        _ledger.AddLocal(At, 7);
-        Assert.Null(FindCorruptSlot(1, Three));
-        _ledger.AddLocal(new Slot(1000 * 256), 7);
-        Assert.Equal(new Slot(1000 * 256), FindCorruptSlot(1, Three));
+        var count = 0;
+        while (_members.FirstOrDefault(m => m.Value.Outbox.Count > 0) is (var from, { } sender))
+        {
+            var report = sender.Outbox[0];
+            sender.Outbox.RemoveAt(0);
+            if (_members.TryGetValue(report.To, out var receiver))
+            {
+                receiver.OnReport(from, (StateChecksum)report.Message);
+                count++;
+            }
+        }
+
+        foreach (var member in _members.Values)
+        {
+            member.Evaluate(_configuration, _leader);
+        }
+
+        return count;
     }
-
-    private static Configuration Voters(params ulong[] ids) => new(ids.Select(id => new NodeId(id)));
-
-    private void AddPeer(ulong node, UInt128 checksum) => _ledger.AddPeer(new NodeId(node), At, checksum);
-
-    private Slot? FindCorruptSlot(ulong self, Configuration configuration) =>
-        _ledger.FindCorruptSlot(new NodeId(self), configuration);
 }

@@ -1,10 +1,12 @@
 using System.Text;
 using PaxosStore.Consensus;
+using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Startup;
 using PaxosStore.Node.Tests.Startup;
 
 namespace PaxosStore.Node.Tests.MultiNode;
@@ -293,22 +295,60 @@ public sealed class DisasterScenarios
         // A restart applies only the slots that the journal records as chosen. Later votes write that record.
         await fleet.FillAsync("a", "w", 20);
         await fleet.EventuallyAsync("c has applied the write", () => fleet.Local("c", "w19") == "19");
+        var tampered = fleet["c"].Store.Status.MemberId;
         await fleet.StopAsync("c");
         Tamper(fleet, "c", "original", "tampered");
         fleet.Start("c", Three);
-        await fleet.ReadyAsync("c");
-        Assert.Equal("tampered", fleet.Local("c", "victim"));
 
-        // The members compare checksums every 256 slots. After the alarm is raised, they reject writes.
-        var refused = await Assert.ThrowsAsync<KvException>(() => fleet.FillAsync("a", "k", 1000));
-        Assert.Equal((KvErrorCode.Corrupt, KvOutcome.DidNotHappen), (refused.Code, refused.Outcome));
+        // The cluster is idle.
         Assert.Contains(
             "differs from that of the other members",
             await fleet.FailureAsync("c"),
             StringComparison.Ordinal
         );
-        Assert.Contains(fleet["a"].Store.View.Alarms, alarm => alarm.Kind == AlarmKind.Corrupt);
+        Assert.False(fleet["c"].Ready.IsCompletedSuccessfully);
+        await fleet.EventuallyAsync("the alarm is raised", () => fleet["a"].Store.View.HasAlarm(AlarmKind.Corrupt));
+        Assert.Equal(tampered, Assert.Single(fleet["a"].Store.View.Alarms).MemberId);
+        var refused = await Assert.ThrowsAsync<KvException>(() => fleet.PutAsync("a", "k", "v"));
+        Assert.Equal((KvErrorCode.Corrupt, KvOutcome.DidNotHappen), (refused.Code, refused.Outcome));
         Assert.False(fleet["a"].Failed.IsCompleted || fleet["b"].Failed.IsCompleted);
+    }
+
+    /// <summary>
+    /// Only a and b hold a write, and b's disk goes back in time while a is down. No protocol can keep b and c from
+    /// continuing without the write, but a must not serve its own history beside theirs.
+    /// </summary>
+    [Fact]
+    public async Task A_member_with_writes_that_the_others_lost_serves_nothing_and_keeps_them()
+    {
+        await using var fleet = await Fleet.FormAsync("", Three);
+        await fleet.PutAsync("a", "k", "old");
+        await fleet.StopAsync("c");
+        await fleet.StopAsync("b");
+        DiskDamage.Copy(fleet.DirectoryOf("b"), fleet.DirectoryOf("image"));
+        fleet.Start("b", Three);
+        await fleet.PutAsync("a", "k", "new");
+        await fleet.FillAsync("a", "lost", 5);
+        await fleet.StopAsync("a");
+        await fleet.StopAsync("b");
+        fleet.Wipe("b");
+        DiskDamage.Copy(fleet.DirectoryOf("image"), fleet.DirectoryOf("b"));
+        fleet.Start("b", Three);
+        fleet.Start("c", Three);
+        await fleet.FillAsync("b", "other", 20);
+
+        var diverged = fleet.Start("a", Three);
+        var read = diverged.Store.ReadAsync(ReadConsistency.Linearizable, fleet.End).AsTask();
+        var write = diverged.Store.ExecuteAsync(Commands.Put("k", "newer"), fleet.End).AsTask();
+
+        var advice = await fleet.FailureAsync("a");
+        await Assert.ThrowsAsync<KvException>(() => read);
+        await Assert.ThrowsAsync<KvException>(() => write);
+        Assert.Contains($"Keep {fleet.DirectoryOf("a")}", advice, StringComparison.Ordinal);
+        Assert.Contains("paxosctl log export", advice, StringComparison.Ordinal);
+        await fleet.StopAsync("a");
+        var kept = OfflineLog.Read(fleet.DirectoryOf("a"), long.MaxValue).Replay(fleet.End).View;
+        Assert.Equal("new", Commands.Text(kept.Range(Commands.Range("k"))));
     }
 
     /// <summary>

@@ -153,6 +153,8 @@ internal static class Samples
                 "MemberStatus",
                 new MemberStatus(IsDiskFull: true, new MemberReport(5, 6, new(new TimeSpan(7), TimeSpan.Zero)))
             ),
+            ("StateChecksum+WantsReply", new StateChecksum(new Slot(1), 2, WantsReply: true)),
+            ("SnapshotPiece+Hash", new SnapshotPiece(Base with { Hash = new LogHash(0x55) }, 1, 0, default, default)),
             ("StateChecksum", new StateChecksum(new Slot(256), new UInt128(0x1122334455667788, 0x99AABBCCDDEEFF00))),
         ];
 

@@ -110,7 +110,10 @@ internal sealed partial class ProtocolChecker
         if (facts.Chain is { } other)
         {
             Check(
-                other == state.Chain && facts.State == state.Digest && facts.LogTime == delivered.LogTime,
+                other == state.Chain
+                    && facts.State == state.Digest
+                    && facts.LogTime == delivered.LogTime
+                    && facts.Hash == delivered.Hash,
                 "applied logs differ",
                 $"n{node + 1} at {delivered.Slot}"
             );
@@ -120,6 +123,7 @@ internal sealed partial class ProtocolChecker
         facts.Chain = state.Chain;
         facts.State = state.Digest;
         facts.LogTime = delivered.LogTime;
+        facts.Hash = delivered.Hash;
         AppliedAnywhere = Math.Max(AppliedAnywhere, delivered.Slot.Number);
         _clock.Applied(delivered, facts.FirstProposedAt(delivered.Value), now);
     }

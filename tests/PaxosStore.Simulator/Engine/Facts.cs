@@ -38,6 +38,9 @@ internal sealed class SlotFacts
     /// <summary>Gets or sets the log time with which the first node applied the slot.</summary>
     public TimeSpan LogTime { get; set; }
 
+    /// <summary>Gets or sets the log hash with which the first node applied the slot.</summary>
+    public LogHash Hash { get; set; }
+
     /// <summary>Hash chain of the first node that applied the slot.</summary>
     public ulong? Chain { get; set; }
 

@@ -290,7 +290,7 @@ internal sealed partial class Simulation
         return true;
     }
 
-    private void Crash(SimNode node, long downFor)
+    public void Crash(SimNode node, long downFor)
     {
         Counters.Crashes++;
         Die(node);

@@ -188,7 +188,7 @@ internal sealed partial class Simulation
             node.State.Install(whole.Data);
             _trace.Note(_now, node.Index, $"installs the snapshot of {whole.Slot}");
             _checker.CheckSnapshot(node.Index, whole, node.State);
-            _workload.OnInstalled(node);
+            _workload.OnInstalled(node, whole.Base);
         }
 
         if (CrashIfScheduled(node))

@@ -57,6 +57,7 @@ internal sealed class Facade
         Replica = replica;
         Incarnation = node.Incarnation;
         _ask = ask;
+        Checksums = new ChecksumLedger(node.Id, TimeSpan.FromMicroseconds(Plan.Heartbeat));
         _tracker = new RequestTracker(
             replica.Machine.View,
             requestTimeout,
@@ -95,7 +96,10 @@ internal sealed class Facade
     public TimeSpan AppliedAt { get; set; }
 
     /// <summary>Checksums of this node's state and of the others' states.</summary>
-    public ChecksumLedger Checksums { get; } = new();
+    public ChecksumLedger Checksums { get; }
+
+    /// <summary>Gets or sets whether this process reports a history that the others don't have.</summary>
+    public bool HasDiverged { get; set; }
 
     public void Write(Call call, TimeSpan now)
     {

@@ -50,7 +50,7 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
 
     public void Apply(ChosenValue chosen, ProtocolChecker checker)
     {
-        var (slot, value, _, logTime) = chosen;
+        var (slot, value, _, logTime, _) = chosen;
         var batch = new LogBatch(slot.Number, (ulong)value.Ballot.Round, logTime, value.WallClock, value.Commands);
         var asked = batch;
         var before = Machine.View;

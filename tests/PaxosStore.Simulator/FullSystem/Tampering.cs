@@ -13,6 +13,9 @@ internal enum FullSystemDefect
 {
     None,
 
+    /// <summary>A restarted node serves before it has compared its log with the others.</summary>
+    ServesBeforeComparing,
+
     /// <summary>A new leader sets log time forward.</summary>
     LeasesAgeAtTakeover,
 

@@ -13,14 +13,9 @@ namespace PaxosStore.Simulator.FullSystem;
 /// crashes before it responds, the outcome is unknown. Every third client has its own client session and retries such
 /// requests on other nodes with the same request number.
 /// </summary>
-internal sealed class Users : IWorkload
+internal sealed partial class Users : IWorkload
 {
     private const long MaxWait = Plan.Heartbeat * 4;
-
-    // The number of slots between checksum comparisons in the simulator, and the interval that the production ledger
-    // expects.
-    private const int CompareEvery = 8;
-    private const int LedgerEvery = 256;
 
     private readonly Simulation _simulation;
     private readonly FullSystemDefect _defect;
@@ -62,6 +57,8 @@ internal sealed class Users : IWorkload
         );
         _requestTimeout = TimeSpan.FromMicroseconds(Plan.ElectionTimeout * (plan.Seed % 3 == 0 ? 3 : 10));
         _awaitsContainers = plan.Seed % 25 == 0;
+        _divergingNode = PickDivergingNode(plan);
+        _faultsEnd = plan.FaultsEnd;
     }
 
     public bool ProbeDone { get; private set; }
@@ -266,13 +263,15 @@ internal sealed class Users : IWorkload
     {
         ulong id = 0;
         var replica = (KvReplica)node.State;
-        _facades[node.Index] = new Facade(
+        var facade = new Facade(
             node,
             replica,
             _requestTimeout,
             () => id = _ids.Next(),
             (bytes, call) => Ask(id, bytes, call)
         );
+        _facades[node.Index] = facade;
+        BeginComparing(facade);
     }
 
     /// <summary>
@@ -326,9 +325,9 @@ internal sealed class Users : IWorkload
 
     public void OnProposer(SimNode node)
     {
-        if (_facades[node.Index] is { } facade && facade.TryUpdateLeader(node.Proposer.Leader))
+        if (_facades[node.Index] is { } facade && facade.TryUpdateLeader(GetUsableLeader(facade)))
         {
-            _simulation.SendLocally(node, Role.Proposer, Role.Facade, new LeaderInput(node.Proposer.Leader));
+            _simulation.SendLocally(node, Role.Proposer, Role.Facade, new LeaderInput(facade.Leader));
         }
     }
 
@@ -340,6 +339,14 @@ internal sealed class Users : IWorkload
         }
 
         for (var slices = 0; slices < 8 && facade.Replica.Machine.TrimHistory(); slices++) { }
+
+        facade.Checksums.Tick(node.Elapsed(_simulation.Now), node.Learner.ActiveConfigurations[^1].Configuration);
+        CompareChecksums(facade);
+        EndDivergence(facade);
+        if (!node.Up)
+        {
+            return;
+        }
 
         facade.Tick(node.Elapsed(_simulation.Now));
         Pump(node);
@@ -368,45 +375,15 @@ internal sealed class Users : IWorkload
             Role.Facade,
             new AppliedInput(replica.Machine.View, replica.LastApplied)
         );
-        if (chosen.Slot.Number % CompareEvery == 0 && _facades[node.Index] is { } facade)
-        {
-            BroadcastChecksum(facade, chosen.Slot.Number, replica.Machine.View.Checksum);
-        }
+        RecordChecksum(_facades[node.Index]!, chosen.Slot, chosen.Hash);
     }
 
-    /// <summary>Compares the nodes' states as the product does, but far more often.</summary>
-    private void BroadcastChecksum(Facade facade, long slot, UInt128 checksum)
+    public void OnInstalled(SimNode node, LogBase snapshot)
     {
-        var due = new Slot(slot / CompareEvery * LedgerEvery);
-        facade.Checksums.AddLocal(due, checksum);
-        foreach (var other in facade.Node.Learner.ActiveConfigurations.Nodes().Where(n => n != facade.Node.Id))
-        {
-            _simulation.SendToClients(facade.Node, other, new StateChecksum(due, checksum));
-        }
-
-        CompareChecksums(facade);
+        var facade = _facades[node.Index]!;
+        RecordChecksum(facade, snapshot.Through, snapshot.Hash);
+        _simulation.SendLocally(node, Role.Learner, Role.Facade, new InstalledInput(facade.Replica.Machine.View));
     }
-
-    private static void CompareChecksums(Facade facade)
-    {
-        var damaged = facade.Checksums.FindCorruptSlot(
-            facade.Node.Id,
-            facade.Node.Learner.ActiveConfigurations[^1].Configuration
-        );
-        HistoryChecker.Check(
-            damaged is null,
-            "sound state taken for damaged",
-            $"n{facade.Node.Index + 1} at {damaged}"
-        );
-    }
-
-    public void OnInstalled(SimNode node) =>
-        _simulation.SendLocally(
-            node,
-            Role.Learner,
-            Role.Facade,
-            new InstalledInput(((KvReplica)node.State).Machine.View)
-        );
 
     public void OnMessage(SimNode node, NodeId from, Message message)
     {
@@ -417,7 +394,7 @@ internal sealed class Users : IWorkload
 
         if (message is StateChecksum other)
         {
-            facade.Checksums.AddPeer(from, other.Slot, other.Checksum);
+            facade.Checksums.OnReport(from, other);
             CompareChecksums(facade);
             return;
         }
@@ -513,6 +490,11 @@ internal sealed class Users : IWorkload
     private void Finish(Facade facade, Call call)
     {
         var client = _clients[call.Client];
+        HistoryChecker.Check(
+            call.Failure is not null || !facade.HasDiverged,
+            "diverged member serves",
+            $"n{facade.Node.Index + 1} answers {call}"
+        );
         if (call.Failure is { } failure)
         {
             _simulation.Counters.Refused++;

@@ -275,7 +275,7 @@ internal sealed class Clients : IWorkload
     }
 
     /// <summary>Completes reads that waited for the installed state. Clients retry their writes.</summary>
-    public void OnInstalled(SimNode node)
+    public void OnInstalled(SimNode node, LogBase snapshot)
     {
         foreach (var client in _clients)
         {

@@ -17,6 +17,12 @@ internal sealed partial record Mutant
                 FullSystemDefect.ReadWithoutBarrier
             ),
             CreateFullSystemMutant(
+                "serves-before-comparing",
+                14,
+                "a restarted node serves before it has compared its log with the others",
+                FullSystemDefect.ServesBeforeComparing
+            ),
+            CreateFullSystemMutant(
                 "keep-alive-without-log",
                 11,
                 "a keep-alive is answered without the log",

@@ -82,7 +82,7 @@ internal interface IWorkload
     void OnApplied(SimNode node, ChosenValue chosen);
 
     /// <summary>Called when a node has installed a snapshot.</summary>
-    void OnInstalled(SimNode node);
+    void OnInstalled(SimNode node, LogBase snapshot);
 
     /// <summary>Runs the final checks, once all core nodes have applied the same log.</summary>
     void Settle();

@@ -1,0 +1,71 @@
+namespace PaxosStore.Consensus.Tests;
+
+public class LogHashTests
+{
+    private static readonly NodeId N1 = new(1);
+    private static readonly Value Plain = new(new Ballot(1, N1), TimeSpan.Zero, 0, [new byte[9]]);
+
+    [Fact]
+    public void Every_part_of_a_value_changes_the_hash_of_all_later_slots()
+    {
+        Value[] variants =
+        [
+            Plain,
+            Plain with
+            {
+                Ballot = new Ballot(2, N1),
+            },
+            Plain with
+            {
+                Ballot = new Ballot(1, new NodeId(2)),
+            },
+            Plain with
+            {
+                Stopwatch = TimeSpan.FromTicks(1),
+            },
+            Plain with
+            {
+                WallClock = 1,
+            },
+            Plain with
+            {
+                Next = new Configuration([N1]),
+            },
+            Plain with
+            {
+                Commands = [],
+            },
+            Plain with
+            {
+                Commands = [new byte[8], new byte[1]],
+            },
+            Plain with
+            {
+                Commands = [new byte[] { 1, 0, 0, 0, 0, 0, 0, 0, 0 }],
+            },
+            Plain with
+            {
+                Commands = [new byte[] { 0, 0, 0, 0, 0, 0, 0, 0, 1 }],
+            },
+        ];
+
+        Assert.Distinct(variants.Select(first => default(LogHash).After(first).After(Plain)));
+    }
+
+    [Fact]
+    public void The_hash_continues_across_a_restart_and_an_installed_snapshot()
+    {
+        var start = LogBase.Initial(new Configuration([N1]));
+        var learner = new Learner(N1, start, new PaxosOptions());
+        learner.Step(N1, new Entries(new Slot(1), [Plain], new Slot(1)), TimeSpan.Zero);
+        var restarted = new Learner(N1, learner.Base, new PaxosOptions());
+        var lagging = new Learner(N1, start, new PaxosOptions());
+        lagging.Install(learner.Base, TimeSpan.Zero);
+
+        foreach (var each in new[] { learner, restarted, lagging })
+        {
+            var effects = each.Step(N1, new Entries(new Slot(2), [Plain], new Slot(2)), TimeSpan.Zero);
+            Assert.Equal(default(LogHash).After(Plain).After(Plain), Assert.Single(effects.Deliver).Hash);
+        }
+    }
+}

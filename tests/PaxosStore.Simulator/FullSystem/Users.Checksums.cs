@@ -1,0 +1,81 @@
+using PaxosStore.Consensus;
+
+namespace PaxosStore.Simulator.FullSystem;
+
+/// <summary>
+/// Compares the nodes' logs and states as the product does. In some runs one node restarts with another log hash, as if
+/// its disk held a history that the others don't have. That process must serve no request.
+/// </summary>
+internal sealed partial class Users
+{
+    private const ulong OtherHistory = 0xD1FF;
+
+    // The index of the node that may restart with another history, or −1.
+    private readonly int _divergingNode;
+    private readonly long _faultsEnd;
+
+    /// <summary>Picks a node only if the other voters always form a quorum without it.</summary>
+    private static int PickDivergingNode(Plan plan) =>
+        plan is { Voters: >= 3, Extras.Churn: Churn.None } && plan.Seed % 2 == 0
+            ? (int)(plan.Seed / 2 % (ulong)plan.FirstNodes)
+            : -1;
+
+    private void BeginComparing(Facade facade)
+    {
+        var node = facade.Node;
+        facade.HasDiverged = node.Index == _divergingNode && node.Incarnation % 2 == 0 && _simulation.Now < _faultsEnd;
+        RecordChecksum(facade, node.Learner.LastDeliveredSlot, node.Learner.Base.Hash);
+    }
+
+    private static void RecordChecksum(Facade facade, Slot slot, LogHash log)
+    {
+        var reported = facade.HasDiverged ? new LogHash(log.Bits ^ OtherHistory) : log;
+        facade.Checksums.Record(slot, reported, facade.Replica.Machine.View.Checksum);
+    }
+
+    private void CompareChecksums(Facade facade)
+    {
+        var node = facade.Node;
+        var checksums = facade.Checksums;
+        checksums.Evaluate(node.Learner.ActiveConfigurations[^1].Configuration, node.Proposer.Leader);
+        foreach (var (member, slot) in checksums.Differences)
+        {
+            HistoryChecker.Check(
+                facade.HasDiverged || (int)member.Value - 1 == _divergingNode,
+                "sound state taken for damaged",
+                $"n{node.Index + 1} and n{member.Value} at {slot}"
+            );
+        }
+
+        HistoryChecker.Check(
+            (facade.HasDiverged || checksums.CorruptSlot is null)
+                && checksums.CorruptPeers.All(member => (int)member.Value - 1 == _divergingNode),
+            "sound state taken for damaged",
+            $"n{node.Index + 1} blames the wrong member"
+        );
+        foreach (var report in checksums.Outbox)
+        {
+            _simulation.SendToClients(node, report.To, report.Message);
+        }
+
+        checksums.Outbox.Clear();
+        checksums.Differences.Clear();
+        checksums.CorruptPeers.Clear();
+        OnProposer(node);
+    }
+
+    /// <summary>Returns the leader that a node's facade may use.</summary>
+    private NodeId? GetUsableLeader(Facade facade) =>
+        facade.Checksums.MayServe || _defect == FullSystemDefect.ServesBeforeComparing
+            ? facade.Node.Proposer.Leader
+            : null;
+
+    /// <summary>Restarts a diverged node with the true history, once it has noticed or the faults have ended.</summary>
+    private void EndDivergence(Facade facade)
+    {
+        if (facade.HasDiverged && (facade.Checksums.CorruptSlot is not null || _simulation.Now >= _faultsEnd))
+        {
+            _simulation.Crash(facade.Node, Plan.Heartbeat);
+        }
+    }
+}
