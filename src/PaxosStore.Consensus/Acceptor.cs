@@ -104,6 +104,14 @@ public sealed class Acceptor
     /// <summary>Whether the node may vote; see <see cref="Hello"/>.</summary>
     public bool IsAdmitted => _admission.IsAdmitted;
 
+    /// <summary>Gets what the journal may have lost since the node was last admitted.</summary>
+    public JournalLoss Loss => _admission.Loss;
+
+    /// <summary>Gets the positions of this journal and of the peers' journals.</summary>
+    internal JournalPositions Positions => _admission.Positions;
+
+    private bool MayVote => _rules.MayVote(IsAdmitted) || _admission.VotesInDoubt;
+
     /// <summary>Whether the admission record is in the journal or queued for it.</summary>
     internal bool IsAdmissionRecorded => _admission.IsRecorded;
 
@@ -170,8 +178,14 @@ public sealed class Acceptor
             case PeerIncarnationRecord r:
                 _admission.Recover(r);
                 break;
-            case AdmittedRecord:
-                _admission.Admit();
+            case AdmittedRecord r:
+                _admission.Recover(r);
+                break;
+            case LossRecord r:
+                _admission.Recover(r);
+                break;
+            case PeerPositionRecord r:
+                Positions.Recover(r);
                 break;
             default:
                 throw new ArgumentException($"Unknown journal record type {record.GetType().Name}.", nameof(record));
@@ -206,14 +220,14 @@ public sealed class Acceptor
 
                 break;
             case Prepare m:
-                if (_rules.MayVote(IsAdmitted))
+                if (MayVote)
                 {
                     OnPrepare(from, m);
                 }
 
                 break;
             case Accept m:
-                if (_rules.MayVote(IsAdmitted))
+                if (MayVote)
                 {
                     OnAccept(from, m, now);
                 }
@@ -238,7 +252,7 @@ public sealed class Acceptor
                 OnInstalled(m.Base);
                 break;
             case Hello m:
-                if (IsAdmitted)
+                if (IsAdmitted || Loss != JournalLoss.None)
                 {
                     Promise(m.Void);
                 }
@@ -259,6 +273,13 @@ public sealed class Acceptor
             case Welcome m:
                 _admission.OnWelcome(from, m, _effects);
                 AdmitIfReady();
+                break;
+            case JournalReport m:
+                Positions.OnReport(from, m, _effects);
+                break;
+            case JournalReceipt m when IsAdmitted && _rules.HasGoneBack(Positions.OnReceipt(from, m)):
+                Revoke(JournalLoss.Certain);
+                _effects.Send(_self, Role.Proposer, new AdmissionRevoked());
                 break;
         }
 
@@ -290,6 +311,7 @@ public sealed class Acceptor
         return message switch
         {
             Prepare or Accept or Hello => true,
+            JournalReport => true,
             Fetch m => from != _self && m.From > _log.Base && HasLeft(from, m.From, Configurations),
             _ => false,
         };
@@ -299,8 +321,15 @@ public sealed class Acceptor
     public Effects Tick(TimeSpan now)
     {
         _effects.Clear();
+        Positions.Tick(_effects);
         if (IsAdmitted)
         {
+            var voters = Configurations.Voters();
+            if (_promisedBallot > Ballot.None && voters.Contains(_self))
+            {
+                Positions.Report(voters, now, _options.HeartbeatInterval / 2, _effects);
+            }
+
             return _effects;
         }
 
@@ -317,6 +346,33 @@ public sealed class Acceptor
         return _effects;
     }
 
+    /// <summary>Withdraws the admission of a node whose journal ends with an unreadable write.</summary>
+    internal Effects DoubtLastWrite()
+    {
+        // A node sends no promise or vote before its admission record is durable, so without one it has lost none.
+        _effects.Clear();
+        if (IsAdmitted && _rules.DoubtsUnreadableTail)
+        {
+            Revoke(JournalLoss.Possible);
+        }
+
+        return _effects;
+    }
+
+    private void Revoke(JournalLoss loss)
+    {
+        _admission.Revoke(loss);
+        RecordAdmission();
+    }
+
+    private void RecordAdmission()
+    {
+        if (_admission.State is { } state)
+        {
+            _effects.Records.Add(state);
+        }
+    }
+
     private void AdmitIfReady()
     {
         _admission.StartSecondRoundIfReady(Configurations);
@@ -326,8 +382,17 @@ public sealed class Acceptor
             {
                 _effects.Stop = StopReason.JournalLost;
             }
+            else if (_admission.TryVoteInDoubt(Configurations))
+            {
+                Promise(_admission.Promised);
+            }
 
             return;
+        }
+
+        if (_rules.RecordsChosenBeforeAdmission)
+        {
+            RecordChosen();
         }
 
         Promise(_admission.Promised);
@@ -378,16 +443,10 @@ public sealed class Acceptor
         // Write the admission record both before and after the base. A crash or a split write may separate the three
         // records, and one copy must survive when the records before the base are deleted.
         _chosenRecorded = _log.Chosen;
-        if (_admission.IsRecorded)
-        {
-            _effects.Records.Add(new AdmittedRecord());
-        }
-
+        RecordAdmission();
         _effects.Records.Add(new BaseRecord(newBase, _promisedBallot, _log.Chosen, _admission.Peers, _joinedAt));
-        if (_admission.IsRecorded)
-        {
-            _effects.Records.Add(new AdmittedRecord());
-        }
+        RecordAdmission();
+        Positions.RecordAll(Configurations.Nodes(), _effects);
     }
 
     private void OnPrepare(NodeId from, Prepare m)
@@ -404,6 +463,12 @@ public sealed class Acceptor
             }
 
             return;
+        }
+
+        // A node whose journal went back in time learns of it before this election can count its promise.
+        foreach (var peer in from == _self ? Configurations.Voters() : [from])
+        {
+            Positions.SendReceipt(peer, _effects);
         }
 
         Promise(m.Ballot);
@@ -437,7 +502,7 @@ public sealed class Acceptor
         void SendPart(Slot last)
         {
             var entries = part.ToImmutable();
-            var promise = new Promise(m.Ballot, _log.Chosen, first, last, entries, governing);
+            var promise = new Promise(m.Ballot, _log.Chosen, first, last, entries, governing, _admission.VotesInDoubt);
             outbox.Add(new Outgoing(from, Role.Proposer, promise));
         }
     }
@@ -476,12 +541,13 @@ public sealed class Acceptor
         if (_effects.Records.Count > 0)
         {
             RecordChosen();
+            Positions.Record(_effects);
         }
 
         var outbox = _rules.VoteWaitsForDisk ? _effects.AfterDurable : _effects.ImmediateMessages;
-        var accepted = new Accepted(m.Ballot, m.First, m.Values.Length);
+        var accepted = new Accepted(m.Ballot, m.First, m.Values.Length, _admission.VotesInDoubt);
         outbox.Add(new Outgoing(from, Role.Proposer, accepted));
-        if (m.NotifyLearners)
+        if (m.NotifyLearners && !accepted.IsInDoubt)
         {
             SendVoteToLearners(from, accepted, outbox);
         }
@@ -551,7 +617,7 @@ public sealed class Acceptor
 
     private void OnConfirm(NodeId from, Confirm m, TimeSpan now)
     {
-        if (!_rules.MayVote(IsAdmitted))
+        if (!MayVote)
         {
             if (m.Chosen > _log.Chosen)
             {
@@ -568,7 +634,8 @@ public sealed class Acceptor
             return;
         }
 
-        _effects.Send(from, Role.Proposer, new Confirmed(m.Ballot, m.Number, _log.Chosen));
+        Slot? inDoubtUntil = _admission.VotesInDoubt ? _admission.Last : null;
+        _effects.Send(from, Role.Proposer, new Confirmed(m.Ballot, m.Number, _log.Chosen, inDoubtUntil));
         if (m.Chosen > _log.Chosen)
         {
             _effects.Send(_self, Role.Learner, new ChosenUpTo(m.Ballot, m.Chosen));
@@ -628,7 +695,7 @@ public sealed class Acceptor
                 continue;
             }
 
-            if (_rules.KeepsBallot(IsAdmitted) && _log.TryGet(slot, out _, out var held) && held.Equals(value))
+            if (_log.TryGet(slot, out _, out var held) && held.Equals(value))
             {
                 continue;
             }

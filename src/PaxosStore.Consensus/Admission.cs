@@ -17,20 +17,29 @@ namespace PaxosStore.Consensus;
 /// majority overlaps that quorum.
 /// </para>
 /// <para>
-/// A node that kept its identity but lost journal records needs replies from all other voters. The replies state what
-/// it must learn and promise before it votes. Every value chosen with a lost vote, including the next configuration, is
-/// known to one of those voters. Any proposer that holds a lost promise is also among them.
+/// A node that kept its identity but may have lost journal records (<see cref="JournalLoss"/>) needs replies from all
+/// other voters. The replies state what it must learn and promise before it is admitted again. Nodes under repair reply
+/// too, or two of them would wait for each other. The replies suffice while every quorum contains a node that has lost
+/// nothing: that node knows every value chosen with a lost vote, including the next configuration, and every ballot
+/// that led with a lost promise. A proposer that still collects promises reports its ballot itself. The node therefore
+/// waits while a whole quorum is known to be damaged.
 /// </para>
 /// <para>
 /// Such a node asks in two rounds, because a leader may still count a lost vote. The leader's acceptor received the
 /// proposal before that vote was cast, and therefore before the first round. If that acceptor accepted the value, or
 /// dropped the value because its disk was behind, its reply covers the slot. If that acceptor rejected the value, the
 /// leader sees the rejection before any vote cast after the first round, and the second round reports all earlier
-/// votes.
+/// votes. If the leader has lost records too, it stopped counting before its first reply, with the same result.
 /// </para>
 /// <para>
 /// If the node was the leader, learners may still count one of its lost votes. In the second round the peers therefore
 /// promise to reject all of its earlier ballots.
+/// </para>
+/// <para>
+/// The node is admitted once the slots that its peers reported are chosen. A power failure can leave all nodes in
+/// doubt, so they must be able to choose those slots themselves. After the second round a node therefore votes, but
+/// marks its replies as in doubt, and they count only if all voters reply (<see cref="SafetyRules.IsDecisive"/>). All
+/// voters together include the intact node of every quorum, so this is safe whatever the others have lost.
 /// </para>
 /// </summary>
 internal sealed class Admission(
@@ -57,6 +66,12 @@ internal sealed class Admission(
     // The peers that replied in the first round.
     private readonly HashSet<NodeId> _answered = [];
 
+    // The peers whose latest reply says that they have certainly lost records.
+    private readonly HashSet<NodeId> _damaged = [];
+
+    // Whether the journal has ever lost records for certain. Its records of peers may then be incomplete.
+    private bool _hasLostRecords = hasLostRecords;
+
     // Whether another founder recognizes this node from the first configuration and has an intact journal, which it
     // shows by having promised a ballot.
     private bool _isRecognized;
@@ -68,13 +83,40 @@ internal sealed class Admission(
     private TimeSpan? _missedSince;
     private ulong _round;
     private Ballot _fencingBallot;
-    private Slot _last;
+    private long _highestGeneration;
+    private long _nextGeneration;
     private TimeSpan _helloAt = TimeSpan.MinValue;
 
     public bool IsAdmitted { get; private set; }
 
     /// <summary>Whether the admission record is in the journal or queued for it.</summary>
     public bool IsRecorded { get; private set; }
+
+    /// <summary>Gets what the journal may have lost since the node was last admitted.</summary>
+    public JournalLoss Loss { get; private set; } = hasLostRecords ? JournalLoss.Certain : JournalLoss.None;
+
+    /// <summary>Whether the node is not admitted yet, but promises and votes with replies that say so.</summary>
+    public bool VotesInDoubt { get; private set; }
+
+    /// <summary>Gets the highest slot reported by any peer.</summary>
+    public Slot Last { get; private set; }
+
+    /// <summary>Gets the positions of this journal and of the peers' journals.</summary>
+    public JournalPositions Positions { get; } = new(self, nonce);
+
+    /// <summary>Gets the record that restores the state of admission, or null for a node that needs none.</summary>
+    public JournalRecord? State
+    {
+        get
+        {
+            if (IsRecorded)
+            {
+                return new AdmittedRecord(Positions.Generation, _hasLostRecords);
+            }
+
+            return Loss == JournalLoss.None ? null : new LossRecord(Loss, Positions.Generation, _hasLostRecords);
+        }
+    }
 
     /// <summary>Gets the highest promise reported by any peer.</summary>
     public Ballot Promised { get; private set; }
@@ -83,7 +125,37 @@ internal sealed class Admission(
 
     public void Recover(PeerIncarnationRecord record) => _peers.TryAdd(record.Node, record);
 
-    public void Admit() => IsAdmitted = IsRecorded = true;
+    public void Recover(AdmittedRecord record)
+    {
+        Positions.Enter(record.Generation);
+        _hasLostRecords |= record.HasLostRecords;
+        Admit();
+    }
+
+    public void Recover(LossRecord record)
+    {
+        Positions.Enter(record.Generation);
+        _hasLostRecords |= record.HasLostRecords;
+        Revoke(record.Loss);
+    }
+
+    public void Admit()
+    {
+        IsAdmitted = IsRecorded = true;
+        VotesInDoubt = false;
+        Loss = JournalLoss.None;
+    }
+
+    /// <summary>Withdraws the admission, and forgets all replies from before the loss.</summary>
+    public void Revoke(JournalLoss loss)
+    {
+        IsAdmitted = IsRecorded = false;
+        Loss = loss;
+        _hasLostRecords |= loss == JournalLoss.Certain;
+        _answered.Clear();
+        _fencingBallot = Ballot.None;
+        StartRound();
+    }
 
     /// <summary>
     /// Queues the admission record. The node participates only after the record is durable. A leader relies on the
@@ -92,7 +164,8 @@ internal sealed class Admission(
     public void Record(Effects effects)
     {
         IsRecorded = true;
-        effects.Records.Add(new AdmittedRecord());
+        Positions.Enter(_nextGeneration);
+        effects.Records.Add(State!);
         effects.AfterDurable.Add(new Outgoing(self, Role.Acceptor, new AdmissionDurable()));
     }
 
@@ -107,14 +180,17 @@ internal sealed class Admission(
         }
 
         _helloAt = now;
+        var hello = new Hello(incarnation, IsUnderRepair, Nonce, _fencingBallot, _nextGeneration);
         foreach (var voter in voters)
         {
             if (voter != self)
             {
-                effects.Send(voter, Role.Acceptor, new Hello(incarnation, hasLostRecords, Nonce, _fencingBallot));
+                effects.Send(voter, Role.Acceptor, hello);
             }
         }
     }
+
+    private bool IsUnderRepair => Loss != JournalLoss.None;
 
     /// <summary>Identifies the current round. Replies echo it.</summary>
     private ulong Nonce => unchecked(nonce + (_round << 32));
@@ -123,7 +199,7 @@ internal sealed class Admission(
     public void StartSecondRoundIfReady(ImmutableArray<EffectiveConfiguration> governing)
     {
         var voters = governing.Voters();
-        if (!hasLostRecords || IsRecorded)
+        if (!IsUnderRepair || IsRecorded)
         {
             return;
         }
@@ -135,12 +211,40 @@ internal sealed class Admission(
         }
 
         _answered.UnionWith(_welcomes.Keys);
-        _welcomes.Clear();
+        _nextGeneration = Math.Max(Positions.Generation, _highestGeneration) + 1;
         _fencingBallot = rules.FencingBallot(
             Promised.Node == self ? new Ballot(Promised.Round + 1, default) : Promised
         );
+        StartRound();
+    }
+
+    private void StartRound()
+    {
+        _welcomes.Clear();
         _round++;
         _helloAt = TimeSpan.MinValue;
+    }
+
+    /// <summary>Starts to vote in doubt if both rounds are complete. Returns whether this call started it.</summary>
+    public bool TryVoteInDoubt(ImmutableArray<EffectiveConfiguration> governing)
+    {
+        if (!IsUnderRepair || IsRecorded || VotesInDoubt)
+        {
+            return false;
+        }
+
+        VotesInDoubt = HasFinishedRounds(governing);
+        return VotesInDoubt;
+    }
+
+    private bool HasFinishedRounds(ImmutableArray<EffectiveConfiguration> governing)
+    {
+        var voters = governing.Voters();
+        return HasEnoughReplies(_answered, voters, isFounder: false)
+            && HasEnoughReplies(_welcomes.Keys, voters, isFounder: false)
+            && governing.All(g => g.Configuration.Voters.Count(IsDamaged) < g.Configuration.QuorumSize);
+
+        bool IsDamaged(NodeId voter) => voter == self ? Loss == JournalLoss.Certain : _damaged.Contains(voter);
     }
 
     /// <summary>Returns whether the node meets the conditions for admission.</summary>
@@ -152,12 +256,9 @@ internal sealed class Admission(
         }
 
         var newest = governing[^1].Configuration;
-        if (hasLostRecords)
+        if (IsUnderRepair)
         {
-            var voters = governing.Voters();
-            return HasEnoughReplies(_answered, voters, isFounder: false)
-                && HasEnoughReplies(_welcomes.Keys, voters, isFounder: false)
-                && rules.LostVotesAreDecided(chosen, _last);
+            return HasFinishedRounds(governing) && rules.LostVotesAreDecided(chosen, Last);
         }
 
         if (
@@ -182,7 +283,7 @@ internal sealed class Admission(
     /// </summary>
     public bool HasLostItsVotes(ImmutableArray<EffectiveConfiguration> governing) =>
         !IsRecorded
-        && !hasLostRecords
+        && !IsUnderRepair
         && governing[^1].Configuration is { Version: > 0 } newest
         && newest.IsVoter(self)
         && (!founders.Contains(self) || governing.Voters() is [_]);
@@ -197,7 +298,7 @@ internal sealed class Admission(
     /// </summary>
     /// <param name="changeAccepted">Whether the log contains a membership change not yet known to be chosen.</param>
     public bool HasMissedHistory(bool changeAccepted) =>
-        !hasLostRecords && (founders is [_] ? !changeAccepted : !IsRecorded && !_isRecognized);
+        !_hasLostRecords && !IsUnderRepair && (founders is [_] ? !changeAccepted : !IsRecorded && !_isRecognized);
 
     /// <summary>
     /// Records that this founder missed a membership change. Returns true if that proves the journal was lost.
@@ -213,7 +314,7 @@ internal sealed class Admission(
     /// have lost their journals too, since no quorum depends on them. Without this check, they and this node could
     /// vouch for each other and form a second cluster.
     /// </summary>
-    private bool MayHaveLostJournal => _missedSince is not null && !_isRecognized;
+    private bool MayHaveLostJournal => _missedSince is not null && !IsUnderRepair && !_isRecognized;
 
     /// <summary>
     /// Returns whether this founder timed out waiting to be recognized, so its journal counts as lost.
@@ -225,7 +326,7 @@ internal sealed class Admission(
         rules.HasEnoughWelcomes(
             responders.Count(h => voters.Contains(h)),
             voters.Count(v => v != self),
-            hasLostRecords,
+            IsUnderRepair,
             isFounder
         );
 
@@ -246,9 +347,7 @@ internal sealed class Admission(
         Effects effects
     )
     {
-        // A node that is not admitted may have lost its records of peers. It may vouch only during cluster bootstrap,
-        // and only after it has listened for an existing cluster.
-        if (!IsAdmitted && (hasLostRecords || m.HasLostRecords || !_hasListened || MayHaveLostJournal))
+        if (!MayAnswer(m))
         {
             return;
         }
@@ -257,7 +356,7 @@ internal sealed class Admission(
         var isMember = governing.Nodes().Contains(from);
         var isNewcomer =
             IsAdmitted && isMember && !governing.IsVoter(from) && !rules.MayHaveBeenPromoted(changeAccepted);
-        var vouches = rules.MayVouch(isNewcomer, newest == 0 && governing.IsVoter(from), hasLostRecords);
+        var vouches = rules.MayVouch(isNewcomer, newest == 0 && governing.IsVoter(from), _hasLostRecords);
         if (!_peers.TryGetValue(from, out var knownIncarnation))
         {
             // A member that lost records needs a reply from every voter, even one that has no record of it.
@@ -274,6 +373,7 @@ internal sealed class Admission(
             effects.Records.Add(knownIncarnation);
         }
 
+        var generation = Positions.Reserve(from, m.Generation, effects);
         effects.AfterDurable.Add(
             new Outgoing(
                 from,
@@ -283,11 +383,25 @@ internal sealed class Admission(
                     promised,
                     last,
                     vouches ? newest : knownIncarnation.Configuration,
-                    m.Nonce
+                    m.Nonce,
+                    Loss == JournalLoss.Certain,
+                    generation
                 )
             )
         );
     }
+
+    /// <summary>
+    /// A node that was never admitted may have lost its whole journal. It may vouch only during cluster bootstrap, and
+    /// only after it has listened for an existing cluster. A damaged node answers only other nodes under repair.
+    /// </summary>
+    private bool MayAnswer(Hello m) =>
+        Loss switch
+        {
+            JournalLoss.None => IsAdmitted || (!m.HasLostRecords && _hasListened && !MayHaveLostJournal),
+            JournalLoss.Possible => true,
+            _ => m.HasLostRecords && rules.AnswersWhileDamaged,
+        };
 
     public void OnWelcome(NodeId from, Welcome m, Effects effects)
     {
@@ -309,6 +423,15 @@ internal sealed class Admission(
             Promised = m.Promised;
         }
 
-        _last = Slot.Max(_last, m.Last);
+        Last = Slot.Max(Last, m.Last);
+        _highestGeneration = Math.Max(_highestGeneration, m.Generation);
+        if (m.IsDamaged)
+        {
+            _damaged.Add(from);
+        }
+        else
+        {
+            _damaged.Remove(from);
+        }
     }
 }

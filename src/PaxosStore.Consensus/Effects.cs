@@ -115,7 +115,34 @@ public sealed record PeerIncarnationRecord(NodeId Node, ulong Incarnation, long 
 /// Records that this node may vote: enough peers know its incarnation, and every slot in which it may have lost a vote
 /// is chosen.
 /// </summary>
-public sealed record AdmittedRecord : JournalRecord;
+/// <param name="Generation">See <see cref="JournalPosition"/>.</param>
+/// <param name="HasLostRecords">Whether the journal has ever lost records for certain.</param>
+public sealed record AdmittedRecord(long Generation = 0, bool HasLostRecords = false) : JournalRecord;
+
+/// <summary>What a journal may have lost.</summary>
+public enum JournalLoss
+{
+    /// <summary>The journal holds everything that the node has acknowledged.</summary>
+    None,
+
+    /// <summary>The last write is unreadable. It was torn and never acknowledged, or it was damaged later.</summary>
+    Possible,
+
+    /// <summary>The journal was damaged, or went back in time.</summary>
+    Certain,
+}
+
+/// <summary>Withdraws the admission until the next <see cref="AdmittedRecord"/>.</summary>
+/// <param name="Loss">The reason.</param>
+/// <param name="Generation">See <see cref="JournalPosition"/>.</param>
+/// <param name="HasLostRecords">Whether the journal has ever lost records for certain.</param>
+public sealed record LossRecord(JournalLoss Loss, long Generation = 0, bool HasLostRecords = false) : JournalRecord;
+
+/// <summary>The highest position that a peer has reported for its journal.</summary>
+/// <param name="Node">The peer.</param>
+/// <param name="Run">The process of the peer that reported it.</param>
+/// <param name="Position">The position.</param>
+public sealed record PeerPositionRecord(NodeId Node, ulong Run, JournalPosition Position) : JournalRecord;
 
 /// <summary>The reason why a node must stop permanently.</summary>
 public enum StopReason

@@ -24,7 +24,7 @@ internal sealed class Leadership
     private ImmutableArray<EffectiveConfiguration> _activeConfigurations;
     private ImmutableArray<NodeId> _recipients;
 
-    // No-ops fill the log through this slot, so that the newest configuration takes effect promptly.
+    // No-ops fill the log through this slot, so that the newest configuration takes effect and repairs end promptly.
     private Slot _fillThrough;
 
     // Invariant: _inFlight[i] is the value of slot _chosenSlot + 1 + i.
@@ -38,6 +38,9 @@ internal sealed class Leadership
 
     // Highest slot that each node has voted in under this ballot.
     private readonly Dictionary<NodeId, Slot> _votedSlot = [];
+
+    // The nodes that have voted in doubt, each with the latest confirmation number at the time of its last such vote.
+    private readonly Dictionary<NodeId, long> _inDoubt = [];
 
     private readonly CommandQueue _queue;
     private bool _isNoOpRequested;
@@ -173,6 +176,11 @@ internal sealed class Leadership
             return;
         }
 
+        if (m.IsInDoubt)
+        {
+            _inDoubt[from] = _reads.LastNumber;
+        }
+
         _votedSlot[from] = Slot.Max(_votedSlot.GetValueOrDefault(from), m.First + (m.Count - 1));
         for (
             var i = Math.Max(0, (int)(m.First - _chosenSlot.Next));
@@ -186,6 +194,11 @@ internal sealed class Leadership
             slot.Messages += voter.Count;
         }
 
+        CountVotes(now, effects);
+    }
+
+    private void CountVotes(Instant now, Effects effects)
+    {
         var recipients = _recipients;
         AdvanceWatermark(now.Elapsed);
         if (_chosenSlot == _announcedSlot)
@@ -237,8 +250,23 @@ internal sealed class Leadership
             return;
         }
 
-        _followers.Acknowledge(from, m.Chosen, m.Number);
-        var quorumNumber = _reads.Confirm(from, m.Number, _activeConfigurations, effects);
+        if (m.InDoubtUntil is { } awaited)
+        {
+            // An idle cluster would otherwise never reach the slot that admits the node.
+            _fillThrough = Slot.Max(_fillThrough, awaited);
+        }
+        else
+        {
+            _followers.Acknowledge(from, m.Chosen, m.Number);
+
+            // The node has restored its promises since it voted, and none of them rules out this ballot.
+            if (_inDoubt.TryGetValue(from, out var votedAt) && m.Number > votedAt)
+            {
+                _inDoubt.Remove(from);
+            }
+        }
+
+        var quorumNumber = _reads.Confirm(from, m.Number, _activeConfigurations, effects, m.InDoubtUntil is not null);
         if (quorumNumber > _quorumNumberSeen)
         {
             _quorumNumberSeen = quorumNumber;
@@ -253,6 +281,8 @@ internal sealed class Leadership
         _stopwatch.Advance(now.Elapsed);
         if (now.Elapsed - _heartbeatAt >= _options.HeartbeatInterval)
         {
+            // Votes in doubt may have become valid.
+            CountVotes(now, effects);
             SendHeartbeat(now, effects);
             Resend(now, effects);
             PromoteCandidates(now, effects);
@@ -382,7 +412,18 @@ internal sealed class Leadership
         new(Ballot, _stopwatch.Advance(now.Elapsed), now.WallClock, commands, next);
 
     private bool HasQuorum(InFlight slot) =>
-        _rules.IsQuorum(_rules.CountVoters(slot.Votes, slot.Messages), slot.Configuration);
+        _rules.IsDecisive(_rules.CountVoters(slot.Votes, slot.Messages), CountInDoubt(slot), slot.Configuration);
+
+    private int CountInDoubt(InFlight slot)
+    {
+        var count = 0;
+        foreach (var (node, _) in _inDoubt)
+        {
+            count += slot.Configuration.IsVoter(node) && slot.Votes.Contains(slot.Configuration.SetOf(node)) ? 1 : 0;
+        }
+
+        return count;
+    }
 
     /// <summary>Sends removed members a final message with the watermark that ends their membership.</summary>
     private void NotifyRemovedMembers(ImmutableArray<NodeId> before, Effects effects)
@@ -400,7 +441,7 @@ internal sealed class Leadership
     /// Schedules no-ops until the newest configuration takes effect, even if an earlier leader proposed it. An idle
     /// cluster would otherwise never reach that slot.
     /// </summary>
-    private void FillUntilNewestGoverns() => _fillThrough = _configurations.NewestFrom + -1;
+    private void FillUntilNewestGoverns() => _fillThrough = Slot.Max(_fillThrough, _configurations.NewestFrom + -1);
 
     private void RefreshConfigurations()
     {

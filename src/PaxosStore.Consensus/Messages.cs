@@ -48,13 +48,15 @@ public sealed record Prepare(Ballot Ballot, Slot Held) : Message;
 /// <param name="Last">Last slot this part covers; <see cref="Slot.End"/> in the final part.</param>
 /// <param name="Entries">All of the acceptor's votes in the range.</param>
 /// <param name="Governing">The known configurations that govern the slots after <paramref name="Chosen"/>.</param>
+/// <param name="IsInDoubt">Whether the acceptor may have lost records and is not admitted again yet.</param>
 public sealed record Promise(
     Ballot Ballot,
     Slot Chosen,
     Slot First,
     Slot Last,
     ImmutableArray<AcceptedEntry> Entries,
-    ImmutableArray<EffectiveConfiguration> Governing
+    ImmutableArray<EffectiveConfiguration> Governing,
+    bool IsInDoubt = false
 ) : Message;
 
 /// <summary>Rejects a phase 1 request.</summary>
@@ -82,7 +84,11 @@ public sealed record Accept(
 /// <summary>
 /// Phase 2b: the votes for <paramref name="Count"/> slots starting at <paramref name="First"/> are durable.
 /// </summary>
-public sealed record Accepted(Ballot Ballot, Slot First, int Count) : Message;
+/// <param name="Ballot">The ballot of the votes.</param>
+/// <param name="First">Slot of the first vote.</param>
+/// <param name="Count">Number of votes.</param>
+/// <param name="IsInDoubt">Whether the acceptor may have lost records and is not admitted again yet.</param>
+public sealed record Accepted(Ballot Ballot, Slot First, int Count, bool IsInDoubt = false) : Message;
 
 /// <summary>Rejects a phase 2 request.</summary>
 public sealed record AcceptRejected(Ballot Ballot, Ballot Promised) : Message;
@@ -97,7 +103,10 @@ public sealed record Confirm(Ballot Ballot, long Number, Slot Chosen) : Message;
 /// <param name="Ballot">The ballot confirmed.</param>
 /// <param name="Number">The number of the confirmation.</param>
 /// <param name="Chosen">The acceptor's chosen watermark.</param>
-public sealed record Confirmed(Ballot Ballot, long Number, Slot Chosen) : Message;
+/// <param name="InDoubtUntil">
+/// For an acceptor that may have lost records, the slot that must be chosen before it is admitted again; else null.
+/// </param>
+public sealed record Confirmed(Ballot Ballot, long Number, Slot Chosen, Slot? InDoubtUntil = null) : Message;
 
 /// <summary>The acceptor has promised a newer ballot.</summary>
 public sealed record ConfirmRejected(Ballot Ballot, Ballot Promised) : Message;
@@ -157,14 +166,15 @@ public sealed record SnapshotGone(Slot Slot) : Message;
 /// <summary>Requests admission for a node that may not vote yet.</summary>
 /// <param name="Incarnation">A random number generated when the node's journal was created.</param>
 /// <param name="HasLostRecords">
-/// True when the node kept its identity but lost records of its journal. Only admitted nodes answer it.
+/// True when the node kept its identity but may have lost records of its journal.
 /// </param>
 /// <param name="Nonce">Identifies the process run and the round of requests. The reply echoes it.</param>
 /// <param name="Void">
 /// The receiver must reject ballots lower than this one, because the sender may have led under one of them and lost its
 /// own votes.
 /// </param>
-public sealed record Hello(ulong Incarnation, bool HasLostRecords, ulong Nonce = 0, Ballot Void = default) : Message;
+/// <param name="Generation">The generation that the sender will enter; see <see cref="JournalPosition"/>.</param>
+public sealed record Hello(ulong Incarnation, bool HasLostRecords, ulong Nonce = 0, Ballot Void = default, long Generation = 0) : Message;
 
 /// <summary>Reply to <see cref="Hello"/>, sent after the requester's incarnation is durable.</summary>
 /// <param name="Incarnation">The first incarnation that the sender recorded for the requester.</param>
@@ -175,12 +185,25 @@ public sealed record Hello(ulong Incarnation, bool HasLostRecords, ulong Nonce =
 /// <see cref="NotVouched"/>.
 /// </param>
 /// <param name="Nonce">Repeated from the <see cref="Hello"/> that this answers.</param>
-public sealed record Welcome(ulong Incarnation, Ballot Promised, Slot Last, long Configuration, ulong Nonce = 0)
+/// <param name="IsDamaged">Whether the sender has certainly lost records and is not admitted again yet.</param>
+/// <param name="Generation">The highest generation that the sender knows of the requester's journal.</param>
+public sealed record Welcome(ulong Incarnation, Ballot Promised, Slot Last, long Configuration, ulong Nonce = 0, bool IsDamaged = false, long Generation = 0)
     : Message
 {
     /// <summary>The configuration version in a reply that reports the sender's state without vouching.</summary>
     public const long NotVouched = -1;
 }
+
+/// <summary>Tells another voter how far the sender's durable journal has come.</summary>
+/// <param name="Run">Identifies the sender's process.</param>
+/// <param name="Start">The position at which that process started.</param>
+/// <param name="Current">The position now.</param>
+public sealed record JournalReport(ulong Run, JournalPosition Start, JournalPosition Current) : Message;
+
+/// <summary>The highest position that the sender knows of the receiver's journal.</summary>
+/// <param name="Run">The process that reported it.</param>
+/// <param name="Position">The position.</param>
+public sealed record JournalReceipt(ulong Run, JournalPosition Position) : Message;
 
 /// <summary>
 /// Reply to a <see cref="Fetch"/> from a removed node. The sender has recorded as chosen every slot that the node could
@@ -206,6 +229,9 @@ public sealed record Installed(LogBase Base) : Message;
 
 /// <summary>Acceptor to itself: the admission record is durable.</summary>
 public sealed record AdmissionDurable : Message;
+
+/// <summary>Acceptor to its proposer: the journal went back in time, so the acceptor's promises are void.</summary>
+public sealed record AdmissionRevoked : Message;
 
 /// <summary>Learner to proposer: the configurations that govern the slots after the delivered ones.</summary>
 public sealed record Configured(ImmutableArray<EffectiveConfiguration> Governing) : Message;

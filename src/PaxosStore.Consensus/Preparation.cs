@@ -10,6 +10,7 @@ namespace PaxosStore.Consensus;
 internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfiguration> governing, SafetyRules rules)
 {
     private readonly HashSet<NodeId> _promised = [];
+    private readonly HashSet<NodeId> _inDoubt = [];
     private readonly Dictionary<NodeId, SortedDictionary<long, long>> _covered = [];
     private readonly SortedDictionary<long, AcceptedEntry> _votes = [];
     private int _messages;
@@ -31,7 +32,10 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
         && rules.LeadsOnPromises(HasPromised(self))
         && rules
             .ToPrepare(_activeConfigurations)
-            .All(g => rules.IsQuorum(rules.CountVoters(g.Configuration.SetOf(_promised), _messages), g.Configuration));
+            .All(g => rules.IsDecisive(rules.CountVoters(g.Configuration.SetOf(_promised), _messages), CountInDoubt(_promised, g.Configuration), g.Configuration));
+
+    /// <summary>Whether the local acceptor may have lost records.</summary>
+    public bool IsOwnPromiseInDoubt => _inDoubt.Contains(self);
 
     /// <summary>
     /// Whether this node votes in every configuration that governs the suffix. Valid once there is a quorum.
@@ -59,6 +63,11 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
         {
             Held = m.Chosen;
             _fromHeld = m.Governing;
+        }
+
+        if (m.IsInDoubt)
+        {
+            _inDoubt.Add(from);
         }
 
         if (!_covered.TryGetValue(from, out var covered))
@@ -111,6 +120,9 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
 
         _activeConfigurations = history.From(Held.Next);
     }
+
+    private int CountInDoubt(HashSet<NodeId> nodes, Configuration configuration) =>
+        _inDoubt.Count(node => nodes.Contains(node) && configuration.IsVoter(node));
 
     private static bool CoversAllAfter(Slot held, SortedDictionary<long, long> covered)
     {

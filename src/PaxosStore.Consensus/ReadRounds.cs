@@ -10,12 +10,18 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
 {
     // Highest confirmation number that each node has answered.
     private readonly Dictionary<NodeId, long> _confirmed = [];
+
+    // The same, including the answers of nodes in doubt.
+    private readonly Dictionary<NodeId, long> _answered = [];
     private readonly Queue<Round> _rounds = new();
     private List<(NodeId From, long Number)> _waiting = [];
     private int _count;
     private long _number;
 
     public Ballot Ballot => ballot;
+
+    /// <summary>Gets the number of the latest confirmation.</summary>
+    public long LastNumber => _number;
 
     public long NextNumber() => ++_number;
 
@@ -48,9 +54,14 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
     }
 
     /// <summary>Records a reply and returns the highest number that a quorum has acknowledged.</summary>
-    public long Confirm(NodeId from, long number, ImmutableArray<EffectiveConfiguration> governing, Effects effects)
+    public long Confirm(NodeId from, long number, ImmutableArray<EffectiveConfiguration> governing, Effects effects, bool isInDoubt = false)
     {
-        _confirmed[from] = Math.Max(_confirmed.GetValueOrDefault(from), number);
+        _answered[from] = Math.Max(_answered.GetValueOrDefault(from), number);
+        if (!isInDoubt)
+        {
+            _confirmed[from] = Math.Max(_confirmed.GetValueOrDefault(from), number);
+        }
+
         CompleteConfirmed(governing, effects);
         return GetQuorumNumber(governing);
     }
@@ -79,7 +90,8 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
 
     /// <summary>
     /// Returns the highest number acknowledged by a quorum of every governing configuration. Any newer leader needs a
-    /// quorum of the configuration of the first unchosen slot, and one of these quorums overlaps it.
+    /// quorum of the configuration of the first unchosen slot, and one of these quorums overlaps it. Answers in
+    /// doubt count only if all voters have answered; see <see cref="SafetyRules.IsDecisive"/>.
     /// </summary>
     private long GetQuorumNumber(ImmutableArray<EffectiveConfiguration> governing)
     {
@@ -88,13 +100,15 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
         foreach (var (_, configuration) in governing)
         {
             var sorted = numbers[..configuration.Voters.Length];
+            var unanimous = long.MaxValue;
             for (var i = 0; i < sorted.Length; i++)
             {
                 sorted[i] = _confirmed.GetValueOrDefault(configuration.Voters[i]);
+                unanimous = Math.Min(unanimous, _answered.GetValueOrDefault(configuration.Voters[i]));
             }
 
             sorted.Sort();
-            min = Math.Min(min, sorted[^configuration.QuorumSize]);
+            min = Math.Min(min, Math.Max(sorted[^configuration.QuorumSize], unanimous));
         }
 
         return min;

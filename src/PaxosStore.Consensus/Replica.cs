@@ -38,6 +38,12 @@ public sealed record ReplicaStart(NodeId Self, LogBase Log, ulong Incarnation)
     public bool HasLostRecords { get; init; }
 
     /// <summary>
+    /// Whether an unreadable write follows <see cref="Journal"/>. The node may have acknowledged it, so it asks the
+    /// other voters as if it had lost records. The host must keep that evidence until the next write is durable.
+    /// </summary>
+    public bool HasUnreadableTail { get; init; }
+
+    /// <summary>
     /// The configuration version at which this node joined, or null for a founder. A base record in the journal
     /// overrides it.
     /// </summary>
@@ -112,6 +118,7 @@ public sealed class Replica
             rules
         );
         Acceptor.Recover(records);
+        Acceptor.Positions.Start(_truncation.LastWrite);
         _index = new JournalIndex(Acceptor.Base, options.MessageBytes);
         foreach (var write in start.Journal)
         {
@@ -254,7 +261,9 @@ public sealed class Replica
         var output = Clear(Role.Acceptor);
         var records = _journal.OnWritten();
         _truncation.OnWritten(records);
-        _index.Add(new JournalWrite(_truncation.LastWrite, records));
+        var write = new JournalWrite(_truncation.LastWrite, records);
+        _index.Add(write);
+        Acceptor.Positions.OnWritten(write);
         Acceptor.Evict(_index.Chosen);
         if (_isStopped)
         {
@@ -284,6 +293,11 @@ public sealed class Replica
         if (start.Journal.Count == 0)
         {
             _journal.Add([new BaseRecord(logBase, Ballot.None, logBase.Through, [], joinedAt)], messages: []);
+        }
+
+        if (start.HasUnreadableTail)
+        {
+            _journal.Add(Acceptor.DoubtLastWrite().Records, messages: []);
         }
 
         if (start.IsSoleFounder)

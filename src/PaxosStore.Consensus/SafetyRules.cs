@@ -77,6 +77,13 @@ internal class SafetyRules
     /// <summary>A quorum is a strict majority, so any two quorums share a voter.</summary>
     public virtual bool IsQuorum(int voters, Configuration configuration) => voters >= configuration.QuorumSize;
 
+    /// <summary>
+    /// Replies decide if those that are not in doubt form a quorum, or if all voters have replied. Either set shares a
+    /// node that has lost nothing with every earlier quorum.
+    /// </summary>
+    public virtual bool IsDecisive(int voters, int inDoubt, Configuration configuration) =>
+        IsQuorum(voters - inDoubt, configuration) || voters == configuration.Voters.Length;
+
     /// <summary>A voter counts once, however often its vote arrives.</summary>
     public virtual int CountVoters(VoterSet voters, int messages) => voters.Count;
 
@@ -191,13 +198,13 @@ internal class SafetyRules
     /// Enough of the <paramref name="others"/> must vouch for a node. An added node needs a majority, which overlaps
     /// every quorum. A founder needs more: any two such groups must share a node with an intact journal even if a
     /// minority lost theirs. A node that lost records needs all of them, because a single proposer may hold one of its
-    /// lost promises. A sole voter is admitted only as a founder; otherwise it must have voted before.
+    /// lost promises. A new sole voter is admitted only as a founder; otherwise it must have voted before.
     /// </summary>
     public virtual bool HasEnoughWelcomes(int welcomes, int others, bool hasLostRecords, bool isFounder)
     {
         if (others == 0)
         {
-            return !hasLostRecords && isFounder;
+            return hasLostRecords || isFounder;
         }
 
         if (hasLostRecords)
@@ -226,10 +233,10 @@ internal class SafetyRules
     public virtual bool VouchIsValid(long newest, long given) => given == newest;
 
     /// <summary>
-    /// A node that is not admitted may have lost a newer vote for a chosen value. It therefore records the value as
-    /// chosen instead of keeping the ballot of an older vote.
+    /// The journal records the chosen watermark before the admission. Otherwise a restart could report an older vote
+    /// for a slot in which the node has lost a newer one.
     /// </summary>
-    public virtual bool KeepsBallot(bool admitted) => admitted;
+    public virtual bool RecordsChosenBeforeAdmission => true;
 
     /// <summary>
     /// Only replies to the current request count. A node that lost records again needs its peers' current state.
@@ -249,6 +256,15 @@ internal class SafetyRules
     /// A node votes again only after every slot in which it may have lost a vote is chosen and stored locally.
     /// </summary>
     public virtual bool LostVotesAreDecided(Slot chosen, Slot lastElsewhere) => chosen >= lastElsewhere;
+
+    /// <summary>An unreadable end of the journal may be a promise or a vote that the node has sent.</summary>
+    public virtual bool DoubtsUnreadableTail => true;
+
+    /// <summary>A damaged node answers other nodes under repair. Otherwise they would wait for each other.</summary>
+    public virtual bool AnswersWhileDamaged => true;
+
+    /// <summary>A node has lost records if a peer remembers a later position of its journal.</summary>
+    public virtual bool HasGoneBack(bool peerRemembersMore) => peerRemembersMore;
 
     // Journal.
 

@@ -125,6 +125,22 @@ internal static partial class Log
     public static partial void Votes(this ILogger log);
 
     [LoggerMessage(
+        50,
+        LogLevel.Warning,
+        "the last write of the journal is unreadable, as after a power failure; this member votes again once all "
+            + "other voters have answered, so start any that are down"
+    )]
+    public static partial void LastWriteUnreadable(this ILogger log);
+
+    [LoggerMessage(
+        51,
+        LogLevel.Error,
+        "the journal is older than another member remembers, as after a restore of a disk image; this member votes "
+            + "again once all other voters have answered, so start any that are down"
+    )]
+    public static partial void JournalWentBack(this ILogger log);
+
+    [LoggerMessage(
         40,
         LogLevel.Warning,
         "authentication was disabled by 'paxosctl auth-off': all clients have full access until 'paxosctl auth enable'"

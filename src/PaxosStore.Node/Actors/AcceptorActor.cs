@@ -69,6 +69,11 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
                 _catchUp = Context.ActorOf(Props.Create(() => new CatchUpActor(_node, journal, _log)), "catch-up");
                 Timers.StartPeriodicTimer("tick", Tick.Instance, _node.Settings.HeartbeatInterval);
                 _node.MayVote = _replica.Acceptor.IsAdmitted;
+                if (_replica.Acceptor.Loss == JournalLoss.Possible)
+                {
+                    _log.LastWriteUnreadable();
+                }
+
                 if (!_node.MayVote && !_node.Newest.Nodes.SequenceEqual([_node.Self]))
                 {
                     _log.AwaitingAdmission();
@@ -162,13 +167,20 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
             DeleteMessages(output.DeleteThroughWrite);
         }
 
-        if (_node.MayVote || !_replica!.Acceptor.IsAdmitted)
+        if (_node.MayVote == _replica!.Acceptor.IsAdmitted)
         {
             return;
         }
 
-        _node.MayVote = true;
-        _log.Votes();
+        _node.MayVote = _replica.Acceptor.IsAdmitted;
+        if (_node.MayVote)
+        {
+            _log.Votes();
+        }
+        else
+        {
+            _log.JournalWentBack();
+        }
     }
 
     private void Write()

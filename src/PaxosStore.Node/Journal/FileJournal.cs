@@ -83,9 +83,11 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         CancellationToken cancellationToken
     )
     {
+        // From now on the last write may hold the only copy of the promise, so its loss must not pass as a torn write.
         _directory.UpdateExtent(extent =>
             extent with
             {
+                LastWrite = _log!.Last,
                 DeletedThrough = Math.Max(extent.DeletedThrough, toSequenceNr),
             }
         );

@@ -15,6 +15,9 @@ internal sealed record JournalContents
     /// <summary>Describes the first damage; null if the journal shows none.</summary>
     public string? Damage { get; init; }
 
+    /// <summary>Whether an unreadable write, torn or damaged, follows <see cref="Writes"/>.</summary>
+    public bool HasUnreadableTail { get; init; }
+
     /// <summary>All readable records of a damaged journal, including those after the damage.</summary>
     public IReadOnlyList<JournalRecord>? Salvaged { get; init; }
 
@@ -57,8 +60,8 @@ internal sealed record JournalContents
         var writes = new List<JournalWrite>();
         try
         {
-            SegmentLog.Read(disk, (number, bytes) => writes.Add(new JournalWrite(number, Decode(bytes, omitThrough))));
-            return From(writes) with { Segments = segments, OmittedThrough = omitThrough };
+            var hasUnreadableTail = SegmentLog.Read(disk, (number, bytes) => writes.Add(new JournalWrite(number, Decode(bytes, omitThrough))));
+            return From(writes) with { Segments = segments, OmittedThrough = omitThrough, HasUnreadableTail = hasUnreadableTail };
         }
         catch (JournalCorruptException e)
         {

@@ -59,6 +59,9 @@ internal sealed record StartPlan(StartAction Action, DirectoryIdentity Identity,
     /// <summary>The journal writes to resume from. If empty, the node starts a new journal.</summary>
     public IReadOnlyList<JournalWrite> Journal { get; init; } = [];
 
+    /// <summary>Whether an unreadable write follows <see cref="Journal"/>.</summary>
+    public bool HasUnreadableTail { get; init; }
+
     /// <summary>Describes the damage being repaired.</summary>
     public string? Damage { get; init; }
 
@@ -70,6 +73,7 @@ internal sealed record StartPlan(StartAction Action, DirectoryIdentity Identity,
         new(Identity.Node.Self, Identity.Start, Identity.Node.Incarnation)
         {
             Journal = Journal,
+            HasUnreadableTail = HasUnreadableTail,
             Snapshot = snapshot,
             HasLostRecords = Identity.Node.HasLostRecords,
             JoinedAt = Identity.JoinedAt,

@@ -43,6 +43,7 @@ internal static class WireCodec
                     Ballot = ToWire(b.Ballot),
                     First = b.First.Number,
                     Count = b.Count,
+                    IsInDoubt = b.IsInDoubt,
                 };
                 break;
             case AcceptRejected b:
@@ -63,6 +64,11 @@ internal static class WireCodec
                     Number = b.Number,
                     Chosen = b.Chosen.Number,
                 };
+                if (b.InDoubtUntil is { } awaited)
+                {
+                    wire.Confirmed.InDoubtUntil = awaited.Number;
+                }
+
                 break;
             case ConfirmRejected b:
                 wire.ConfirmRejected = Rejected(b.Ballot, b.Promised);
@@ -141,10 +147,17 @@ internal static class WireCodec
                     HasLostRecords = b.HasLostRecords,
                     Nonce = b.Nonce,
                     Void = b.Void == Ballot.None ? null : ToWire(b.Void),
+                    Generation = b.Generation,
                 };
                 break;
             case Welcome b:
                 wire.Welcome = ToWire(b);
+                break;
+            case JournalReport b:
+                wire.JournalReport = new WireJournalReport { Run = b.Run, Start = ToWire(b.Start), Current = ToWire(b.Current) };
+                break;
+            case JournalReceipt b:
+                wire.JournalReceipt = new WireJournalReceipt { Run = b.Run, Position = ToWire(b.Position) };
                 break;
             case NotMember b:
                 wire.NotMember = new WireNotMember { Version = b.Version };
@@ -202,7 +215,8 @@ internal static class WireCodec
             WirePeerMessage.BodyOneofCase.Accepted => new Accepted(
                 FromWire(w.Accepted.Ballot),
                 new Slot(w.Accepted.First),
-                w.Accepted.Count
+                w.Accepted.Count,
+ w.Accepted.IsInDoubt
             ),
             WirePeerMessage.BodyOneofCase.AcceptRejected => new AcceptRejected(
                 FromWire(w.AcceptRejected.Ballot),
@@ -216,7 +230,7 @@ internal static class WireCodec
             WirePeerMessage.BodyOneofCase.Confirmed => new Confirmed(
                 FromWire(w.Confirmed.Ballot),
                 w.Confirmed.Number,
-                new Slot(w.Confirmed.Chosen)
+                new Slot(w.Confirmed.Chosen), w.Confirmed.HasInDoubtUntil ? new Slot(w.Confirmed.InDoubtUntil) : null
             ),
             WirePeerMessage.BodyOneofCase.ConfirmRejected => new ConfirmRejected(
                 FromWire(w.ConfirmRejected.Ballot),
@@ -276,9 +290,11 @@ internal static class WireCodec
                 w.Hello.Incarnation,
                 w.Hello.HasLostRecords,
                 w.Hello.Nonce,
-                w.Hello.Void is null ? Ballot.None : FromWire(w.Hello.Void)
+                w.Hello.Void is null ? Ballot.None : FromWire(w.Hello.Void), w.Hello.Generation
             ),
             WirePeerMessage.BodyOneofCase.Welcome => FromWire(w.Welcome),
+            WirePeerMessage.BodyOneofCase.JournalReport => new JournalReport(w.JournalReport.Run, FromWire(w.JournalReport.Start), FromWire(w.JournalReport.Current)),
+            WirePeerMessage.BodyOneofCase.JournalReceipt => new JournalReceipt(w.JournalReceipt.Run, FromWire(w.JournalReceipt.Position)),
             WirePeerMessage.BodyOneofCase.NotMember => new NotMember(w.NotMember.Version),
             WirePeerMessage.BodyOneofCase.TakeOver => new TakeOver(FromWire(w.TakeOver.Ballot)),
             WirePeerMessage.BodyOneofCase.Reconfigure => new Reconfigure(
@@ -343,6 +359,7 @@ internal static class WireCodec
             Chosen = p.Chosen.Number,
             First = p.First.Number,
             Last = p.Last.Number,
+            IsInDoubt = p.IsInDoubt,
         };
         wire.Entries.AddRange(p.Entries.Select(ToWire));
         wire.Governing.AddRange(p.Governing.Select(ToWire));
@@ -356,7 +373,7 @@ internal static class WireCodec
             First: new Slot(p.First),
             Last: new Slot(p.Last),
             Entries: [.. p.Entries.Select(FromWire)],
-            Governing: [.. p.Governing.Select(FromWire)]
+            Governing: [.. p.Governing.Select(FromWire)], IsInDoubt: p.IsInDoubt
         );
 
     private static WireWelcome ToWire(Welcome w) =>
@@ -367,10 +384,16 @@ internal static class WireCodec
             Last = w.Last.Number,
             Configuration = w.Configuration,
             Nonce = w.Nonce,
+            IsDamaged = w.IsDamaged,
+            Generation = w.Generation,
         };
 
     private static Welcome FromWire(WireWelcome w) =>
-        new(w.Incarnation, FromWire(w.Promised), new Slot(w.Last), w.Configuration, w.Nonce);
+        new(w.Incarnation, FromWire(w.Promised), new Slot(w.Last), w.Configuration, w.Nonce, w.IsDamaged, w.Generation);
+
+    public static WireJournalPosition ToWire(JournalPosition p) => new() { Generation = p.Generation, Write = p.Write };
+
+    public static JournalPosition FromWire(WireJournalPosition? p) => new(p?.Generation ?? 0, p?.Write ?? 0);
 
     private static WireRejected Rejected(Ballot asked, Ballot promised) =>
         new() { Ballot = ToWire(asked), Promised = ToWire(promised) };

@@ -122,6 +122,7 @@ internal sealed partial class ProtocolChecker
                 "admitted before it has learned",
                 $"n{node + 1} has learned up to {chosen}, but {other} knows that it may have voted in {shared}"
             );
+            _nodes[node].MustKnowChosen = Slot.Max(_nodes[node].MustKnowChosen, shared);
         }
 
         // A proposer without a vote in these configurations can't lead them, so promises to that proposer no longer

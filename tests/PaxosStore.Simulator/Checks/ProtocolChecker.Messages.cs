@@ -40,7 +40,7 @@ internal sealed partial class ProtocolChecker
 
                 break;
             case Promise m:
-                CheckMayAcknowledge(node, m.Ballot);
+                CheckMayAcknowledge(node, m.Ballot, m.IsInDoubt);
                 var onDisk = _nodes[node].DurablePromise;
                 Check(onDisk >= m.Ballot, "said before durable", $"n{node + 1} promises {m.Ballot}, on disk {onDisk}");
                 break;
@@ -62,7 +62,7 @@ internal sealed partial class ProtocolChecker
                 OnAnnounced(node, m.Chosen);
                 break;
             case Accepted m:
-                CheckMayAcknowledge(node, m.Ballot);
+                CheckMayAcknowledge(node, m.Ballot, m.IsInDoubt);
                 OnVoted(node, m);
                 break;
         }
@@ -97,11 +97,11 @@ internal sealed partial class ProtocolChecker
     }
 
     /// <summary>Checks that an acceptor may promise or accept a ballot.</summary>
-    private void CheckMayAcknowledge(int node, Ballot ballot)
+    private void CheckMayAcknowledge(int node, Ballot ballot, bool isInDoubt)
     {
         var facts = _nodes[node];
         Check(!facts.Wiped, "wiped node votes", $"n{node + 1} speaks for {ballot} although its journal was lost");
-        Check(facts.Admitted, "votes before it is admitted", $"n{node + 1} speaks for {ballot}");
+        Check(facts.Admitted || isInDoubt, "votes before it is admitted", $"n{node + 1} speaks for {ballot}");
         Check(
             ballot >= facts.HighestAcknowledged,
             "promise taken back",

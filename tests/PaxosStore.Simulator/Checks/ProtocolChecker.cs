@@ -102,7 +102,21 @@ internal sealed partial class ProtocolChecker
             case PeerIncarnationRecord r:
                 facts.Met.Add((r.Node, r.Incarnation));
                 break;
+            case LossRecord r:
+                Check(
+                    r.Loss == JournalLoss.Possible || !facts.Admitted,
+                    "loss without cause",
+                    $"n{node + 1} takes its intact journal for an old one"
+                );
+                facts.IsInDoubt = true;
+                break;
             case AdmittedRecord:
+                Check(
+                    facts.DurableChosen >= facts.MustKnowChosen,
+                    "admitted before it has learned",
+                    $"n{node + 1} has recorded {facts.DurableChosen} as chosen, not {facts.MustKnowChosen}"
+                );
+                facts.IsInDoubt = false;
                 var returns = !facts.Admitted && facts.HasLostRecords;
                 facts.Admitted = true;
                 facts.HasLostRecords = false;
@@ -285,6 +299,11 @@ internal sealed partial class ProtocolChecker
         var facts = _nodes[node];
         var bit = 1UL << node;
         RememberShared(node);
+        foreach (var other in _nodes)
+        {
+            other.Shared.Remove(new NodeId((ulong)node + 1));
+        }
+
         foreach (var proposal in _slots.SelectMany(s => s.Proposals).Where(p => (p.Voters & bit) != 0))
         {
             proposal.Voters &= ~bit;

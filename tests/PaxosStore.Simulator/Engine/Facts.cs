@@ -120,6 +120,12 @@ internal sealed class NodeFacts
     /// <summary>Gets or sets whether the node has lost journal records since it was admitted.</summary>
     public bool HasLostRecords { get; set; }
 
+    /// <summary>Gets or sets whether the node's journal withdraws its admission, with or without a real loss.</summary>
+    public bool IsInDoubt { get; set; }
+
+    /// <summary>Gets or sets the slot that the journal must record as chosen before the next admission.</summary>
+    public Slot MustKnowChosen { get; set; }
+
     /// <summary>
     /// For each other node, the highest slot in which both had voted when this node lost its journal. This node must
     /// learn that slot before voting again.
@@ -175,7 +181,7 @@ internal sealed class NodeFacts
     public bool Holds(Slot slot, SlotFacts facts) =>
         slot <= Base
             ? slot <= Snapshot
-            : Held(slot) is { } held && held.Ballot >= facts.ChosenUnder && held.Value.Equals(facts.Chosen);
+            : Held(slot) is { } held && (held.Ballot >= facts.ChosenUnder || slot <= DurableChosen) && held.Value.Equals(facts.Chosen);
 
     /// <summary>Records that the node's journal is lost or was set aside.</summary>
     public void Forget()
@@ -184,6 +190,8 @@ internal sealed class NodeFacts
         DurablePromise = Ballot.None;
         AcknowledgedOwn = Ballot.None;
         Admitted = false;
+        IsInDoubt = false;
+        MustKnowChosen = Slot.Zero;
         Base = Slot.Zero;
         DurableChosen = Slot.Zero;
         Evicted = Slot.Zero;

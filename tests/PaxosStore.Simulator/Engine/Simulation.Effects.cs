@@ -26,6 +26,8 @@ internal sealed partial class Simulation
             RecordAdmission(node);
         }
 
+        node.AdmissionNoted = node.Acceptor.IsAdmissionRecorded;
+
         if (!ready.RecordsToWrite.IsEmpty)
         {
             BeginWrite(node, ready.RecordsToWrite);
@@ -193,6 +195,7 @@ internal sealed partial class Simulation
         {
             _checker.OnDurable(node.Index, record, _now);
             _trace.RecordDurable(_now, node.Index, record);
+            node.HasOldImage &= !(record is LossRecord && node.HasHeardOfOldImage);
         }
     }
 
@@ -290,17 +293,17 @@ internal sealed partial class Simulation
         return true;
     }
 
-    private void Crash(SimNode node, long downFor)
+    private void Crash(SimNode node, long downFor, bool tears = false)
     {
         Counters.Crashes++;
-        Die(node);
+        Die(node, tears);
         After(downFor, new Event(EventKind.Restart, Node: node.Index, Incarnation: node.Incarnation));
     }
 
-    private void Die(SimNode node)
+    private void Die(SimNode node, bool tears = false)
     {
         var inProgress = node.WriteInProgress;
-        var kept = node.Journal.Die(node.WriteInProgress, _faultRandom);
+        var kept = node.Journal.Die(node.WriteInProgress, _faultRandom, tears);
         Counters.RecordsLost += inProgress.Length - kept.Length;
         _trace.Note(
             _now,

@@ -30,7 +30,7 @@ internal sealed partial class Simulation
     private void HealCore()
     {
         _trace.Note(_now, -1, "faults end");
-        _core = _plan.Extras.CoreIsFound ? FindCore() : (ulong)_plan.Core;
+        _core = _plan.Extras.CoreIsFound || _nodes.Any(IsUnderRepair) ? FindCore() : (ulong)_plan.Core;
         _healed = true;
         _network.StopFaults();
         _operator?.Stop();
@@ -64,9 +64,16 @@ internal sealed partial class Simulation
     {
         var r = new SplitMix(Plan.Mix(_plan.Seed, 9));
         var usable = Mask(n =>
-            n.Identity is not null && n.Gone == StopReason.None && (!n.Wiped || _checker[n.Index].Admitted)
+            n.Identity is not null && n.Gone == StopReason.None && !n.HasOldImage && (!n.Wiped || _checker[n.Index].Admitted)
         );
-        var sound = usable & Mask(n => _checker[n.Index] is { Admitted: true, HasLogGap: false });
+        var sound = usable & Mask(n => _checker[n.Index] is { Admitted: true, HasLogGap: false } && !IsUnderRepair(n));
+
+        // A repair needs all voters.
+        if (_nodes.Any(IsUnderRepair) && r.Below(2) == 0)
+        {
+            return usable;
+        }
+
         for (var attempt = 0; attempt < 30; attempt++)
         {
             var core = DrawCore(r, sound, usable);
@@ -134,7 +141,7 @@ internal sealed partial class Simulation
     }
 
     /// <summary>Returns whether a node has lost its journal, even if it has not restarted yet.</summary>
-    private static bool HasJustLost(SimNode node) => node.Wiped || node.Identity is { HasLostRecords: true };
+    private bool HasJustLost(SimNode node) => node.Wiped || node.Identity is { HasLostRecords: true } || IsUnderRepair(node);
 
     /// <summary>
     /// Returns whether a voter in the core knows enough of the log to lead with the promises of the core alone.
@@ -255,6 +262,7 @@ internal sealed partial class Simulation
             throw new ViolationException("core not level", $"not all of the core applied #{goal}");
         }
 
+        CheckRepairs();
         _workload.Settle();
     }
 
@@ -293,8 +301,8 @@ internal sealed partial class Simulation
     private long SumAppliedSlots() => _nodes.Where(n => n.Up).Sum(n => n.State.Applied);
 
     /// <summary>
-    /// Returns whether the faults exceeded what a cluster can tolerate. Planned faults preserve a quorum, with two
-    /// exceptions. Nodes may lose their journals just as they are promoted. Or one change may replace nearly all
+    /// Returns whether the faults exceeded what a cluster can tolerate. Planned faults preserve a quorum, with three
+    /// exceptions. A power failure may leave nodes in doubt while a voter that they must ask is gone. Nodes may lose their journals just as they are promoted. Or one change may replace nearly all
     /// voters, which the product never does, and every voter common to both configurations is gone or has lost its
     /// journal.
     /// </summary>
@@ -337,7 +345,8 @@ internal sealed partial class Simulation
         node.Gone == StopReason.JournalLost || (node.Wiped && !InCore(node.Index) && !_checker[node.Index].Admitted);
 
     private bool HasForgotten(SimNode node) =>
-        (node.Identity is { HasLostRecords: true } && _checker[node.Index] is not { Admitted: true, HasLogGap: false })
+        (IsUnderRepair(node) && !CanBeRepaired(node))
+        || (node.Identity is { HasLostRecords: true } && _checker[node.Index].HasLogGap)
         || HasLostTruncatedSlots(node);
 
     /// <summary>
@@ -394,7 +403,7 @@ internal sealed partial class Simulation
         _checker.Newest.Members.All(m =>
             m.Kind != MemberKind.Candidate
             || !InCore(Node(m.Id).Index)
-            || Node(m.Id).Identity is { HasLostRecords: true }
+            || (IsUnderRepair(Node(m.Id)) && !CanBeRepaired(Node(m.Id)))
         );
 
     /// <summary>

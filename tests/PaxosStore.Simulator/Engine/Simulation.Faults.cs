@@ -33,10 +33,11 @@ internal sealed partial class Simulation
                 }
 
                 break;
-            case FaultKind.PowerLoss:
+            case FaultKind.PowerLoss or FaultKind.TornWrites:
                 foreach (var n in _nodes.Where(n => n.Up))
                 {
-                    Crash(n, 1 + (fault.For / 2) + _faultRandom.Below(1 + (int)fault.For));
+                    var tears = fault.Kind == FaultKind.TornWrites && ((fault.Arg >> n.Index) & 1) != 0;
+                    Crash(n, 1 + (fault.For / 2) + _faultRandom.Below(1 + (int)fault.For), tears);
                 }
 
                 break;
@@ -76,8 +77,11 @@ internal sealed partial class Simulation
                 Counters.ClockFaults++;
                 node.WallOffset += fault.Arg;
                 break;
-            case FaultKind.JournalDamage or FaultKind.SnapshotDamage or FaultKind.Wipe:
+            case FaultKind.JournalDamage or FaultKind.SnapshotDamage or FaultKind.Wipe or FaultKind.LastRecordDamage or FaultKind.OldImage:
                 InjectStorageFault(node, fault);
+                break;
+            case FaultKind.DiskCopy:
+                CopyDisk(node);
                 break;
         }
     }

@@ -45,16 +45,17 @@ internal sealed partial class Simulation
     private void RecordAdmission(SimNode node)
     {
         node.AdmissionNoted = true;
-        if (node.Identity!.HasLostRecords)
+        var wasUnderRepair = node.Acceptor.Loss != JournalLoss.None;
+        if (wasUnderRepair)
         {
             Counters.Readmitted++;
         }
 
-        _trace.Note(_now, node.Index, $"is admitted as {node.Identity.Incarnation}");
+        _trace.Note(_now, node.Index, $"is admitted as {node.Identity!.Incarnation}");
         _checker.OnAdmitted(
             node.Index,
             node.Identity.Incarnation,
-            node.Identity.HasLostRecords,
+            wasUnderRepair,
             node.Acceptor.Configurations,
             node.Acceptor.Chosen
         );
@@ -72,6 +73,7 @@ internal sealed partial class Simulation
         }
 
         node.Gone = StopReason.None;
+        Counters.Doubts += node.Journal.HasUnreadableTail ? 1 : 0;
         _trace.Note(
             _now,
             node.Index,

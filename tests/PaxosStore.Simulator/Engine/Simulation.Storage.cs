@@ -204,7 +204,7 @@ internal sealed partial class Simulation
     /// <summary>Returns whether the cluster must survive the loss of this node's disk.</summary>
     private bool CanSpare(SimNode node, bool journal)
     {
-        if (node.Identity is null || node.Gone != StopReason.None || node.Wiped)
+        if (node.Identity is null || node.Gone != StopReason.None || node.Wiped || node.HasOldImage)
         {
             return false;
         }
@@ -264,8 +264,11 @@ internal sealed partial class Simulation
 
         switch (fault.Kind)
         {
-            case FaultKind.JournalDamage:
-                DamageJournal(node);
+            case FaultKind.JournalDamage or FaultKind.LastRecordDamage:
+                DamageJournal(node, fault.Kind == FaultKind.LastRecordDamage);
+                break;
+            case FaultKind.OldImage:
+                RestoreImage(node);
                 break;
             case FaultKind.SnapshotDamage:
                 DamageSnapshots(node, fault.Arg % 3 == 0);
@@ -279,11 +282,19 @@ internal sealed partial class Simulation
     }
 
     /// <summary>Damages a journal, then executes the resulting startup decision.</summary>
-    private void DamageJournal(SimNode node)
+    private void DamageJournal(SimNode node, bool hitsLastRecord)
     {
         var before = node.Journal.Writes.SelectMany(w => w.Records).ToImmutableArray();
-        if (!node.Journal.Damage(_storageRandom))
+        var lastWrite = node.Journal.LastWrite;
+        if (!node.Journal.Damage(_storageRandom, hitsLastRecord))
         {
+            if (node.Journal.LastWrite < lastWrite)
+            {
+                Counters.Damaged++;
+                OnNewestWritesLost(node);
+                _trace.Note(_now, node.Index, "has lost its last write");
+            }
+
             return;
         }
 
@@ -374,6 +385,7 @@ internal sealed partial class Simulation
     {
         _checker.OnRecordsLost(node.Index, wiped);
         node.Journal.Replace(records);
+        node.HasOldImage = false;
         OnDurable(node, records);
     }
 }

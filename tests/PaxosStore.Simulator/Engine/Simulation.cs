@@ -214,6 +214,11 @@ internal sealed partial class Simulation
     private void Deliver(SimNode node, in Event e)
     {
         var message = e.Message!;
+        if (IsHeldBack(node, e.Role, message))
+        {
+            return;
+        }
+
         _trace.RecordDelivered(_now, e, message);
         var from = new NodeId((ulong)e.From + 1);
         if (e.Role == Role.Facade)

@@ -67,6 +67,15 @@ internal sealed class SimNode
     /// <summary>Gets or sets whether the node has ever lost its journal.</summary>
     public bool Wiped { get; set; }
 
+    /// <summary>Gets or sets whether the journal went back in time, and no durable record says so yet.</summary>
+    public bool HasOldImage { get; set; }
+
+    /// <summary>Gets or sets whether this process has received a receipt that reveals the old image.</summary>
+    public bool HasHeardOfOldImage { get; set; }
+
+    /// <summary>Gets the position of the journal when this process started.</summary>
+    public JournalPosition StartPosition { get; private set; }
+
     /// <summary>Gets the number of times that the node has started.</summary>
     public int Incarnation { get; private set; }
 
@@ -152,7 +161,8 @@ internal sealed class SimNode
         Array.Clear(LocalArrival);
         State.Reset();
         var snapshot = Snapshots.Load(_defects.TakesDamagedSnapshot);
-        var plan = Decide(new JournalContents { Writes = Journal.Writes }, snapshot?.Base) switch
+        var contents = new JournalContents { Writes = Journal.Writes, HasUnreadableTail = Journal.HasUnreadableTail };
+        var plan = Decide(contents, snapshot?.Base) switch
         {
             StartPlan { Damage: null } sound => sound,
             StartPlan repair => throw new ViolationException("start finds damage", $"n{Index + 1}: {repair.Damage}"),
@@ -183,6 +193,8 @@ internal sealed class SimNode
 
         ExternalConfigurationVersion = Learner.ActiveConfigurations[^1].Configuration.Version;
         AdmissionNoted = Acceptor.IsAdmitted;
+        HasHeardOfOldImage = false;
+        StartPosition = new JournalPosition(Acceptor.Positions.Generation, Journal.LastWrite);
     }
 
     /// <summary>Runs the production startup decision. The simulated journal always belongs to this node.</summary>

@@ -19,7 +19,7 @@ internal sealed class SimulatedDisk : ISegmentDisk
     // Deletions that are not durable yet, oldest first.
     private readonly List<(string Name, SimulatedFile File)> _deleted = [];
     private readonly List<string> _named = [];
-    private readonly SplitMix _salts = new(0);
+    private SplitMix _salts = new(0);
 
     /// <summary>Gets all files and their content; callers may corrupt the content.</summary>
     public IEnumerable<(string Name, byte[] Content)> Contents =>
@@ -71,6 +71,29 @@ internal sealed class SimulatedDisk : ISegmentDisk
     {
         _files.Remove(name, out var file);
         _deleted.Add((name, file!));
+    }
+
+    /// <summary>Makes changes to <see cref="Contents"/> durable.</summary>
+    public void Persist()
+    {
+        foreach (var file in _files.Values)
+        {
+            file.Persist();
+        }
+    }
+
+    /// <summary>Returns a disk that durably holds what this one holds now.</summary>
+    public SimulatedDisk Copy()
+    {
+        var copy = new SimulatedDisk { _salts = _salts };
+        foreach (var (name, content) in Contents)
+        {
+            var file = copy.Create(name, content.Length);
+            file.Write(0, content);
+            file.Flush();
+        }
+
+        return copy;
     }
 
     /// <summary>
@@ -165,6 +188,8 @@ internal sealed class SimulatedDisk : ISegmentDisk
 
             _dirty.Clear();
         }
+
+        public void Persist() => Now.CopyTo(_durable, 0);
 
         public void Dispose() { }
 

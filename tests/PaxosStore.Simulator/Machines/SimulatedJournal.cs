@@ -19,6 +19,7 @@ internal sealed class SimulatedJournal
     private SimulatedDisk _disk = null!;
     private SegmentLog _log = null!;
     private List<JournalWrite> _writes = [];
+    private (SimulatedDisk Disk, JournalExtent Extent, JournalPosition Position)? _image;
 
     public SimulatedJournal(JournalDefect defect)
     {
@@ -31,6 +32,14 @@ internal sealed class SimulatedJournal
 
     /// <summary>Gets the journal extent recorded in the identity file. It is updated before each deletion.</summary>
     public JournalExtent Extent { get; private set; }
+
+    public long LastWrite => _log.Last;
+
+    /// <summary>Whether recovery would find an unreadable write after <see cref="Writes"/>.</summary>
+    public bool HasUnreadableTail => _log.HasUnreadableTail;
+
+    /// <summary>Gets the position of the image of this journal, or null if there is none.</summary>
+    public JournalPosition? ImagePosition => _image?.Position;
 
     /// <summary>Whether the next write fails.</summary>
     public bool IsBroken
@@ -85,8 +94,12 @@ internal sealed class SimulatedJournal
     /// Ends the process or cuts the power, possibly in the middle of a write. Returns the records that became durable
     /// without the process knowing.
     /// </summary>
-    public ImmutableArray<JournalRecord> Die(ImmutableArray<JournalRecord> inProgress, SplitMix random)
+    /// <param name="inProgress">The records of the write in progress.</param>
+    /// <param name="random">Decides what survives.</param>
+    /// <param name="tears">Whether the power fails and tears a write for certain.</param>
+    public ImmutableArray<JournalRecord> Die(ImmutableArray<JournalRecord> inProgress, SplitMix random, bool tears)
     {
+        var wasUnreadable = HasUnreadableTail;
         var lastAcknowledged = _log.Last;
         if (inProgress.Length > 0 && random.Below(3) > 0)
         {
@@ -94,7 +107,9 @@ internal sealed class SimulatedJournal
             Interrupt(_defect == JournalDefect.SkipsTornRecord ? inProgress.RemoveAt(0) : inProgress);
         }
 
-        if (random.Below(2) == 0)
+        // Most crashes leave the power on, because a node in doubt hides the faults that need its vote.
+        var losesPower = tears || random.Below(3) == 0;
+        if (losesPower)
         {
             _disk.LosePower(random);
         }
@@ -118,6 +133,16 @@ internal sealed class SimulatedJournal
             );
         }
 
+        if (HasUnreadableTail && !wasUnreadable && !losesPower)
+        {
+            throw new ViolationException("doubt without cause", "the journal has an unreadable tail after a kill");
+        }
+
+        if (tears && _writes.Count > 0)
+        {
+            TearNextWrite();
+        }
+
         return _log.Last > lastAcknowledged ? _writes[^1].Records : [];
     }
 
@@ -125,6 +150,7 @@ internal sealed class SimulatedJournal
     public void Replace(ImmutableArray<JournalRecord> records)
     {
         Extent = default;
+        _image = null;
         _disk = new SimulatedDisk
         {
             IgnoresFlush = _defect == JournalDefect.NeverFlushes,
@@ -138,8 +164,22 @@ internal sealed class SimulatedJournal
         }
     }
 
-    /// <summary>Flips a bit. Returns true if the journal detects the corruption and fails to open.</summary>
-    public bool Damage(SplitMix random)
+    /// <summary>Copies the files, as a snapshot of a virtual disk does.</summary>
+    public void TakeImage(long generation) =>
+        _image = (_disk.Copy(), Extent, new JournalPosition(generation, _log.Last));
+
+    /// <summary>Replaces the files by their image.</summary>
+    public void RestoreImage()
+    {
+        (_disk, Extent, _) = _image!.Value;
+        _image = null;
+        _writes = Read();
+    }
+
+    /// <summary>Flips a bit. Returns true if the start detects the corruption and sets the journal aside.</summary>
+    /// <param name="random">Picks the bit.</param>
+    /// <param name="hitsLastRecord">Whether the bit is in the last record, and a power failure has lost the mark.</param>
+    public bool Damage(SplitMix random, bool hitsLastRecord)
     {
         var files = _disk.Contents.ToArray();
         if (files.Length == 0)
@@ -147,24 +187,21 @@ internal sealed class SimulatedJournal
             return false;
         }
 
-        var content = files[random.Below(files.Length)].Content;
-        var lastAcknowledged = _log.Last;
-        var at = random.Below(content.Length);
-        var bit = (byte)(1 << random.Below(8));
-        content[at] ^= bit;
+        var bytes = files[random.Below(files.Length)].Content.AsSpan();
+        if (hitsLastRecord && _log.TailFirst <= _log.Last)
+        {
+            var (content, format, lastAt, end) = FindEnd();
+            format.WriteEnd(content.AsSpan(end), _log.Last);
+            bytes = content.AsSpan(lastAt..end);
+        }
+
+        var hadWrites = _writes.Count > 0;
+        bytes[random.Below(bytes.Length)] ^= (byte)(1 << random.Below(8));
+        _disk.Persist();
         try
         {
-            Read();
-
-            // A damaged last record looks like a torn write after a power failure, so the journal can't detect the
-            // damage.
-            if (_log.Last < lastAcknowledged)
-            {
-                content[at] ^= bit;
-            }
-
-            Read();
-            return false;
+            _writes = Read();
+            return _log.Last < Extent.LastWrite || (hadWrites && _writes.Count == 0);
         }
         catch (JournalCorruptException)
         {
@@ -175,6 +212,31 @@ internal sealed class SimulatedJournal
     /// <summary>Returns the readable records of a damaged journal.</summary>
     public IEnumerable<JournalRecord> Salvage() =>
         SegmentLog.Salvage(_disk).Where(r => r.Length > 0).SelectMany(bytes => Records(bytes));
+
+    /// <summary>Leaves what a power failure leaves of a write of which only the first bytes reached the disk.</summary>
+    private void TearNextWrite()
+    {
+        var (content, format, _, end) = FindEnd();
+        format.Write(content.AsSpan(end), _log.Last + 1, [1]);
+        content[end + SegmentFormat.HeaderBytes] = 0;
+        _disk.Persist();
+        _writes = Read();
+    }
+
+    /// <summary>Returns the newest file, the offset of its last record and the offset after that record.</summary>
+    private (byte[] Content, SegmentFormat Format, int LastAt, int End) FindEnd()
+    {
+        var (name, content) = _disk.Contents.Last(file => file.Name.EndsWith(".log", StringComparison.Ordinal));
+        var reader = new SegmentReader(_disk.Open(name), _log.TailFirst);
+        var lastAt = reader.Position;
+        var end = reader.Position;
+        for (var number = _log.TailFirst; reader.TryRead(number); number++)
+        {
+            (lastAt, end) = (end, reader.Position);
+        }
+
+        return (content, reader.Format, (int)lastAt, (int)end);
+    }
 
     /// <summary>Forges a mark or a record with a number that a later use of the file may reach.</summary>
     private void Forge(Span<byte> block, bool isMark) =>

@@ -61,6 +61,18 @@ internal enum FaultKind
 
     /// <summary>Messages with values are dropped, others arrive, as on a path that drops large packets.</summary>
     LoseValues,
+
+    /// <summary>All nodes lose power, and the nodes in the mask <see cref="Fault.Arg"/> tear a write.</summary>
+    TornWrites,
+
+    /// <summary>The process crashes and finds the last record of its journal damaged, and the mark after it lost.</summary>
+    LastRecordDamage,
+
+    /// <summary>Somebody takes an image of the node's journal.</summary>
+    DiskCopy,
+
+    /// <summary>The process crashes and starts again from the image of its journal.</summary>
+    OldImage,
 }
 
 /// <summary>One fault of a plan. Times are microseconds of virtual time.</summary>
@@ -304,6 +316,45 @@ internal static class Faults
         for (var at = ElectionTimeout * 2; at < end; at += ElectionTimeout + r.Below(3 * (int)ElectionTimeout))
         {
             yield return new Fault(at, FaultKind.JournalDamage, node, -1, r.Below(10_000), r.Below(1_000));
+        }
+    }
+
+    /// <summary>
+    /// Takes the newest writes from journals, in ways that a node cannot tell from an ordinary restart by itself, or
+    /// damages two journals at once.
+    /// </summary>
+    public static IEnumerable<Fault> DrawLostWriteFaults(SplitMix r, int nodes, long end)
+    {
+        var at = (2 * ElectionTimeout) + r.Below((int)(end - (2 * ElectionTimeout)));
+        var node = r.Below(nodes);
+        var other = (node + 1 + r.Below(Math.Max(1, nodes - 1))) % nodes;
+        var downFor = r.Below((int)ElectionTimeout);
+        switch (r.Below(4))
+        {
+            case 0:
+                var torn = r.Below(2) == 0 ? (1 << nodes) - 1 : r.Below(1 << nodes);
+                yield return new Fault(at, FaultKind.TornWrites, 0, -1, downFor, torn);
+                if (r.Below(2) == 0)
+                {
+                    yield return new Fault(at + 1, FaultKind.LastRecordDamage, node, -1, downFor, 0);
+                }
+
+                break;
+            case 1:
+                // Only the leader and one follower have the last value, and the leader stays away after the damage.
+                var missed = r.Below((int)ElectionTimeout / 2);
+                yield return new Fault(at - missed, FaultKind.Isolate, other, -1, missed + 1, 0);
+                yield return new Fault(at, FaultKind.Crash, -1, -1, 4 * ElectionTimeout, 0);
+                yield return new Fault(at + 1, FaultKind.LastRecordDamage, node, -1, downFor, 0);
+                break;
+            case 2:
+                yield return new Fault(at, FaultKind.JournalDamage, node, -1, downFor, 0);
+                yield return new Fault(at + r.Below(10_000), FaultKind.JournalDamage, other, -1, downFor, 0);
+                break;
+            default:
+                yield return new Fault(at - r.Below(2 * (int)ElectionTimeout), FaultKind.DiskCopy, node, -1, 0, 0);
+                yield return new Fault(at, FaultKind.OldImage, node, -1, downFor, 0);
+                break;
         }
     }
 

@@ -99,6 +99,11 @@ internal sealed record Plan
             );
         }
 
+        if (extras.Storage)
+        {
+            plan.Faults.AddRange(Simulator.Faults.DrawLostWriteFaults(r, plan.Voters, end));
+        }
+
         if (extras.Longer > 0 || extras.Storage)
         {
             plan.Faults.Sort((a, b) => a.At.CompareTo(b.At));

@@ -1,0 +1,172 @@
+using System.Collections.Immutable;
+
+namespace PaxosStore.Consensus;
+
+/// <summary>How far a node's durable journal has come. It never decreases unless the journal loses records.</summary>
+/// <param name="Generation">Grows with each repair, because a new journal numbers its writes from 1 again.</param>
+/// <param name="Write">The number of a durable write.</param>
+public readonly record struct JournalPosition(long Generation, long Write)
+{
+    /// <summary>Returns whether this position comes after the other.</summary>
+    public bool IsAfter(JournalPosition other) =>
+        Generation != other.Generation ? Generation > other.Generation : Write > other.Write;
+}
+
+/// <summary>
+/// Detects a journal that went back in time. Each voter reports its position to the other voters, and they store it. A
+/// node whose process started before a position that an earlier process reported has lost records.
+/// <para>
+/// A node reports only durable writes, so no report of an earlier process is ahead of an intact journal, however late
+/// it arrives. The node itself compares, because only it knows which process is the current one.
+/// </para>
+/// </summary>
+/// <param name="self">This node.</param>
+/// <param name="run">A random number that identifies this process.</param>
+internal sealed class JournalPositions(NodeId self, ulong run)
+{
+    // The highest position of each peer, and the peers whose position is not in the journal yet.
+    private readonly SortedDictionary<NodeId, PeerPositionRecord> _peers = [];
+    private readonly SortedSet<NodeId> _unrecorded = [];
+
+    // The highest position of this process that each peer has confirmed.
+    private readonly Dictionary<NodeId, JournalPosition> _receipts = [];
+
+    private JournalPosition _start;
+    private long _lastWrite;
+    private bool _isRecordDue;
+    private TimeSpan _nextReportAt = TimeSpan.MinValue;
+
+    public long Generation => _start.Generation;
+
+    public void Recover(PeerPositionRecord record) => _peers[record.Node] = record;
+
+    /// <summary>Notes the last write that the journal held when the process started.</summary>
+    public void Start(long lastWrite)
+    {
+        _start = _start with { Write = lastWrite };
+        _lastWrite = lastWrite;
+    }
+
+    /// <summary>Moves to the generation of an admission.</summary>
+    public void Enter(long generation)
+    {
+        if (generation > Generation)
+        {
+            _start = new JournalPosition(generation, 0);
+        }
+    }
+
+    /// <summary>Notes a durable write. Positions alone do not count, or reports would cause each other forever.</summary>
+    public void OnWritten(JournalWrite write)
+    {
+        if (write.Records.Any(record => record is not PeerPositionRecord))
+        {
+            _lastWrite = write.Number;
+        }
+    }
+
+    /// <summary>Reports to the voters that have not confirmed the current position, once per interval.</summary>
+    public void Report(ImmutableArray<NodeId> voters, TimeSpan now, TimeSpan interval, Effects effects)
+    {
+        if (now < _nextReportAt)
+        {
+            return;
+        }
+
+        _nextReportAt = now + interval;
+        var current = new JournalPosition(Generation, _lastWrite);
+        foreach (var voter in voters)
+        {
+            if (voter != self && current.IsAfter(_receipts.GetValueOrDefault(voter)))
+            {
+                effects.Send(voter, Role.Acceptor, new JournalReport(run, _start, current));
+            }
+        }
+    }
+
+    public void OnReport(NodeId from, JournalReport m, Effects effects)
+    {
+        // A process that started behind the stored position must not replace the evidence by writing past it.
+        var known = _peers.GetValueOrDefault(from);
+        var isNewer =
+            known is null || (known.Run == m.Run ? m.Current.IsAfter(known.Position) : !known.Position.IsAfter(m.Start));
+        if (isNewer)
+        {
+            _peers[from] = new PeerPositionRecord(from, m.Run, m.Current);
+            _unrecorded.Add(from);
+        }
+
+        SendReceipt(from, effects);
+    }
+
+    /// <summary>Tells a peer the position that this node has stored for it, if any.</summary>
+    public void SendReceipt(NodeId peer, Effects effects)
+    {
+        if (_peers.TryGetValue(peer, out var known))
+        {
+            effects.Send(peer, Role.Acceptor, new JournalReceipt(known.Run, known.Position));
+        }
+    }
+
+    /// <summary>Handles a receipt. Returns true if it proves that this node's journal went back in time.</summary>
+    public bool OnReceipt(NodeId from, JournalReceipt m)
+    {
+        if (m.Run != run)
+        {
+            return m.Position.IsAfter(_start);
+        }
+
+        _receipts[from] = m.Position;
+        return false;
+    }
+
+    /// <summary>
+    /// Records the generation that a peer under repair is about to enter, so that its next repair chooses a higher one.
+    /// Returns the highest generation known of that peer.
+    /// </summary>
+    public long Reserve(NodeId peer, long generation, Effects effects)
+    {
+        var known = _peers.GetValueOrDefault(peer)?.Position.Generation ?? 0;
+        if (generation > known)
+        {
+            _peers[peer] = new PeerPositionRecord(peer, Run: 0, new JournalPosition(generation, 0));
+            effects.Records.Add(_peers[peer]);
+        }
+
+        return Math.Max(generation, known);
+    }
+
+    /// <summary>Queues the positions that the journal lacks. They normally share a write with a vote.</summary>
+    public void Record(Effects effects)
+    {
+        _isRecordDue = false;
+        if (_unrecorded.Count > 0)
+        {
+            effects.Records.AddRange(_unrecorded.Select(peer => _peers[peer]));
+            _unrecorded.Clear();
+        }
+    }
+
+    /// <summary>Queues the positions that have found no vote to accompany since the previous tick.</summary>
+    public void Tick(Effects effects)
+    {
+        if (_isRecordDue)
+        {
+            Record(effects);
+        }
+
+        _isRecordDue = _unrecorded.Count > 0;
+    }
+
+    /// <summary>Queues all positions again for a new base of the log, and forgets the nodes that have left.</summary>
+    public void RecordAll(ImmutableArray<NodeId> members, Effects effects)
+    {
+        foreach (var peer in _peers.Keys.Except(members).ToArray())
+        {
+            _peers.Remove(peer);
+        }
+
+        _unrecorded.Clear();
+        effects.Records.AddRange(_peers.Values);
+    }
+}
