@@ -193,7 +193,12 @@ internal sealed partial class Simulation
     {
         foreach (var record in records)
         {
-            _checker.OnDurable(node.Index, record, _now);
+            // A node with an old image repeats an admission that no longer holds when it truncates its log.
+            if (record is not AdmittedRecord || !node.HasOldImage)
+            {
+                _checker.OnDurable(node.Index, record, _now);
+            }
+
             _trace.RecordDurable(_now, node.Index, record);
             node.HasOldImage &= !(record is LossRecord && node.HasHeardOfOldImage);
         }

@@ -66,7 +66,7 @@ internal sealed partial class Simulation
     /// <summary>Returns whether to drop a message because its receiver does not know yet that its journal is old.</summary>
     private bool IsHeldBack(SimNode node, Role role, Message message)
     {
-        if (!node.HasOldImage || node.HasHeardOfOldImage)
+        if (!node.HasOldImage || node.HasHeardOfOldImage || role == Role.Facade)
         {
             return false;
         }

@@ -54,7 +54,7 @@ internal sealed partial class Simulation
         _trace.Note(_now, node.Index, $"is admitted as {node.Identity!.Incarnation}");
         _checker.OnAdmitted(
             node.Index,
-            node.Identity.Incarnation,
+            node.Identity!.Incarnation,
             wasUnderRepair,
             node.Acceptor.Configurations,
             node.Acceptor.Chosen

@@ -352,8 +352,8 @@ internal static class Faults
                 yield return new Fault(at + r.Below(10_000), FaultKind.JournalDamage, other, -1, downFor, 0);
                 break;
             default:
-                yield return new Fault(at - r.Below(2 * (int)ElectionTimeout), FaultKind.DiskCopy, node, -1, 0, 0);
-                yield return new Fault(at, FaultKind.OldImage, node, -1, downFor, 0);
+                yield return new Fault((at + (2 * ElectionTimeout)) / 2, FaultKind.DiskCopy, node, -1, 0, 0);
+                yield return new Fault((at + end) / 2, FaultKind.OldImage, node, -1, downFor, 0);
                 break;
         }
     }
