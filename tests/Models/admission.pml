@@ -92,10 +92,10 @@ inline forget(node)
 
 inline fail()
 {
-    hasFailed = true;
     for (n : 0 .. NODES - 1) {
         clear(nodes[n].beforeLastWrite)
     }
+    hasFailed = true
 }
 
 inline ask(peer)

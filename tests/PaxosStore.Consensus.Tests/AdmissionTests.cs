@@ -156,7 +156,7 @@ public class AdmissionTests
         }
 
         Assert.Empty(Answer().Records);
-        Assert.Equal([new PromiseRecord(new Ballot(4, Self)), new AdmittedRecord()], Answer().Records);
+        Assert.Equal([new PromiseRecord(new Ballot(4, Self)), new AdmittedRecord(1, HasLostRecords: true)], Answer().Records);
     }
 
     [Fact]

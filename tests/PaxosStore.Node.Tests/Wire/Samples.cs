@@ -80,6 +80,9 @@ internal static class Samples
             ("PeerIncarnationRecord", new PeerIncarnationRecord(new NodeId(0x3344), 0x99)),
             ("PeerIncarnationRecord of a changed cluster", new PeerIncarnationRecord(new NodeId(0x3344), 0x99, 7)),
             ("AdmittedRecord", new AdmittedRecord()),
+            ("AdmittedRecord after a repair", new AdmittedRecord(2, HasLostRecords: true)),
+            ("LossRecord", new LossRecord(JournalLoss.Certain, 2, HasLostRecords: true)),
+            ("PeerPositionRecord", new PeerPositionRecord(new NodeId(0x33), 4, new JournalPosition(2, 9))),
         ];
 
     private static IEnumerable<Message> Messages =>
@@ -142,6 +145,13 @@ internal static class Samples
             ("SnapshotPiece", new SnapshotPiece(Base, 3, 2, new byte[] { 0xAA, 0xBB }, new byte[] { 1, 2, 3 })),
             ("SnapshotGone", new SnapshotGone(new Slot(8))),
             ("Hello", new Hello(0xEF, true)),
+            ("Hello+Generation", new Hello(0xEF, true, Generation: 2)),
+            ("Welcome+Damaged", new Welcome(0xEF, Promised, new Slot(9), 0, IsDamaged: true, Generation: 2)),
+            ("Promise in doubt", new Promise(Ballot, new Slot(8), new Slot(9), Slot.End, [], [], IsInDoubt: true)),
+            ("Accepted in doubt", new Accepted(Ballot, new Slot(9), 1, IsInDoubt: true)),
+            ("Confirmed in doubt", new Confirmed(Ballot, 12, new Slot(8), InDoubtUntil: Slot.Zero)),
+            ("JournalReport", new JournalReport(4, new JournalPosition(2, 7), new JournalPosition(2, 9))),
+            ("JournalReceipt", new JournalReceipt(4, new JournalPosition(2, 9))),
             ("Hello+Void", new Hello(0xEF, true, Void: Ballot)),
             ("Welcome", new Welcome(0xEF, Promised, new Slot(9), Configuration: 0)),
             ("Welcome of a changed cluster", new Welcome(0xEF, Promised, new Slot(9), Configuration: 3, Nonce: 4)),
