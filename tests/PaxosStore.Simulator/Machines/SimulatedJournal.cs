@@ -188,7 +188,7 @@ internal sealed class SimulatedJournal
         }
 
         var bytes = files[random.Below(files.Length)].Content.AsSpan();
-        if (hitsLastRecord && _log.TailFirst <= _log.Last)
+        if (hitsLastRecord && _writes.Count > 0 && _log.TailFirst <= _log.Last)
         {
             var (content, format, lastAt, end) = FindEnd();
             format.WriteEnd(content.AsSpan(end), _log.Last);
