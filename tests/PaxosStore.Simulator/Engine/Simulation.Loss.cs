@@ -77,7 +77,7 @@ internal sealed partial class Simulation
         }
 
         node.HasHeardOfOldImage =
-            receipt.Run != (ulong)node.Incarnation && receipt.Position.IsAfter(node.StartPosition);
+            HasStarted(node, role) && receipt.Run != (ulong)node.Incarnation && receipt.Position.IsAfter(node.StartPosition);
         return false;
     }
 
