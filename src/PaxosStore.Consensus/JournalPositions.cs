@@ -56,7 +56,7 @@ internal sealed class JournalPositions(NodeId self, ulong run)
         }
     }
 
-    /// <summary>Notes a durable write. Positions alone do not count, or reports would cause each other forever.</summary>
+    /// <summary>Notes a durable write. Positions alone do not count, or reports would never end.</summary>
     public void OnWritten(JournalWrite write)
     {
         if (write.Records.Any(record => record is not PeerPositionRecord))
@@ -89,7 +89,8 @@ internal sealed class JournalPositions(NodeId self, ulong run)
         // A process that started behind the stored position must not replace the evidence by writing past it.
         var known = _peers.GetValueOrDefault(from);
         var isNewer =
-            known is null || (known.Run == m.Run ? m.Current.IsAfter(known.Position) : !known.Position.IsAfter(m.Start));
+            known is null
+            || (known.Run == m.Run ? m.Current.IsAfter(known.Position) : !known.Position.IsAfter(m.Start));
         if (isNewer)
         {
             _peers[from] = new PeerPositionRecord(from, m.Run, m.Current);

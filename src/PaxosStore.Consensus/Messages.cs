@@ -175,7 +175,13 @@ public sealed record SnapshotGone(Slot Slot) : Message;
 /// own votes.
 /// </param>
 /// <param name="Generation">The generation that the sender will enter; see <see cref="JournalPosition"/>.</param>
-public sealed record Hello(ulong Incarnation, bool HasLostRecords, ulong Nonce = 0, Ballot Void = default, long Generation = 0) : Message;
+public sealed record Hello(
+    ulong Incarnation,
+    bool HasLostRecords,
+    ulong Nonce = 0,
+    Ballot Void = default,
+    long Generation = 0
+) : Message;
 
 /// <summary>Reply to <see cref="Hello"/>, sent after the requester's incarnation is durable.</summary>
 /// <param name="Incarnation">The first incarnation that the sender recorded for the requester.</param>
@@ -188,8 +194,15 @@ public sealed record Hello(ulong Incarnation, bool HasLostRecords, ulong Nonce =
 /// <param name="Nonce">Repeated from the <see cref="Hello"/> that this answers.</param>
 /// <param name="IsDamaged">Whether the sender has certainly lost records and is not admitted again yet.</param>
 /// <param name="Generation">The highest generation that the sender knows of the requester's journal.</param>
-public sealed record Welcome(ulong Incarnation, Ballot Promised, Slot Last, long Configuration, ulong Nonce = 0, bool IsDamaged = false, long Generation = 0)
-    : Message
+public sealed record Welcome(
+    ulong Incarnation,
+    Ballot Promised,
+    Slot Last,
+    long Configuration,
+    ulong Nonce = 0,
+    bool IsDamaged = false,
+    long Generation = 0
+) : Message
 {
     /// <summary>The configuration version in a reply that reports the sender's state without vouching.</summary>
     public const long NotVouched = -1;

@@ -32,7 +32,13 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
         && rules.LeadsOnPromises(HasPromised(self))
         && rules
             .ToPrepare(_activeConfigurations)
-            .All(g => rules.IsDecisive(rules.CountVoters(g.Configuration.SetOf(_promised), _messages), CountInDoubt(_promised, g.Configuration), g.Configuration));
+            .All(g =>
+                rules.IsDecisive(
+                    rules.CountVoters(g.Configuration.SetOf(_promised), _messages),
+                    CountInDoubt(_promised, g.Configuration),
+                    g.Configuration
+                )
+            );
 
     /// <summary>Whether the local acceptor may have lost records.</summary>
     public bool IsOwnPromiseInDoubt => _inDoubt.Contains(self);

@@ -54,7 +54,13 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
     }
 
     /// <summary>Records a reply and returns the highest number that a quorum has acknowledged.</summary>
-    public long Confirm(NodeId from, long number, ImmutableArray<EffectiveConfiguration> governing, Effects effects, bool isInDoubt = false)
+    public long Confirm(
+        NodeId from,
+        long number,
+        ImmutableArray<EffectiveConfiguration> governing,
+        Effects effects,
+        bool isInDoubt = false
+    )
     {
         _answered[from] = Math.Max(_answered.GetValueOrDefault(from), number);
         if (!isInDoubt)

@@ -156,7 +156,10 @@ public class AdmissionTests
         }
 
         Assert.Empty(Answer().Records);
-        Assert.Equal([new PromiseRecord(new Ballot(4, Self)), new AdmittedRecord(1, HasLostRecords: true)], Answer().Records);
+        Assert.Equal(
+            [new PromiseRecord(new Ballot(4, Self)), new AdmittedRecord(1, HasLostRecords: true)],
+            Answer().Records
+        );
     }
 
     [Fact]
@@ -557,7 +560,7 @@ public class AdmissionTests
     }
 
     /// <summary>
-    /// The node may have lost a vote of a higher ballot. Its older vote alone may lose against another value in phase 1.
+    /// The node may have lost a vote of a higher ballot. Its older vote may lose against another value in phase 1.
     /// </summary>
     [Fact]
     public void A_repaired_node_records_what_is_chosen_before_its_admission()

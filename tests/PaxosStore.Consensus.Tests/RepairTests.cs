@@ -275,8 +275,7 @@ public class RepairTests
             Run();
         }
 
-        public void AssertAllVoteAndHold(string command) =>
-            Assert.All(_nodes, node =>
+        public void AssertAllVoteAndHold(string command) => Assert.All(_nodes, node =>
             {
                 Assert.True(node.Replica!.Acceptor.IsAdmitted);
                 Assert.Contains(command, node.Applied);

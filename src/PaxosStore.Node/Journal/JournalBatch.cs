@@ -128,9 +128,28 @@ internal static class JournalCodec
             },
             BaseRecord r => new WireJournalEntry { Base = ToWire(r) },
             PeerIncarnationRecord r => new WireJournalEntry { Met = ToWire(r) },
-            AdmittedRecord r => new WireJournalEntry { Admitted = new WireAdmission { Generation = r.Generation, HasLostRecords = r.HasLostRecords } },
-            LossRecord r => new WireJournalEntry { Loss = new WireAdmission { Generation = r.Generation, HasLostRecords = r.HasLostRecords, IsCertain = r.Loss == JournalLoss.Certain } },
-            PeerPositionRecord r => new WireJournalEntry { PeerPosition = new WirePeerPosition { Node = r.Node.Value, Run = r.Run, Position = WireCodec.ToWire(r.Position) } },
+            AdmittedRecord r => new WireJournalEntry
+            {
+                Admitted = new WireAdmission { Generation = r.Generation, HasLostRecords = r.HasLostRecords },
+            },
+            LossRecord r => new WireJournalEntry
+            {
+                Loss = new WireAdmission
+                {
+                    Generation = r.Generation,
+                    HasLostRecords = r.HasLostRecords,
+                    IsCertain = r.Loss == JournalLoss.Certain,
+                },
+            },
+            PeerPositionRecord r => new WireJournalEntry
+            {
+                PeerPosition = new WirePeerPosition
+                {
+                    Node = r.Node.Value,
+                    Run = r.Run,
+                    Position = WireCodec.ToWire(r.Position),
+                },
+            },
             _ => throw new ArgumentException(
                 $"{record.GetType().Name} cannot be written to the journal.",
                 nameof(record)
@@ -163,9 +182,20 @@ internal static class JournalCodec
                 entry.Base.HasJoinedAt ? entry.Base.JoinedAt : null
             ),
             WireJournalEntry.BodyOneofCase.Met => FromWire(entry.Met),
-            WireJournalEntry.BodyOneofCase.Admitted => new AdmittedRecord(entry.Admitted.Generation, entry.Admitted.HasLostRecords),
-            WireJournalEntry.BodyOneofCase.Loss => new LossRecord(entry.Loss.IsCertain ? JournalLoss.Certain : JournalLoss.Possible, entry.Loss.Generation, entry.Loss.HasLostRecords),
-            WireJournalEntry.BodyOneofCase.PeerPosition => new PeerPositionRecord(new NodeId(entry.PeerPosition.Node), entry.PeerPosition.Run, WireCodec.FromWire(entry.PeerPosition.Position)),
+            WireJournalEntry.BodyOneofCase.Admitted => new AdmittedRecord(
+                entry.Admitted.Generation,
+                entry.Admitted.HasLostRecords
+            ),
+            WireJournalEntry.BodyOneofCase.Loss => new LossRecord(
+                entry.Loss.IsCertain ? JournalLoss.Certain : JournalLoss.Possible,
+                entry.Loss.Generation,
+                entry.Loss.HasLostRecords
+            ),
+            WireJournalEntry.BodyOneofCase.PeerPosition => new PeerPositionRecord(
+                new NodeId(entry.PeerPosition.Node),
+                entry.PeerPosition.Run,
+                WireCodec.FromWire(entry.PeerPosition.Position)
+            ),
             _ => throw new JournalCorruptException("a journal record has a type that this version does not support"),
         };
 

@@ -60,8 +60,15 @@ internal sealed record JournalContents
         var writes = new List<JournalWrite>();
         try
         {
-            var hasUnreadableTail = SegmentLog.Read(disk, (number, bytes) => writes.Add(new JournalWrite(number, Decode(bytes, omitThrough))));
-            return From(writes) with { Segments = segments, OmittedThrough = omitThrough, HasUnreadableTail = hasUnreadableTail };
+            var hasUnreadableTail = SegmentLog.Read(disk, (number, bytes) =>
+                writes.Add(new JournalWrite(number, Decode(bytes, omitThrough)))
+            );
+            return From(writes) with
+            {
+                Segments = segments,
+                OmittedThrough = omitThrough,
+                HasUnreadableTail = hasUnreadableTail,
+            };
         }
         catch (JournalCorruptException e)
         {

@@ -6,7 +6,7 @@ namespace PaxosStore.Node.Journal;
 /// <summary>
 /// The format of a record in a file: length, CRC-32C, number and salt, then the content, padded to whole blocks.
 /// Between records there are two kinds of blocks without content. An end says that no record follows its number. A mark
-/// says so too, and proves that this record was durable. A file begins with the mark of the previous file's last record.
+/// says so too, and proves that this record was durable. A file begins with the mark of the record before it.
 /// </summary>
 /// <param name="salt">
 /// A random number for each use of a file. Clients never learn it, so neither a stored value nor a record from an

@@ -70,7 +70,11 @@ internal static class StartDecision
             return Repair(identity, log, damage, disk, flags);
         }
 
-        var plan = new StartPlan(StartAction.Resume, identity, flags.PeerUrl) { Journal = journal.Writes, HasUnreadableTail = journal.HasUnreadableTail };
+        var plan = new StartPlan(StartAction.Resume, identity, flags.PeerUrl)
+        {
+            Journal = journal.Writes,
+            HasUnreadableTail = journal.HasUnreadableTail,
+        };
         return Reconcile(plan, log, flags);
     }
 

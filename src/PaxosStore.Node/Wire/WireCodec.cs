@@ -154,7 +154,12 @@ internal static class WireCodec
                 wire.Welcome = ToWire(b);
                 break;
             case JournalReport b:
-                wire.JournalReport = new WireJournalReport { Run = b.Run, Start = ToWire(b.Start), Current = ToWire(b.Current) };
+                wire.JournalReport = new WireJournalReport
+                {
+                    Run = b.Run,
+                    Start = ToWire(b.Start),
+                    Current = ToWire(b.Current),
+                };
                 break;
             case JournalReceipt b:
                 wire.JournalReceipt = new WireJournalReceipt { Run = b.Run, Position = ToWire(b.Position) };
@@ -216,7 +221,7 @@ internal static class WireCodec
                 FromWire(w.Accepted.Ballot),
                 new Slot(w.Accepted.First),
                 w.Accepted.Count,
- w.Accepted.IsInDoubt
+                w.Accepted.IsInDoubt
             ),
             WirePeerMessage.BodyOneofCase.AcceptRejected => new AcceptRejected(
                 FromWire(w.AcceptRejected.Ballot),
@@ -230,7 +235,8 @@ internal static class WireCodec
             WirePeerMessage.BodyOneofCase.Confirmed => new Confirmed(
                 FromWire(w.Confirmed.Ballot),
                 w.Confirmed.Number,
-                new Slot(w.Confirmed.Chosen), w.Confirmed.HasInDoubtUntil ? new Slot(w.Confirmed.InDoubtUntil) : null
+                new Slot(w.Confirmed.Chosen),
+                w.Confirmed.HasInDoubtUntil ? new Slot(w.Confirmed.InDoubtUntil) : null
             ),
             WirePeerMessage.BodyOneofCase.ConfirmRejected => new ConfirmRejected(
                 FromWire(w.ConfirmRejected.Ballot),
@@ -290,11 +296,19 @@ internal static class WireCodec
                 w.Hello.Incarnation,
                 w.Hello.HasLostRecords,
                 w.Hello.Nonce,
-                w.Hello.Void is null ? Ballot.None : FromWire(w.Hello.Void), w.Hello.Generation
+                w.Hello.Void is null ? Ballot.None : FromWire(w.Hello.Void),
+                w.Hello.Generation
             ),
             WirePeerMessage.BodyOneofCase.Welcome => FromWire(w.Welcome),
-            WirePeerMessage.BodyOneofCase.JournalReport => new JournalReport(w.JournalReport.Run, FromWire(w.JournalReport.Start), FromWire(w.JournalReport.Current)),
-            WirePeerMessage.BodyOneofCase.JournalReceipt => new JournalReceipt(w.JournalReceipt.Run, FromWire(w.JournalReceipt.Position)),
+            WirePeerMessage.BodyOneofCase.JournalReport => new JournalReport(
+                w.JournalReport.Run,
+                FromWire(w.JournalReport.Start),
+                FromWire(w.JournalReport.Current)
+            ),
+            WirePeerMessage.BodyOneofCase.JournalReceipt => new JournalReceipt(
+                w.JournalReceipt.Run,
+                FromWire(w.JournalReceipt.Position)
+            ),
             WirePeerMessage.BodyOneofCase.NotMember => new NotMember(w.NotMember.Version),
             WirePeerMessage.BodyOneofCase.TakeOver => new TakeOver(FromWire(w.TakeOver.Ballot)),
             WirePeerMessage.BodyOneofCase.Reconfigure => new Reconfigure(
@@ -373,7 +387,8 @@ internal static class WireCodec
             First: new Slot(p.First),
             Last: new Slot(p.Last),
             Entries: [.. p.Entries.Select(FromWire)],
-            Governing: [.. p.Governing.Select(FromWire)], IsInDoubt: p.IsInDoubt
+            Governing: [.. p.Governing.Select(FromWire)],
+            IsInDoubt: p.IsInDoubt
         );
 
     private static WireWelcome ToWire(Welcome w) =>

@@ -106,7 +106,7 @@ public sealed class LostWriteScenarios
         }
     }
 
-    /// <summary>Flips a bit of the vote for a key, as if the power had failed before its mark reached the disk.</summary>
+    /// <summary>Flips a bit of the vote for a key, and loses its mark as a power failure may.</summary>
     private static void DamageAsLastRecord(string directory, string key)
     {
         var file = DiskDamage.Segments(directory)[^1];

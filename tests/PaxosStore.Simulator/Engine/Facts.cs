@@ -181,7 +181,9 @@ internal sealed class NodeFacts
     public bool Holds(Slot slot, SlotFacts facts) =>
         slot <= Base
             ? slot <= Snapshot
-            : Held(slot) is { } held && (held.Ballot >= facts.ChosenUnder || slot <= DurableChosen) && held.Value.Equals(facts.Chosen);
+            : Held(slot) is { } held
+                && (held.Ballot >= facts.ChosenUnder || slot <= DurableChosen)
+                && held.Value.Equals(facts.Chosen);
 
     /// <summary>Records that the node's journal is lost or was set aside.</summary>
     public void Forget()

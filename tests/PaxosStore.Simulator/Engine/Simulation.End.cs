@@ -65,7 +65,10 @@ internal sealed partial class Simulation
     {
         var r = new SplitMix(Plan.Mix(_plan.Seed, 9));
         var usable = Mask(n =>
-            n.Identity is not null && n.Gone == StopReason.None && !n.HasOldImage && (!n.Wiped || _checker[n.Index].Admitted)
+            n.Identity is not null
+            && n.Gone == StopReason.None
+            && !n.HasOldImage
+            && (!n.Wiped || _checker[n.Index].Admitted)
         );
         var sound = usable & Mask(n => _checker[n.Index] is { Admitted: true, HasLogGap: false } && !IsUnderRepair(n));
 
@@ -142,7 +145,8 @@ internal sealed partial class Simulation
     }
 
     /// <summary>Returns whether a node has lost its journal, even if it has not restarted yet.</summary>
-    private bool HasJustLost(SimNode node) => node.Wiped || node.Identity is { HasLostRecords: true } || IsUnderRepair(node);
+    private bool HasJustLost(SimNode node) =>
+        node.Wiped || node.Identity is { HasLostRecords: true } || IsUnderRepair(node);
 
     /// <summary>
     /// Returns whether a voter in the core knows enough of the log to lead with the promises of the core alone.

@@ -77,7 +77,11 @@ internal sealed partial class Simulation
                 Counters.ClockFaults++;
                 node.WallOffset += fault.Arg;
                 break;
-            case FaultKind.JournalDamage or FaultKind.SnapshotDamage or FaultKind.Wipe or FaultKind.LastRecordDamage or FaultKind.OldImage:
+            case FaultKind.JournalDamage
+            or FaultKind.SnapshotDamage
+            or FaultKind.Wipe
+            or FaultKind.LastRecordDamage
+            or FaultKind.OldImage:
                 InjectStorageFault(node, fault);
                 break;
             case FaultKind.DiskCopy:

@@ -63,7 +63,7 @@ internal sealed partial class Simulation
         _trace.Note(_now, node.Index, $"gets the image of its journal at {image} back");
     }
 
-    /// <summary>Returns whether to drop a message because its receiver does not know yet that its journal is old.</summary>
+    /// <summary>Returns whether to drop a message because its receiver has not heard of its old image.</summary>
     private bool IsHeldBack(SimNode node, Role role, Message message)
     {
         if (!node.HasOldImage || node.HasHeardOfOldImage || role == Role.Facade)
@@ -77,7 +77,9 @@ internal sealed partial class Simulation
         }
 
         node.HasHeardOfOldImage =
-            HasStarted(node, role) && receipt.Run != (ulong)node.Incarnation && receipt.Position.IsAfter(node.StartPosition);
+            HasStarted(node, role)
+            && receipt.Run != (ulong)node.Incarnation
+            && receipt.Position.IsAfter(node.StartPosition);
         return false;
     }
 
@@ -91,7 +93,9 @@ internal sealed partial class Simulation
                 .Concat(known)
                 .Select(g => g.Configuration)
                 .Concat(_checker.Pending)
-                .All(c => c.Voters.Select(Node).All(CanAnswer) && c.Voters.Select(Node).Count(IsDamaged) < c.QuorumSize);
+                .All(c =>
+                    c.Voters.Select(Node).All(CanAnswer) && c.Voters.Select(Node).Count(IsDamaged) < c.QuorumSize
+                );
 
         bool CanAnswer(SimNode voter) =>
             InCore(voter.Index)

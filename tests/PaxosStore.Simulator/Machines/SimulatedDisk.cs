@@ -39,7 +39,7 @@ internal sealed class SimulatedDisk : ISegmentDisk
     /// <summary>For mutants: every file gets <see cref="GuessedSalt"/>.</summary>
     public bool HasGuessableSalt { get; init; }
 
-    /// <summary>Gets or sets how many more sectors the process writes before it is killed; null if it lives on.</summary>
+    /// <summary>Gets or sets how many sectors the process writes before it is killed, if it is.</summary>
     public int? SectorsUntilKill { get; set; }
 
     public ulong CreateSalt() => HasGuessableSalt ? GuessedSalt : _salts.Next();

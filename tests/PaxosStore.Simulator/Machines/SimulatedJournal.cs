@@ -178,7 +178,7 @@ internal sealed class SimulatedJournal
 
     /// <summary>Flips a bit. Returns true if the start detects the corruption and sets the journal aside.</summary>
     /// <param name="random">Picks the bit.</param>
-    /// <param name="hitsLastRecord">Whether the bit is in the last record, and a power failure has lost the mark.</param>
+    /// <param name="hitsLastRecord">Whether the bit is in the last record, whose mark is lost.</param>
     public bool Damage(SplitMix random, bool hitsLastRecord)
     {
         var files = _disk.Contents.ToArray();

@@ -85,13 +85,43 @@ internal sealed partial record Mutant
                 "a node that lost its votes is admitted while others still count them",
                 new VoidsNothing()
             ),
-            CreateRuleMutant("unreadable-tail-dropped", 48, "an unreadable last record counts as never acknowledged", new DropsTail()),
+            CreateRuleMutant(
+                "unreadable-tail-dropped",
+                48,
+                "an unreadable last record counts as never acknowledged",
+                new DropsTail()
+            ),
             CreateRuleMutant("doubtful-promise-counts", 48, "replies in doubt count like any other", new DoubtCounts()),
-            new("doubt-never-counts", 48, "nodes in doubt never decide, even all together", new Defects { Rules = new DoubtNeverCounts() }),
-            new("damaged-nodes-wait", 48, "two damaged nodes wait for each other", new Defects { Rules = new DamagedIsSilent() }),
-            CreateRuleMutant("old-image-trusted", 27, "a node ignores that peers remember a later journal", new TrustsOldImage()),
-            CreateRuleMutant("admitted-before-chosen-recorded", 27, "a repaired node records its admission before what it has learned", new AdmitsFirst()),
-            CreateRuleMutant("leads-without-own-promise", 3, "a node leads with the promises of its peers alone", new LeadsWithoutOwnPromise()),
+            new(
+                "doubt-never-counts",
+                48,
+                "nodes in doubt never decide, even all together",
+                new Defects { Rules = new DoubtNeverCounts() }
+            ),
+            new(
+                "damaged-nodes-wait",
+                48,
+                "two damaged nodes wait for each other",
+                new Defects { Rules = new DamagedIsSilent() }
+            ),
+            CreateRuleMutant(
+                "old-image-trusted",
+                27,
+                "a node ignores that peers remember a later journal",
+                new TrustsOldImage()
+            ),
+            CreateRuleMutant(
+                "admitted-before-chosen-recorded",
+                27,
+                "a repaired node records its admission before what it has learned",
+                new AdmitsFirst()
+            ),
+            CreateRuleMutant(
+                "leads-without-own-promise",
+                3,
+                "a node leads with the promises of its peers alone",
+                new LeadsWithoutOwnPromise()
+            ),
         ];
 
     private static Mutant CreateJournalMutant(string name, string what, JournalDefect defect) =>
@@ -145,12 +175,14 @@ internal sealed partial record Mutant
 
     private sealed class DoubtCounts : SafetyRules
     {
-        public override bool IsDecisive(int voters, int inDoubt, Configuration configuration) => IsQuorum(voters, configuration);
+        public override bool IsDecisive(int voters, int inDoubt, Configuration configuration) =>
+            IsQuorum(voters, configuration);
     }
 
     private sealed class DoubtNeverCounts : SafetyRules
     {
-        public override bool IsDecisive(int voters, int inDoubt, Configuration configuration) => IsQuorum(voters - inDoubt, configuration);
+        public override bool IsDecisive(int voters, int inDoubt, Configuration configuration) =>
+            IsQuorum(voters - inDoubt, configuration);
     }
 
     private sealed class DamagedIsSilent : SafetyRules

@@ -65,7 +65,7 @@ internal enum FaultKind
     /// <summary>All nodes lose power, and the nodes in the mask <see cref="Fault.Arg"/> tear a write.</summary>
     TornWrites,
 
-    /// <summary>The process crashes and finds the last record of its journal damaged, and the mark after it lost.</summary>
+    /// <summary>The process crashes and finds its last record damaged, and the mark after it lost.</summary>
     LastRecordDamage,
 
     /// <summary>Somebody takes an image of the node's journal.</summary>
