@@ -309,6 +309,6 @@ public class WatchTests
         }
 
         Assert.Equal(position, batch.Events.Count);
-        Assert.True(batch.Events.Count == 0 || batch.Revision >= batch.Events[^1].Kv.ModRevision);
+        Assert.True(batch.Events.Count == 0 || batch.Revision == deliveredThrough);
     }
 }

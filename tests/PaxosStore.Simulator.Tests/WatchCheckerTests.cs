@@ -146,6 +146,12 @@ public class WatchCheckerTests
         );
 
     [Fact]
+    public void Detects_a_header_ahead_of_the_events() =>
+        Fails("watch progress", () =>
+            _bench.Checker.Watches.CheckDelivery(_watch, Frame(2, First) with { Revision = 4 })
+        );
+
+    [Fact]
     public void Detects_an_unjustified_compaction_error() =>
         Fails("watch reliable", () => _bench.Checker.Watches.Compacted(_watch, 3, slot: 3));
 
@@ -153,7 +159,7 @@ public class WatchCheckerTests
         _bench.Checker.Watches.CheckDelivery(_watch, Frame(through, events));
 
     private Frame Frame(long through, params KvEvent[] events) =>
-        new(events, through, 4, _bench.Checker.Model.Last.Slot);
+        new(events, through, Math.Min(through, 4), _bench.Checker.Model.Last.Slot);
 
     private static void Fails(string invariant, Action act) =>
         Assert.Equal(invariant, Assert.Throws<ViolationException>(act).Invariant);

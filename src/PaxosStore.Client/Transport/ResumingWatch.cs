@@ -142,7 +142,7 @@ internal sealed class ResumingWatch(Connection connection, WatchRequest request)
             return null;
         }
 
-        // While a watch catches up, the header's revision is ahead of the events.
+        // While a watch on etcd catches up, the header's revision is ahead of the events.
         var revision = reply.Events.Count > 0 ? reply.Events[^1].Kv.ModRevision : reply.Header.Revision;
         _nextRevision = Math.Max(_nextRevision, revision + 1);
         return new WatchBatch(_nextRevision - 1, [.. reply.Events.Select(FromWire.Event)]);

@@ -52,13 +52,15 @@ public interface IKvWatcher : IDisposable
 }
 
 /// <summary>Events returned by one read of a watcher.</summary>
-/// <param name="Revision">The store revision at the time of the read.</param>
+/// <param name="Revision">
+/// All events up to this revision have been delivered, so a client may resume after it. It never exceeds the store's.
+/// </param>
 /// <param name="Events">The events of complete revisions, in order.</param>
-/// <param name="CaughtUp">Whether all events up to <paramref name="Revision"/> have been delivered.</param>
+/// <param name="CaughtUp">Whether the watcher has reached both its start and the store's revision.</param>
 public readonly record struct WatchBatch(long Revision, IReadOnlyList<KvEvent> Events, bool CaughtUp)
 {
     /// <summary>
-    /// Gets the auth state at <see cref="Revision"/> for authorizing the events, or null if there are no events.
+    /// Gets the current auth state for authorizing the events, or null if there are no events.
     /// </summary>
     public AuthState? Auth { get; init; }
 

@@ -151,7 +151,7 @@ internal sealed class KvWatcher : IKvWatcher
         _isBehind = through < view.Revision;
         Volatile.Write(ref _delivered, through);
         return WithProgress(
-            new WatchBatch(view.Revision, events, !_isBehind && view.Revision >= _caughtUpFrom)
+            new WatchBatch(through, events, !_isBehind && through >= _caughtUpFrom)
             {
                 Auth = events.Count > 0 ? view.Auth : null,
             }

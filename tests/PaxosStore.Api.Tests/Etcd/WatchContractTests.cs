@@ -43,6 +43,29 @@ public sealed class WatchContractTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_client_that_resumes_from_each_header_misses_no_event()
+    {
+        // The history is too large for one response.
+        for (var i = 0; i < 24; i++)
+        {
+            await _api.Client.PutAsync("k", new string('x', 90_000));
+        }
+
+        var received = new List<long>();
+        for (var next = 2L; next <= _api.Store.View.Revision; )
+        {
+            _stream.Dispose();
+            _stream = _api.Client.Watch.Watch();
+            await CreatedAsync(new WatchCreateRequest { Key = Bytes("k"), StartRevision = next });
+            var response = await NextAsync();
+            received.AddRange(response.Events.Select(e => e.Kv.ModRevision));
+            next = response.Header.Revision + 1;
+        }
+
+        Assert.Equal(Enumerable.Range(2, 24).Select(revision => (long)revision), received);
+    }
+
+    [Fact]
     public async Task Events_carry_type_version_and_previous_value()
     {
         await CreatedAsync(new WatchCreateRequest { Key = Bytes("k"), PrevKv = true });

@@ -94,6 +94,13 @@ public class WatchCheckerTests
         );
 
     [Fact]
+    public void A_header_revision_ahead_of_an_event_is_rejected() =>
+        AssertRejected(
+            "bookmarkable",
+            Watch(new Subscription(1, ""), Stream(2, EventReply(0) with { Revision = 3 }, EventReply(1)))
+        );
+
+    [Fact]
     public void A_decreasing_progress_revision_is_rejected() =>
         AssertRejected(
             "progress",
@@ -173,7 +180,8 @@ public class WatchCheckerTests
     private static WatchReply EventReply(params int[] events) =>
         Reply([.. events.Select(i => Events[i] with { Previous = null })]);
 
-    private static WatchReply Reply(params SeenEvent[] events) => new(0, WatchReplyKind.Events, 5, events);
+    private static WatchReply Reply(params SeenEvent[] events) =>
+        new(0, WatchReplyKind.Events, events[^1].Revision, events);
 
     private static WatchReply Created(long revision) => new(0, WatchReplyKind.Created, revision, []);
 

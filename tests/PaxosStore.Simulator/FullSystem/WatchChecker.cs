@@ -5,7 +5,7 @@ namespace PaxosStore.Simulator.FullSystem;
 /// <summary>One delivery of a watch.</summary>
 /// <param name="Events">The events.</param>
 /// <param name="Through">The revision up to which the watch claims to have delivered all events.</param>
-/// <param name="Revision">The store revision that the watch reports.</param>
+/// <param name="Revision">The revision in the header, after which a client may resume.</param>
 /// <param name="Slot">The last slot that the serving node had applied.</param>
 internal sealed record Frame(IReadOnlyList<KvEvent> Events, long Through, long Revision, long Slot);
 
@@ -40,9 +40,9 @@ internal sealed class WatchChecker(Model model)
     {
         var state = model[frame.Slot];
         HistoryChecker.Check(
-            frame.Revision == state.Revision,
+            frame.Revision == Math.Min(frame.Through, state.Revision),
             "watch progress",
-            $"says that the store stands at {frame.Revision}, at #{frame.Slot} it stands at {state.Revision}"
+            $"has the header {frame.Revision} after all up to {frame.Through}, with the store at {state.Revision}"
         );
         HistoryChecker.Check(
             frame.Through >= watch.Bookmark,

@@ -167,7 +167,7 @@ internal sealed class Watchers(
         var slot = machine.View.AppliedSlot;
         try
         {
-            var batch = TamperWithBatch(watch.Cursor!.TryRead(watch.MaxBytes));
+            var batch = TamperWithBatch(watch.Cursor!.TryRead(watch.MaxBytes), machine.View.Revision);
             HistoryChecker.Check(
                 woken || batch.Events.Count == 0 || !watch.CaughtUp,
                 "watch reliable",
@@ -180,7 +180,7 @@ internal sealed class Watchers(
 
             checker.Watches.CheckDelivery(
                 watch.Record!,
-                new Frame(batch.Events, Through(watch, batch), batch.Revision, slot)
+                new Frame(batch.Events, watch.Cursor.DeliveredThrough, batch.Revision, slot)
             );
             watch.CaughtUp = batch.CaughtUp;
             simulation.Counters.WatchEvents += batch.Events.Count;
@@ -227,14 +227,10 @@ internal sealed class Watchers(
         return false;
     }
 
-    private long Through(ActiveWatch watch, WatchBatch batch) =>
-        defect == FullSystemDefect.ProgressAhead
-            ? Math.Max(batch.Revision, watch.Cursor!.DeliveredThrough)
-            : watch.Cursor!.DeliveredThrough;
-
-    private WatchBatch TamperWithBatch(WatchBatch batch) =>
+    private WatchBatch TamperWithBatch(WatchBatch batch, long storeRevision) =>
         defect switch
         {
+            FullSystemDefect.ProgressAhead => batch with { Revision = storeRevision },
             FullSystemDefect.SlowWatchLoses when batch.Events.Count > 2 => batch with
             {
                 Events = [.. batch.Events.Take(2)],

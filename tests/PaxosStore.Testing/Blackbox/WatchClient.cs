@@ -251,8 +251,11 @@ internal sealed class WatchClient
             case WatchReplyKind.Events:
                 Interlocked.Add(ref _eventCount, reply.Events.Count);
 
-                // After a fragment, the next stream asks for the whole revision again.
-                _nextRevision = Math.Max(_nextRevision, reply.Events[^1].Revision + (reply.IsFragment ? 0 : 1));
+                // The client resumes from the header. After a fragment, it asks for the whole revision again.
+                _nextRevision = Math.Max(
+                    _nextRevision,
+                    reply.IsFragment ? reply.Events[^1].Revision : reply.Revision + 1
+                );
                 Cover(_nextRevision - 1);
                 break;
             case WatchReplyKind.Progress:

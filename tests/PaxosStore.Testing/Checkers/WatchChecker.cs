@@ -12,7 +12,7 @@ namespace PaxosStore.Testing.Checkers;
 /// <item> <c>resumable</c>: a stream begins with the first event at or after its start revision, unless it says that
 /// history was compacted; </item>
 /// <item> <c>bookmarkable</c>: a progress notification arrives after all events up to its revision and before all
-/// others; </item>
+/// others, and no header of a complete reply is ahead of an event that is still to come; </item>
 /// <item><c>prev_kv</c>: the previous value is the one in the log, if the watcher asked for it;</item>
 /// <item><c>filter</c>: the watcher gets only the keys and kinds of events that it asked for;</item>
 /// <item> <c>progress</c>: the revisions of notifications never decrease, never run ahead of the store and never
@@ -156,6 +156,12 @@ public sealed class WatchChecker
                     );
                 }
 
+                // Some clients resume after the header's revision. They join fragments first.
+                if (!reply.IsFragment)
+                {
+                    CheckCompleteThrough(reply.Revision, "a header");
+                }
+
                 break;
             case WatchReplyKind.Progress:
                 CheckProgress(reply.Revision);
@@ -240,16 +246,20 @@ public sealed class WatchChecker
         }
     }
 
-    private void CheckProgress(long revision)
+    private void CheckCompleteThrough(long revision, string claim)
     {
         if (_next < _expectedEvents.Length && _expectedEvents[_next].Revision <= revision)
         {
             AddViolation(
                 "bookmarkable",
-                $"progress up to {revision}, but {_expectedEvents[_next].Change} was not received"
+                $"{claim} up to {revision}, but {_expectedEvents[_next].Change} was not received"
             );
         }
+    }
 
+    private void CheckProgress(long revision)
+    {
+        CheckCompleteThrough(revision, "progress");
         if (revision < Math.Max(_lastProgress, _start - 1))
         {
             AddViolation(
