@@ -35,6 +35,7 @@ internal static class ApiApplication
 
     internal static Task ListenAsync(WebApplication api, CancellationToken cancellationToken)
     {
+        api.UseBrowserPolicy(hosts: []);
         api.MapEtcdApi();
         return api.StartAsync(cancellationToken);
     }

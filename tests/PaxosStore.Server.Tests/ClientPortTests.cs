@@ -197,7 +197,9 @@ public sealed class ClientPortTests : IDisposable
         using var client = new HttpClient();
 
         Assert.Equal(["https://a.example"], await OriginsAsync(client, host.Url, HttpMethod.Get, "https://a.example"));
-        Assert.Empty(await OriginsAsync(client, host.Url, HttpMethod.Get, "https://b.example"));
+        using var foreign = new HttpRequestMessage(HttpMethod.Get, host.Url);
+        foreign.Headers.Add("Origin", "https://b.example");
+        Assert.Equal(HttpStatusCode.Forbidden, (await client.SendAsync(foreign)).StatusCode);
         Assert.Equal(
             ["https://a.example"],
             await OriginsAsync(client, host.Url, HttpMethod.Options, "https://a.example")

@@ -1,4 +1,3 @@
-using System.Net;
 using Microsoft.AspNetCore.Http;
 
 namespace PaxosStore.Dashboard.Hosting;
@@ -30,8 +29,7 @@ internal static class SitePolicy
     /// <summary>Returns the reason to refuse a request, or null if there is none.</summary>
     public static string? FindViolation(HttpRequest request, IReadOnlyCollection<string> hosts)
     {
-        // With TLS, the certificate has already proved the name to the browser.
-        if (!request.IsHttps && !IsOwnHost(request.Host.Host, hosts))
+        if (!BrowserPolicy.HasKnownHost(request, hosts))
         {
             return "The dashboard does not know this host name, and refuses it to prevent DNS rebinding. "
                 + "Use the member's IP address, or add the name to --host-whitelist.";
@@ -42,20 +40,8 @@ internal static class SitePolicy
             (HttpMethods.IsGet(request.Method) || HttpMethods.IsHead(request.Method))
             && request.Headers.Upgrade.Count == 0
             && request.Headers.Origin.Count == 0;
-        return isPlainRead || IsSameOrigin(request)
+        return isPlainRead || BrowserPolicy.IsSameOrigin(request)
             ? null
             : "The dashboard accepts requests only from its own pages. A proxy must forward the Host header unchanged.";
-    }
-
-    private static bool IsOwnHost(string host, IReadOnlyCollection<string> hosts) =>
-        IPAddress.TryParse(host, out _) || hosts.Append("localhost").Contains(host, StringComparer.OrdinalIgnoreCase);
-
-    /// <summary>Compares origin and host. An https origin may arrive in cleartext from a proxy that ends TLS.</summary>
-    private static bool IsSameOrigin(HttpRequest request)
-    {
-        var origin = request.Headers.Origin.ToString();
-        var host = request.Headers.Host.ToString();
-        return origin.Equals($"https://{host}", StringComparison.OrdinalIgnoreCase)
-            || (!request.IsHttps && origin.Equals($"http://{host}", StringComparison.OrdinalIgnoreCase));
     }
 }

@@ -31,8 +31,7 @@ internal static class DashboardHosting
             branch => branch.Run(Results.Redirect(DashboardEndpoints.BasePath + "/").ExecuteAsync)
         );
 
-        var advertised = options.Node.AdvertiseClientUrls.Select(client => client.IdnHost);
-        app.MapDashboard(new DashboardOptions([.. advertised, .. options.Get(OptionTable.HostWhitelist)]));
+        app.MapDashboard(new DashboardOptions(HttpAccessControl.KnownHosts(options)));
     }
 
     /// <summary>Returns the address at which a browser on this machine finds the dashboard, or null.</summary>

@@ -1,84 +1,90 @@
+using Grpc.AspNetCore.Server;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
+using PaxosStore.Api.Common;
 using PaxosStore.Server.Options;
 
 namespace PaxosStore.Server.Hosting;
 
 /// <summary>
-/// Enforces etcd's HTTP access rules: allowed Host headers, CORS origins, and the endpoints served on metrics ports.
+/// Enforces the access rules of the HTTP ports: the endpoints served on metrics ports, etcd's <c>--host-whitelist</c>,
+/// the <see cref="BrowserPolicy"/>, and the exceptions from it that <c>--cors</c> makes.
 /// </summary>
-internal static class HttpAccessControl
+internal sealed class HttpAccessControl(ServerOptions options)
 {
     private const string All = "*";
     private static readonly string[] MetricsPages = ["/metrics", "/health", "/livez", "/readyz", "/version"];
 
+    private readonly string[] _origins = options.Get(OptionTable.Cors);
+    private readonly string[] _whitelist = options.Get(OptionTable.HostWhitelist);
+    private readonly HashSet<int> _etcdPorts = [.. options.Node.ListenClientUrls.Select(url => url.Port)];
+    private readonly HashSet<int> _metricsPorts =
+    [
+        .. options.Get(OptionTable.ListenMetricsUrls).Select(url => url.Port),
+    ];
+
     internal static void Use(WebApplication app, ServerOptions options)
     {
-        var origins = options.Get(OptionTable.Cors);
-        var hosts = options.Get(OptionTable.HostWhitelist);
-        var metricsPorts = options.Get(OptionTable.ListenMetricsUrls).Select(url => url.Port).ToHashSet();
-        app.Use((context, next) => HandleAsync(context, next, origins, hosts, metricsPorts));
+        var control = new HttpAccessControl(options);
+        app.Use(control.CheckPortAndHostAsync);
+        app.UseBrowserPolicy(KnownHosts(options), http => control.FindAllowedOrigin(http) is not null);
+        app.Use(control.AnswerCorsAsync);
     }
 
-    private static Task HandleAsync(
-        HttpContext context,
-        RequestDelegate next,
-        string[] origins,
-        string[] hosts,
-        HashSet<int> metricsPorts
-    )
-    {
-        var request = context.Request;
-        if (
-            metricsPorts.Contains(context.Connection.LocalPort)
-            && !MetricsPages.Any(page => request.Path.StartsWithSegments(page))
-        )
-        {
-            context.Response.StatusCode = StatusCodes.Status404NotFound;
-            return Task.CompletedTask;
-        }
+    /// <summary>Returns the host names under which browsers may reach this member.</summary>
+    internal static string[] KnownHosts(ServerOptions options) =>
+        [.. options.Node.AdvertiseClientUrls.Select(url => url.IdnHost), .. options.Get(OptionTable.HostWhitelist)];
 
-        if (IsGrpc(request))
-        {
-            return next(context);
-        }
-
-        if (!request.IsHttps && !hosts.Contains(All) && !hosts.Contains(request.Host.Host))
-        {
-            context.Response.StatusCode = StatusCodes.Status421MisdirectedRequest;
-            return context.Response.WriteAsync(HostRejectedMessage(request.Host.Host));
-        }
-
-        AllowOrigin(context, origins);
-        if (!HttpMethods.IsOptions(request.Method))
-        {
-            return next(context);
-        }
-
-        context.Response.StatusCode = StatusCodes.Status200OK;
-        return Task.CompletedTask;
-    }
+    // A web page chooses its content type, so only the endpoint tells a gRPC call.
+    private static bool IsGrpc(HttpContext http) =>
+        http.GetEndpoint()?.Metadata.GetMetadata<GrpcMethodMetadata>() is not null;
 
     private static string HostRejectedMessage(string host) =>
         $"Host \"{host}\" is not in --host-whitelist. The request was rejected to prevent DNS rebinding "
         + "(CVE-2018-5702). Add the host name if it belongs to this node, or use https.\n";
 
-    private static bool IsGrpc(HttpRequest request) =>
-        request.ContentType?.StartsWith("application/grpc", StringComparison.OrdinalIgnoreCase) == true;
-
-    private static void AllowOrigin(HttpContext context, string[] origins)
+    private Task CheckPortAndHostAsync(HttpContext http, RequestDelegate next)
     {
-        var origin = origins.Contains(All)
-            ? All
-            : origins.FirstOrDefault(allowed => context.Request.Headers.Origin == allowed);
-        if (origin is null)
+        var request = http.Request;
+        if (
+            _metricsPorts.Contains(http.Connection.LocalPort)
+            && !MetricsPages.Any(page => request.Path.StartsWithSegments(page))
+        )
         {
-            return;
+            http.Response.StatusCode = StatusCodes.Status404NotFound;
+            return Task.CompletedTask;
         }
 
-        var headers = context.Response.Headers;
-        headers.AccessControlAllowMethods = "POST, GET, OPTIONS, PUT, DELETE";
-        headers.AccessControlAllowOrigin = origin;
-        headers.AccessControlAllowHeaders = "accept, content-type, authorization";
+        if (request.IsHttps || _whitelist.Contains(All) || IsGrpc(http) || _whitelist.Contains(request.Host.Host))
+        {
+            return next(http);
+        }
+
+        http.Response.StatusCode = StatusCodes.Status421MisdirectedRequest;
+        return http.Response.WriteAsync(HostRejectedMessage(request.Host.Host));
     }
+
+    private Task AnswerCorsAsync(HttpContext http, RequestDelegate next)
+    {
+        if (IsGrpc(http) || !_etcdPorts.Contains(http.Connection.LocalPort))
+        {
+            return next(http);
+        }
+
+        if (FindAllowedOrigin(http) is { } origin)
+        {
+            var headers = http.Response.Headers;
+            headers.AccessControlAllowMethods = "POST, GET, OPTIONS, PUT, DELETE";
+            headers.AccessControlAllowOrigin = origin;
+            headers.AccessControlAllowHeaders = "accept, content-type, authorization";
+        }
+
+        // etcd answers every OPTIONS request with an empty 200.
+        return HttpMethods.IsOptions(http.Request.Method) ? Task.CompletedTask : next(http);
+    }
+
+    private string? FindAllowedOrigin(HttpContext http) =>
+        _etcdPorts.Contains(http.Connection.LocalPort)
+            ? _origins.FirstOrDefault(allowed => allowed == All || http.Request.Headers.Origin == allowed)
+            : null;
 }

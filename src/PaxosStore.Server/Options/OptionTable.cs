@@ -62,10 +62,11 @@ internal static class OptionTable
         Clients,
         "cors",
         "ORIGINS",
-        "Comma-separated origins allowed for cross-origin requests (CORS) to the HTTP API; * allows all."
+        "Comma-separated origins whose web pages may use the etcd API (CORS); * allows all. "
+            + "The other ports stay closed."
     ) with
     {
-        Default = "*",
+        DerivedDefault = "none",
     };
 
     internal static readonly ConfigOption<string[]> HostWhitelist = Words(
@@ -73,7 +74,7 @@ internal static class OptionTable
         "host-whitelist",
         "HOSTS",
         "Comma-separated host names accepted in HTTP requests without TLS; * allows all. Protects against "
-            + "DNS rebinding attacks. The dashboard ignores the *."
+            + "DNS rebinding attacks. The * does not apply to browsers."
     ) with
     {
         Default = "*",

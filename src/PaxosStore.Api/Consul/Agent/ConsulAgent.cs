@@ -56,6 +56,7 @@ public static class ConsulAgent
         }
 
         var app = builder.Build();
+        app.UseBrowserPolicy(hosts: []);
         app.Run(app.Services.GetRequiredService<AgentProxy>().ServeAsync);
         return app;
     }

@@ -73,13 +73,7 @@ internal sealed partial class ConsulCall
             var token => new Credentials(token),
         };
 
-    /// <summary>
-    /// Whether a web page may have caused the request. Over plain HTTP, a page can suppress all of these headers except
-    /// the user agent.
-    /// </summary>
-    internal bool IsFromBrowser =>
-        Headers.UserAgent.ToString().StartsWith("Mozilla/", StringComparison.Ordinal)
-        || Array.Exists(["Origin", "Referer", "Sec-Fetch-Site"], Headers.ContainsKey);
+    internal bool IsFromBrowser => BrowserPolicy.IsFromBrowser(_http.Request);
 
     internal string RequireArgument(string missingMessage) =>
         Argument is { Length: > 0 } argument ? argument : throw ConsulException.BadRequest(missingMessage);

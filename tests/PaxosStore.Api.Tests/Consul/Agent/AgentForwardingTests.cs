@@ -31,6 +31,16 @@ public sealed class AgentForwardingTests : AgentTestBase
     }
 
     [Fact]
+    public async Task The_agent_refuses_other_sites()
+    {
+        var browser = (await StartAgentAsync()).WithHeader("User-Agent", "Mozilla/5.0");
+
+        await browser.OkAsync("GET agent/self");
+        await browser.WithHeader("Origin", "http://other.example").FailsAsync("PUT kv/a b", 403, "other sites");
+        await browser.WithHeader("Host", "rebound.example").FailsAsync("GET agent/self", 421, "DNS rebinding");
+    }
+
+    [Fact]
     public async Task Keys_values_and_errors_pass_unchanged()
     {
         var agent = await StartAgentAsync();
