@@ -96,6 +96,30 @@ public sealed class TreeCopyTests
     }
 
     [Fact]
+    public async Task The_features_of_ClickHouse_Keeper_are_not_copied()
+    {
+        using var sourceStore = new InMemoryKvStore();
+        using var targetStore = new InMemoryKvStore();
+        await using var source = await ZooKeeperHost.StartAsync(sourceStore);
+        await using var target = await ZooKeeperHost.StartAsync(targetStore);
+        using var theirs = await ZkClient.ConnectAsync(source.Port);
+        using var ours = await ZkClient.ConnectAsync(target.Port);
+        await theirs.DoAsync(
+            Create("/keeper"),
+            Create("/keeper/feature_flags"),
+            Create("/keeper/api_version"),
+            Create("/keeper/data")
+        );
+
+        var run = (await CopyAsync($"{source.Port}", $"{target.Port}")).AssertSuccess();
+
+        Assert.Contains("/keeper/feature_flags is not copied", run.Error, StringComparison.Ordinal);
+        Assert.Equal(ZkError.NoNode, (await ours.AskAsync(Exists("/keeper/feature_flags"))).Error);
+        Assert.Equal(ZkError.NoNode, (await ours.AskAsync(Exists("/keeper/api_version"))).Error);
+        await ours.DoAsync(Exists("/keeper/data"));
+    }
+
+    [Fact]
     public async Task An_invalid_or_unreachable_address_is_reported()
     {
         (await CopyAsync("2181,zk2:2181", "2181")).AssertFailure(Ctl.Usage, "expected one server");

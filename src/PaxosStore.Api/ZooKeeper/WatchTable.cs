@@ -102,7 +102,7 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
         }
     }
 
-    /// <summary>Gets the number of entries that <see cref="List"/> returns.</summary>
+    /// <summary>Gets the number of watches. Each kind of watch on a path counts.</summary>
     public int Count { get; private set; }
 
     /// <summary>Dispatches new events. Runs only while watches exist, to avoid needless wake-ups on writes.</summary>
@@ -229,14 +229,13 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
         }
 
         watchers[watcher] = kinds;
+        Count += int.PopCount((int)kinds) - int.PopCount((int)before);
         if (before == WatchKinds.None)
         {
-            Count++;
             watcher.AddPath(path);
         }
         else if (kinds == WatchKinds.None)
         {
-            Count--;
             watcher.RemovePath(path);
             watchers.Remove(watcher);
             if (watchers.Count == 0)

@@ -168,6 +168,14 @@ internal sealed class TreeCopy(Session session, string? digest)
             "specify --user with an identity that has READ and ADMIN permissions, such as ZooKeeper's super user"
             + " (for a SASL user, add --sasl)";
         var path = _from.Path(relativePath);
+
+        // ClickHouse reads these znodes to learn which of Keeper's own requests the server understands.
+        if (path is "/keeper/feature_flags" or "/keeper/api_version")
+        {
+            _warnings.Add($"{path} is not copied, because it describes ClickHouse Keeper and not the data");
+            return [];
+        }
+
         var error = Array.Find(replies, reply => reply.Error != ZnodeError.None).Error;
         if (error == ZnodeError.NoNode)
         {

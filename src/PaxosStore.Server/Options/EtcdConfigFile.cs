@@ -18,6 +18,17 @@ internal static partial class EtcdConfigFile
     private const string DiscoverySection = "discovery-config";
     private const double NanosecondsPerMillisecond = 1e6;
 
+    private static readonly string[] ClientKeys =
+    [
+        "cert-file",
+        "key-file",
+        "client-cert-file",
+        "client-key-file",
+        "client-cert-auth",
+        "trusted-ca-file",
+        "auto-tls",
+    ];
+
     // These options are in milliseconds, both in the file and on the command line.
     private static readonly string[] Milliseconds =
     [
@@ -47,16 +58,21 @@ internal static partial class EtcdConfigFile
         var values = new OptionValues();
         foreach (var (key, node) in TopLevelEntries(text, path))
         {
-            if (key is not (ClientSection or PeerSection or SocketSection or DiscoverySection))
+            switch (key)
             {
-                Add(values, key, node, path, key, notices);
-            }
-            else
-            {
-                foreach (var (inner, value) in Entries(node, path))
-                {
-                    Add(values, GetSectionKey(key, inner), value, path, $"{key}.{inner}", notices);
-                }
+                case DiscoverySection:
+                    notices.Add($"{path}, line {node.Start.Line}: {key} has no effect: there is no discovery service");
+                    break;
+                case ClientSection or PeerSection or SocketSection:
+                    foreach (var (inner, value) in Entries(node, path))
+                    {
+                        Add(values, GetSectionKey(key, inner), value, path, $"{key}.{inner}", notices);
+                    }
+
+                    break;
+                default:
+                    Add(values, key, node, path, key, notices);
+                    break;
             }
         }
 
@@ -162,7 +178,10 @@ internal static partial class EtcdConfigFile
             (PeerSection, "allowed-hostname" or "allowed-hostnames") => "peer-cert-allowed-hostname",
             (PeerSection, _) => "peer-" + key,
             (SocketSection, _) => "socket-" + key,
-            _ => key,
+
+            // The client's options have no prefix, so any other key could name an unrelated option.
+            _ when ClientKeys.Contains(key) || OptionTable.Find(key) is null => key,
+            _ => $"{section}.{key}",
         };
 
     private static string Text(YamlNode node, string source) =>

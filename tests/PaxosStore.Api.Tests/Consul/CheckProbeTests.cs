@@ -11,6 +11,7 @@ public class CheckProbeTests(CheckTarget target) : IClassFixture<CheckTarget>
     [InlineData("'HTTP':'http://localhost:$http/'", "passing .*Host=localhost:")]
     [InlineData("'HTTP':'http://0.0.0.0:$http/'", "passing")]
     [InlineData("'HTTP':'http://:$http/','Body':'abcdef','OutputMaxSize':2", "passing .*Output: ef$")]
+    [InlineData("'HTTP':'http://:$http?a=b'", "passing")]
     [InlineData("'HTTP':'https://localhost:$tls/'", "critical (?!.*NameMismatch).*UntrustedRoot")]
     [InlineData("'HTTP':'https://[::1]:$tls/','TLSServerName':'a.test','TLSSkipVerify':true", "passing .*SNI=a.test;")]
     [InlineData("'HTTP':'http://localhost:$http/redirect?to=/','DisableRedirects':true", "critical .*302")]

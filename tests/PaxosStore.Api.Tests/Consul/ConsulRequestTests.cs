@@ -79,6 +79,22 @@ public class ConsulRequestTests : ConsulTestBase
     public async Task Invalid_UTF8_in_JSON_is_a_bad_request(string body) =>
         Assert.Equal(400, (await Client.SendAsync(Register + body, Encoding.Latin1)).Status);
 
+    [Fact]
+    public async Task A_missing_session_hides_no_other_error_of_a_transaction()
+    {
+        var reply = await Client.SendAsync(
+            """
+            PUT txn [{"KV":{"Verb":"set","Key":"a"}},{"KV":{"Verb":"lock","Key":"k"}},{"KV":{"Verb":"get","Key":"k"}}]
+            """
+        );
+
+        Assert.Equal(
+            ["1 missing session", "2 key \"k\" doesn't exist"],
+            reply.Json["Errors"]!.AsArray().Select(error => $"{error!["OpIndex"]} {error["What"]}")
+        );
+        Assert.Equal(404, (await Client.SendAsync("GET kv/a")).Status);
+    }
+
     [Theory]
     [InlineData("-1", 0)]
     [InlineData("-9223372036854775808", 0)]
@@ -114,6 +130,7 @@ public class ConsulRequestTests : ConsulTestBase
     [InlineData("GET catalog/nodes?partition=other", 400, "\"partition\"")]
     [InlineData("GET catalog/nodes?max_stale=soon", 400, "max_stale")]
     [InlineData("""PUT txn [{"KV":{"Verb":"lock","Key":"k"}}]""", 409, "missing session")]
+    [InlineData("""PUT txn [{"KV":{"Verb":"set","Key":"/k"}}]""", 409, "must not begin with a slash")]
     [InlineData("GET health/service/t?sg=other", 400, "\"sg\"")]
     [InlineData("PUT agent/force-leave/x?wan", 400, "?wan")]
     [InlineData("GET operator/license", 500, "Enterprise")]

@@ -123,6 +123,16 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
     }
 
     [Fact]
+    public async Task Each_kind_of_watch_on_a_path_counts()
+    {
+        var client = await ConnectAsync();
+        await client.DoAsync(Create("/a"), GetData("/a", watch: true), GetChildren("/a", watch: true));
+        Assert.Equal(2, await MonitorAsync("zk_watch_count"));
+        await client.DoAsync(SetData("/a", "fires one"));
+        Assert.Equal(1, await MonitorAsync("zk_watch_count"));
+    }
+
+    [Fact]
     public async Task SetWatches_reports_missed_events_and_restores_the_other_watches_ClickHouse_48141()
     {
         var lost = await ConnectAsync();

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using Microsoft.IdentityModel.JsonWebTokens;
 using Microsoft.IdentityModel.Tokens;
 using PaxosStore.Kv.Auth;
@@ -188,6 +189,12 @@ internal sealed class JwtTokens
             }
 
             var pem = File.ReadAllText(file);
+            if (!isPrivate && pem.Contains("-----BEGIN CERTIFICATE-----", StringComparison.Ordinal))
+            {
+                using var certificate = X509Certificate2.CreateFromPem(pem);
+                pem = PemEncoding.WriteString("PUBLIC KEY", certificate.PublicKey.ExportSubjectPublicKeyInfo());
+            }
+
             if (method[0] == 'E')
             {
                 var ecdsa = ECDsa.Create();

@@ -127,6 +127,6 @@ internal sealed partial class HttpProbe(ProbeConnector connector, CheckDefinitio
         return Encoding.UTF8.GetString(buffer, 0, length);
     }
 
-    [GeneratedRegex(@"(?<=^https?://)(?=:\d+(/|$))")]
+    [GeneratedRegex(@"(?<=^https?://)(?=:\d+([/?#]|$))")]
     private static partial Regex EmptyHost();
 }

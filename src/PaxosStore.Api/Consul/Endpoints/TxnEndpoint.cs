@@ -12,6 +12,9 @@ internal sealed class TxnEndpoint(ConsulStore store, ConsulOptions options) : IC
 {
     private const int MaxOperations = 128;
 
+    // Takes the place of an invalid operation, so that the others report their errors and nothing is written.
+    private static readonly ConsulKvOp AlwaysFails = new(ConsulVerb.CheckIndex, "-"u8.ToArray()) { Index = -1 };
+
     public IEnumerable<ConsulRoute> Routes => [new("PUT", "/v1/txn", ExecuteAsync)];
 
     private async Task ExecuteAsync(ConsulCall call)
@@ -26,7 +29,9 @@ internal sealed class TxnEndpoint(ConsulStore store, ConsulOptions options) : IC
 
         var isReadOnly = !body.Any(operation => operation.Content.IsWrite);
         var (ops, errors) = Translate(body);
-        var reply = errors.Length > 0 ? new TxnReply(Results: null, errors) : await RunAsync(call, ops, isReadOnly);
+        var early = Array.FindAll(errors, error => !body[error.OpIndex].Content.FailsWhenApplied);
+        var reply =
+            early.Length > 0 ? new TxnReply(Results: null, early) : await RunAsync(call, ops, errors, isReadOnly);
         var statusCode = reply.Errors is null ? StatusCodes.Status200OK : StatusCodes.Status409Conflict;
         if (!isReadOnly)
         {
@@ -59,13 +64,19 @@ internal sealed class TxnEndpoint(ConsulStore store, ConsulOptions options) : IC
             {
                 // Consul reports errors after parsing as failed operations.
                 errors.Add(new TxnError(index, e.Message));
+                ops.Add(AlwaysFails);
             }
         }
 
         return ([.. ops], [.. errors]);
     }
 
-    private async Task<TxnReply> RunAsync(ConsulCall call, ImmutableArray<ConsulOp> ops, bool isReadOnly)
+    private async Task<TxnReply> RunAsync(
+        ConsulCall call,
+        ImmutableArray<ConsulOp> ops,
+        TxnError[] invalid,
+        bool isReadOnly
+    )
     {
         var command = new CatalogTxnCommand(ops);
         CatalogTxnResult result;
@@ -79,7 +90,12 @@ internal sealed class TxnEndpoint(ConsulStore store, ConsulOptions options) : IC
             result = (CatalogTxnResult)await store.ExecuteAsync(call, command);
         }
 
-        var errors = result.Failures.Select(failure => TxnError.From(ops[(int)failure.Op], failure)).ToArray();
+        var errors = result
+            .Failures.Select(failure =>
+                Array.Find(invalid, error => error.OpIndex == failure.Op)
+                ?? TxnError.From(ops[(int)failure.Op], failure)
+            )
+            .ToArray();
         return errors.Length > 0
             ? new TxnReply(Results: null, errors)
             : new TxnReply([.. result.Entries.Select(Describe)], Errors: null);

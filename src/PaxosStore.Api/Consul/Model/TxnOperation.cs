@@ -38,6 +38,12 @@ internal abstract record VerbOperation
 
     internal virtual bool IsWrite => KnownVerb != ConsulVerb.Get;
 
+    /// <summary>
+    /// Whether Consul finds the errors of <see cref="ToOp"/> only while it applies the transaction, and so reports them
+    /// together with those of the other operations.
+    /// </summary>
+    internal virtual bool FailsWhenApplied => false;
+
     protected ConsulVerb? KnownVerb => EnumNames.Parse<ConsulVerb>(Verb);
 
     internal abstract ConsulOp ToOp();
@@ -58,12 +64,24 @@ internal sealed record KvOperation : VerbOperation
 
     internal override bool IsWrite => KnownVerb is < ConsulVerb.Get or > ConsulVerb.CheckNotExists;
 
+    internal override bool FailsWhenApplied => KnownVerb is not null && KeyError is null;
+
+    private string? KeyError =>
+        (Key, KnownVerb) switch
+        {
+            ("", not ConsulVerb.DeleteTree) => "Must provide key",
+
+            // No URL could reach such a key.
+            (['/', ..], ConsulVerb.Set or ConsulVerb.Cas or ConsulVerb.Lock) => "Key must not begin with a slash",
+            _ => null,
+        };
+
     internal override ConsulOp ToOp()
     {
         var verb = KnownVerb ?? throw ConsulException.ServerError($"unknown KV verb \"{Verb}\"");
-        if (Key.Length == 0 && verb != ConsulVerb.DeleteTree)
+        if (KeyError is { } error)
         {
-            throw ConsulException.ServerError("Must provide key");
+            throw ConsulException.ServerError(error);
         }
 
         if (Session.Length == 0 && verb is ConsulVerb.Lock or ConsulVerb.Unlock)

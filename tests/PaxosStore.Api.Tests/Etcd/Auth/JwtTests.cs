@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Etcdserverpb;
 using Grpc.Core;
@@ -194,6 +195,25 @@ public sealed class JwtTests : IDisposable
         )!;
         Assert.Equal(new Caller("ann", 7), await verifier.ReadAsync(token));
         Assert.Equal(KvErrorCode.AuthFailed, Assert.Throws<KvException>(() => verifier.Create("ann", 7)).Code);
+    }
+
+    [Theory]
+    [InlineData("RS256")]
+    [InlineData("ES256")]
+    public async Task The_public_key_may_be_a_certificate(string method)
+    {
+        var option = Option(method);
+        using AsymmetricAlgorithm key = method[0] == 'E' ? ECDsa.Create() : RSA.Create();
+        key.ImportFromPem(await File.ReadAllTextAsync(Path.Combine(_folder, method + ".key")));
+        var request = key is RSA rsa
+            ? new CertificateRequest("CN=jwt", rsa, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1)
+            : new CertificateRequest("CN=jwt", (ECDsa)key, HashAlgorithmName.SHA256);
+        using var certificate = request.CreateSelfSigned(DateTimeOffset.UnixEpoch, DateTimeOffset.UnixEpoch.AddDays(1));
+        await File.WriteAllTextAsync(Path.Combine(_folder, method + ".pub"), certificate.ExportCertificatePem());
+
+        var tokens = JwtTokens.Parse(option, TimeProvider.System)!;
+
+        Assert.Equal(new Caller("ann", 7), await tokens.ReadAsync(tokens.Create("ann", 7)));
     }
 
     [Theory]
