@@ -47,9 +47,8 @@ internal sealed record Mistake(
             "Leases run on the leader's wall clock.",
             Faults: "clock leader",
             Project: "PaxosStore.Node",
-            Find: "Elapsed => _time.GetElapsedTime(_start);",
-            Replace: "Elapsed => _time.GetUtcNow() - _born; private readonly DateTimeOffset _born = "
-                + "DateTimeOffset.UtcNow;"
+            Find: "logTime, value.WallClock",
+            Replace: "TimeSpan.FromMilliseconds(value.WallClock), value.WallClock"
         ),
         new(
             "lease-half",
