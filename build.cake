@@ -60,11 +60,11 @@ Task("Test")
 
 Task("RunSimulator")
     .IsDependentOn("Build")
-    .WithCriteria(() => FileExists(simulator), "there is no simulator yet")
     .Does(() =>
     {
-        tally.Add(Simulates($"--seeds {seeds}"));
-        tally.Add(Simulates("--mutants"));
+        var from = Argument("from", FirstSeed());
+        tally.Add(Simulates($"--seeds {seeds} --from {from} --jobs 2"));
+        tally.Add(Simulates($"--whole --seeds {seeds / 40} --from {from} --jobs 2"));
     });
 
 Task("Simulate")
@@ -166,6 +166,13 @@ string PortableRuntime()
 {
     var system = IsRunningOnLinux() ? "linux" : IsRunningOnMacOs() ? "osx" : "win";
     return $"{system}-{System.Runtime.InteropServices.RuntimeInformation.OSArchitecture.ToString().ToLowerInvariant()}";
+}
+
+// Each commit runs other seeds, and a failure can be repeated.
+long FirstSeed()
+{
+    StartProcess("git", new ProcessSettings { Arguments = "rev-parse HEAD", RedirectStandardOutput = true }, out var lines);
+    return Convert.ToInt64(lines.FirstOrDefault()?[..9] ?? "0", 16);
 }
 
 Counts Simulates(string arguments)

@@ -219,14 +219,20 @@ public sealed class Acceptor
                 }
 
                 break;
+            case Confirm { Number: 0 } m:
+                OnConfirmElection(from, m.Ballot);
+                break;
             case Confirm m:
                 OnConfirm(from, m, now);
+                break;
+            case Ping m:
+                OnPing(from, m);
                 break;
             case Fetch m when from == _self:
                 ResendVotes(m.From);
                 break;
             case Fetch m:
-                OnFetch(from, m.From);
+                OnFetch(from, m);
                 break;
             case Learned m:
                 OnLearned(m);
@@ -289,7 +295,7 @@ public sealed class Acceptor
 
         return message switch
         {
-            Prepare or Accept or Hello => true,
+            Prepare or Accept or Hello or Confirm { Number: 0 } or Ping { ReplyTo: Role.Proposer } => true,
             Fetch m => from != _self && m.From > _log.Base && HasLeft(from, m.From, Configurations),
             _ => false,
         };
@@ -392,27 +398,29 @@ public sealed class Acceptor
 
     private void OnPrepare(NodeId from, Prepare m)
     {
-        // Reject a proposer that is too far behind to be sent all missing votes. Send entries so that the proposer can
-        // catch up, because its node may not know a leader to ask.
+        // Reject a proposer that is too far behind to be sent all missing votes. Send the watermark so that the proposer
+        // catches up, because its node may not know a leader to ask.
         var tooFarBehind = _log.Chosen - m.Held > _options.LearnerWindow || !_rules.ReportsAll(m.Held, _log.Evicted);
         if (tooFarBehind || !_rules.MayPromise(m.Ballot, _promisedBallot))
         {
             _effects.Send(from, Role.Proposer, new PrepareRejected(m.Ballot, _promisedBallot));
             if (tooFarBehind)
             {
-                OnFetch(from, m.Held.Next);
+                OnFetch(from, new Fetch(m.Held.Next, Count: 0));
             }
 
             return;
         }
 
         Promise(m.Ballot);
+        RelayElection(from, m.Ballot);
         var outbox = _rules.PromiseWaitsForDisk ? _effects.AfterDurable : _effects.ImmediateMessages;
         var governing = Configurations;
-        var held = Slot.Min(m.Held, _log.Chosen);
+        var held = m.Held == Slot.End ? _log.Chosen : m.Held;
         var first = held.Next;
         var part = ImmutableArray.CreateBuilder<AcceptedEntry>();
         var size = 0;
+        var sent = 0;
         for (var slot = first; slot <= _log.Last; slot = slot.Next)
         {
             if (!_log.TryGet(slot, out var ballot, out var value) || !_rules.PromiseReports(slot, held))
@@ -423,6 +431,13 @@ public sealed class Acceptor
             if (part.Count > 0 && size + value.Size > _options.MessageBytes)
             {
                 SendPart(slot + -1);
+                sent += size;
+                if (sent >= _options.PipelineBytes)
+                {
+                    // The proposer asks for the rest once these parts have arrived.
+                    return;
+                }
+
                 part.Clear();
                 first = slot;
                 size = 0;
@@ -577,8 +592,48 @@ public sealed class Acceptor
         RelayLeader(m.Ballot, now);
     }
 
-    private void OnFetch(NodeId from, Slot first)
+    /// <summary>
+    /// Answers a heartbeat of phase 1. The answer waits for the disk like the promise, so a proposer keeps its ballot
+    /// only while a quorum can promise it.
+    /// </summary>
+    private void OnConfirmElection(NodeId from, Ballot ballot)
     {
+        if (IsAdmitted && ballot == _promisedBallot)
+        {
+            _effects.AfterDurable.Add(new Outgoing(from, Role.Proposer, new Confirmed(ballot, 0, _log.Chosen)));
+            RelayElection(from, ballot);
+        }
+    }
+
+    private void RelayElection(NodeId from, Ballot ballot)
+    {
+        if (from != _self)
+        {
+            _effects.Send(_self, Role.Proposer, new ElectionSeen(ballot));
+        }
+    }
+
+    /// <summary>
+    /// Answers behind the replies that the asking role waits for. A proposer gets no answer before admission, because
+    /// the acceptor would ignore the repeated data too.
+    /// </summary>
+    private void OnPing(NodeId from, Ping m)
+    {
+        var pong = new Pong(m.SentAt, m.ReplyTo, m.IsOrdered);
+        if (m.ReplyTo != Role.Proposer)
+        {
+            _effects.Send(from, Role.Learner, pong);
+        }
+        else if (IsAdmitted)
+        {
+            _effects.AfterDurable.Add(new Outgoing(from, Role.Proposer, pong));
+        }
+    }
+
+    private void OnFetch(NodeId from, Fetch m)
+    {
+        var first = m.From;
+        var last = first + (m.Count - 1);
         var governing = Configurations;
         if (first <= _log.Base)
         {
@@ -593,13 +648,14 @@ public sealed class Acceptor
                 new Outgoing(from, Role.Learner, new NotMember(governing[^1].Configuration.Version))
             );
         }
-        else if (first <= _log.Evicted)
+        else if (first <= Slot.Min(last, _log.Evicted))
         {
-            _effects.FetchFromJournal = (from, first);
+            _effects.FetchFromJournal = (from, first, Slot.Min(last, _log.Evicted));
         }
         else
         {
-            _effects.Send(from, Role.Learner, new Entries(first, _log.Values(first, _log.Chosen), _log.Chosen));
+            var values = _log.Values(first, Slot.Min(last, _log.Chosen));
+            _effects.Send(from, Role.Learner, new Entries(first, values, _log.Chosen));
         }
     }
 

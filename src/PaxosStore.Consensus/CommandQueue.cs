@@ -9,6 +9,11 @@ namespace PaxosStore.Consensus;
 /// </summary>
 internal sealed class CommandQueue(PaxosOptions options)
 {
+    // More than a facade has in flight. A forgotten batch only causes a resend.
+    private const int RememberedBatches = 16;
+
+    private readonly Dictionary<NodeId, Queue<long>> _recentBatches = [];
+
     // Invariant: bounded by QueueCommands and QueueBytes.
     private readonly Queue<ReadOnlyMemory<byte>> _waiting = new();
     private int _bytes;
@@ -27,8 +32,9 @@ internal sealed class CommandQueue(PaxosOptions options)
         _waiting.Count > 0 && _waiting.Count < _targetCount && now < _deadline ? _deadline : null;
 
     /// <summary>Adds all of the commands, or adds none and returns false if they do not fit.</summary>
-    public bool TryAdd(ImmutableArray<ReadOnlyMemory<byte>> commands)
+    public bool TryAdd(NodeId from, Propose batch)
     {
+        var commands = batch.Commands;
         var bytes = commands.Sum(c => c.Length);
         if (
             _waiting.Count + commands.Length > options.QueueCommands
@@ -44,8 +50,13 @@ internal sealed class CommandQueue(PaxosOptions options)
         }
 
         _bytes += bytes;
+        Remember(from, batch.Batch);
         return true;
     }
+
+    /// <summary>Returns whether one of a member's recent batches was added.</summary>
+    public bool HasReceived(NodeId from, long batch) =>
+        _recentBatches.TryGetValue(from, out var batches) && batches.Contains(batch);
 
     /// <summary>Sets the next batch's target size and deadline after the last slots in flight were chosen.</summary>
     public void OnAnswered(int commands, TimeSpan latency, TimeSpan now)
@@ -68,5 +79,20 @@ internal sealed class CommandQueue(PaxosOptions options)
         _bytes -= bytes;
         _targetCount = 0;
         return commands.ToImmutable();
+    }
+
+    private void Remember(NodeId from, long batch)
+    {
+        if (!_recentBatches.TryGetValue(from, out var batches))
+        {
+            _recentBatches[from] = batches = new Queue<long>();
+        }
+
+        if (batches.Count == RememberedBatches)
+        {
+            batches.Dequeue();
+        }
+
+        batches.Enqueue(batch);
     }
 }

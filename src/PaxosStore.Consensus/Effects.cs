@@ -155,7 +155,7 @@ public sealed class Effects
     public StopReason Stop { get; internal set; }
 
     /// <summary>Gets a peer's request for values that are only in the journal, or null.</summary>
-    internal (NodeId Peer, Slot First)? FetchFromJournal { get; set; }
+    internal (NodeId Peer, Slot First, Slot Last)? FetchFromJournal { get; set; }
 
     internal void Clear()
     {

@@ -23,10 +23,20 @@ internal sealed class Followers(int window)
         _heartbeats.Enqueue((number, chosen));
     }
 
-    public void Acknowledge(NodeId node, Slot chosen, long number) =>
-        _members[node] = _members.TryGetValue(node, out var member)
-            ? (Slot.Max(chosen, member.Chosen), Math.Max(number, member.Number))
-            : (chosen, number);
+    /// <summary>Records a reply, unless a later one has overtaken it. A restart may lower a member's watermark.</summary>
+    public void Acknowledge(NodeId node, Slot chosen, long number)
+    {
+        if (number >= GetNumber(node))
+        {
+            _members[node] = (chosen, number);
+        }
+    }
+
+    /// <summary>Gets the leader's chosen watermark at the oldest heartbeat of the window.</summary>
+    public Slot OldestChosen => _heartbeats.Peek().Chosen;
+
+    /// <summary>Returns the number of the last confirmation that the member has answered.</summary>
+    public long GetNumber(NodeId node) => _members.GetValueOrDefault(node).Number;
 
     /// <summary>Returns the member's chosen watermark.</summary>
     public Slot GetChosenSlot(NodeId node) => _members.TryGetValue(node, out var member) ? member.Chosen : Slot.Zero;

@@ -11,6 +11,9 @@ internal sealed class Leadership
 {
     private const int MaxVoteLag = 3;
 
+    // A voter that is more confirmations behind gets only the heartbeats, so that reads can't fill a slow link.
+    private const int MaxConfirmLag = 256;
+
     private readonly NodeId _self;
     private readonly PaxosOptions _options;
     private readonly SafetyRules _rules;
@@ -38,6 +41,7 @@ internal sealed class Leadership
 
     // Highest slot that each node has voted in under this ballot.
     private readonly Dictionary<NodeId, Slot> _votedSlot = [];
+    private readonly Dictionary<NodeId, SendWindow> _windows = [];
 
     private readonly CommandQueue _queue;
     private bool _isNoOpRequested;
@@ -46,6 +50,7 @@ internal sealed class Leadership
 
     private TimeSpan _heartbeatAt = TimeSpan.MinValue;
     private int _heartbeatsWithoutQuorum;
+    private int _heartbeatsBehind;
     private long _quorumNumberSeen;
 
     public Leadership(
@@ -89,30 +94,23 @@ internal sealed class Leadership
     /// </summary>
     public bool HasLostQuorum => _heartbeatsWithoutQuorum > HeartbeatsInElectionTimeout + 1;
 
+    /// <summary>Whether this node has lagged for an election timeout while a quorum kept up.</summary>
+    public bool IsLagging => _heartbeatsBehind > HeartbeatsInElectionTimeout;
+
     private int HeartbeatsInElectionTimeout => (int)(_options.ElectionTimeout / _options.HeartbeatInterval);
 
     /// <summary>Gets the newest configuration in the log, which may not be in effect yet.</summary>
     public Configuration LatestConfiguration => _configurations.LatestConfiguration;
 
     /// <summary>Returns the most up-to-date live voter other than this node, or null if there is none.</summary>
-    public NodeId? FindBestSuccessor()
-    {
-        NodeId? best = null;
-        foreach (var voter in LatestConfiguration.Voters)
-        {
-            if (voter == _self || !_followers.IsAlive(voter))
-            {
-                continue;
-            }
+    public NodeId? FindBestSuccessor() =>
+        LatestConfiguration
+            .Voters.Where(voter => voter != _self && _followers.IsAlive(voter))
+            .Cast<NodeId?>()
+            .MaxBy(voter => (KeepsUp(voter!.Value), _followers.GetChosenSlot(voter.Value)));
 
-            if (best is null || _followers.GetChosenSlot(voter) > _followers.GetChosenSlot(best.Value))
-            {
-                best = voter;
-            }
-        }
-
-        return best;
-    }
+    /// <summary>Returns whether this leadership has taken a member's recent batch.</summary>
+    public bool HasReceived(NodeId from, long batch) => _queue.HasReceived(from, batch);
 
     /// <summary>Returns the deadline of the current batch, or null if it is not waiting for more commands.</summary>
     public TimeSpan? GetBatchDeadline(Instant now) => _queue.GetBatchDeadline(now.Elapsed);
@@ -124,7 +122,11 @@ internal sealed class Leadership
             Track(value, now);
         }
 
-        SendInPieces(_recipients, _chosenSlot.Next, _adoptedValues, effects);
+        foreach (var node in _recipients)
+        {
+            Replicate(node, now.Elapsed, effects);
+        }
+
         StartStopwatchIfDue(now.Elapsed);
         if (HasRoom)
         {
@@ -140,7 +142,7 @@ internal sealed class Leadership
 
     public void OnPropose(NodeId from, Propose m, Instant now, Effects effects)
     {
-        if (!_queue.TryAdd(m.Commands))
+        if (!_queue.TryAdd(from, m))
         {
             effects.Send(from, Role.Facade, new ProposeRejected(m.Batch, Rejection.Overloaded));
             return;
@@ -188,6 +190,12 @@ internal sealed class Leadership
 
         var recipients = _recipients;
         AdvanceWatermark(now.Elapsed);
+        if (_windows.TryGetValue(from, out var window))
+        {
+            window.OnAccepted(m.First);
+            Replicate(from, now.Elapsed, effects);
+        }
+
         if (_chosenSlot == _announcedSlot)
         {
             return;
@@ -207,21 +215,28 @@ internal sealed class Leadership
         StartReadRound(effects);
     }
 
+    public void OnPong(NodeId from, Pong m, Instant now, Effects effects)
+    {
+        if (_windows.TryGetValue(from, out var window))
+        {
+            window.OnPong(m.SentAt);
+            Replicate(from, now.Elapsed, effects);
+        }
+    }
+
     /// <summary>
-    /// Sends the new watermark to the learners. Voters that count votes themselves receive it with the next message.
+    /// Sends the new watermark to the learners. Voters that count votes themselves receive it with the next message,
+    /// and members that have skipped the slot with the next heartbeat.
     /// </summary>
     private void Announce(Effects effects)
     {
         _announcedSlot = _chosenSlot;
         var chosen = new ChosenUpTo(Ballot, _chosenSlot);
+        var areVotesCounted = _chosenSlot == _lastSentToLearners && HasVoted(_self, _chosenSlot);
         foreach (var node in _recipients)
         {
-            if (
-                node == _self
-                || _chosenSlot != _lastSentToLearners
-                || !HasVoted(_self, _chosenSlot)
-                || !HasVoted(node, _chosenSlot)
-            )
+            var hasCounted = areVotesCounted && HasVoted(node, _chosenSlot);
+            if (node == _self || (!hasCounted && _windows[node].Last >= _chosenSlot))
             {
                 effects.Send(node, Role.Learner, chosen);
             }
@@ -254,7 +269,8 @@ internal sealed class Leadership
         if (now.Elapsed - _heartbeatAt >= _options.HeartbeatInterval)
         {
             SendHeartbeat(now, effects);
-            Resend(now, effects);
+            CheckFollowers(now.Elapsed, effects);
+            HandOverIfBehind(effects);
             PromoteCandidates(now, effects);
         }
 
@@ -363,6 +379,7 @@ internal sealed class Leadership
 
         _inFlight.RemoveRange(0, done);
         _chosenSlot += done;
+        _windows.GetValueOrDefault(_self)?.ForgetThrough(_chosenSlot);
         StartStopwatchIfDue(now);
         if (done > 0 && _inFlight.Count == 0)
         {
@@ -411,6 +428,16 @@ internal sealed class Leadership
     {
         _activeConfigurations = _configurations.From(_chosenSlot.Next);
         _recipients = _activeConfigurations.Nodes();
+        foreach (var node in _windows.Keys.Except(_recipients).ToArray())
+        {
+            _windows.Remove(node);
+        }
+
+        // The local acceptor gets every value before any peer can vote for it; see Admission.
+        foreach (var node in _recipients)
+        {
+            _windows.TryAdd(node, new SendWindow(node == _self ? int.MaxValue : _options.PipelineBytes));
+        }
     }
 
     private Slot NextSlot => _chosenSlot + _inFlight.Count + 1;
@@ -456,7 +483,11 @@ internal sealed class Leadership
             _lastSentToLearners = slot;
         }
 
-        effects.SendTo(_recipients, Role.Acceptor, new Accept(Ballot, slot, [value], _chosenSlot, notifyLearners));
+        var accept = new Accept(Ballot, slot, [value], _chosenSlot, notifyLearners);
+        foreach (var node in _recipients)
+        {
+            Replicate(node, now.Elapsed, effects, accept);
+        }
     }
 
     /// <summary>
@@ -498,7 +529,15 @@ internal sealed class Leadership
             return;
         }
 
-        effects.SendTo(_activeConfigurations.Voters(), Role.Acceptor, CreateConfirm(number));
+        var confirm = CreateConfirm(number);
+        foreach (var voter in _activeConfigurations.Voters())
+        {
+            if (number - _followers.GetNumber(voter) <= MaxConfirmLag)
+            {
+                effects.Send(voter, Role.Acceptor, confirm);
+            }
+        }
+
         _reads.CompleteConfirmed(_activeConfigurations, effects);
     }
 
@@ -509,65 +548,92 @@ internal sealed class Leadership
     private Slot Barrier =>
         HasVoted(_self, _lastSentToLearners) ? _rules.ReadBarrierSlot(_chosenSlot, _lastSentToLearners) : _chosenSlot;
 
-    /// <summary>Resends the values that a voter has not acknowledged in time.</summary>
-    private void Resend(Instant now, Effects effects)
+    /// <summary>Sends a member the lost and the new values that are not chosen yet, as far as its window allows.</summary>
+    /// <param name="newest">The message for the last slot, which all members share that need only this slot.</param>
+    private void Replicate(NodeId node, TimeSpan now, Effects effects, Accept? newest = null)
     {
-        var due = 0;
-        while (due < _inFlight.Count && now.Elapsed - _inFlight[due].SentAt >= GetResendDelay(_inFlight[due].Value))
+        var window = _windows[node];
+        while (window.HasRoom)
         {
-            due++;
-        }
-
-        if (due == 0)
-        {
-            return;
-        }
-
-        foreach (var voter in _activeConfigurations.Voters())
-        {
-            var lacking = _inFlight.FindIndex(0, due, s =>
-                s.Configuration.IsVoter(voter) && !s.Votes.Contains(s.Configuration.SetOf(voter))
-            );
-            if (lacking < 0)
+            var (first, last) = window.TakeLost(_chosenSlot)
+                ?? (Slot.Max(window.Last, _chosenSlot).Next, NextSlot + -1);
+            if (first > last)
             {
-                continue;
+                return;
             }
 
-            SendInPieces(
-                [voter],
-                _chosenSlot + lacking + 1,
-                [.. _inFlight[lacking..due].Select(s => s.Value)],
-                effects
-            );
-        }
-
-        foreach (var slot in _inFlight.Take(due))
-        {
-            slot.SentAt = now.Elapsed;
+            var accept = first == newest?.First ? newest : CreateAccept(first, last);
+            window.Add(first, first + (accept.Values.Length - 1), Lanes.GetDataBytes(accept), now);
+            effects.Send(node, Role.Acceptor, accept);
         }
     }
 
-    /// <summary>Allows two heartbeat intervals, plus one per MiB to transmit and store the value.</summary>
-    private TimeSpan GetResendDelay(Value value) => _options.HeartbeatInterval * (2 + (value.Size >> 20));
-
-    private void SendInPieces(ImmutableArray<NodeId> to, Slot first, ImmutableArray<Value> values, Effects effects)
+    /// <summary>Returns a request for as many of the slots as fit in one message.</summary>
+    private Accept CreateAccept(Slot first, Slot last)
     {
-        for (var begin = 0; begin < values.Length; )
+        var values = ImmutableArray.CreateBuilder<Value>();
+        var bytes = 0;
+        for (var slot = first; slot <= last; slot = slot.Next)
         {
-            var end = begin;
-            for (
-                var bytes = 0;
-                end < values.Length && (end == begin || bytes + values[end].Size <= _options.MessageBytes);
-                end++
-            )
+            var value = _inFlight[(int)(slot - _chosenSlot.Next)].Value;
+            bytes += value.Size;
+            if (slot > first && bytes > _options.MessageBytes)
             {
-                bytes += values[end].Size;
+                break;
             }
 
-            effects.SendTo(to, Role.Acceptor, new Accept(Ballot, first + begin, values[begin..end], _chosenSlot));
-            begin = end;
+            values.Add(value);
+        }
+
+        return new Accept(Ballot, first, values.ToImmutable(), _chosenSlot);
+    }
+
+    /// <summary>
+    /// Pings the members that owe a vote, and sends the watermark to those that lag. Both messages follow the values,
+    /// so they reveal what was lost.
+    /// </summary>
+    private void CheckFollowers(TimeSpan now, Effects effects)
+    {
+        var hasQuorumKeptUp = HasQuorumKeptUp;
+        foreach (var node in _recipients)
+        {
+            // Votes beyond a gap would fill the memory of a member that lags, and the link that it needs to catch up.
+            var window = _windows[node];
+            window.IsPaused = node != _self && hasQuorumKeptUp && !HasApplied(node);
+            Replicate(node, now, effects);
+            if (now - window.WaitsSince >= _options.HeartbeatInterval)
+            {
+                effects.Send(node, Role.Acceptor, new Ping(now, Role.Proposer));
+            }
+
+            if (_followers.GetChosenSlot(node) < _chosenSlot || !_followers.IsAlive(node))
+            {
+                effects.Send(node, Role.Learner, new ChosenUpTo(Ballot, _chosenSlot));
+            }
         }
     }
+
+    /// <summary>
+    /// Asks another voter to take over if this node's disk or applied state lags. A quorum must have kept up, because
+    /// a smaller group could depose this leader, but not replace it.
+    /// </summary>
+    private void HandOverIfBehind(Effects effects)
+    {
+        _heartbeatsBehind = !KeepsUp(_self) && HasQuorumKeptUp ? _heartbeatsBehind + 1 : 0;
+        if (IsLagging && FindBestSuccessor() is { } successor)
+        {
+            effects.Send(successor, Role.Proposer, new TakeOver(Ballot));
+        }
+    }
+
+    private bool HasQuorumKeptUp =>
+        _activeConfigurations.All(g => g.Configuration.Voters.Count(KeepsUp) >= g.Configuration.QuorumSize);
+
+    /// <summary>Returns whether a member has stored and applied what was chosen an election timeout ago.</summary>
+    private bool KeepsUp(NodeId node) =>
+        _followers.IsAlive(node) && HasVoted(node, _followers.OldestChosen) && HasApplied(node);
+
+    private bool HasApplied(NodeId node) => _followers.GetChosenSlot(node) >= _followers.OldestChosen;
 
     private sealed class InFlight(Value value, Configuration configuration)
     {

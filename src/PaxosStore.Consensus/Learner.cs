@@ -37,10 +37,13 @@ public sealed class Learner
     private (Ballot Ballot, Slot Slot) _ownVote;
     private (Ballot Ballot, Slot Slot) _leadersVote;
 
+    // No value through this slot is still on its way from the leader, so the learner fetches those that it lacks.
+    private Slot _fetchThrough;
     private TimeSpan _behindSince;
-    private TimeSpan _fetchDeadline;
-    private bool _isFetching;
-    private int _nextPeer;
+    private PendingReply? _fetch;
+
+    // The member to fetch from.
+    private NodeId _source;
     private bool _isRereading;
 
     // Whether this node has been removed. It keeps running until a quorum of the new configuration releases it.
@@ -96,7 +99,8 @@ public sealed class Learner
                 var before = _lastDeliveredSlot;
                 StoreVotes(m);
                 OnWatermark(m.Ballot, m.Chosen);
-                if (_isRereading && _lastDeliveredSlot > before && _highestChosenSlot > _lastDeliveredSlot)
+                FetchThrough(m.Chosen, m.Ballot.Node);
+                if (_isRereading && _lastDeliveredSlot > before && _fetchThrough > _lastDeliveredSlot)
                 {
                     RereadLocalVotes();
                 }
@@ -109,8 +113,11 @@ public sealed class Learner
                 _leadersVote = (m.Ballot, m.First);
                 break;
             case ChosenUpTo m:
-                _leader = m.Ballot.Node;
-                OnWatermark(m.Ballot, m.Chosen);
+                OnChosenUpTo(from, m, now);
+                break;
+            case Pong m:
+                _fetch?.OnPong(from, m, now);
+                _snapshotFetch.OnPong(from, m, now);
                 break;
             case Entries m:
                 OnEntries(from, m, now);
@@ -119,12 +126,14 @@ public sealed class Learner
                 _highestChosenSlot = Slot.Max(_highestChosenSlot, m.Chosen);
                 if (m.Base > _lastDeliveredSlot)
                 {
+                    FetchThrough(m.Base, from);
+                    _fetch = null;
                     _snapshotFetch.Begin(from, _lastDeliveredSlot, now, _effects);
                 }
 
                 break;
             case SnapshotGone m:
-                _snapshotFetch.OnGone(from, m.Slot);
+                OnSnapshotGone(from, m.Slot, now);
                 break;
             case NotMember m when _isLeaving && m.Version >= _configurations.LatestConfiguration.Version:
                 OnReleased(from);
@@ -142,7 +151,7 @@ public sealed class Learner
         BeginStep();
         if (_snapshotFetch.Tick(now, _effects))
         {
-            _nextPeer++;
+            ChangeSource();
         }
 
         if (_isLeaving)
@@ -155,15 +164,15 @@ public sealed class Learner
             PollPeer(now);
         }
 
-        if (_isFetching && now >= _fetchDeadline)
+        if (_fetch?.HasFailed(now) == true)
         {
-            // The fetch timed out, so try another peer.
-            _isFetching = false;
-            _nextPeer++;
+            _fetch = null;
+            ChangeSource();
             _isRereading = true;
             RereadLocalVotes();
         }
 
+        _fetch?.Tick(now, _effects);
         EndStep(now);
         return _effects;
     }
@@ -202,7 +211,7 @@ public sealed class Learner
             }
 
             _configurations = new ConfigurationHistory(snapshot.Configurations);
-            _isFetching = false;
+            _fetch = null;
             RefreshConfigurations();
             _effects.Send(_self, Role.Acceptor, new Installed(snapshot));
             DeliverVotes(_watermark.Ballot, _watermark.Chosen);
@@ -248,20 +257,31 @@ public sealed class Learner
         }
 
         _askedToLeaveAt = now;
-        _effects.SendTo(_configurations.LatestConfiguration.Voters, Role.Acceptor, new Fetch(_lastDeliveredSlot.Next));
+        var poll = new Fetch(_lastDeliveredSlot.Next, Count: 0);
+        _effects.SendTo(_configurations.LatestConfiguration.Voters, Role.Acceptor, poll);
     }
 
     /// <summary>Polls a peer after a long idle period, in case the cluster has stopped sending to this node.</summary>
     private void PollPeer(TimeSpan now)
     {
         _polledAt = now;
-        if (_isFetching || _snapshotFetch.IsInProgress)
+        if (_fetch is not null || _snapshotFetch.IsInProgress)
         {
             return;
         }
 
-        _nextPeer++;
-        AskNextPeer();
+        ChangeSource();
+        _effects.Send(_source, Role.Acceptor, new Fetch(_lastDeliveredSlot.Next, Count: 0));
+    }
+
+    /// <summary>Tries the next peer after a pause, because no peer may have a usable snapshot yet.</summary>
+    private void OnSnapshotGone(NodeId from, Slot slot, TimeSpan now)
+    {
+        if (_snapshotFetch.OnGone(from, slot))
+        {
+            _behindSince = now;
+            ChangeSource();
+        }
     }
 
     private void OnReleased(NodeId from)
@@ -292,18 +312,17 @@ public sealed class Learner
             );
         }
 
-        if (_highestChosenSlot <= _lastDeliveredSlot)
+        if (_fetchThrough <= _lastDeliveredSlot)
         {
+            _fetch = null;
             _behindSince = now;
             _isRereading = false;
             return;
         }
 
-        var maxWait =
-            _highestChosenSlot - _lastDeliveredSlot > _options.LearnerWindow
-                ? TimeSpan.Zero
-                : _options.HeartbeatInterval / 2;
-        if (!_isFetching && !_snapshotFetch.IsInProgress && now - _behindSince >= maxWait)
+        // The local acceptor may still be passing on the votes.
+        var maxWait = _options.HeartbeatInterval / 2;
+        if (_fetch is null && !_snapshotFetch.IsInProgress && now - _behindSince >= maxWait)
         {
             Fetch(now);
         }
@@ -349,6 +368,32 @@ public sealed class Learner
         }
     }
 
+    /// <summary>
+    /// Handles a watermark. One from the leader has followed the values in the ordered lane. One that the local
+    /// acceptor relays from a heartbeat may have overtaken them, so it is no reason to fetch.
+    /// </summary>
+    private void OnChosenUpTo(NodeId from, ChosenUpTo m, TimeSpan now)
+    {
+        _leader = m.Ballot.Node;
+        _polledAt = now;
+        OnWatermark(m.Ballot, m.Chosen);
+        if (from == _leader)
+        {
+            FetchThrough(m.Chosen, from);
+        }
+    }
+
+    /// <summary>Raises the goal of fetching. A new catch-up starts with the member that reported the slot.</summary>
+    private void FetchThrough(Slot chosen, NodeId reporter)
+    {
+        if (_fetchThrough <= _lastDeliveredSlot && chosen > _lastDeliveredSlot)
+        {
+            _source = reporter;
+        }
+
+        _fetchThrough = Slot.Max(_fetchThrough, chosen);
+    }
+
     private void OnWatermark(Ballot ballot, Slot chosen)
     {
         _highestChosenSlot = Slot.Max(_highestChosenSlot, chosen);
@@ -379,6 +424,13 @@ public sealed class Learner
     private void OnEntries(NodeId from, Entries m, TimeSpan now)
     {
         _highestChosenSlot = Slot.Max(_highestChosenSlot, m.Chosen);
+
+        // Only a poll raises the goal. While values are fetched, the later ones may be on their way from the leader.
+        if (m.Values.IsEmpty)
+        {
+            FetchThrough(m.Chosen, from);
+        }
+
         var before = _lastDeliveredSlot;
         var slot = m.First;
         foreach (var value in m.Values)
@@ -393,17 +445,17 @@ public sealed class Learner
         }
 
         DeliverVotes(_watermark.Ballot, _watermark.Chosen);
-        // Without progress, let the fetch time out. Retrying immediately would spin if the peers lack the slot too.
+        // Without progress, let the fetch fail. Retrying immediately would spin if the peers lack the slot too.
         if (_lastDeliveredSlot == before)
         {
             return;
         }
 
-        _isFetching = false;
+        _fetch = null;
 
-        // Continue with the peer that replied, even if its request had already timed out.
-        _nextPeer = Math.Max(0, GetPeers().IndexOf(from));
-        if (_highestChosenSlot > _lastDeliveredSlot)
+        // Continue with the peer that replied, even if its request had already failed.
+        _source = from;
+        if (from != _self && _fetchThrough > _lastDeliveredSlot)
         {
             Fetch(now);
         }
@@ -427,21 +479,38 @@ public sealed class Learner
 
     private void Fetch(TimeSpan now)
     {
-        _isFetching = true;
-        _fetchDeadline = now + _options.HeartbeatInterval * 2;
-        AskNextPeer();
-    }
-
-    private void AskNextPeer()
-    {
-        var peers = GetPeers();
-        var peer = peers[_nextPeer % peers.Length];
-        if (peer == _self && peers.Length > 1)
+        if (_source == _self)
         {
-            peer = peers[++_nextPeer % peers.Length];
+            ChangeSource();
         }
 
-        _effects.Send(peer, Role.Acceptor, new Fetch(_lastDeliveredSlot.Next));
+        _fetch = new PendingReply(_options, _source, now + _options.HeartbeatInterval);
+        _effects.Send(_source, Role.Acceptor, new Fetch(_lastDeliveredSlot.Next, CountMissing()));
+    }
+
+    /// <summary>Returns the length of the gap before the next local vote that the learner can deliver.</summary>
+    private int CountMissing()
+    {
+        var max = (int)Math.Min(_fetchThrough - _lastDeliveredSlot, int.MaxValue);
+        for (var count = 1; count < Math.Min(max, _options.LearnerWindow) && _votes.Count > 0; count++)
+        {
+            if (
+                _votes.TryGetValue(_lastDeliveredSlot.Number + count + 1, out var vote)
+                && vote.Ballot >= _watermark.Ballot
+            )
+            {
+                return count;
+            }
+        }
+
+        return max;
+    }
+
+    /// <summary>Moves on to the next peer. Only a sole member asks itself.</summary>
+    private void ChangeSource()
+    {
+        var peers = GetPeers().Remove(_self);
+        _source = peers.IsEmpty ? _self : peers[(peers.IndexOf(_source) + 1) % peers.Length];
     }
 
     /// <summary>

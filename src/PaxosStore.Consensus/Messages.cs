@@ -35,7 +35,10 @@ public readonly record struct AcceptedEntry(Slot Slot, Ballot Ballot, Value Valu
 /// <paramref name="Ballot"/>.
 /// </summary>
 /// <param name="Ballot">The new ballot.</param>
-/// <param name="Held">The sender's chosen watermark. The promise omits the slots through this one.</param>
+/// <param name="Held">
+/// The promise omits the slots through this one: the sender's chosen watermark, or the end of the parts that it has
+/// received. <see cref="Slot.End"/> stands for the acceptor's own watermark.
+/// </param>
 public sealed record Prepare(Ballot Ballot, Slot Held) : Message;
 
 /// <summary>
@@ -90,7 +93,9 @@ public sealed record AcceptRejected(Ballot Ballot, Ballot Promised) : Message;
 
 /// <summary>The leader's heartbeat and read confirmation: asks whether <paramref name="Ballot"/> still leads.</summary>
 /// <param name="Ballot">The leader's ballot.</param>
-/// <param name="Number">A sequence number within the ballot. The reply echoes the ballot and the number.</param>
+/// <param name="Number">
+/// A sequence number within the ballot, or 0 during phase 1. The reply echoes the ballot and the number.
+/// </param>
 /// <param name="Chosen">The leader's chosen watermark, for the learner.</param>
 public sealed record Confirm(Ballot Ballot, long Number, Slot Chosen) : Message;
 
@@ -117,7 +122,8 @@ public sealed record ProbeAnswer(long Number, bool Granted, long Round) : Messag
 
 /// <summary>Requests chosen values from an acceptor for a learner that is behind.</summary>
 /// <param name="From">First slot wanted.</param>
-public sealed record Fetch(Slot From) : Message;
+/// <param name="Count">The maximum number of values wanted. 0 asks only for the chosen watermark.</param>
+public sealed record Fetch(Slot From, int Count = int.MaxValue) : Message;
 
 /// <summary>Chosen values of consecutive slots.</summary>
 /// <param name="First">Slot of the first value.</param>
@@ -193,6 +199,18 @@ public sealed record NotMember(long Version) : Message;
 /// <summary>Asks a voter to take over immediately from the leader of <paramref name="Ballot"/>.</summary>
 public sealed record TakeOver(Ballot Ballot) : Message;
 
+/// <summary>
+/// Asks an acceptor for a <see cref="Pong"/>. An ordered ping and its pong follow everything sent before them, so a
+/// reply that is still missing when the pong arrives was lost. Timers repeat pings, never data.
+/// </summary>
+/// <param name="SentAt">The sender's elapsed time, which the pong echoes.</param>
+/// <param name="ReplyTo">The role that waits for a reply.</param>
+/// <param name="IsOrdered">Whether ping and pong travel in the ordered lane; see <see cref="Lanes"/>.</param>
+public sealed record Ping(TimeSpan SentAt, Role ReplyTo, bool IsOrdered = true) : Message;
+
+/// <summary>Reply to <see cref="Ping"/>, with the same fields.</summary>
+public sealed record Pong(TimeSpan SentAt, Role ReplyTo, bool IsOrdered = true) : Message;
+
 // Local messages between the roles of one node.
 
 /// <summary>
@@ -230,6 +248,12 @@ public sealed record Learned(Slot First, Slot Through, ImmutableArray<(Slot Slot
 /// <summary>Acceptor to its proposer: a leader with this ballot is alive.</summary>
 public sealed record LeaderSeen(Ballot Ballot) : Message;
 
+/// <summary>Acceptor to its proposer: the proposer of the promised ballot is alive and still runs phase 1.</summary>
+public sealed record ElectionSeen(Ballot Ballot) : Message;
+
+/// <summary>Host to proposer: the process of a peer seems to have ended. A wrong report is safe.</summary>
+public sealed record PeerDown(NodeId Peer) : Message;
+
 // Messages between the facade of any node and the leader.
 
 /// <summary>
@@ -238,6 +262,16 @@ public sealed record LeaderSeen(Ballot Ballot) : Message;
 /// <param name="Batch">The sender's number for this message, echoed in a rejection.</param>
 /// <param name="Commands">The opaque commands in order. An empty array only advances the log time.</param>
 public sealed record Propose(long Batch, ImmutableArray<ReadOnlyMemory<byte>> Commands) : Message;
+
+/// <summary>Asks the leader whether it has received a batch. The query follows the batch in the ordered lane.</summary>
+public sealed record ProposeQuery(long Batch) : Message;
+
+/// <summary>Reply to <see cref="ProposeQuery"/>.</summary>
+/// <param name="Batch">The number of the batch.</param>
+/// <param name="IsReceived">
+/// Whether the current leadership has taken the batch. If not, an earlier one may still have proposed it.
+/// </param>
+public sealed record ProposeStatus(long Batch, bool IsReceived) : Message;
 
 /// <summary>Why the leader refused a request.</summary>
 public enum Rejection

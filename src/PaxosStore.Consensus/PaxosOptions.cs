@@ -24,7 +24,10 @@ public sealed record PaxosOptions
     /// <summary>Maximum number of slots in flight.</summary>
     public int PipelineWindow { get; init; } = 64;
 
-    /// <summary>Maximum number of bytes in flight.</summary>
+    /// <summary>
+    /// Number of bytes in flight at which a sender waits: a leader's values that are not chosen, its values that one
+    /// member has not answered, and one answer to a <see cref="Prepare"/>.
+    /// </summary>
     public int PipelineBytes { get; init; } = 8 << 20;
 
     /// <summary>

@@ -10,6 +10,8 @@ namespace PaxosStore.Consensus;
 internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfiguration> governing, SafetyRules rules)
 {
     private readonly HashSet<NodeId> _promised = [];
+    private readonly HashSet<NodeId> _confirmed = [];
+    private readonly Dictionary<NodeId, TimeSpan> _askedAt = [];
     private readonly Dictionary<NodeId, SortedDictionary<long, long>> _covered = [];
     private readonly SortedDictionary<long, AcceptedEntry> _votes = [];
     private int _messages;
@@ -53,6 +55,32 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
 
     public bool HasPromised(NodeId voter) => _promised.Contains(voter);
 
+    /// <summary>Gets the members that were asked and have not completed their promise.</summary>
+    public IEnumerable<NodeId> Pending => _askedAt.Keys.Where(voter => !HasPromised(voter));
+
+    /// <summary>Returns when a member was last asked for its promise, or null if it never was.</summary>
+    public TimeSpan? GetAskedAt(NodeId voter) => _askedAt.TryGetValue(voter, out var time) ? time : null;
+
+    /// <summary>Records a request for a promise, and returns the slot after which its reports are missing.</summary>
+    public Slot Ask(NodeId voter, TimeSpan now)
+    {
+        _askedAt[voter] = now;
+        return _covered.TryGetValue(voter, out var covered) ? GetCoveredThrough(covered) : Held;
+    }
+
+    /// <summary>Records an answer to a heartbeat. Returns true each time that a quorum has answered anew.</summary>
+    public bool Confirm(NodeId from)
+    {
+        _confirmed.Add(from);
+        if (_activeConfigurations.Any(g => g.Configuration.SetOf(_confirmed).Count < g.Configuration.QuorumSize))
+        {
+            return false;
+        }
+
+        _confirmed.Clear();
+        return true;
+    }
+
     public void Add(NodeId from, Promise m)
     {
         if (from == self && !HasPromised(self) && m.Chosen >= Held)
@@ -78,7 +106,7 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
         }
 
         FindGoverning();
-        if (!rules.PromiseComplete(CoversAllAfter(Held, covered)))
+        if (!rules.PromiseComplete(GetCoveredThrough(covered) == Slot.End))
         {
             return;
         }
@@ -112,25 +140,19 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
         _activeConfigurations = history.From(Held.Next);
     }
 
-    private static bool CoversAllAfter(Slot held, SortedDictionary<long, long> covered)
+    /// <summary>Returns the slot through which the parts of a promise cover the suffix without a gap.</summary>
+    private Slot GetCoveredThrough(SortedDictionary<long, long> covered)
     {
-        var reached = held.Number;
+        var reached = Held.Number;
         foreach (var (first, last) in covered)
         {
-            if (first > reached + 1)
+            if (first - 1 <= reached)
             {
-                return false;
+                reached = Math.Max(reached, last);
             }
-
-            if (last == Slot.End.Number)
-            {
-                return true;
-            }
-
-            reached = Math.Max(reached, last);
         }
 
-        return false;
+        return new Slot(reached);
     }
 
     /// <summary>

@@ -30,6 +30,9 @@ public readonly record struct Instant(TimeSpan Elapsed, long WallClock);
 /// </summary>
 public sealed class Proposer
 {
+    // The part of a heartbeat interval that the other voters get to notice the end of the leader too.
+    private const double PeerDownDelay = 0.1;
+
     private readonly NodeId _self;
     private readonly PaxosOptions _options;
     private readonly SafetyRules _rules;
@@ -50,8 +53,11 @@ public sealed class Proposer
     private Ballot _leaderBallot;
     private bool _isLeaderAlive;
     private TimeSpan? _leaderSeenAt;
+
+    // Until this time the node refuses probes, because it follows a leader or waits for the end of an election.
+    private TimeSpan _followsUntil = TimeSpan.MinValue;
     private TimeSpan? _deadline;
-    private TimeSpan _resendAt;
+    private TimeSpan _heartbeatAt;
     private int _failedAttempts;
 
     private long _probe;
@@ -114,6 +120,9 @@ public sealed class Proposer
             _ => null,
         };
 
+    /// <summary>Gets whether this node leads and hands over, because its disk or its applied state lags.</summary>
+    public bool IsLagging => _leadership?.IsLagging ?? false;
+
     /// <summary>Gets the chosen watermark, or null if this node is not the leader.</summary>
     public Slot? Chosen => _leadership?.Chosen;
 
@@ -130,6 +139,12 @@ public sealed class Proposer
             case LeaderSeen m:
                 OnLeaderSeen(m.Ballot, now);
                 break;
+            case ElectionSeen m:
+                OnElectionSeen(m.Ballot, now.Elapsed);
+                break;
+            case PeerDown m:
+                OnPeerDown(m.Peer, now.Elapsed);
+                break;
             case Probe m:
                 OnProbe(from, m, now);
                 break;
@@ -138,6 +153,14 @@ public sealed class Proposer
                 break;
             case Promise m:
                 OnPromise(from, m, now);
+                break;
+            case Pong m:
+                OnPong(from, m, now);
+                break;
+            case PrepareRejected m
+                when m.Ballot == _ballot && m.Promised <= _ballot && _phase == ProposerPhase.Preparing:
+                // This node is too far behind. It must not hold off the others while it catches up.
+                GiveUp(now.Elapsed);
                 break;
             case PrepareRejected m:
                 OnRejected(m.Ballot, m.Promised, now);
@@ -151,11 +174,18 @@ public sealed class Proposer
             case Accepted m:
                 _leadership?.OnAccepted(from, m, now, _effects);
                 break;
+            case Confirmed { Number: 0 } m:
+                OnElectionConfirmed(from, m.Ballot, now.Elapsed);
+                break;
             case Confirmed m:
                 _leadership?.OnConfirmed(from, m, _effects);
                 break;
             case Propose m:
                 OnPropose(from, m, now);
+                break;
+            case ProposeQuery m:
+                var isReceived = _leadership?.HasReceived(from, m.Batch) ?? false;
+                _effects.Send(from, Role.Facade, new ProposeStatus(m.Batch, isReceived));
                 break;
             case ReadBarrierRequest m:
                 OnReadBarrierRequest(from, m);
@@ -234,9 +264,9 @@ public sealed class Proposer
 
             StartProbe(now);
         }
-        else if (_phase == ProposerPhase.Preparing && now >= _resendAt)
+        else if (_phase == ProposerPhase.Preparing && now >= _heartbeatAt)
         {
-            SendPrepare(now);
+            SendHeartbeat(now);
         }
     }
 
@@ -263,7 +293,7 @@ public sealed class Proposer
     {
         var followsLeader =
             _phase == ProposerPhase.Leading
-            || (from != _self && _leaderSeenAt is { } seen && now.Elapsed - seen < _options.ElectionTimeout);
+            || (from != _self && (_phase == ProposerPhase.Preparing || now.Elapsed < _followsUntil));
         _effects.Send(from, Role.Proposer, new ProbeAnswer(m.Number, !followsLeader, _highestRound));
     }
 
@@ -289,22 +319,65 @@ public sealed class Proposer
         _phase = ProposerPhase.Preparing;
         _preparation = new Preparation(_self, _activeConfigurations, _rules);
         _deadline = now + _options.ElectionTimeout + BackOff();
-        SendPrepare(now);
+        _heartbeatAt = now + _options.HeartbeatInterval;
+        AskNewVoters(now);
     }
 
-    private void SendPrepare(TimeSpan now)
+    private void AskNewVoters(TimeSpan now)
     {
-        _resendAt = now + _options.HeartbeatInterval;
         var includePeers = !_rules.OwnPromiseFirst || (_preparation.HasPromised(_self) && _preparation.KnowsVoters);
-        foreach (var voter in _preparation.Voters.Add(_self).Distinct())
+        foreach (var voter in _preparation.Voters.Add(_self))
         {
-            if ((voter == _self || includePeers) && !_preparation.HasPromised(voter))
+            if ((voter == _self || includePeers) && _preparation.GetAskedAt(voter) is null)
             {
-                // The local acceptor promises first and reports its chosen watermark. The other acceptors then omit the
-                // slots through that watermark.
-                var held = voter == _self && _rules.OwnPromiseFirst ? Slot.End : _preparation.Held;
-                _effects.Send(voter, Role.Acceptor, new Prepare(_ballot, held));
+                SendPrepare(voter, now);
             }
+        }
+    }
+
+    private void SendPrepare(NodeId voter, TimeSpan now)
+    {
+        // The local acceptor promises first and reports its chosen watermark. The other acceptors then omit the slots
+        // through that watermark.
+        var held = _preparation.Ask(voter, now);
+        var isFirst = voter == _self && _rules.OwnPromiseFirst && held == _preparation.Held;
+        _effects.Send(voter, Role.Acceptor, new Prepare(_ballot, isFirst ? Slot.End : held));
+    }
+
+    /// <summary>Keeps the voters from starting another election while their promises are on the way.</summary>
+    private void SendHeartbeat(TimeSpan now)
+    {
+        _heartbeatAt = now + _options.HeartbeatInterval;
+        foreach (var voter in _preparation.Pending)
+        {
+            _effects.Send(voter, Role.Acceptor, new Ping(now, Role.Proposer));
+        }
+
+        if (_preparation.HasPromised(_self))
+        {
+            _effects.SendTo(_preparation.Voters, Role.Acceptor, new Confirm(_ballot, 0, _preparation.Held));
+        }
+    }
+
+    /// <summary>Keeps the ballot while a quorum answers, however long the promises take.</summary>
+    private void OnElectionConfirmed(NodeId from, Ballot ballot, TimeSpan now)
+    {
+        if (_phase == ProposerPhase.Preparing && ballot == _ballot && _preparation.Confirm(from))
+        {
+            _deadline = now + _options.ElectionTimeout + BackOff();
+        }
+    }
+
+    private void OnPong(NodeId from, Pong m, Instant now)
+    {
+        _leadership?.OnPong(from, m, now, _effects);
+        if (
+            _phase == ProposerPhase.Preparing
+            && !_preparation.HasPromised(from)
+            && _preparation.GetAskedAt(from) < m.SentAt
+        )
+        {
+            SendPrepare(from, now.Elapsed);
         }
     }
 
@@ -316,7 +389,6 @@ public sealed class Proposer
             return;
         }
 
-        var asked = _preparation.HasPromised(_self) ? _preparation.Voters : [];
         _preparation.Add(from, m);
         if (_preparation.HasQuorum && _preparation.MayLead)
         {
@@ -326,9 +398,9 @@ public sealed class Proposer
         {
             Yield(now.Elapsed);
         }
-        else if (_preparation.HasPromised(_self) && !_preparation.Voters.SequenceEqual(asked))
+        else
         {
-            SendPrepare(now.Elapsed);
+            AskNewVoters(now.Elapsed);
         }
     }
 
@@ -375,11 +447,42 @@ public sealed class Proposer
         }
 
         // Another proposer completed phase 1, so follow it.
-        _phase = ProposerPhase.Idle;
         _failedAttempts = 0;
         _isLeaderAlive = true;
         _leaderSeenAt = now.Elapsed;
-        _deadline = now.Elapsed + GetRandomTimeout();
+        Follow(now.Elapsed);
+    }
+
+    private void OnElectionSeen(Ballot ballot, TimeSpan now)
+    {
+        _highestRound = Math.Max(_highestRound, ballot.Round);
+        if (ballot > _ballot && _phase != ProposerPhase.Leading)
+        {
+            Follow(now);
+        }
+    }
+
+    private void Follow(TimeSpan now)
+    {
+        _phase = ProposerPhase.Idle;
+        _followsUntil = now + _options.ElectionTimeout;
+        _deadline = now + GetRandomTimeout();
+    }
+
+    /// <summary>
+    /// Skips the election timeout if the leader's process has ended. The other voters probe in the order of their IDs,
+    /// a heartbeat interval apart, so that they do not compete. A quorum that still hears the leader refuses them.
+    /// </summary>
+    private void OnPeerDown(NodeId peer, TimeSpan now)
+    {
+        if (_phase != ProposerPhase.Idle || Leader != peer)
+        {
+            return;
+        }
+
+        var rank = _activeConfigurations.Voters().Count(voter => voter != peer && voter < _self);
+        _followsUntil = now;
+        _deadline = now + (_options.HeartbeatInterval * (rank + PeerDownDelay));
     }
 
     private void OnRejected(Ballot asked, Ballot promised, Instant now)
@@ -396,10 +499,15 @@ public sealed class Proposer
         }
         else if (_phase == ProposerPhase.Preparing)
         {
-            _failedAttempts++;
-            _phase = ProposerPhase.Idle;
-            _deadline = now.Elapsed + BackOff();
+            GiveUp(now.Elapsed);
         }
+    }
+
+    private void GiveUp(TimeSpan now)
+    {
+        _failedAttempts++;
+        _phase = ProposerPhase.Idle;
+        _deadline = now + BackOff();
     }
 
     /// <summary>

@@ -335,9 +335,9 @@ public sealed class Replica
             return output;
         }
 
-        if (effects.FetchFromJournal is var (peer, first))
+        if (effects.FetchFromJournal is var (peer, first, last))
         {
-            output.EntriesToServe = _index.Locate(peer, first, Acceptor.Evicted, Acceptor.Chosen);
+            output.EntriesToServe = _index.Locate(peer, first, last, Acceptor.Chosen);
         }
 
         _journal.Add(effects.Records, effects.AfterDurable);

@@ -1,9 +1,9 @@
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Fetches a snapshot one piece at a time, pausing after each so that the transfer does not delay heartbeats. If a peer
-/// times out, the transfer moves to the next peer. It resumes if that peer's snapshot has the same base and digest, and
-/// restarts otherwise. The timeout doubles with each move, so that the transfer also completes on slow links.
+/// Fetches a snapshot one piece at a time, with a pause after each. If a piece is lost or the peer falls silent, the
+/// transfer moves to the next peer. It resumes if that peer's snapshot has the same base and digest, and restarts
+/// otherwise. The time that a peer gets to read a piece doubles with each move, so that slow disks can serve too.
 /// </summary>
 internal sealed class SnapshotFetch(PaxosOptions options)
 {
@@ -13,7 +13,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     private Slot _above;
     private SnapshotPiece? _first;
     private int _next;
-    private bool _isRequested;
+    private PendingReply? _request;
     private bool _isStoring;
     private TimeSpan _dueAt;
     private TimeSpan _maxWait = options.ElectionTimeout;
@@ -38,7 +38,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
 
     public bool IsExpectedPiece(NodeId from, SnapshotPiece piece)
     {
-        if (!IsInProgress || from != _from || !_isRequested)
+        if (!IsInProgress || from != _from || _request is null)
         {
             return false;
         }
@@ -52,7 +52,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     }
 
     /// <summary>Suspends the peer's timeout while the received piece is being stored.</summary>
-    public void BeginStoringPiece() => _isStoring = _isRequested;
+    public void BeginStoringPiece() => _isStoring = _request is not null;
 
     public void OnPieceStored(SnapshotPiece piece, TimeSpan now, Effects effects)
     {
@@ -67,7 +67,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
         }
 
         _next = piece.Index + 1;
-        _isRequested = false;
+        _request = null;
         _isStoring = false;
         _dueAt = now + options.SnapshotPause;
         if (_dueAt <= now && _next < piece.Count)
@@ -76,36 +76,49 @@ internal sealed class SnapshotFetch(PaxosOptions options)
         }
     }
 
-    /// <summary>Ends the transfer if the peer no longer has the snapshot, so that a new transfer can start.</summary>
-    public void OnGone(NodeId from, Slot slot)
+    /// <summary>Ends the transfer, and returns true, if the peer no longer has the snapshot.</summary>
+    public bool OnGone(NodeId from, Slot slot)
     {
         if (!IsInProgress || from != _from || (slot != Slot.Zero && slot != _first?.Base.Through))
-        {
-            return;
-        }
-
-        End();
-    }
-
-    /// <summary>Requests the next piece when it is due. Returns true if the peer timed out.</summary>
-    public bool Tick(TimeSpan now, Effects effects)
-    {
-        if (!IsInProgress || now < _dueAt || _isStoring || (!_isRequested && _next == _first?.Count))
         {
             return false;
         }
 
-        if (_isRequested)
+        End();
+        return true;
+    }
+
+    public void OnPong(NodeId from, Pong m, TimeSpan now) => _request?.OnPong(from, m, now);
+
+    /// <summary>Requests the next piece when it is due. Returns true if the request to the peer has failed.</summary>
+    public bool Tick(TimeSpan now, Effects effects)
+    {
+        if (!IsInProgress || _isStoring)
         {
-            // Keep the stored pieces, so that a peer with the same snapshot can resume the transfer.
-            IsInProgress = false;
-            _isRequested = false;
-            _maxWait = Min(_maxWait * 2, options.ElectionTimeout * MaxTimeoutFactor);
-            return true;
+            return false;
         }
 
-        RequestPiece(now, effects);
-        return false;
+        if (_request is null)
+        {
+            if (now >= _dueAt && _next != _first?.Count)
+            {
+                RequestPiece(now, effects);
+            }
+
+            return false;
+        }
+
+        if (!_request.HasFailed(now))
+        {
+            _request.Tick(now, effects);
+            return false;
+        }
+
+        // Keep the stored pieces, so that a peer with the same snapshot can resume the transfer.
+        IsInProgress = false;
+        _request = null;
+        _maxWait = Min(_maxWait * 2, options.ElectionTimeout * MaxTimeoutFactor);
+        return true;
     }
 
     /// <summary>Ends the transfer and resets the timeout after a snapshot is installed.</summary>
@@ -121,7 +134,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
         IsInProgress = false;
         _first = null;
         _next = 0;
-        _isRequested = false;
+        _request = null;
         _isStoring = false;
     }
 
@@ -133,8 +146,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     private void RequestPiece(TimeSpan now, Effects effects)
     {
         IsInProgress = true;
-        _isRequested = true;
-        _dueAt = now + _maxWait;
+        _request = new PendingReply(options, _from, now + _maxWait);
         effects.Send(_from, Role.Learner, new SnapshotRequest(_above, _first?.Base.Through ?? Slot.Zero, _next));
     }
 }

@@ -27,6 +27,13 @@ internal static partial class Log
     [LoggerMessage(4, LogLevel.Warning, "stepped down round={Round}")]
     public static partial void SteppedDown(this ILogger log, long round);
 
+    [LoggerMessage(
+        170,
+        LogLevel.Warning,
+        "handing over, because this member's disk or applied state lags behind the others: check its disk and CPU"
+    )]
+    public static partial void LeaderLags(this ILogger log);
+
     [LoggerMessage(5, LogLevel.Information, "following leader={Leader}")]
     public static partial void Following(this ILogger log, string leader);
 
@@ -162,6 +169,6 @@ internal static partial class Log
     [LoggerMessage(66, LogLevel.Warning, "a connection to the peer port could not be accepted: {Reason}")]
     public static partial void NotAccepted(this ILogger log, string reason);
 
-    [LoggerMessage(67, LogLevel.Warning, "dropped a large peer message: {Reason}")]
-    public static partial void LargeMessageDropped(this ILogger log, string reason);
+    [LoggerMessage(67, LogLevel.Warning, "closed the connection of a peer that sent a malformed message: {Reason}")]
+    public static partial void MalformedPeerMessage(this ILogger log, string reason);
 }

@@ -56,8 +56,8 @@ public sealed class PaxosNode : IAsyncDisposable
         _store = new PaxosKvStore(_context, _state, _progress, () => directory.Bytes);
         Admin = new StoreAdmin(_context, _store, _progress);
 
-        _context.Bulk = new BulkLane(_context.Forward, _context.Metrics, log);
-        _system = CreateSystem(_context.Bulk);
+        _context.Links = new PeerLinks(_context, log);
+        _system = CreateSystem(_context.Links);
         _ = FailOnTerminationAsync(_system);
         StartActors(_system, startup);
         _housekeeping = RunHousekeepingAsync();
@@ -167,7 +167,7 @@ public sealed class PaxosNode : IAsyncDisposable
         system.ActorOf(Props.Create(() => new PeerPings(_context, _store)), "peer-pings");
     }
 
-    private ActorSystem CreateSystem(BulkLane bulk)
+    private ActorSystem CreateSystem(PeerLinks links)
     {
         try
         {
@@ -176,7 +176,7 @@ public sealed class PaxosNode : IAsyncDisposable
             _context.Metrics.Gauge("paxosstore_disk_free_bytes", "Free space on the disk of the data directory.", () =>
                 new DriveInfo(_settings.DataDirectory).AvailableFreeSpace
             );
-            return AkkaConfig.Start(_settings, _log, tls, _isThrottlingEnabled, _directory, _context.Metrics, bulk);
+            return AkkaConfig.Start(_settings, _log, tls, _isThrottlingEnabled, _directory, _context.Metrics, links);
         }
         catch (Exception e) when (e is not NodeStartupException && e.GetBaseException() is SocketException socket)
         {

@@ -165,7 +165,34 @@ public class AcceptorTests
         var again = acceptor.Step(N3, new Prepare(new Ballot(9, N3), Slot.Zero), Now);
         Assert.Empty(again.Records);
         Assert.IsType<Promise>(Assert.Single(again.AfterDurable).Message);
-        Assert.Empty(again.ImmediateMessages);
+        Assert.IsType<ElectionSeen>(Assert.Single(again.ImmediateMessages).Message);
+    }
+
+    [Fact]
+    public void A_promise_larger_than_the_window_continues_with_the_next_request()
+    {
+        var options = new PaxosOptions { MessageBytes = 100, PipelineBytes = 200 };
+        var acceptor = With(
+            options,
+            [.. Enumerable.Range(1, 3).Select(i => new AcceptRecord(new Slot(i), Leader, Sized(100)))]
+        );
+
+        Assert.Equal([(1, 1), (2, 2)], Promises(acceptor).Select(p => (p.First.Number, p.Last.Number)));
+        Assert.Equal([(3, Slot.End.Number)], Promises(acceptor, held: 2).Select(p => (p.First.Number, p.Last.Number)));
+    }
+
+    [Fact]
+    public void A_heartbeat_of_phase_1_is_answered_only_behind_the_promise()
+    {
+        var acceptor = Admitted();
+        var heartbeat = new Confirm(new Ballot(9, N3), 0, Slot.Zero);
+        Assert.Empty(MessagesTo(acceptor.Step(N3, heartbeat, Now), N3));
+
+        Promises(acceptor);
+        var effects = acceptor.Step(N3, heartbeat, Now);
+
+        Assert.IsType<Confirmed>(Assert.Single(effects.AfterDurable).Message);
+        Assert.IsType<ElectionSeen>(Assert.Single(effects.ImmediateMessages).Message);
     }
 
     [Fact]

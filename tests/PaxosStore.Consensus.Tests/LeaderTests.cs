@@ -23,6 +23,7 @@ public class LeaderTests
     };
     private readonly List<Message> _toClients = [];
     private readonly List<NodeId> _notifiedNodes = [];
+    private readonly List<Outgoing> _all = [];
     private long _confirmed;
     private Proposer _leader = null!;
     private long _ms;
@@ -62,6 +63,7 @@ public class LeaderTests
 
     private void Take(Effects effects)
     {
+        _all.AddRange(effects.ImmediateMessages);
         foreach (var (to, role, message) in effects.ImmediateMessages)
         {
             if (message is Accept accept)
@@ -293,10 +295,10 @@ public class LeaderTests
         Choose(1);
         AssertProposed("3: 2");
 
-        Lead(new PaxosOptions { EagerSlots = 10, PipelineBytes = 100 });
-        Propose(50);
+        Lead(new PaxosOptions { EagerSlots = 10, PipelineBytes = 4_000 });
+        Propose(4_000);
         Propose(2);
-        AssertProposed("2: 50");
+        AssertProposed("2: 4000");
         Choose(1);
         AssertProposed();
         Choose(2);
@@ -334,21 +336,125 @@ public class LeaderTests
     }
 
     [Fact]
-    public void An_accept_is_resent_after_two_heartbeats_without_a_response()
+    public void An_accept_is_resent_only_when_a_later_ping_returns_without_its_vote()
     {
         Lead(new PaxosOptions());
-        Step(N1, new Accepted(_leader.Ballot, new Slot(1), 1));
-        TickAt(100);
+        Run(heartbeats: 30, answer: _ => Slot.Zero);
         Assert.Empty(Sent(N2));
 
-        TickAt(200);
-        Assert.Empty(Sent(N1));
-        Assert.Equal(new Slot(1), Assert.Single(Sent(N2)).First);
-        Assert.Equal(new Slot(1), Assert.Single(Sent(N3)).First);
-        TickAt(300);
+        Step(N2, new Pong(TimeSpan.Zero, Role.Proposer));
         Assert.Empty(Sent(N2));
-        TickAt(400);
-        Assert.Single(Sent(N2));
+        var pings = _all.Where(o => o.To == N2).Select(o => o.Message).OfType<Ping>().ToArray();
+        Assert.Equal(30, pings.Length);
+        foreach (var ping in pings)
+        {
+            Step(N2, new Pong(ping.SentAt, ping.ReplyTo));
+        }
+
+        Assert.Equal(new Slot(1), Assert.Single(Sent(N2)).First);
+    }
+
+    [Fact]
+    public void A_vote_for_a_later_slot_reveals_a_lost_accept()
+    {
+        Lead(new PaxosOptions { EagerSlots = 10 });
+        Propose(1);
+        Propose(2);
+        AssertProposed("2: 1", "3: 2");
+
+        Step(N2, new Accepted(_leader.Ballot, new Slot(1), 1));
+        Step(N2, new Accepted(_leader.Ballot, new Slot(3), 1));
+
+        AssertProposed("2: 1");
+    }
+
+    [Fact]
+    public void A_slow_follower_gets_one_window_and_skips_what_is_chosen_meanwhile()
+    {
+        Lead(new PaxosOptions { PipelineBytes = 30_000 });
+        Choose(1);
+        for (var slot = 2; slot <= 50; slot++)
+        {
+            Propose(10_000);
+            Choose(slot);
+        }
+
+        Propose(10_000);
+        Assert.Equal(50, Sent(N2).Length);
+        Assert.Equal([2, 3, 4], Sent(N3).Select(a => a.First.Number));
+
+        Step(N3, new Accepted(_leader.Ballot, new Slot(2), 1));
+        Assert.Equal([51], Sent(N3).Select(a => a.First.Number));
+    }
+
+    [Fact]
+    public void A_follower_that_lags_gets_no_values_until_the_quorum_needs_it()
+    {
+        Lead(new PaxosOptions());
+        Choose(1);
+        Run(heartbeats: 8, answer: node => node == N3 ? Slot.Zero : new Slot(1));
+        Propose(1);
+        Assert.Empty(Sent(N3));
+
+        Run(heartbeats: 8, answer: node => node == N2 ? null
+            : node == N3 ? Slot.Zero
+            : new Slot(1));
+        Assert.Equal([2], Sent(N3).Select(a => a.First.Number));
+    }
+
+    [Theory]
+    [InlineData(false, true, 3, true)]
+    [InlineData(true, false, 3, true)]
+    [InlineData(true, true, 3, false)]
+    [InlineData(true, false, 2, false)]
+    public void A_leader_that_lags_hands_over_if_a_quorum_keeps_up(
+        bool stores,
+        bool applies,
+        int members,
+        bool handsOver
+    )
+    {
+        Lead(new PaxosOptions());
+        foreach (var voter in stores ? new[] { N1, N2, N3 } : [N2, N3])
+        {
+            Step(voter, new Accepted(_leader.Ballot, new Slot(1), 1));
+        }
+
+        Run(heartbeats: 15, answer: node =>
+            (int)node.Value > members ? null : new Slot(node == N1 && !applies ? 0 : 1)
+        );
+
+        Assert.Equal(handsOver, _all.Any(o => o.Message is TakeOver));
+    }
+
+    [Fact]
+    public void A_batch_is_known_only_to_the_leadership_that_took_it()
+    {
+        Lead(new PaxosOptions());
+        Step(N1, new ProposeQuery(7));
+        Propose(1);
+        Step(N1, new ProposeQuery(7));
+        Step(N2, new ProposeQuery(7));
+        Lead(new PaxosOptions());
+        Step(N1, new ProposeQuery(7));
+
+        Assert.Equal([false, true, false, false], _toClients.Cast<ProposeStatus>().Select(s => s.IsReceived));
+    }
+
+    /// <summary>Lets heartbeats pass. Each member answers with its chosen watermark, or not at all.</summary>
+    private void Run(int heartbeats, Func<NodeId, Slot?> answer)
+    {
+        for (var i = 0; i < heartbeats; i++)
+        {
+            TickAt(_ms + 100);
+            foreach (var node in new[] { N1, N2, N3 })
+            {
+                if (answer(node) is { } chosen)
+                {
+                    Step(node, new Confirmed(_leader.Ballot, _confirmed, chosen));
+                }
+            }
+        }
     }
 
     [Fact]

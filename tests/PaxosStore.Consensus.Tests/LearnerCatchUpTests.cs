@@ -76,7 +76,8 @@ public class LearnerCatchUpTests
 
         // The learner first asks another member, then the acceptor of its own node, which holds the votes.
         Assert.NotEqual(N1, Assert.Single(Fetches(Tick(Heartbeat / 2))).To);
-        Assert.Contains((N1, 3L), Fetches(Tick((Heartbeat / 2) + (2 * Heartbeat))));
+        Step(N2, new Pong(TimeSpan.FromMilliseconds(200), Role.Learner), 200);
+        Assert.Contains((N1, 3L), Fetches(Tick(250)));
         var effects = Step(N1, new LocallyAccepted(Leader, new Slot(3), [V(3)], new Slot(4)), 300);
         Assert.Equal([3], Delivered(effects));
         Assert.Contains((N1, 4L), Fetches(effects));
@@ -85,28 +86,37 @@ public class LearnerCatchUpTests
         Assert.Empty(Fetches(effects));
     }
 
-    [Fact]
-    public void A_lagging_learner_fetches_after_half_a_heartbeat_and_switches_peers_after_two_more()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_learner_asks_another_peer_only_if_the_reply_is_lost_or_the_peer_is_silent(bool isLost)
     {
-        Tick(1000);
-        Step(N2, new ChosenUpTo(Leader, new Slot(3)), 1000);
-        Assert.Empty(Fetches(Tick(1000 + (Heartbeat / 2) - 1)));
-        var first = Assert.Single(Fetches(Tick(1000 + (Heartbeat / 2))));
-        Assert.Equal(1, first.From);
-        Assert.Empty(Fetches(Tick(1000 + (Heartbeat / 2) + (2 * Heartbeat) - 1)));
-        var then = Fetches(Tick(1000 + (Heartbeat / 2) + (2 * Heartbeat)));
-        Assert.Equal(2, then.Length);
-        Assert.Contains((N1, 1L), then);
-        Assert.DoesNotContain(first, then);
+        Step(N2, new ChosenUpTo(Leader, new Slot(3)));
+        Assert.Empty(Fetches(Tick((Heartbeat / 2) - 1)));
+        Assert.Equal([(N2, 1L)], Fetches(Tick(Heartbeat / 2)));
+        for (var ms = 200; ms <= 10_000; ms += Heartbeat)
+        {
+            Assert.Empty(Fetches(Tick(ms)));
+            Step(N2, new Pong(TimeSpan.FromMilliseconds(ms), Role.Learner, IsOrdered: isLost && ms == 10_000), ms);
+        }
+
+        Assert.Equal([(N1, 1L), (N3, 1L)], Fetches(Tick(10_000 + (isLost ? 0 : Timeout))));
     }
 
     [Fact]
-    public void A_learner_more_than_a_window_behind_fetches_immediately()
+    public void A_learner_fetches_no_value_that_may_be_on_its_way()
     {
-        _learner = new Learner(N1, LogBase.Initial(Three), new PaxosOptions { LearnerWindow = 4 });
-        Step(N3, new ChosenUpTo(Leader, Slot.Zero), 1000);
-        Assert.Empty(Fetches(Step(N2, new ChosenUpTo(Leader, new Slot(4)), 1000)));
-        Assert.Single(Fetches(Step(N2, new ChosenUpTo(Leader, new Slot(5)), 1000)));
+        Step(N1, new ChosenUpTo(Leader, new Slot(9)));
+        Assert.Empty(Fetches(Tick(1000)));
+
+        Step(N1, new LocallyAccepted(Leader, new Slot(3), [V(3)], new Slot(2)), 1000);
+        Step(N2, new ChosenUpTo(Leader, new Slot(3)), 1000);
+        Assert.Equal(new Fetch(new Slot(1), Count: 2), Assert.Single(Tick(1100).ImmediateMessages).Message);
+
+        var effects = Step(N2, new Entries(new Slot(1), [V(1), V(2)], new Slot(9)), 1100);
+        Assert.Equal([1, 2, 3], Delivered(effects));
+        Assert.Empty(Fetches(effects));
+        Assert.Empty(Fetches(Tick(2000)));
     }
 
     [Fact]

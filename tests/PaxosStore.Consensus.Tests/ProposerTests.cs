@@ -201,19 +201,83 @@ public class ProposerTests
     }
 
     [Fact]
-    public void Prepare_is_resent_each_heartbeat_to_voters_that_have_not_promised()
+    public void Prepare_is_resent_only_when_a_later_ping_returns_without_the_promise()
     {
         Prepares();
-        _sent.Clear();
-        var begin = _ms;
-        TickAt(begin + Heartbeat - 1);
-        Assert.Empty(_sent);
-        TickAt(begin + Heartbeat);
-        Assert.Equal([N1], Sent<Prepare>().Select(p => p.To));
         Promises(N1);
+        Step(N2, new Promise(_proposer.Ballot, Slot.Zero, new Slot(1), new Slot(4), [], Three));
         _sent.Clear();
-        TickAt(begin + (2 * Heartbeat));
-        Assert.Equal([N2, N3], Sent<Prepare>().Select(p => p.To));
+        TickAt(_ms + Heartbeat);
+        Assert.DoesNotContain(_sent, o => o.Message is Prepare);
+        var (_, ping) = Sent<Ping>().Single(p => p.To == N2);
+
+        Step(N2, new Pong(ping.SentAt, ping.ReplyTo));
+        Step(N2, new Pong(ping.SentAt, ping.ReplyTo));
+
+        Assert.Equal([(N2, new Prepare(_proposer.Ballot, new Slot(4)))], Sent<Prepare>());
+    }
+
+    [Fact]
+    public void A_proposer_keeps_its_ballot_while_a_quorum_answers()
+    {
+        Prepares();
+        Promises(N1);
+        var ballot = _proposer.Ballot;
+        for (var i = 0; i < 100; i++)
+        {
+            TickAt(_ms + Heartbeat);
+            foreach (var (to, _) in Sent<Confirm>().Where(c => c.To != N3))
+            {
+                Step(to, new Confirmed(ballot, 0, Slot.Zero));
+            }
+        }
+
+        Assert.Equal((ProposerPhase.Preparing, ballot), (_proposer.Phase, _proposer.Ballot));
+        Assert.False(Answer(N3).Granted);
+        UntilPhase(ProposerPhase.Probing, 2 * Timeout);
+    }
+
+    [Fact]
+    public void A_proposer_that_is_too_far_behind_gives_up_its_ballot()
+    {
+        Prepares();
+        Step(N2, new PrepareRejected(_proposer.Ballot, Ballot.None));
+        Assert.Equal(ProposerPhase.Idle, _proposer.Phase);
+    }
+
+    [Fact]
+    public void A_voter_waits_for_a_running_election_but_names_no_leader()
+    {
+        for (var i = 0; i < 100; i++)
+        {
+            Step(N1, new ElectionSeen(new Ballot(3, N2)));
+            TickAt(_ms + Heartbeat);
+        }
+
+        Assert.Empty(_sent);
+        Assert.Null(_proposer.Leader);
+        Assert.False(Answer(N3).Granted);
+    }
+
+    [Theory]
+    [InlineData(2, 1, 10)]
+    [InlineData(2, 3, 110)]
+    [InlineData(3, 1, 110)]
+    public void The_end_of_the_leaders_process_starts_probes_in_the_order_of_the_ids(
+        ulong self,
+        ulong leader,
+        int delay
+    )
+    {
+        _proposer = new Proposer(new NodeId(self), Three, new PaxosOptions(), Ballot.None, seed: 1);
+        Step(N1, new LeaderSeen(new Ballot(3, new NodeId(leader))));
+        Step(N1, new PeerDown(new NodeId(6 - self - leader)));
+        Assert.False(Answer(new NodeId(9)).Granted);
+
+        Step(N1, new PeerDown(new NodeId(leader)));
+
+        Assert.True(Answer(new NodeId(9)).Granted);
+        Assert.Equal(delay, UntilPhase(ProposerPhase.Probing, Timeout));
     }
 
     [Fact]
@@ -241,7 +305,7 @@ public class ProposerTests
     {
         Prepares();
         var ballot = _proposer.Ballot;
-        Step(N2, new PrepareRejected(ballot, ballot));
+
         Step(N2, new PrepareRejected(new Ballot(0, N1), new Ballot(4, N2)));
         Assert.Equal(ProposerPhase.Preparing, _proposer.Phase);
 

@@ -146,6 +146,9 @@ internal sealed partial class Script
             LocallyAccepted m =>
                 $"LocallyAccepted {m.Ballot} {m.First} {string.Join(' ', m.Values.Select(Text))} chosen {m.Chosen}",
             Learned m => $"Learned {m.Through}{(m.Missing.IsEmpty ? "" : $" missing {m.Missing.Length}")}",
+            ElectionSeen m => $"ElectionSeen {m.Ballot}",
+            Ping => "Ping",
+            Pong => "Pong",
             LeaderSeen m => $"LeaderSeen {m.Ballot}",
             Propose m => $"Propose {m.Batch} x{m.Commands.Length}",
             ProposeRejected m => $"ProposeRejected {m.Batch} {m.Reason}",

@@ -103,17 +103,17 @@ public class SnapshotFetchTests
     }
 
     [Fact]
-    public void A_transfer_resumes_from_the_next_peer_after_a_timeout()
+    public void A_transfer_resumes_from_the_next_peer_after_a_silence()
     {
         var (fetch, effects) = Begun();
         fetch.OnPieceStored(Piece(0), Ms(0), effects);
         fetch.Tick(Ms(5), effects);
         effects.Clear();
-        Assert.False(fetch.Tick(Ms(604), effects));
-        Assert.True(fetch.Tick(Ms(605), effects));
+        Assert.False(fetch.Tick(Ms(1204), effects));
+        Assert.True(fetch.Tick(Ms(1205), effects));
         Assert.False(fetch.IsInProgress);
 
-        fetch.Begin(Other, new Slot(4), Ms(610), effects);
+        fetch.Begin(Other, new Slot(4), Ms(1210), effects);
         Assert.Equal(new SnapshotRequest(new Slot(4), new Slot(10), 1), Asked(effects, Other));
         Assert.True(fetch.IsExpectedPiece(Other, Piece(1)));
     }
@@ -126,14 +126,14 @@ public class SnapshotFetchTests
         foreach (var maxWait in new[] { 1, 2, 4, 8, 16, 16 })
         {
             fetch.Begin(Peer, new Slot(4), now, effects);
-            Assert.False(fetch.Tick(now + Ms((600 * maxWait) - 1), effects));
-            now += Ms(600 * maxWait);
+            Assert.False(fetch.Tick(now + Ms((600 * (maxWait + 1)) - 1), effects));
+            now += Ms(600 * (maxWait + 1));
             Assert.True(fetch.Tick(now, effects));
         }
 
         fetch.OnInstalled();
         fetch.Begin(Peer, new Slot(10), now, effects);
-        Assert.True(fetch.Tick(now + Ms(600), effects));
+        Assert.True(fetch.Tick(now + Ms(1200), effects));
     }
 
     [Fact]

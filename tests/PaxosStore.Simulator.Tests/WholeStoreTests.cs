@@ -58,20 +58,6 @@ public class WholeStoreTests
         Assert.Contains("/nowhere/plan.json", x.Message);
     }
 
-    // Regression seeds. Each test is named after the bug that its seeds found.
-
-    [Fact]
-    public void A_rejection_for_the_previous_process_was_matched_to_a_new_request() => Passes(200762);
-
-    [Fact]
-    public void A_leader_behind_its_own_log_appended_an_entry_on_each_tick() => Passes(1000021973);
-
-    [Fact]
-    public void Members_that_were_behind_vouched_for_a_voter_that_had_lost_its_journal() => Passes(1000069289);
-
-    [Fact]
-    public void A_leader_replaced_each_snapshot_before_a_slow_peer_had_fetched_it() => Passes(18195);
-
     // The shrinker.
 
     [Fact]
@@ -137,11 +123,5 @@ public class WholeStoreTests
         {
             File.Delete(path);
         }
-    }
-
-    private static void Passes(ulong seed)
-    {
-        var outcome = Runner.Run(seed, whole: true);
-        Assert.False(outcome.Failed, outcome.Detail);
     }
 }

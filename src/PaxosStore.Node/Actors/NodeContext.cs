@@ -71,7 +71,7 @@ internal sealed class NodeContext
 
     public NodeMetrics Metrics { get; }
 
-    public BulkLane? Bulk { get; set; }
+    public PeerLinks? Links { get; set; }
 
     public MemberHealth Health { get; } = new();
 
@@ -208,6 +208,18 @@ internal sealed class NodeContext
 
     public void Send(Outgoing message) => Send(message, Wrap(message.Message));
 
+    /// <summary>Tells the proposer that the process at an address seems to have ended.</summary>
+    public void OnPeerDown(Address address)
+    {
+        foreach (var (peer, roles) in Volatile.Read(ref _members).Routes)
+        {
+            if (roles[0].Path.Address is var route && (route.Host, route.Port) == (address.Host, address.Port))
+            {
+                Send(new Outgoing(Self, Role.Proposer, new PeerDown(peer)));
+            }
+        }
+    }
+
     /// <summary>Forwards a message to another role of this node.</summary>
     public void Forward(object message, Role role) => _local[(int)role]?.Tell(message, ActorRefs.NoSender);
 
@@ -230,7 +242,7 @@ internal sealed class NodeContext
         var members = Volatile.Read(ref _members);
         return members.Has(message.From)
             || (
-                message.Message is Probe or Fetch or SnapshotRequest or NotMember
+                message.Message is Probe or Fetch or Ping or SnapshotRequest or NotMember
                 && members.Routes.ContainsKey(message.From)
             );
     }
@@ -242,9 +254,9 @@ internal sealed class NodeContext
             return;
         }
 
-        if (message.To != Self && Bulk is not null && BulkLane.IsLarge(message.Message))
+        if (message.To != Self && Links is not null)
         {
-            Bulk.Send(target.Path.Address, wrapped);
+            Links.Send(target, wrapped);
         }
         else
         {

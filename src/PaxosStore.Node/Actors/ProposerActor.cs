@@ -22,6 +22,7 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
     private readonly LogTimeTrigger _logTimeTrigger = new();
     private NodeId? _leader;
     private ProposerPhase _phase;
+    private bool _isLagging;
 
     // The deadline for which an extra tick is scheduled.
     private TimeSpan? _tickDeadline;
@@ -82,6 +83,12 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
             TickAt(until);
         }
 
+        if (Proposer.IsLagging && !_isLagging)
+        {
+            _log.LeaderLags();
+        }
+
+        _isLagging = Proposer.IsLagging;
         if (Proposer.Phase != _phase)
         {
             if (Proposer.Phase == ProposerPhase.Leading)

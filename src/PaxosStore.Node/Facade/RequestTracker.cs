@@ -38,34 +38,27 @@ internal sealed class PendingWrite(KvCommand command) : Pending<KvResult>
     /// The number of times the write was sent. Once it has been sent, a failure leaves its outcome unknown.
     /// </summary>
     public int Attempts { get; set; }
-
-    /// <summary>The number of retries after a timeout under the current leader.</summary>
-    public int Retries { get; set; }
 }
 
 /// <summary>A linearizable read that waits for its barrier.</summary>
 internal sealed class PendingRead : Pending<KvView>;
 
 /// <summary>The writes of one message to the leader.</summary>
-internal sealed class ProposedBatch(long number, TimeSpan sentAt)
+internal sealed class ProposedBatch(long number, TimeSpan queryAt)
 {
     public long Number => number;
 
-    public TimeSpan SentAt => sentAt;
+    /// <summary>The time of the next question whether the leader has received the batch.</summary>
+    public TimeSpan QueryAt { get; set; } = queryAt;
 
     public List<PendingWrite> Writes { get; } = [];
 
     public int Remaining { get; set; }
-
-    public int Bytes { get; set; }
-
-    /// <summary>The highest retry count of the writes in this batch.</summary>
-    public int Retries { get; set; }
 }
 
 /// <summary>
 /// Tracks a node's pending writes and linearizable reads. It numbers writes within a client session, sends them to the
-/// leader in batches and retries them; the session deduplicates retries. A write completes when this node applies it,
+/// leader in batches and resends lost ones; the session deduplicates them. A write completes when this node applies it,
 /// and a read when this node reaches its read barrier. Single-threaded; its only side effect is to complete tasks.
 /// </summary>
 internal sealed class RequestTracker
@@ -73,9 +66,8 @@ internal sealed class RequestTracker
     // While two messages to the leader are in flight, new requests share the next one.
     private const int BatchesInFlight = 2;
     private const int BatchBytes = 512 << 10;
-    private const int BytesPerRetryDelay = 2 << 20;
+
     private const int BarriersInFlight = 2;
-    private const int MaxDoublings = 3;
 
     private readonly Func<ulong> _newClientId;
     private readonly TimeSpan _requestTimeout;
@@ -101,7 +93,7 @@ internal sealed class RequestTracker
     private long _lastBarrier;
     private NodeId? _leader;
     private TimeSpan _pausedUntil;
-    private TimeSpan _appliedAt;
+
     private KvView _view;
 
     public RequestTracker(KvView view, TimeSpan requestTimeout, TimeSpan electionTimeout, Func<ulong> newClientId)
@@ -164,11 +156,6 @@ internal sealed class RequestTracker
             Requeue(batch);
         }
 
-        foreach (var write in _pendingWrites.Values)
-        {
-            write.Retries = 0;
-        }
-
         RequeueReads(_ => true);
         Flush(now);
     }
@@ -188,6 +175,13 @@ internal sealed class RequestTracker
                 }
 
                 Pause(now);
+                break;
+            case ProposeStatus m when _batches.Find(b => b.Number == m.Batch) is { } batch:
+                if (!m.IsReceived || batch.Remaining == 0)
+                {
+                    Requeue(batch);
+                }
+
                 break;
             case ReadBarrier m when _barriers.FindIndex(b => b.Number == m.Number) is >= 0 and var i:
                 _fenced.Add((m.Slot, _barriers[i].Reads));
@@ -223,7 +217,7 @@ internal sealed class RequestTracker
     public void OnApplied(KvView view, IReadOnlyList<AppliedCommand> commands, TimeSpan now)
     {
         _view = view;
-        _appliedAt = now;
+
         foreach (var command in commands)
         {
             // Skip duplicates: the write completed when its first copy was applied.
@@ -275,20 +269,15 @@ internal sealed class RequestTracker
             next.Write.Completion.TrySetException(
                 new KvException(KvErrorCode.Timeout, GetOutcome(next.Write.Attempts > 0))
             );
-            RemovePending(next.Write);
+            // The batch may still occupy the link, so it counts as in flight until the leader has answered a query.
+            if (RemovePending(next.Write) is { Remaining: 0 } abandoned)
+            {
+                abandoned.QueryAt = now;
+            }
         }
 
         ExpireReads(now);
-        foreach (var batch in _batches.Where(b => IsRetryDue(b, now)).ToArray())
-        {
-            foreach (var write in batch.Writes)
-            {
-                write.Retries++;
-            }
-
-            Requeue(batch);
-        }
-
+        QueryBatches(now);
         ResendBarriers(now);
         KeepSessionAlive(now);
         Flush(now);
@@ -364,15 +353,14 @@ internal sealed class RequestTracker
 
     private void Send(NodeId leader, List<PendingWrite> writes, TimeSpan now)
     {
-        var batch = new ProposedBatch(++_lastBatch, now) { Remaining = writes.Count };
+        var batch = new ProposedBatch(++_lastBatch, now + (_retryAfter / 2)) { Remaining = writes.Count };
         var commands = ImmutableArray.CreateBuilder<ReadOnlyMemory<byte>>(writes.Count);
         foreach (var write in writes)
         {
             batch.Writes.Add(write);
             write.Batch = batch;
             write.Attempts++;
-            batch.Retries = Math.Max(batch.Retries, write.Retries);
-            batch.Bytes += write.Encoded.Length;
+
             commands.Add(write.Encoded);
         }
 
@@ -380,16 +368,17 @@ internal sealed class RequestTracker
         Outbox.Add(new Outgoing(leader, Role.Proposer, new Propose(batch.Number, commands.MoveToImmutable())));
     }
 
-    /// <summary>
-    /// Returns whether to retry a batch: after one election timeout if nothing was applied meanwhile, otherwise after
-    /// two. The delay doubles with each retry, because retries of large values could otherwise overwhelm slow disks.
-    /// </summary>
-    private bool IsRetryDue(ProposedBatch batch, TimeSpan now)
+    /// <summary>Asks the leader about late batches. They may only be slow, so only the answer causes a resend.</summary>
+    private void QueryBatches(TimeSpan now)
     {
-        var sizeFactor = 1 + (batch.Bytes / BytesPerRetryDelay);
-        var maxWait = _retryAfter * sizeFactor * (1 << Math.Min(batch.Retries, MaxDoublings));
-        var waited = now - batch.SentAt;
-        return waited >= maxWait * 2 || (waited >= maxWait && now - _appliedAt >= maxWait);
+        foreach (var batch in _batches)
+        {
+            if (now >= batch.QueryAt && _leader is { } leader)
+            {
+                batch.QueryAt = now + (_retryAfter / 2);
+                Outbox.Add(new Outgoing(leader, Role.Proposer, new ProposeQuery(batch.Number)));
+            }
+        }
     }
 
     /// <summary>Gives a write its number in the client session.</summary>
@@ -444,7 +433,11 @@ internal sealed class RequestTracker
             return;
         }
 
-        RemovePending(write);
+        if (RemovePending(write) is { Remaining: 0 } batch)
+        {
+            OnBatchApplied(batch);
+        }
+
         if (write == _opening)
         {
             _opening = null;
@@ -487,20 +480,18 @@ internal sealed class RequestTracker
     private bool IsPending(PendingWrite write) =>
         _pendingWrites.TryGetValue(write.Number, out var pendingWrite) && pendingWrite == write;
 
-    private void RemovePending(PendingWrite write)
+    /// <summary>Stops waiting for a write. Returns the batch that carried it, or null.</summary>
+    private ProposedBatch? RemovePending(PendingWrite write)
     {
         _pendingWrites.Remove(write.Number);
-        if (write.Batch is not { } batch)
-        {
-            return;
-        }
-
+        var batch = write.Batch;
         write.Batch = null;
-        if (--batch.Remaining > 0)
-        {
-            return;
-        }
+        batch?.Remaining -= 1;
+        return batch;
+    }
 
+    private void OnBatchApplied(ProposedBatch batch)
+    {
         var index = _batches.IndexOf(batch);
         if (index < 0)
         {

@@ -29,7 +29,7 @@ internal static class AkkaConfig
     /// <param name="throttler">Adds Akka's adapter with which tests cut and slow down links.</param>
     /// <param name="directory">Holds the journal of files.</param>
     /// <param name="metrics">Counts the bytes between members.</param>
-    /// <param name="bulk">Carries the large messages.</param>
+    /// <param name="links">Carries the data that Akka.Remote does not.</param>
     public static ActorSystem Start(
         NodeSettings settings,
         ILogger log,
@@ -37,13 +37,13 @@ internal static class AkkaConfig
         bool throttler = false,
         DataDirectory? directory = null,
         NodeMetrics? metrics = null,
-        BulkLane? bulk = null
+        PeerLinks? links = null
     )
     {
         var config = For(settings, throttler);
         var setup = ActorSystemSetup.Create(
             PeerLinkLog.Hide(new LogFilterBuilder()).Build(),
-            new NodeSetup(tls, log, metrics) { Bulk = bulk }
+            new NodeSetup(tls, log, metrics) { Links = links }
         );
         if (settings.Sql is { } sql)
         {
@@ -137,7 +137,8 @@ internal static class AkkaConfig
               remote {
                 # A stopping node has handed over, and Paxos tolerates lost messages.
                 flush-wait-on-shutdown = 100ms
-                retry-gate-closed-for = 500ms
+                # A connection that a proxy has reset must return within the election timeout.
+                retry-gate-closed-for = {{Math.Min((int)(settings.ElectionTimeout / 3).TotalMilliseconds, 500)}}ms
                 # A failed machine closes no connection, and its member may return at another address. Only a new
                 # connection resolves the name again, so a silent one must end soon.
                 transport-failure-detector { heartbeat-interval = 1s, acceptable-heartbeat-pause = 6s }

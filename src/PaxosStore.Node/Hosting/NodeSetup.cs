@@ -15,5 +15,5 @@ internal sealed class NodeSetup(PeerTls? tls, ILogger log, NodeMetrics? metrics)
 
     public NodeMetrics? Metrics => metrics;
 
-    public BulkLane? Bulk { get; init; }
+    public PeerLinks? Links { get; init; }
 }

@@ -20,21 +20,25 @@ internal sealed class PeerConnection : AssociationHandle
 
     private const int LengthBytes = 4;
 
-    // These bits of a frame's length mark the pieces of a large message.
+    // These bits of a frame's length mark the pieces of a message from the data queue.
     private const int PieceFlag = 1 << 30;
     private const int LastPieceFlag = 1 << 29;
 
-    // The maximum number of bytes queued for a slow peer. Akka.Remote buffers further messages briefly, then drops
-    // them.
-    private const int MaxWaitingBytes = 16 << 20;
+    // The maximum number of bytes that wait outside the data queue. The connection drops further messages, because
+    // Akka.Remote would buffer those that it refuses without a limit.
+    private const int MaxWaitingBytes = 1 << 20;
 
-    // A socket polls as writable when at least a third of its buffer is free. A write of MaxInlineWriteBytes fits in
-    // that space, so it never blocks.
+    // Heartbeats can't overtake bytes in the socket, so it takes few bytes beyond those that it has sent. It polls as
+    // writable below half of that limit. A write of MaxInlineWriteBytes fits in the rest, so it never blocks.
     private const int SocketBufferBytes = 4 << 20;
-    private const int MaxInlineWriteBytes = 64 << 10;
+    private const int MaxUnsentBytes = 32 << 10;
+    private const int MaxInlineWriteBytes = 12 << 10;
+    private const int PieceBytes = 16 << 10;
+    private const int LinuxTcpNotSentLowWatermark = 25;
 
     // Buffers start small, because anyone can connect, and large ones are released after use.
     private const int SmallBufferBytes = 4 << 10;
+    private const int MediumBufferBytes = 64 << 10;
     private const int LargeBufferBytes = 256 << 10;
     private const int StackBytes = 256 << 10;
 
@@ -42,14 +46,15 @@ internal sealed class PeerConnection : AssociationHandle
     private readonly Stream _stream;
     private readonly Action<PeerConnection> _closed;
     private readonly Lock _gate = new();
-    private readonly BulkQueue _bulk = new();
-    private List<byte[]> _receivedPieces = [];
+    private readonly DataQueue _data = new();
+    private readonly List<byte[]> _receivedPieces = [];
     private int _receivedBytes;
     private byte[] _waiting = [];
     private byte[] _written = [];
     private int _length;
+    private int _writtenLength;
     private bool _writing;
-    private bool _open = true;
+    private volatile bool _open = true;
 
     public PeerConnection(Socket socket, Stream stream, Address local, Address remote, Action<PeerConnection> closed)
         : base(local, remote)
@@ -59,6 +64,15 @@ internal sealed class PeerConnection : AssociationHandle
         _closed = closed;
         socket.NoDelay = true;
         socket.SendBufferSize = SocketBufferBytes;
+        if (OperatingSystem.IsLinux())
+        {
+            socket.SetRawSocketOption(
+                (int)ProtocolType.Tcp,
+                LinuxTcpNotSentLowWatermark,
+                BitConverter.GetBytes(MaxUnsentBytes)
+            );
+        }
+
         ReadHandlerSource = new TaskCompletionSource<IHandleEventListener>(
             TaskCreationOptions.RunContinuationsAsynchronously
         );
@@ -75,46 +89,53 @@ internal sealed class PeerConnection : AssociationHandle
         );
     }
 
-    /// <summary>Gets or sets the receiver of the messages that the peer sends with <see cref="WriteBulk"/>.</summary>
-    public Action<IReadOnlyList<byte[]>>? BulkReceived { get; set; }
+    /// <summary>Gets or sets the receiver of the messages that the peer sends with <see cref="WriteData"/>.</summary>
+    public Action<ReadOnlySpan<byte>>? DataReceived { get; set; }
 
     /// <summary>Gets or sets a check of the first received message. The connection ends if it returns false.</summary>
     public Func<byte[], bool>? AcceptsFirstMessage { get; set; }
 
-    /// <summary>Sends a message. Returns false if the queue is full or the connection is closed.</summary>
-    public override bool Write(ByteString payload) => Enqueue(payload, isBulk: false);
+    public bool IsOpen => _open;
 
-    /// <summary>Sends a large message in pieces, between the other messages.</summary>
-    public void WriteBulk(ByteString payload) => Enqueue(payload, isBulk: true);
+    /// <summary>Gets whether more data would wait for the link.</summary>
+    public bool IsBacklogged
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return !_data.IsEmpty || _length + _writtenLength > PieceBytes;
+            }
+        }
+    }
 
-    private bool Enqueue(ByteString payload, bool isBulk)
+    /// <summary>Sends a message ahead of the data queue. Returns false if the connection is closed.</summary>
+    public override bool Write(ByteString payload)
     {
         lock (_gate)
         {
-            if (!_open || (!isBulk && _length + LengthBytes + payload.Length > MaxWaitingBytes))
-            {
-                return false;
-            }
-
-            if (isBulk)
-            {
-                _bulk.Add(payload);
-            }
-            else
+            if (_open && _length < MaxWaitingBytes)
             {
                 AppendFrame(payload.Span, flags: 0);
             }
-
-            if (_writing)
-            {
-                return true;
-            }
-
-            _writing = true;
         }
 
-        WriteInline();
-        return true;
+        Flush();
+        return _open;
+    }
+
+    /// <summary>Sends a message in pieces, behind all earlier messages.</summary>
+    public void WriteData(byte[] message)
+    {
+        lock (_gate)
+        {
+            if (_open)
+            {
+                _data.Add(message);
+            }
+        }
+
+        Flush();
     }
 
     [Obsolete("Akka.Remote still calls it.")]
@@ -131,7 +152,7 @@ internal sealed class PeerConnection : AssociationHandle
             }
 
             _open = false;
-            _bulk.Clear();
+            _data.Clear();
         }
 
         _stream.Dispose();
@@ -151,8 +172,19 @@ internal sealed class PeerConnection : AssociationHandle
         _length = end;
     }
 
-    private void WriteInline()
+    /// <summary>Writes what is queued, unless another thread does.</summary>
+    private void Flush()
     {
+        lock (_gate)
+        {
+            if (_writing || !_open)
+            {
+                return;
+            }
+
+            _writing = true;
+        }
+
         try
         {
             while (Take() is { IsEmpty: false } bytes)
@@ -195,9 +227,10 @@ internal sealed class PeerConnection : AssociationHandle
     {
         lock (_gate)
         {
-            var piece = _bulk.Take(out var isLast);
-            if (!piece.IsEmpty)
+            // Data gets a share of each write, so other messages can't starve it.
+            for (var end = _length + PieceBytes; _length < end && !_data.IsEmpty; )
             {
+                var piece = _data.Take(end - _length, out var isLast);
                 AppendFrame(piece, isLast ? PieceFlag | LastPieceFlag : PieceFlag);
             }
 
@@ -209,6 +242,7 @@ internal sealed class PeerConnection : AssociationHandle
 
             (_waiting, _written) = (_written, _waiting);
             _length = 0;
+            _writtenLength = length;
             _writing = length > 0;
             return _written.AsMemory(0, length);
         }
@@ -226,8 +260,8 @@ internal sealed class PeerConnection : AssociationHandle
                 var consumed = DeliverFrames(buffer.AsSpan(0, length), listener, out var needed);
                 var rest = buffer.AsSpan(consumed, length - consumed);
                 length -= consumed;
-                var size = Math.Max(needed, isFull ? MaxInlineWriteBytes : SmallBufferBytes);
-                if (size > buffer.Length || (buffer.Length > LargeBufferBytes && size <= MaxInlineWriteBytes))
+                var size = Math.Max(needed, isFull ? MediumBufferBytes : SmallBufferBytes);
+                if (size > buffer.Length || (buffer.Length > LargeBufferBytes && size <= MediumBufferBytes))
                 {
                     buffer = new byte[size];
                 }
@@ -297,13 +331,29 @@ internal sealed class PeerConnection : AssociationHandle
             throw new IOException("The message is too large.");
         }
 
-        _receivedPieces.Add(frame.ToArray());
-        if ((header & LastPieceFlag) != 0)
+        if ((header & LastPieceFlag) == 0)
         {
-            BulkReceived?.Invoke(_receivedPieces);
-            _receivedPieces = [];
-            _receivedBytes = 0;
+            _receivedPieces.Add(frame.ToArray());
+            return;
         }
+
+        DataReceived?.Invoke(_receivedPieces.Count == 0 ? frame : JoinPieces(frame));
+        _receivedPieces.Clear();
+        _receivedBytes = 0;
+    }
+
+    private byte[] JoinPieces(ReadOnlySpan<byte> last)
+    {
+        var message = GC.AllocateUninitializedArray<byte>(_receivedPieces.Sum(piece => piece.Length) + last.Length);
+        var at = 0;
+        foreach (var piece in _receivedPieces)
+        {
+            piece.CopyTo(message, at);
+            at += piece.Length;
+        }
+
+        last.CopyTo(message.AsSpan(at));
+        return message;
     }
 
     private static bool IsConnectionError(Exception e) =>

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Net.Sockets;
+using System.Security.Authentication;
 using Akka.Actor;
 using Akka.Configuration;
 using Akka.Remote.Transport;
@@ -20,7 +21,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(5);
 
     private readonly PeerTls? _tls;
-    private readonly BulkLane? _bulk;
+    private readonly PeerLinks? _links;
     private readonly ILogger _log;
     private readonly LogThrottle _logThrottle = new(TimeProvider.System);
     private readonly CancellationTokenSource _closing = new();
@@ -35,7 +36,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         Config = config;
         var setup = system.Settings.Setup.Get<NodeSetup>().Value;
         _tls = setup.Tls;
-        _bulk = setup.Bulk;
+        _links = setup.Links;
         _log = setup.Log;
         SchemeIdentifier = _tls is null ? "tcp" : "ssl.tcp";
         MaximumPayloadBytes = PeerConnection.MaxFrameBytes;
@@ -64,21 +65,15 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
 
     public override async Task<AssociationHandle> Associate(Address remoteAddress)
     {
-        var host = remoteAddress.Host.Trim('[', ']');
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
         try
         {
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
             limit.CancelAfter(MaxWait);
-            await socket.ConnectAsync(host, remoteAddress.Port!.Value, limit.Token).ConfigureAwait(false);
-            var stream = new NetworkStream(socket, ownsSocket: true);
-            var secured = _tls is null
-                ? stream
-                : await _tls.SecureOutboundAsync(stream, host, limit.Token).ConfigureAwait(false);
-            await PeerPreface.WriteAsync(secured, limit.Token).ConfigureAwait(false);
-            var connection = Open(socket, secured, remoteAddress);
-            connection.AcceptsFirstMessage = handshake => IsDialedPeer(handshake, remoteAddress);
-            _bulk?.Attach(connection);
+            var stream = await ConnectAsync(socket, remoteAddress, limit.Token).ConfigureAwait(false);
+            await PeerPreface.WriteAsync(stream, limit.Token).ConfigureAwait(false);
+            var connection = Open(socket, stream, remoteAddress, OnOutboundClosed);
+            connection.AcceptsFirstMessage = handshake => TryAttach(connection, handshake);
             return connection;
         }
         catch (Exception e)
@@ -123,10 +118,53 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             _ => connectError.GetBaseException().Message,
         };
 
-    private bool IsDialedPeer(byte[] handshake, Address dialed)
+    private async Task<Stream> ConnectAsync(Socket socket, Address peer, CancellationToken cancellationToken)
     {
+        var host = peer.Host.Trim('[', ']');
+        await socket.ConnectAsync(host, peer.Port!.Value, cancellationToken).ConfigureAwait(false);
+        var stream = new NetworkStream(socket, ownsSocket: true);
+        return _tls is null
+            ? stream
+            : await _tls.SecureOutboundAsync(stream, host, cancellationToken).ConfigureAwait(false);
+    }
+
+    private void OnOutboundClosed(PeerConnection connection)
+    {
+        RemoveConnection(connection);
+        if (!_closing.IsCancellationRequested && connection.AcceptsFirstMessage is null)
+        {
+            _ = ReportIfDownAsync(connection.RemoteAddress);
+        }
+    }
+
+    /// <summary>Reports a peer that refuses a new connection. A living peer answers after a reset by a proxy.</summary>
+    private async Task ReportIfDownAsync(Address peer)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
+        limit.CancelAfter(MaxWait);
+        try
+        {
+            using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+            await using var stream = await ConnectAsync(socket, peer, limit.Token).ConfigureAwait(false);
+            await PeerPreface.CheckLivenessAsync(stream, limit.Token).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is SocketException or IOException or AuthenticationException)
+        {
+            _links?.OnPeerDown(peer);
+        }
+        catch (OperationCanceledException)
+        {
+            // The election timeout has already dealt with a peer that is silent.
+        }
+    }
+
+    /// <summary>Uses a connection for data if the dialed peer has answered its handshake.</summary>
+    private bool TryAttach(PeerConnection connection, byte[] handshake)
+    {
+        var dialed = connection.RemoteAddress;
         if (AkkaHandshake.FindWrongOrigin(handshake, dialed) is not { } origin)
         {
+            _links?.Attach(connection);
             return true;
         }
 
@@ -200,18 +238,15 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             {
                 var stream = new NetworkStream(socket, ownsSocket: true);
                 secured = _tls is null ? stream : _tls.SecureInbound(stream, caller.ToString());
-                PeerPreface.Read(secured);
+                if (!PeerPreface.Read(secured))
+                {
+                    secured.Dispose();
+                    return;
+                }
             }
 
-            associations.Notify(
-                new InboundAssociation(
-                    Open(
-                        socket,
-                        secured,
-                        new Address(SchemeIdentifier, System.Name, caller.Address.ToString(), caller.Port)
-                    )
-                )
-            );
+            var remote = new Address(SchemeIdentifier, System.Name, caller.Address.ToString(), caller.Port);
+            associations.Notify(new InboundAssociation(Open(socket, secured, remote, RemoveConnection)));
         }
         catch (EndOfStreamException) when (!limit.IsCancellationRequested)
         {
@@ -238,11 +273,11 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         }
     }
 
-    private PeerConnection Open(Socket socket, Stream stream, Address remote)
+    private PeerConnection Open(Socket socket, Stream stream, Address remote, Action<PeerConnection> closed)
     {
-        var connection = new PeerConnection(socket, stream, Local, remote, RemoveConnection)
+        var connection = new PeerConnection(socket, stream, Local, remote, closed)
         {
-            BulkReceived = pieces => _bulk?.Receive(pieces),
+            DataReceived = message => _links?.Receive(message),
         };
         lock (_gate)
         {

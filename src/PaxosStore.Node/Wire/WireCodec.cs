@@ -82,7 +82,19 @@ internal static class WireCodec
                 };
                 break;
             case Fetch b:
-                wire.Fetch = new WireFetch { FromSlot = b.From.Number };
+                wire.Fetch = new WireFetch { FromSlot = b.From.Number, Count = b.Count };
+                break;
+            case Ping b:
+                wire.Ping = ToWirePing(b.SentAt, b.ReplyTo, b.IsOrdered);
+                break;
+            case Pong b:
+                wire.Pong = ToWirePing(b.SentAt, b.ReplyTo, b.IsOrdered);
+                break;
+            case ProposeQuery b:
+                wire.ProposeQuery = new WireProposeStatus { Batch = b.Batch };
+                break;
+            case ProposeStatus b:
+                wire.ProposeStatus = new WireProposeStatus { Batch = b.Batch, IsReceived = b.IsReceived };
                 break;
             case Entries b:
                 wire.Entries = new WireEntries { First = b.First.Number, Chosen = b.Chosen.Number };
@@ -232,7 +244,22 @@ internal static class WireCodec
                 w.ProbeAnswer.Granted,
                 w.ProbeAnswer.Round
             ),
-            WirePeerMessage.BodyOneofCase.Fetch => new Fetch(new Slot(w.Fetch.FromSlot)),
+            WirePeerMessage.BodyOneofCase.Fetch => new Fetch(new Slot(w.Fetch.FromSlot), w.Fetch.Count),
+            WirePeerMessage.BodyOneofCase.Ping => new Ping(
+                new TimeSpan(w.Ping.SentAtTicks),
+                (Role)w.Ping.ReplyTo,
+                w.Ping.IsOrdered
+            ),
+            WirePeerMessage.BodyOneofCase.Pong => new Pong(
+                new TimeSpan(w.Pong.SentAtTicks),
+                (Role)w.Pong.ReplyTo,
+                w.Pong.IsOrdered
+            ),
+            WirePeerMessage.BodyOneofCase.ProposeQuery => new ProposeQuery(w.ProposeQuery.Batch),
+            WirePeerMessage.BodyOneofCase.ProposeStatus => new ProposeStatus(
+                w.ProposeStatus.Batch,
+                w.ProposeStatus.IsReceived
+            ),
             WirePeerMessage.BodyOneofCase.Entries => new Entries(
                 new Slot(w.Entries.First),
                 Values(w.Entries.Values),
@@ -371,6 +398,14 @@ internal static class WireCodec
 
     private static Welcome FromWire(WireWelcome w) =>
         new(w.Incarnation, FromWire(w.Promised), new Slot(w.Last), w.Configuration, w.Nonce);
+
+    private static WirePing ToWirePing(TimeSpan sentAt, Role replyTo, bool isOrdered) =>
+        new()
+        {
+            SentAtTicks = sentAt.Ticks,
+            ReplyTo = (int)replyTo,
+            IsOrdered = isOrdered,
+        };
 
     private static WireRejected Rejected(Ballot asked, Ballot promised) =>
         new() { Ballot = ToWire(asked), Promised = ToWire(promised) };

@@ -33,7 +33,7 @@ public sealed class ConsulAgentTests(ITestOutputHelper output)
             FlagsOf = i => [$"--consul-listen-urls=http://{_servers[i].Authority}", $"--consul-dns-port={_dnsPort}"],
         };
         await using var cluster = await TestCluster.StartAsync(plan);
-        var links = _servers.Select(server => new SilentLink(server)).ToList();
+        var links = _servers.Select(server => new FaultyLink(server)).ToList();
         using var stop = new CancellationTokenSource();
         try
         {
@@ -46,7 +46,7 @@ public sealed class ConsulAgentTests(ITestOutputHelper output)
         }
     }
 
-    private async Task RunAsync(TestCluster cluster, List<SilentLink> links, CancellationToken stop)
+    private async Task RunAsync(TestCluster cluster, List<FaultyLink> links, CancellationToken stop)
     {
         var files = Directory.CreateDirectory(Path.Combine(cluster.Directory, "consul.d")).FullName;
         using var a = new AgentProcess(

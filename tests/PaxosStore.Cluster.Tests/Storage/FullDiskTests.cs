@@ -59,11 +59,12 @@ public class FullDiskTests(ITestOutputHelper output)
         });
     }
 
-    /// <summary>Fills the leader's disk. The others continue, and the old leader catches up later.</summary>
+    /// <summary>Fills the leader's disk. It hands over, the others continue, and it catches up later.</summary>
     private async Task TestOneFullDiskAsync(TestCluster cluster, LoadGenerator load)
     {
         var leader = await cluster.LeaderAsync(Timeout);
         await SmallDisk.FillAsync(cluster.Nodes[leader]);
+        await cluster.LeaderAsync(Timeout, except: leader);
         await load.WaitAcknowledgedAsync(1_000, Timeout);
         await AssertReadsAsync(cluster.Clients[leader]);
         await AssertProbesAsync(cluster, leader);

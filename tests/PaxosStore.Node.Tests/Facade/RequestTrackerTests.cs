@@ -78,57 +78,39 @@ public sealed class RequestTrackerTests
     }
 
     [Fact]
-    public void A_lost_proposal_is_resent_after_an_election_timeout()
+    public void A_proposal_is_resent_only_when_the_leader_has_not_received_it()
     {
         _harness.OpenSession();
         var write = _harness.Write("key");
         var lost = _harness.ExpectProposal();
-        _harness.Tick(TrackerHarness.ElectionTimeout - OneMillisecond);
-        Assert.Empty(_harness.TakeSent());
-        _harness.Tick(OneMillisecond);
-        var again = _harness.ExpectProposal();
-        Assert.NotEqual(lost.Batch, again.Batch);
-        _harness.Choose(again);
+        for (var i = 0; i < 10; i++)
+        {
+            _harness.Tick(TrackerHarness.ElectionTimeout / 2);
+            Assert.Equal([new ProposeQuery(lost.Batch)], _harness.TakeSent());
+            _harness.Tracker.Step(new ProposeStatus(lost.Batch, IsReceived: true), _harness.Now);
+        }
+
+        _harness.Tracker.Step(new ProposeStatus(lost.Batch, IsReceived: false), _harness.Now);
+
+        _harness.Choose(_harness.ExpectProposal());
         AssertCompleted(write);
     }
 
     [Fact]
-    public void The_retry_interval_doubles_while_the_log_makes_progress()
+    public void Proposals_that_timed_out_occupy_the_link_until_the_leader_answers_a_query()
     {
         _harness.OpenSession();
-        _harness.Write("key");
+        _harness.Write("a");
+        var first = _harness.ExpectProposal();
+        _harness.Write("b");
         _harness.ExpectProposal();
-        for (var half = 0; half < 3; half++)
-        {
-            _harness.Tick(TrackerHarness.ElectionTimeout / 2);
-            Assert.Empty(_harness.TakeSent());
-            _harness.AdvanceLogTime(OneMillisecond);
-        }
+        _harness.Tick(TrackerHarness.RequestTimeout);
+        _harness.Write("c");
+        Assert.All(_harness.TakeSent(), message => Assert.IsType<ProposeQuery>(message));
 
-        _harness.Tick(TrackerHarness.ElectionTimeout / 2);
-        _harness.ExpectProposal();
-    }
+        _harness.Tracker.Step(new ProposeStatus(first.Batch, IsReceived: true), _harness.Now);
 
-    [Fact]
-    public void Retries_back_off_exponentially_until_the_leader_changes()
-    {
-        _harness.OpenSession();
-        _harness.Write("key");
-        _harness.ExpectProposal();
-        AssertResent(afterElectionTimeouts: 1);
-        AssertResent(afterElectionTimeouts: 2);
-        AssertResent(afterElectionTimeouts: 4);
-        _harness.Tracker.OnLeaderChanged(TrackerHarness.OtherLeader, _harness.Now);
-        _harness.ExpectProposal();
-        AssertResent(afterElectionTimeouts: 1);
-
-        void AssertResent(int afterElectionTimeouts)
-        {
-            _harness.Tick((TrackerHarness.ElectionTimeout * afterElectionTimeouts) - OneMillisecond);
-            Assert.Empty(_harness.TakeSent());
-            _harness.Tick(OneMillisecond);
-            _harness.ExpectProposal();
-        }
+        Assert.Single(_harness.ExpectProposal().Commands);
     }
 
     [Fact]

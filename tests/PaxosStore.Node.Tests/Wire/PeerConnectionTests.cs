@@ -39,6 +39,7 @@ public sealed class PeerConnectionTests : IDisposable
         const int threads = 4,
             messages = 2_000;
         var listener = new Listener(threads * messages);
+        _receiver.DataReceived = listener.OnData;
         _receiver.ReadHandlerSource.SetResult(listener);
         await Task.WhenAll(
             Enumerable
@@ -52,10 +53,7 @@ public sealed class PeerConnectionTests : IDisposable
                             BitConverter.TryWriteBytes(message, thread);
                             BitConverter.TryWriteBytes(message.AsSpan(4), i);
                             message.AsSpan(8).Fill((byte)i);
-                            while (!_sender.Write(ByteString.CopyFrom(message)))
-                            {
-                                Thread.Yield();
-                            }
+                            _sender.WriteData(message);
                         }
                     })
                 )
@@ -69,30 +67,52 @@ public sealed class PeerConnectionTests : IDisposable
         }
     }
 
-    [Fact]
-    public async Task Writes_to_a_stalled_peer_use_bounded_memory_and_never_block()
+    [Theory]
+    [InlineData(false, 10 << 20)]
+    [InlineData(true, DataQueue.MaxBytes + (10 << 20))]
+    public async Task A_stalled_connection_drops_messages_beyond_its_bound_and_never_blocks(bool isData, int maxBytes)
     {
-        var message = ByteString.CopyFrom(new byte[50_000]);
-        var sent = await Task.Run(() => Enumerable.Range(0, 10_000).TakeWhile(_ => _sender.Write(message)).Count())
+        var message = new byte[50_000];
+        await Task.Run(() =>
+            {
+                for (var i = 0; i < 10_000; i++)
+                {
+                    Send(message);
+                }
+            })
             .WaitAsync(Limit);
-        Assert.InRange(sent, 100, 9_999);
+
+        var listener = new Listener(int.MaxValue);
+        _receiver.DataReceived = listener.OnData;
+        _receiver.ReadHandlerSource.SetResult(listener);
+        Assert.True(SpinWait.SpinUntil(() => !_sender.IsBacklogged, Limit));
+        Assert.InRange(listener.Bytes, message.Length, maxBytes);
+
+        // Akka.Remote would buffer a message that the connection refuses.
+        void Send(byte[] bytes)
+        {
+            if (isData)
+            {
+                _sender.WriteData(bytes);
+            }
+            else
+            {
+                Assert.True(_sender.Write(ByteString.CopyFrom(bytes)));
+            }
+        }
     }
 
     [Fact]
-    public async Task A_heartbeat_overtakes_a_large_message_whose_repeats_are_dropped()
+    public async Task A_heartbeat_overtakes_data()
     {
-        var large = new byte[PeerConnection.MaxMessageBytes];
+        var large = new byte[33 << 20];
         new Random(1).NextBytes(large);
         var next = new byte[200_000];
-        foreach (var message in (byte[][])[large, large, next])
-        {
-            _sender.WriteBulk(ByteString.CopyFrom(message));
-        }
-
+        _sender.WriteData(large);
+        _sender.WriteData(next);
         Assert.True(_sender.Write(ByteString.CopyFrom(1)));
         var listener = new Listener(3);
-        _receiver.BulkReceived = pieces =>
-            listener.Notify(new InboundPayload(ByteString.CopyFrom(pieces.SelectMany(piece => piece).ToArray())));
+        _receiver.DataReceived = listener.OnData;
         _receiver.ReadHandlerSource.SetResult(listener);
 
         var received = await listener.All.WaitAsync(Limit);
@@ -156,9 +176,15 @@ public sealed class PeerConnectionTests : IDisposable
         );
         private readonly TaskCompletionSource _end = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
+        private long _bytes;
+
         public Task<List<byte[]>> All => _all.Task;
 
         public Task End => _end.Task;
+
+        public long Bytes => Interlocked.Read(ref _bytes);
+
+        public void OnData(ReadOnlySpan<byte> message) => Notify(new InboundPayload(ByteString.CopyFrom(message)));
 
         public void Notify(IHandleEvent ev)
         {
@@ -172,6 +198,7 @@ public sealed class PeerConnectionTests : IDisposable
                 return;
             }
 
+            Interlocked.Add(ref _bytes, payload.Payload.Length);
             _received.Add(payload.Payload.ToByteArray());
             if (_received.Count == count)
             {

@@ -48,10 +48,10 @@ internal sealed partial class ProtocolChecker
                 OnAnnounced(node, m.Chosen);
                 OnProposed(node, tenure, m, now);
                 break;
-            case Confirm m:
+            case Confirm { Number: > 0 } m:
                 _asked[(m.Ballot, m.Number)] = m.Chosen;
                 break;
-            case Confirmed m:
+            case Confirmed { Number: > 0 } m:
                 var lacked = _nodes[node].MinLag;
                 lacked[m.Ballot] = Math.Min(
                     lacked.GetValueOrDefault(m.Ballot, long.MaxValue),

@@ -101,6 +101,7 @@ internal sealed partial class Simulation
         {
             node.Tenure = ++_tenures;
             Counters.Leaderships++;
+            _loadChecker?.OnElected(_now);
             _trace.Note(_now, node.Index, $"leads under {node.Proposer.Ballot}");
         }
 
@@ -237,8 +238,22 @@ internal sealed partial class Simulation
             return;
         }
 
+        if (IsDroppedByDefect(message))
+        {
+            return;
+        }
+
         Span<long> delays = stackalloc long[2];
         var copies = _network.Route(from, to, delays);
+        if (_network.HasBandwidth)
+        {
+            if (copies > 0 && _nodes[to].Up)
+            {
+                Transmit(from, to, role, message, delays[0]);
+            }
+
+            return;
+        }
 
         // The product's transport never duplicates a message. The protocol core does not rely on that, but the facade
         // does.
@@ -251,6 +266,40 @@ internal sealed partial class Simulation
         {
             After(delays[i], new Event(EventKind.Deliver, Node: to, From: from, Role: role, Message: message));
         }
+    }
+
+    private void Transmit(int from, int to, Role role, Message message, long delay)
+    {
+        var isOrdered = (_defects.Flow, message) switch
+        {
+            (FlowDefect.PingsOvertakeData, Ping or Pong) or (FlowDefect.WatermarksOvertakeData, ChosenUpTo) => false,
+            (FlowDefect.HeartbeatsWaitForData, _) => true,
+            _ => Lanes.IsOrdered(message),
+        };
+        var (arrival, queuedBytes) = _network.Transmit(from, to, isOrdered, Lanes.GetDataBytes(message), delay, _now);
+        _loadChecker?.OnSent(from, to, message, queuedBytes, arrival, _now);
+        var sender = isOrdered ? _nodes[from].Incarnation : 0;
+        At(arrival, new Event(EventKind.Deliver, to, from, role, _nodes[to].Incarnation, sender, message));
+    }
+
+    private bool IsDroppedByDefect(Message message) =>
+        (_defects.Flow, message)
+            is
+                (FlowDefect.ElectionHasDeadline, Confirm { Number: 0 })
+                or
+                (FlowDefect.NeverHandsOver, TakeOver);
+
+    /// <summary>Tells a node's proposer that the process of a peer has ended, as its transport does.</summary>
+    private void ReportDown(SimNode node, NodeId peer, long delay)
+    {
+        Message report =
+            _defects.Flow == FlowDefect.FalseAlarmSkipsProbe
+                ? new TakeOver(node.Acceptor.Promised)
+                : new PeerDown(peer);
+        After(
+            delay,
+            new Event(EventKind.Deliver, node.Index, node.Index, Role.Proposer, node.Incarnation, Message: report)
+        );
     }
 
     /// <summary>Sends from the facade of a node to the leader's proposer.</summary>
@@ -308,6 +357,17 @@ internal sealed partial class Simulation
             $"dies, {kept.Length} of {inProgress.Length} records that were not durable survive"
         );
         node.Stop();
+        _network.Disconnect(node.Index);
+
+        // A process closes its connections when it ends, but a machine that fails does not.
+        if (_faultRandom.Below(2) == 0)
+        {
+            foreach (var peer in _nodes.Where(n => n.Up))
+            {
+                ReportDown(peer, node.Id, _faultRandom.Below((int)Plan.Heartbeat / 4));
+            }
+        }
+
         _workload.OnStopped(node);
         OnDurable(node, kept);
         if (_defects.JournalLostAtRestart)

@@ -60,6 +60,12 @@ internal sealed partial class Simulation
                 Counters.Partitions++;
                 _valuesLostUntil = _now + fault.For;
                 break;
+            case FaultKind.FalseAlarm when node.Up && node.Proposer.Leader is { } leader:
+                ReportDown(node, leader, 0);
+                break;
+            case FaultKind.SlowFollower:
+                _network.DivideBandwidth((target + 1) % _plan.Voters, fault.Arg);
+                break;
             case FaultKind.DiskStall:
                 Counters.DiskFaults++;
                 node.DiskSlowUntil = _now + fault.For;

@@ -18,6 +18,7 @@ internal sealed partial class Simulation
     private readonly Operator? _operator;
     private readonly Network _network;
     private readonly ProtocolChecker _checker;
+    private readonly LoadChecker? _loadChecker;
     private readonly SplitMix _diskRandom;
     private readonly SplitMix _localRandom;
     private readonly SplitMix _faultRandom;
@@ -48,6 +49,7 @@ internal sealed partial class Simulation
         );
         _nodes = [.. Enumerable.Range(0, plan.Nodes).Select(i => new SimNode(i, plan, defects))];
         _checker = new ProtocolChecker(plan, _initialConfiguration, IsLeading);
+        _loadChecker = plan.Load == Load.None ? null : new LoadChecker(plan);
         _workload = plan.Steps is null
             ? new Clients(this, plan, defects, _nodes, _checker)
             : new FullSystem.Users(this, plan, defects, _nodes, _checker);
@@ -78,10 +80,18 @@ internal sealed partial class Simulation
         _workload.Begin();
         _operator?.Begin();
         RunUntil(_plan.FaultsEnd);
+        _loadChecker?.Finish();
         HealCore();
         CheckProgress();
         Counters.Chosen = _checker.Chosen;
         (Counters.Changes, Counters.Void) = _checker.Changes;
+    }
+
+    /// <summary>Records that a client's write has completed.</summary>
+    public void OnWritten()
+    {
+        Counters.Writes++;
+        _loadChecker?.OnWritten(_now);
     }
 
     public void At(long time, in Event e) => _queue.Add(time, e);
@@ -213,6 +223,12 @@ internal sealed partial class Simulation
 
     private void Deliver(SimNode node, in Event e)
     {
+        // On a link with a bandwidth, Arg is the sender's process. Its queued data ends with it.
+        if (e.Arg != 0 && (!_nodes[e.From].Up || _nodes[e.From].Incarnation != e.Arg))
+        {
+            return;
+        }
+
         var message = e.Message!;
         _trace.RecordDelivered(_now, e, message);
         var from = new NodeId((ulong)e.From + 1);

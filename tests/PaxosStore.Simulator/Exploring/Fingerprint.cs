@@ -22,7 +22,8 @@ internal sealed class Fingerprint
     [
         (typeof(Proposer), "_random"),
         (typeof(Proposer), "_deadline"),
-        (typeof(Proposer), "_resendAt"),
+        (typeof(Proposer), "_heartbeatAt"),
+        (typeof(Proposer), "_followsUntil"),
         (typeof(Proposer), "_leaderSeenAt"),
         (typeof(Proposer), "_failedAttempts"),
         (typeof(Learner), "_missing"),

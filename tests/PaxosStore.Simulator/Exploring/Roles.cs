@@ -237,7 +237,7 @@ internal sealed class Roles
         message switch
         {
             Accept m => m.First.Number + m.Values.Length - 1 <= _bounds.Slots,
-            Probe or ProbeAnswer or Confirm => false,
+            Probe or ProbeAnswer or Confirm or Ping or ElectionSeen => false,
             _ => true,
         };
 

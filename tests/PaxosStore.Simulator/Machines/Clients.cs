@@ -54,7 +54,7 @@ internal sealed class Clients : IWorkload
     {
         foreach (var client in _clients[..^1])
         {
-            client.Home = PickHome();
+            client.Home = _plan.Load == Load.None ? PickHome() : client.Index % _plan.Nodes;
             Schedule(client, _random.Below((int)_plan.ThinkMean));
         }
     }
@@ -89,7 +89,7 @@ internal sealed class Clients : IWorkload
         }
         else if (!_probing)
         {
-            if (_random.Below(4) == 0)
+            if (_plan.Load == Load.None && _random.Below(4) == 0)
             {
                 client.Home = PickHome();
             }
@@ -107,9 +107,20 @@ internal sealed class Clients : IWorkload
 
     private void Retry(Client client)
     {
-        _simulation.Counters.Retries++;
         var lost = !_nodes[client.Home].Up || _nodes[client.Home].Incarnation != client.HomeIncarnation;
-        if (client != Probe && (lost || _random.Below(2) == 0))
+        if (_plan.Load != Load.None && !lost && client.SentTo is { } leader)
+        {
+            // Under load, a client asks before it sends a write again, as the product's facade does.
+            _simulation.SendFromClient(_nodes[client.Home], leader, new ProposeQuery(client.Number));
+            Schedule(client, MaxWait);
+            if (_nodes[client.Home].Proposer.Leader is not { } current || current == leader)
+            {
+                return;
+            }
+        }
+
+        _simulation.Counters.Retries++;
+        if (client != Probe && (lost || (_plan.Load == Load.None && _random.Below(2) == 0)))
         {
             client.Home = PickHome();
         }
@@ -145,6 +156,7 @@ internal sealed class Clients : IWorkload
         var node = _nodes[client.Home];
         client.Number = ++_numbers;
         client.Barrier = -1;
+        client.SentTo = null;
         client.HomeIncarnation = node.Incarnation;
         Schedule(client, MaxWait << Math.Min(client.Attempts++, 3));
         if (!node.Up || node.Paused)
@@ -165,9 +177,15 @@ internal sealed class Clients : IWorkload
         }
 
         _simulation.SendFromClient(node, leader, new Propose(client.Number, [client.Bytes]));
+        client.SentTo = leader;
         if (_defects.AckAtVote)
         {
             ClaimDone(client);
+        }
+
+        if (_plan.Load != Load.None)
+        {
+            return;
         }
 
         // Sometimes a command goes out twice, or an empty proposal only advances log time.
@@ -205,6 +223,9 @@ internal sealed class Clients : IWorkload
             case ReadBarrierRejected m:
                 OnRefused(FindRequester(node, m.Number));
                 break;
+            case ProposeStatus { IsReceived: false } m:
+                OnRefused(FindRequester(node, m.Batch));
+                break;
             case ProposeRejected m:
                 OnRefused(FindRequester(node, m.Batch));
                 break;
@@ -238,6 +259,7 @@ internal sealed class Clients : IWorkload
         }
 
         _simulation.Counters.Refused++;
+        client.SentTo = null;
         Schedule(client, Plan.Heartbeat / 2);
     }
 
@@ -334,7 +356,7 @@ internal sealed class Clients : IWorkload
                 continue;
             }
 
-            _simulation.Counters.Writes++;
+            _simulation.OnWritten();
             _checker.OnAnswered(
                 client.Index,
                 read: false,
@@ -383,6 +405,10 @@ internal sealed class Clients : IWorkload
         public int Request { get; set; }
         public long Number { get; set; }
         public long Barrier { get; set; } = -1;
+
+        /// <summary>Gets or sets the leader that has the current write, or null.</summary>
+        public NodeId? SentTo { get; set; }
+
         public long Floor { get; set; }
         public long Turn { get; set; }
         public int Attempts { get; set; }

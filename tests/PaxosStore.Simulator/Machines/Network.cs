@@ -2,13 +2,19 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>The network between nodes: cuts links, and delays, loses and duplicates messages.</summary>
+/// <summary>The network between nodes: cuts links, and queues, delays, loses and duplicates messages.</summary>
 internal sealed class Network(Plan plan, Counters counters)
 {
+    private const long HealedBandwidth = 1_000_000;
+
     private readonly SplitMix _random = new(Plan.Mix(plan.Seed, 2));
     private readonly int[,] _cuts = new int[plan.Nodes, plan.Nodes];
     private readonly long[] _slow = [.. plan.Extras.Delays];
+    private readonly long[]? _bandwidths = plan.Extras.Bandwidths?.ToArray();
+    private readonly Link?[,] _links = new Link[plan.Nodes, plan.Nodes];
     private bool _faultsStopped;
+
+    public bool HasBandwidth => _bandwidths is not null;
 
     /// <summary>Returns the links that a fault cuts, as a bit mask: bit from × nodes + to.</summary>
     public ulong Links(Fault fault, int node)
@@ -57,9 +63,31 @@ internal sealed class Network(Plan plan, Counters counters)
     {
         _faultsStopped = true;
         Array.Clear(_cuts);
+        _bandwidths.AsSpan().Fill(HealedBandwidth);
     }
 
     public void Slow(int node, long by) => _slow[node] += by;
+
+    public void DivideBandwidth(int node, int divisor) => _bandwidths![node] /= divisor;
+
+    /// <summary>Ends the connections of a node, with the messages that wait for them.</summary>
+    public void Disconnect(int node)
+    {
+        for (var other = 0; other < plan.Nodes; other++)
+        {
+            _links[node, other] = _links[other, node] = null;
+        }
+    }
+
+    /// <summary>Sends over a link with a bandwidth. Returns the arrival time and the bytes that wait for the link.</summary>
+    public (long Arrival, long QueuedBytes) Transmit(int from, int to, bool isOrdered, int bytes, long delay, long now)
+    {
+        var link = _links[from, to] ??= new Link();
+        var arrival = isOrdered
+            ? link.SendOrdered(now, delay, bytes, Math.Min(_bandwidths![from], _bandwidths[to]))
+            : link.SendUnordered(now, delay);
+        return (arrival, isOrdered ? link.QueuedBytes : 0);
+    }
 
     /// <summary>
     /// Writes the delays (in microseconds) after which a message arrives, and returns how often it arrives: 0 to 2
@@ -96,7 +124,7 @@ internal sealed class Network(Plan plan, Counters counters)
     private long DrawDelay()
     {
         var delay = 50 + DrawExponential(plan.DelayMean);
-        if (_faultsStopped || plan.Tail == 0 || _random.NextUnit() >= plan.Tail)
+        if (_faultsStopped || HasBandwidth || plan.Tail == 0 || _random.NextUnit() >= plan.Tail)
         {
             return delay;
         }

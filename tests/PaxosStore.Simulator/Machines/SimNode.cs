@@ -180,11 +180,13 @@ internal sealed class SimNode
         }
 
         // Founding members skip the wait for an existing cluster, unless their disk was wiped.
-        Replica = new Replica(
-            start,
-            Wiped ? _plan.Options : _plan.Options with { BootstrapListenTime = TimeSpan.Zero },
-            _defects.Rules
-        );
+        var options = Wiped ? _plan.Options : _plan.Options with { BootstrapListenTime = TimeSpan.Zero };
+        if (_defects.Flow == FlowDefect.NoWindow)
+        {
+            options = options with { PipelineBytes = int.MaxValue };
+        }
+
+        Replica = new Replica(start, options, _defects.Rules);
         if (snapshot is not null && !Replica.LacksState)
         {
             State.Load(snapshot.Data);

@@ -21,6 +21,9 @@ internal sealed record Defects
     /// <summary>A node treats a failed write as a success.</summary>
     public bool WriteErrorIgnored { get; init; }
 
+    /// <summary>Gets the bug injected into flow control or elections.</summary>
+    public FlowDefect Flow { get; init; }
+
     /// <summary>Gets the bug injected into the journal.</summary>
     public JournalDefect Journal { get; init; }
 

@@ -293,6 +293,7 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
             new EvictsTooEarly()
         ),
         .. OfDriver,
+        .. OfFlowControl,
         .. OfWholeStore,
     ];
 

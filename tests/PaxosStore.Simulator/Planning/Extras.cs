@@ -80,6 +80,12 @@ internal sealed record Extras
     /// <summary>Gets the delay that each node's network adds, in microseconds.</summary>
     public required long[] Delays { get; init; }
 
+    /// <summary>
+    /// Gets the bandwidth of each node's links, in bytes per second. Such links keep the order of messages. Null if the
+    /// links have no limit and reorder messages.
+    /// </summary>
+    public long[]? Bandwidths { get; init; }
+
     /// <summary>Gets the rate of each node's monotonic clock.</summary>
     public required double[] Rates { get; init; }
 
@@ -136,5 +142,5 @@ internal sealed record Extras
         + $"spares{(Rivals ? ", rivals" : "")}{(Fresh ? ", all new" : "")}; snapshots: every {SnapshotEvery} "
         + $"slots, pieces of {PieceBytes} B, pause {SnapshotPause.TotalMicroseconds} us; speeds: disks "
         + $"{string.Join(' ', DiskFactors)}, networks {string.Join(' ', Delays)}, clocks "
-        + $"{string.Join(' ', Rates)}";
+        + $"{string.Join(' ', Rates)}, bandwidths {(Bandwidths is null ? "unlimited" : string.Join(' ', Bandwidths))}";
 }

@@ -61,6 +61,12 @@ internal enum FaultKind
 
     /// <summary>Messages with values are dropped, others arrive, as on a path that drops large packets.</summary>
     LoseValues,
+
+    /// <summary>The node is told that the leader's process has ended.</summary>
+    FalseAlarm,
+
+    /// <summary>The bandwidth of the next node after the leader is divided by <see cref="Fault.Arg"/>.</summary>
+    SlowFollower,
 }
 
 /// <summary>One fault of a plan. Times are microseconds of virtual time.</summary>

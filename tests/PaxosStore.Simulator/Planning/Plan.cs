@@ -40,6 +40,8 @@ internal sealed record Plan
 
     public required Extras Extras { get; init; }
 
+    public Load Load { get; init; }
+
     /// <summary>Gets the client steps of a whole-store run, or null in a protocol-only run.</summary>
     public List<FullSystem.Step>? Steps { get; init; }
 
@@ -48,7 +50,10 @@ internal sealed record Plan
 
     public int Nodes => FirstNodes + Extras.Spares;
 
-    public static Plan FromSeed(ulong seed)
+    public static Plan FromSeed(ulong seed) =>
+        seed < RarePlans.First && LoadPlans.Includes(seed) ? LoadPlans.From(DrawUsual(seed)) : DrawWithFaults(seed);
+
+    public static Plan DrawWithFaults(ulong seed)
     {
         if (seed >= RarePlans.First)
         {
@@ -107,14 +112,31 @@ internal sealed record Plan
         return plan with
         {
             FaultsEnd = end,
-            Extras = extras,
+            Extras = extras with { Bandwidths = BandwidthsOf(seed, plan.FirstNodes + extras.Spares) },
             Options = plan.Options with
             {
                 SnapshotPause = extras.SnapshotPause,
                 BacklogBytes = BacklogOf(seed),
                 LogMemoryBytes = LogMemoryOf(seed),
+                PipelineBytes = WindowOf(seed),
             },
         };
+    }
+
+    /// <summary>Picks the bandwidths. In an eighth of the runs the links have one.</summary>
+    private static long[]? BandwidthsOf(ulong seed, int nodes)
+    {
+        var r = new SplitMix(Mix(seed, 72));
+        return r.Below(8) == 0
+            ? [.. Enumerable.Range(0, nodes).Select(_ => Pick(r, 50_000L, 200_000, 1_000_000))]
+            : null;
+    }
+
+    /// <summary>Picks the window. In a quarter of the runs it is small, so that followers skip slots.</summary>
+    private static int WindowOf(ulong seed)
+    {
+        var r = new SplitMix(Mix(seed, 73));
+        return r.Below(4) == 0 ? Pick(r, 300, 2_000, 8_000) : new PaxosOptions().PipelineBytes;
     }
 
     /// <summary>Picks the memory of the log. In a quarter of the runs it is small, so that acceptors evict values.</summary>
@@ -146,7 +168,7 @@ internal sealed record Plan
     /// </summary>
     public static Plan FullSystemFromSeed(ulong seed)
     {
-        var plan = FromSeed(seed);
+        var plan = DrawWithFaults(seed);
         var r = new SplitMix(Mix(seed, 40));
         var usualEnd = plan.FaultsEnd;
         var end = plan.FaultsEnd + 500_000 + r.Below(1_500_000);
@@ -227,9 +249,9 @@ internal sealed record Plan
             $"network: drop {Drop}, duplicate {Duplicate}, late {Tail} by {TailMean} us, delay {DelayMean} "
                 + $"us; disk {DiskMean} us"
         );
-        text.AppendLine($"work: think {ThinkMean} us, reads {ReadShare}, command {CommandBytes} B");
+        text.AppendLine($"work: think {ThinkMean} us, reads {ReadShare}, command {CommandBytes} B, load {Load}");
         text.AppendLine(
-            $"options: window {Options.PipelineWindow}, eager {Options.EagerSlots}, message "
+            $"options: window {Options.PipelineWindow} or {Options.PipelineBytes} B, eager {Options.EagerSlots}, message "
                 + $"{Options.MessageBytes} B, batch {Options.MaxBatchBytes} B, queue {Options.QueueCommands}, reads "
                 + $"{Options.QueueReads}, rounds {Options.ReadRounds}, learner {Options.LearnerWindow}, backlog "
                 + $"{Options.BacklogBytes} B"

@@ -13,7 +13,7 @@ internal static class RarePlans
 
     public static Plan FromSeed(ulong seed)
     {
-        var plan = Plan.FromSeed(seed % First);
+        var plan = Plan.DrawWithFaults(seed % First);
         var r = new SplitMix(Plan.Mix(seed, 8));
         var forgets = r.Below(2) == 0;
         var voters = forgets ? 5 : 3;
@@ -81,7 +81,7 @@ internal static class RarePlans
         yield return new Fault(awake + r.Below(ElectionTimeout), FaultKind.Pause, -1, -1, 4L * ElectionTimeout, 0);
     }
 
-    private static Extras CreateQuietExtras(int nodes) =>
+    public static Extras CreateQuietExtras(int nodes) =>
         new()
         {
             Churn = Churn.None,

@@ -82,8 +82,8 @@ public sealed class AgentForwardingTests : AgentTestBase
     [Trait("Suite", "Long")]
     public async Task A_silent_server_loses_its_reads_to_another_but_a_write_is_not_sent_twice()
     {
-        using var first = new SilentLink(Host.Address);
-        using var second = new SilentLink(Host.Address);
+        using var first = new FaultyLink(Host.Address);
+        using var second = new FaultyLink(Host.Address);
         second.IsCut = true;
         var agent = await StartAgentAsync(servers: [first.Url, second.Url]);
         Assert.Equal(first.Url, SelectedServer);
@@ -102,7 +102,7 @@ public sealed class AgentForwardingTests : AgentTestBase
     [Trait("Suite", "Long")]
     public async Task A_ttl_update_that_its_client_gave_up_on_arrives_after_the_outage()
     {
-        using var link = new SilentLink(Host.Address);
+        using var link = new FaultyLink(Host.Address);
         var agent = await StartAgentAsync(servers: [link.Url]);
         await agent.OkAsync("""PUT agent/check/register {"Name":"beat","TTL":"1h"}""");
 

@@ -1,0 +1,109 @@
+using System.Collections.Concurrent;
+using Akka.Actor;
+using Google.Protobuf;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Consensus;
+using PaxosStore.Node.Actors;
+using PaxosStore.Node.Wire;
+
+namespace PaxosStore.Node.Transport;
+
+/// <summary>
+/// Implements the two <see cref="Lanes"/> to each peer. Messages go through Akka.Remote, which has one lane and no
+/// bound on its buffer. An ordered message that would delay heartbeats goes to the connection's data queue instead.
+/// </summary>
+internal sealed class PeerLinks(NodeContext node, ILogger log)
+{
+    private const int MaxAkkaBytes = 64 << 10;
+
+    // Akka.Remote buffers messages while it connects, so it then gets only a few small ones in each interval.
+    private const int MaxUnconnectedBytes = 4 << 10;
+    private const int MaxUnconnectedMessages = 32;
+    private static readonly TimeSpan UnconnectedInterval = TimeSpan.FromMilliseconds(100);
+
+    private readonly ConcurrentDictionary<(string? Host, int? Port), Link> _links = new();
+
+    /// <summary>Uses an established outbound connection for all later messages to its peer.</summary>
+    public void Attach(PeerConnection connection) => GetLink(connection.RemoteAddress).Connection = connection;
+
+    /// <summary>Sends a message, or drops it if the link has no room. The protocol detects the loss.</summary>
+    public void Send(IActorRef target, PeerMessage message)
+    {
+        var link = GetLink(target.Path.Address);
+        var bytes = Lanes.GetDataBytes(message.Message);
+        if (link.Connection is not { IsOpen: true } connection)
+        {
+            if (bytes <= MaxUnconnectedBytes && link.TryCountUnconnected(node.Elapsed))
+            {
+                target.Tell(message, ActorRefs.NoSender);
+            }
+        }
+        else if (Lanes.IsOrdered(message.Message) && (bytes > MaxAkkaBytes || connection.IsBacklogged))
+        {
+            message.Encoded ??= WireCodec.ToWire(message).ToByteArray();
+            node.Metrics.PeerBytesSent.Add(message.Encoded.Length);
+            connection.WriteData(message.Encoded);
+        }
+        else
+        {
+            target.Tell(message, ActorRefs.NoSender);
+        }
+    }
+
+    /// <summary>Delivers a message from a peer's data queue. It runs on the reading thread, to keep the order.</summary>
+    public void Receive(ReadOnlySpan<byte> encoded)
+    {
+        node.Metrics.PeerBytesReceived.Add(encoded.Length);
+        try
+        {
+            var message = WireCodec.FromWire(WirePeerMessage.Parser.ParseFrom(encoded));
+            node.Forward(message, GetReceiver(message.Message));
+        }
+        catch (Exception e) when (e is InvalidProtocolBufferException or InvalidDataException)
+        {
+            log.MalformedPeerMessage(e.Message);
+            throw new IOException("The message is malformed.", e);
+        }
+    }
+
+    /// <summary>Reports a peer that has closed its connection and accepts no new one.</summary>
+    public void OnPeerDown(Address peer) => node.OnPeerDown(peer);
+
+    private static Role GetReceiver(Message message) =>
+        message switch
+        {
+            Accept or Ping => Role.Acceptor,
+            Promise or Propose or ProposeQuery => Role.Proposer,
+            Pong m when m.ReplyTo == Role.Proposer => Role.Proposer,
+            _ => Role.Learner,
+        };
+
+    private Link GetLink(Address peer) => _links.GetOrAdd((peer.Host, peer.Port), static _ => new Link());
+
+    private sealed class Link
+    {
+        private readonly Lock _gate = new();
+        private TimeSpan _intervalEnd;
+        private int _unconnectedMessages;
+
+        public PeerConnection? Connection
+        {
+            get => Volatile.Read(ref field);
+            set => Volatile.Write(ref field, value);
+        }
+
+        public bool TryCountUnconnected(TimeSpan now)
+        {
+            lock (_gate)
+            {
+                if (now >= _intervalEnd)
+                {
+                    _intervalEnd = now + UnconnectedInterval;
+                    _unconnectedMessages = 0;
+                }
+
+                return ++_unconnectedMessages <= MaxUnconnectedMessages;
+            }
+        }
+    }
+}

@@ -1,0 +1,90 @@
+using PaxosStore.Consensus;
+
+namespace PaxosStore.Simulator;
+
+/// <summary>
+/// Checks flow control and liveness while the clients keep the links full; see <see cref="LoadPlans"/>. These runs
+/// lose no message between living members, so nothing excuses a resend.
+/// </summary>
+internal sealed class LoadChecker(Plan plan)
+{
+    // The arrival time of each value sent, by receiver. A promise's entries count for each sender.
+    private readonly Dictionary<(int To, int PromisedBy, Ballot Ballot, Slot Slot), long> _arrivals = [];
+    private Ballot _ballot;
+    private int _elections;
+    private long _lastWriteAt;
+
+    /// <summary>Gets the most bytes that may wait for a link: a window of votes or promises, a fetch, and writes.</summary>
+    private long MaxQueuedBytes => (2L * plan.Options.PipelineBytes) + ((2L + plan.Clients) * LoadPlans.ValueBytes);
+
+    private bool ExpectsElection => plan.Load is Load.LeaderDies or Load.LeaderStalls;
+
+    public void OnSent(int from, int to, Message message, long queuedBytes, long arrival, long now)
+    {
+        if (queuedBytes > MaxQueuedBytes)
+        {
+            throw new ViolationException("unbounded queue", $"{queuedBytes} B wait from n{from + 1} to n{to + 1}");
+        }
+
+        switch (message)
+        {
+            case Accept m:
+                _ballot = m.Ballot;
+                RecordValues(to, m.Ballot, m.First, m.Values.Length, arrival, now);
+                break;
+
+            // Across an election, a learner may need a value that the new leader proposes again.
+            case Entries m when !ExpectsElection && now > LoadPlans.FaultAt:
+                RecordValues(to, _ballot, m.First, m.Values.Length, arrival, now);
+                break;
+            case Promise m:
+                foreach (var entry in m.Entries)
+                {
+                    Record((to, from, m.Ballot, entry.Slot), arrival, now);
+                }
+
+                break;
+        }
+    }
+
+    public void OnElected(long now) => _elections += now > LoadPlans.FaultAt ? 1 : 0;
+
+    public void OnWritten(long now) => _lastWriteAt = now;
+
+    /// <summary>Checks the run when the load ends.</summary>
+    public void Finish()
+    {
+        if (_lastWriteAt < plan.FaultsEnd * 3 / 4)
+        {
+            throw new ViolationException("no progress under load", $"the last write completed at {_lastWriteAt} us");
+        }
+
+        if (ExpectsElection && _elections == 0)
+        {
+            throw new ViolationException("leader does not hand over", "its disk has stopped");
+        }
+
+        if (!ExpectsElection && _elections > 0)
+        {
+            throw new ViolationException("needless election", $"{_elections} new leaders although none failed");
+        }
+    }
+
+    private void RecordValues(int to, Ballot ballot, Slot first, int count, long arrival, long now)
+    {
+        for (var i = 0; i < count; i++)
+        {
+            Record((to, -1, ballot, first + i), arrival, now);
+        }
+    }
+
+    private void Record((int To, int PromisedBy, Ballot Ballot, Slot Slot) key, long arrival, long now)
+    {
+        if (_arrivals.GetValueOrDefault(key) > now)
+        {
+            throw new ViolationException("resent in transit", $"{key.Slot} is still on its way to n{key.To + 1}");
+        }
+
+        _arrivals[key] = arrival;
+    }
+}

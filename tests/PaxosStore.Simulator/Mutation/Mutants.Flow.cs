@@ -1,0 +1,52 @@
+namespace PaxosStore.Simulator;
+
+/// <summary>Bugs in flow control and elections. They stop a cluster without breaking its safety.</summary>
+internal enum FlowDefect
+{
+    None,
+    PingsOvertakeData,
+    WatermarksOvertakeData,
+    HeartbeatsWaitForData,
+    NoWindow,
+    ElectionHasDeadline,
+    NeverHandsOver,
+    FalseAlarmSkipsProbe,
+}
+
+/// <summary>Mutants of flow control and elections.</summary>
+internal sealed partial record Mutant
+{
+    private static Mutant[] OfFlowControl =>
+        [
+            CreateFlowMutant(
+                "resends-when-slow",
+                "data is sent again while it is in transit",
+                FlowDefect.PingsOvertakeData
+            ),
+            CreateFlowMutant(
+                "fetches-in-transit",
+                "a learner fetches values that are in transit",
+                FlowDefect.WatermarksOvertakeData
+            ),
+            CreateFlowMutant("heartbeats-behind-data", "heartbeats wait behind data", FlowDefect.HeartbeatsWaitForData),
+            CreateFlowMutant("no-window", "the leader queues everything for a slow follower", FlowDefect.NoWindow),
+            CreateFlowMutant(
+                "election-has-deadline",
+                "phase 1 must end within a timeout",
+                FlowDefect.ElectionHasDeadline
+            ),
+            CreateFlowMutant(
+                "never-hands-over",
+                "a leader whose disk has stopped keeps the role",
+                FlowDefect.NeverHandsOver
+            ),
+            CreateFlowMutant(
+                "alarm-skips-probe",
+                "a closed connection deposes a living leader",
+                FlowDefect.FalseAlarmSkipsProbe
+            ),
+        ];
+
+    private static Mutant CreateFlowMutant(string name, string what, FlowDefect defect) =>
+        new(name, 5, what, new Defects { Flow = defect, SafetyOnly = true });
+}

@@ -1,0 +1,107 @@
+using PaxosStore.Consensus;
+
+namespace PaxosStore.Simulator;
+
+/// <summary>What happens in a run whose clients keep the links full. <see cref="LoadChecker"/> judges these runs.</summary>
+internal enum Load
+{
+    /// <summary>An ordinary run.</summary>
+    None,
+
+    /// <summary>Nothing fails, but one member is told again and again that the leader's process has ended.</summary>
+    Steady,
+
+    /// <summary>The links of one follower become very slow.</summary>
+    SlowFollower,
+
+    /// <summary>The leader dies while the followers hold a window of votes that are not chosen.</summary>
+    LeaderDies,
+
+    /// <summary>The leader's disk stops for the rest of the run.</summary>
+    LeaderStalls,
+}
+
+/// <summary>Generates runs with large values on links that lose nothing, where a transfer may outlast any timeout.</summary>
+internal static class LoadPlans
+{
+    public const int ValueBytes = 4_000;
+
+    /// <summary>The time of the fault, long after the first election.</summary>
+    public const long FaultAt = 6 * ElectionTimeout;
+
+    private const long ElectionTimeout = Plan.ElectionTimeout;
+
+    public static bool Includes(ulong seed) => Plan.Mix(seed, 70) % 16 == 0;
+
+    public static Plan From(Plan usual)
+    {
+        var r = new SplitMix(Plan.Mix(usual.Seed, 71));
+        var load = (Load)(1 + r.Below(4));
+        var voters = Plan.Pick(r, 3, 3, 5);
+        var transferTime = load is Load.Steady or Load.LeaderDies
+            ? ElectionTimeout * Plan.Pick(r, 1, 4, 12) / 4
+            : ElectionTimeout / 20;
+        var end = FaultAt + (20 * ElectionTimeout) + (30 * transferTime);
+        var bandwidth = ValueBytes * 1_000_000L / transferTime;
+        return usual with
+        {
+            Voters = voters,
+            NonVoting = 0,
+            Clients = 6,
+            FaultsEnd = end,
+            Drop = 0,
+            Duplicate = 0,
+            Tail = 0,
+            DelayMean = Plan.Pick(r, 500, 2_000),
+            DiskMean = Plan.Pick(r, 300, 2_000),
+            ReadShare = 0.2,
+            CommandBytes = ValueBytes,
+            Core = (1 << voters) - 1,
+            Load = load,
+            Options = new PaxosOptions
+            {
+                HeartbeatInterval = usual.Options.HeartbeatInterval,
+                ElectionTimeout = usual.Options.ElectionTimeout,
+                BatchBytes = ValueBytes / 4,
+                MaxBatchBytes = ValueBytes,
+                MessageBytes = ValueBytes,
+                PipelineBytes = 4 * ValueBytes,
+            },
+            Extras = RarePlans.CreateQuietExtras(voters) with
+            {
+                Bandwidths = [.. Enumerable.Repeat(bandwidth, voters)],
+            },
+            Faults = [.. DrawFaults(r, load, voters, transferTime, end)],
+        };
+    }
+
+    private static IEnumerable<Fault> DrawFaults(SplitMix r, Load load, int voters, long transferTime, long end)
+    {
+        switch (load)
+        {
+            case Load.Steady:
+                var misled = r.Below(voters);
+                for (var at = FaultAt; at < end; at += r.Below(4 * (int)ElectionTimeout))
+                {
+                    yield return new Fault(at, FaultKind.FalseAlarm, misled, -1, 0, 0);
+                }
+
+                break;
+            case Load.SlowFollower:
+                yield return new Fault(FaultAt, FaultKind.SlowFollower, -1, -1, 0, Plan.Pick(r, 5, 40));
+                break;
+            case Load.LeaderDies:
+                var stall = 6 * transferTime;
+                for (var node = 0; node < voters; node++)
+                {
+                    yield return new Fault(FaultAt, FaultKind.DiskStall, node, -1, stall, 0);
+                }
+
+                yield return new Fault(FaultAt + stall - 1, FaultKind.Crash, -1, -1, end, 0);
+                break;
+            case Load.LeaderStalls:
+                yield return new Fault(FaultAt, FaultKind.DiskStall, -1, -1, end - FaultAt, 0);
+                break;
+        }
+    }
+}
