@@ -12,6 +12,7 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
     private readonly HashSet<NodeId> _promised = [];
     private readonly HashSet<NodeId> _confirmed = [];
     private readonly Dictionary<NodeId, TimeSpan> _askedAt = [];
+    private readonly HashSet<NodeId> _inDoubt = [];
     private readonly Dictionary<NodeId, SortedDictionary<long, long>> _covered = [];
     private readonly SortedDictionary<long, AcceptedEntry> _votes = [];
     private int _messages;
@@ -33,7 +34,16 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
         && rules.LeadsOnPromises(HasPromised(self))
         && rules
             .ToPrepare(_activeConfigurations)
-            .All(g => rules.IsQuorum(rules.CountVoters(g.Configuration.SetOf(_promised), _messages), g.Configuration));
+            .All(g =>
+                rules.IsDecisive(
+                    rules.CountVoters(g.Configuration.SetOf(_promised), _messages),
+                    CountInDoubt(_promised, g.Configuration),
+                    g.Configuration
+                )
+            );
+
+    /// <summary>Whether the local acceptor may have lost records.</summary>
+    public bool IsOwnPromiseInDoubt => _inDoubt.Contains(self);
 
     /// <summary>
     /// Whether this node votes in every configuration that governs the suffix. Valid once there is a quorum.
@@ -72,7 +82,15 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
     public bool Confirm(NodeId from)
     {
         _confirmed.Add(from);
-        if (_activeConfigurations.Any(g => g.Configuration.SetOf(_confirmed).Count < g.Configuration.QuorumSize))
+        if (
+            !_activeConfigurations.All(g =>
+                rules.IsDecisive(
+                    g.Configuration.SetOf(_confirmed).Count,
+                    CountInDoubt(_confirmed, g.Configuration),
+                    g.Configuration
+                )
+            )
+        )
         {
             return false;
         }
@@ -87,6 +105,11 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
         {
             Held = m.Chosen;
             _fromHeld = m.Governing;
+        }
+
+        if (m.IsInDoubt)
+        {
+            _inDoubt.Add(from);
         }
 
         if (!_covered.TryGetValue(from, out var covered))
@@ -139,6 +162,9 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
 
         _activeConfigurations = history.From(Held.Next);
     }
+
+    private int CountInDoubt(HashSet<NodeId> nodes, Configuration configuration) =>
+        _inDoubt.Count(node => nodes.Contains(node) && configuration.IsVoter(node));
 
     /// <summary>Returns the slot through which the parts of a promise cover the suffix without a gap.</summary>
     private Slot GetCoveredThrough(SortedDictionary<long, long> covered)

@@ -156,7 +156,10 @@ public class AdmissionTests
         }
 
         Assert.Empty(Answer().Records);
-        Assert.Equal([new PromiseRecord(new Ballot(4, Self)), new AdmittedRecord()], Answer().Records);
+        Assert.Equal(
+            [new PromiseRecord(new Ballot(4, Self)), new AdmittedRecord(1, HasLostRecords: true)],
+            Answer().Records
+        );
     }
 
     [Fact]
@@ -557,32 +560,26 @@ public class AdmissionTests
     }
 
     /// <summary>
-    /// The node may have lost a vote of a higher ballot. The record takes that vote's place, because the older vote
-    /// alone may lose against another value in phase 1.
+    /// The node may have lost a vote of a higher ballot. Its older vote may lose against another value in phase 1.
     /// </summary>
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public void Only_a_node_that_lost_votes_records_an_already_voted_value_as_decided(bool hasLostRecords)
+    [Fact]
+    public void A_repaired_node_records_what_is_chosen_before_its_admission()
     {
-        var acceptor = new Acceptor(
-            Self,
-            LogBase.Initial(new Configuration([Self, new NodeId(2), new NodeId(3)])),
-            new PaxosOptions(),
-            incarnation: 10,
-            hasLostRecords
-        );
-        var value = new Value(new Ballot(1, default), TimeSpan.Zero, 0, [new byte[] { 7 }]);
-        acceptor.Recover([
-            .. hasLostRecords ? [] : new JournalRecord[] { new AdmittedRecord() },
-            new AcceptRecord(new Slot(1), new Ballot(1, new NodeId(2)), value),
-        ]);
-        var effects = acceptor.Step(Self, new Learned(new Slot(1), new Slot(1), [(new Slot(1), value)]), TimeSpan.Zero);
+        var peer = new NodeId(2);
+        var start = LogBase.Initial(new Configuration([Self, peer]));
+        var acceptor = new Acceptor(Self, start, new PaxosOptions(), incarnation: 10, hasLostRecords: true);
+        var slot = new Slot(1);
+        var value = new Value(new Ballot(1, peer), TimeSpan.Zero, 0, [new byte[] { 7 }]);
+        acceptor.Recover([new AcceptRecord(slot, value.Ballot, value)]);
+        for (var round = 0; round < 2; round++)
+        {
+            var hello = Assert.IsType<Hello>(Assert.Single(acceptor.Tick(TimeSpan.Zero).ImmediateMessages).Message);
+            acceptor.Step(peer, new Welcome(10, value.Ballot, slot, Welcome.NotVouched, hello.Nonce), TimeSpan.Zero);
+        }
 
-        Assert.Equal(
-            hasLostRecords ? [new LearnRecord(new Slot(1), value)] : [],
-            effects.Records.OfType<LearnRecord>()
-        );
+        var effects = acceptor.Step(Self, new Learned(slot, slot, [(slot, value)]), TimeSpan.Zero);
+
+        Assert.Equal([new ChosenRecord(slot), new AdmittedRecord(1, HasLostRecords: true)], effects.Records);
     }
 
     private static Admission[] Others(int voters)

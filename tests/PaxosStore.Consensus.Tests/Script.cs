@@ -245,7 +245,8 @@ internal sealed partial class Script
             _out.AppendLine($"    disk: {Text(record)}");
         }
 
-        foreach (var message in ready.MessagesToSend)
+        // The reports of journal positions would bury the story of each script. RepairTests covers them.
+        foreach (var message in ready.MessagesToSend.Where(o => o.Message is not JournalReport))
         {
             _waiting.Add((node.Id, message));
         }

@@ -250,6 +250,12 @@ internal sealed class RequestTracker
             }
         }
 
+        // A snapshot holds no result for the opening of a session, which is idempotent.
+        if (_opening?.Batch is { } opening)
+        {
+            Requeue(opening);
+        }
+
         CompleteReads();
         Flush(now);
     }

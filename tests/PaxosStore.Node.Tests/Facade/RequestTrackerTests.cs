@@ -46,6 +46,20 @@ public sealed class RequestTrackerTests
     }
 
     [Fact]
+    public void The_opening_of_a_session_is_resent_after_a_snapshot_that_may_cover_it()
+    {
+        var write = _harness.Write("key");
+        _harness.Tracker.OnLeaderChanged(TrackerHarness.Leader, _harness.Now);
+        _harness.ExpectProposal();
+
+        _harness.Tracker.OnInstalled(_harness.View, _harness.Now);
+
+        _harness.Choose(_harness.ExpectProposal());
+        _harness.Choose(_harness.ExpectProposal());
+        AssertCompleted(write);
+    }
+
+    [Fact]
     public void Writes_are_batched_while_two_proposals_are_in_flight()
     {
         _harness.OpenSession();
