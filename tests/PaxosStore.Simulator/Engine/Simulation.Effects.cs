@@ -347,7 +347,7 @@ internal sealed partial class Simulation
         return true;
     }
 
-    private void Crash(SimNode node, long downFor, bool tears = false)
+    public void Crash(SimNode node, long downFor, bool tears = false)
     {
         Counters.Crashes++;
         Die(node, tears);
