@@ -30,7 +30,8 @@ internal sealed class DiskSpace(TimeProvider time, Func<long> available)
     {
         lock (_gate)
         {
-            if (_checkedAt is not { } at || time.GetElapsedTime(at) >= CacheDuration)
+            // The reserve absorbs the error of a cached value, but only for writes that are smaller than it.
+            if (bytes > Reserve || _checkedAt is not { } at || time.GetElapsedTime(at) >= CacheDuration)
             {
                 _available = available();
                 _checkedAt = time.GetTimestamp();

@@ -38,6 +38,27 @@ public class FullDiskTests(ITestOutputHelper output)
     }
 
     [SkippableFact]
+    public async Task A_write_that_is_larger_than_the_free_space_waits_for_room()
+    {
+        Skip.If(Target.UnderTest.IsEtcd, "etcd exits when its disk is full");
+        await SmallDisk.RequireAsync();
+        var plan = new ClusterPlan("large-write", 1, "--max-request-bytes=33554432") { Wrapper = SmallDisk.Wrapper };
+        await using var cluster = await TestCluster.StartAsync(plan);
+        await cluster.RunAsync(async () =>
+        {
+            var (node, client) = (cluster.Nodes[0], cluster.Clients[0]);
+            await SmallDisk.FillUpToAsync(node, freeBytes: 20 << 20);
+            using var large = client.Kv.PutAsync(
+                new PutRequest { Key = FromFirstKey, Value = ByteString.CopyFrom(new byte[30 << 20]) }
+            );
+
+            await WaitForDiskProblemAsync(node, "/readyz/vote");
+            SmallDisk.Free(node);
+            await client.Kv.PutAsync(new PutRequest { Key = FromFirstKey }, deadline: NodeClient.Within(Timeout));
+        });
+    }
+
+    [SkippableFact]
     public async Task Nodes_with_full_disks_serve_reads_and_recover_without_a_restart()
     {
         Skip.If(Target.UnderTest.IsEtcd, "etcd exits when its disk is full");

@@ -70,6 +70,13 @@ internal static class SmallDisk
         }
     }
 
+    /// <summary>Fills the disk except for some bytes.</summary>
+    public static Task FillUpToAsync(NodeProcess node, long freeBytes)
+    {
+        var room = new DriveInfo(Path.GetDirectoryName(GetFillerPath(node))!).AvailableFreeSpace - freeBytes;
+        return File.WriteAllBytesAsync(GetFillerPath(node), new byte[room]);
+    }
+
     /// <summary>Frees the space again.</summary>
     public static void Free(NodeProcess node) => File.Delete(GetFillerPath(node));
 
