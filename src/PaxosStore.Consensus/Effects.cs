@@ -23,7 +23,8 @@ public readonly record struct Outgoing(NodeId To, Role Role, Message Message)
 /// The new configuration, or null if the value contains none or an earlier change has the same configuration version.
 /// </param>
 /// <param name="LogTime">The log time of the slot. It never decreases.</param>
-public readonly record struct ChosenValue(Slot Slot, Value Value, Configuration? Next, TimeSpan LogTime);
+/// <param name="Hash">The hash of the log through the slot.</param>
+public readonly record struct ChosenValue(Slot Slot, Value Value, Configuration? Next, TimeSpan LogTime, LogHash Hash);
 
 /// <summary>A change to the acceptor's state that must survive a restart.</summary>
 public abstract record JournalRecord
@@ -182,7 +183,7 @@ public sealed class Effects
     public StopReason Stop { get; internal set; }
 
     /// <summary>Gets a peer's request for values that are only in the journal, or null.</summary>
-    internal (NodeId Peer, Slot First)? FetchFromJournal { get; set; }
+    internal (NodeId Peer, Slot First, Slot Last)? FetchFromJournal { get; set; }
 
     internal void Clear()
     {

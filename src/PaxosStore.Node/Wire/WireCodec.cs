@@ -88,7 +88,19 @@ internal static class WireCodec
                 };
                 break;
             case Fetch b:
-                wire.Fetch = new WireFetch { FromSlot = b.From.Number };
+                wire.Fetch = new WireFetch { FromSlot = b.From.Number, Count = b.Count };
+                break;
+            case Ping b:
+                wire.Ping = ToWirePing(b.SentAt, b.ReplyTo, b.IsOrdered);
+                break;
+            case Pong b:
+                wire.Pong = ToWirePing(b.SentAt, b.ReplyTo, b.IsOrdered);
+                break;
+            case ProposeQuery b:
+                wire.ProposeQuery = new WireProposeStatus { Batch = b.Batch };
+                break;
+            case ProposeStatus b:
+                wire.ProposeStatus = new WireProposeStatus { Batch = b.Batch, IsReceived = b.IsReceived };
                 break;
             case Entries b:
                 wire.Entries = new WireEntries { First = b.First.Number, Chosen = b.Chosen.Number };
@@ -186,6 +198,7 @@ internal static class WireCodec
                     Slot = b.Slot.Number,
                     High = (ulong)(b.Checksum >> 64),
                     Low = (ulong)b.Checksum,
+                    WantsReply = b.WantsReply,
                 };
                 break;
             default:
@@ -252,7 +265,22 @@ internal static class WireCodec
                 w.ProbeAnswer.Granted,
                 w.ProbeAnswer.Round
             ),
-            WirePeerMessage.BodyOneofCase.Fetch => new Fetch(new Slot(w.Fetch.FromSlot)),
+            WirePeerMessage.BodyOneofCase.Fetch => new Fetch(new Slot(w.Fetch.FromSlot), w.Fetch.Count),
+            WirePeerMessage.BodyOneofCase.Ping => new Ping(
+                new TimeSpan(w.Ping.SentAtTicks),
+                (Role)w.Ping.ReplyTo,
+                w.Ping.IsOrdered
+            ),
+            WirePeerMessage.BodyOneofCase.Pong => new Pong(
+                new TimeSpan(w.Pong.SentAtTicks),
+                (Role)w.Pong.ReplyTo,
+                w.Pong.IsOrdered
+            ),
+            WirePeerMessage.BodyOneofCase.ProposeQuery => new ProposeQuery(w.ProposeQuery.Batch),
+            WirePeerMessage.BodyOneofCase.ProposeStatus => new ProposeStatus(
+                w.ProposeStatus.Batch,
+                w.ProposeStatus.IsReceived
+            ),
             WirePeerMessage.BodyOneofCase.Entries => new Entries(
                 new Slot(w.Entries.First),
                 Values(w.Entries.Values),
@@ -322,7 +350,8 @@ internal static class WireCodec
             WirePeerMessage.BodyOneofCase.Status => new MemberStatus(w.Status.DiskFull, FromWire(w.Status)),
             WirePeerMessage.BodyOneofCase.StateChecksum => new StateChecksum(
                 new Slot(w.StateChecksum.Slot),
-                new UInt128(w.StateChecksum.High, w.StateChecksum.Low)
+                new UInt128(w.StateChecksum.High, w.StateChecksum.Low),
+                w.StateChecksum.WantsReply
             ),
             _ => throw new InvalidDataException(
                 "The peer message has an unknown type: is a newer node talking to an older one?"
@@ -410,6 +439,14 @@ internal static class WireCodec
 
     public static JournalPosition FromWire(WireJournalPosition? p) => new(p?.Generation ?? 0, p?.Write ?? 0);
 
+    private static WirePing ToWirePing(TimeSpan sentAt, Role replyTo, bool isOrdered) =>
+        new()
+        {
+            SentAtTicks = sentAt.Ticks,
+            ReplyTo = (int)replyTo,
+            IsOrdered = isOrdered,
+        };
+
     private static WireRejected Rejected(Ballot asked, Ballot promised) =>
         new() { Ballot = ToWire(asked), Promised = ToWire(promised) };
 
@@ -442,6 +479,7 @@ internal static class WireCodec
             Through = b.Through.Number,
             LogTimeTicks = b.Clock.Time.Ticks,
             ClockBallot = b.Clock.Ballot == Ballot.None ? null : ToWire(b.Clock.Ballot),
+            Hash = b.Hash.Bits,
         };
         if (b.Clock.Reading is { } reading)
         {
@@ -455,7 +493,7 @@ internal static class WireCodec
     /// <exception cref="InvalidDataException">There is no base, or it has no configuration.</exception>
     public static LogBase FromWire(WireLogBase? b) =>
         b is { Configurations.Count: > 0 }
-            ? new LogBase(new Slot(b.Through), GetClock(b), [.. b.Configurations.Select(FromWire)])
+            ? new LogBase(new Slot(b.Through), GetClock(b), [.. b.Configurations.Select(FromWire)], new LogHash(b.Hash))
             : throw new InvalidDataException("The log base has no configuration.");
 
     private static LogClock GetClock(WireLogBase b) =>
