@@ -105,7 +105,7 @@ internal sealed partial class ProtocolChecker
                 break;
             case LossRecord r:
                 Check(
-                    r.Loss == JournalLoss.Possible || !facts.Admitted,
+                    r.Loss == JournalLoss.Possible || !facts.Admitted || facts.HasLostAdmission,
                     "loss without cause",
                     $"n{node + 1} takes its intact journal for an old one"
                 );

@@ -123,6 +123,9 @@ internal sealed class NodeFacts
     /// <summary>Gets or sets whether the node's journal withdraws its admission, with or without a real loss.</summary>
     public bool IsInDoubt { get; set; }
 
+    /// <summary>Gets or sets whether the node lost its first admission record, and so started as a new one.</summary>
+    public bool HasLostAdmission { get; set; }
+
     /// <summary>Gets or sets the slot that the journal must record as chosen before the next admission.</summary>
     public Slot MustKnowChosen { get; set; }
 

@@ -24,10 +24,12 @@ internal sealed partial class Simulation
 
         // Without its first admission record, a voter cannot tell its journal from a new one, and may stop for good.
         var wasAdmitted = records.Any(r => r is AdmittedRecord or LossRecord) || node.Identity!.HasLostRecords;
-        node.Wiped |= !wasAdmitted && _checker[node.Index].Admitted;
+        var facts = _checker[node.Index];
+        facts.HasLostAdmission |= !wasAdmitted && facts.Admitted;
+        node.Wiped |= facts.HasLostAdmission;
         _checker.OnRecordsLost(node.Index, wiped: false);
         OnDurable(node, [.. records.Where(r => r is not AdmittedRecord)]);
-        _checker[node.Index].HasLostRecords &= wasAdmitted;
+        facts.HasLostRecords &= wasAdmitted;
     }
 
     private void CopyDisk(SimNode node)

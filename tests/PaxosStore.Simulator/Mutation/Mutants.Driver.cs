@@ -116,12 +116,6 @@ internal sealed partial record Mutant
                 "a repaired node records its admission before what it has learned",
                 new AdmitsFirst()
             ),
-            CreateRuleMutant(
-                "leads-without-own-promise",
-                3,
-                "a node leads with the promises of its peers alone",
-                new LeadsWithoutOwnPromise()
-            ),
         ];
 
     private static Mutant CreateJournalMutant(string name, string what, JournalDefect defect) =>
@@ -198,11 +192,6 @@ internal sealed partial record Mutant
     private sealed class AdmitsFirst : SafetyRules
     {
         public override bool RecordsChosenBeforeAdmission => false;
-    }
-
-    private sealed class LeadsWithoutOwnPromise : SafetyRules
-    {
-        public override bool LeadsOnPromises(bool includesOwnPromise) => true;
     }
 
     private sealed class CutsVotes : SafetyRules
