@@ -27,6 +27,13 @@ internal static partial class Log
     [LoggerMessage(4, LogLevel.Warning, "stepped down round={Round}")]
     public static partial void SteppedDown(this ILogger log, long round);
 
+    [LoggerMessage(
+        170,
+        LogLevel.Warning,
+        "handing over, because this member's disk or applied state lags behind the others: check its disk and CPU"
+    )]
+    public static partial void LeaderLags(this ILogger log);
+
     [LoggerMessage(5, LogLevel.Information, "following leader={Leader}")]
     public static partial void Following(this ILogger log, string leader);
 
@@ -102,8 +109,8 @@ internal static partial class Log
     [LoggerMessage(21, LogLevel.Information, "handed leadership over to {Leader}")]
     public static partial void HandedOver(this ILogger log, string leader);
 
-    [LoggerMessage(22, LogLevel.Error, "the state differs from that of the other members at slot={Slot}")]
-    public static partial void StateDiffers(this ILogger log, long slot);
+    [LoggerMessage(22, LogLevel.Error, "the log or state differs from that of member={Member} at slot={Slot}")]
+    public static partial void StateDiffers(this ILogger log, string member, long slot);
 
     [LoggerMessage(23, LogLevel.Information, "connected to peer={Address}")]
     public static partial void PeerConnected(this ILogger log, string address);
@@ -178,6 +185,6 @@ internal static partial class Log
     [LoggerMessage(66, LogLevel.Warning, "a connection to the peer port could not be accepted: {Reason}")]
     public static partial void NotAccepted(this ILogger log, string reason);
 
-    [LoggerMessage(67, LogLevel.Warning, "dropped a large peer message: {Reason}")]
-    public static partial void LargeMessageDropped(this ILogger log, string reason);
+    [LoggerMessage(67, LogLevel.Warning, "closed the connection of a peer that sent a malformed message: {Reason}")]
+    public static partial void MalformedPeerMessage(this ILogger log, string reason);
 }

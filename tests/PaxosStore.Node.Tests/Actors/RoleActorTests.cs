@@ -42,6 +42,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         var open = CommandCodec.Encode(7, 1, 1, new OpenClientSessionCommand());
         learner.Tell(TestNode.MessageToSelf(node, new Entries(new Slot(1), [TestNode.Value(open)], new Slot(1))));
 
+        Assert.True(facade.ExpectMsg<ServingChange>().MayServe);
         var applied = facade.ExpectMsg<AppliedBatch>();
         Assert.Equal(1, applied.View.AppliedSlot);
         Assert.Equal(7UL, Assert.Single(applied.Commands).ClientId);

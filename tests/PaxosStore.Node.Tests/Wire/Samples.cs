@@ -111,7 +111,11 @@ internal static class Samples
             new ChosenUpTo(Ballot, new Slot(8)),
             new Probe(4),
             new ProbeAnswer(4, true, 3),
-            new Fetch(new Slot(9)),
+            new Fetch(new Slot(9), Count: 3),
+            new Ping(TimeSpan.FromTicks(7), Role.Learner),
+            new Pong(TimeSpan.FromTicks(7), Role.Learner),
+            new ProposeQuery(6),
+            new ProposeStatus(6, IsReceived: true),
             new Entries(new Slot(9), [Value], new Slot(9)),
             new Propose(6, [new byte[] { 1, 2 }]),
             new ProposeRejected(6, Rejection.Overloaded),
@@ -163,6 +167,8 @@ internal static class Samples
                 "MemberStatus",
                 new MemberStatus(IsDiskFull: true, new MemberReport(5, 6, new(new TimeSpan(7), TimeSpan.Zero)))
             ),
+            ("StateChecksum+WantsReply", new StateChecksum(new Slot(1), 2, WantsReply: true)),
+            ("SnapshotPiece+Hash", new SnapshotPiece(Base with { Hash = new LogHash(0x55) }, 1, 0, default, default)),
             ("StateChecksum", new StateChecksum(new Slot(256), new UInt128(0x1122334455667788, 0x99AABBCCDDEEFF00))),
         ];
 
