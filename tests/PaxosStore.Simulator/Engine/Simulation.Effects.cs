@@ -201,7 +201,7 @@ internal sealed partial class Simulation
             }
 
             _trace.RecordDurable(_now, node.Index, record);
-            node.HasOldImage &= !(record is LossRecord && node.HasHeardOfOldImage);
+            node.HasOldImage &= record is not LossRecord;
         }
     }
 
@@ -357,7 +357,7 @@ internal sealed partial class Simulation
     private void Die(SimNode node, bool tears = false)
     {
         var inProgress = node.WriteInProgress;
-        var kept = node.Journal.Die(node.WriteInProgress, _faultRandom, tears);
+        var kept = node.Journal.Die(node.WriteInProgress, _faultRandom, DrawEnding(tears));
         Counters.RecordsLost += inProgress.Length - kept.Length;
         _trace.Note(
             _now,

@@ -17,6 +17,25 @@ internal sealed partial class Simulation
             || (facts.Admitted ? node.Journal.HasUnreadableTail : node.Identity is { HasLostRecords: true })
         );
 
+    /// <summary>
+    /// Decides whether a crash is a power failure. A node in doubt needs all voters, so the power stays on once a node
+    /// has lost its disk or the faults have ended.
+    /// </summary>
+    private Ending DrawEnding(bool tears)
+    {
+        if (_healed || _nodes.Any(n => n.Wiped))
+        {
+            return Ending.Kill;
+        }
+
+        if (tears)
+        {
+            return Ending.TornWrite;
+        }
+
+        return _faultRandom.Below(3) == 0 ? Ending.PowerFailure : Ending.Kill;
+    }
+
     /// <summary>Tells the checker that a journal has lost its newest writes and kept the others.</summary>
     private void OnNewestWritesLost(SimNode node)
     {

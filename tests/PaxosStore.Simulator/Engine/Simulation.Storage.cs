@@ -257,6 +257,12 @@ internal sealed partial class Simulation
             return;
         }
 
+        // A repair needs all voters.
+        if (fault.Kind == FaultKind.Wipe && _nodes.Any(IsUnderRepair))
+        {
+            return;
+        }
+
         if (node.Up)
         {
             Crash(node, fault.For);

@@ -94,10 +94,7 @@ internal sealed class SimulatedJournal
     /// Ends the process or cuts the power, possibly in the middle of a write. Returns the records that became durable
     /// without the process knowing.
     /// </summary>
-    /// <param name="inProgress">The records of the write in progress.</param>
-    /// <param name="random">Decides what survives.</param>
-    /// <param name="tears">Whether the power fails and tears a write for certain.</param>
-    public ImmutableArray<JournalRecord> Die(ImmutableArray<JournalRecord> inProgress, SplitMix random, bool tears)
+    public ImmutableArray<JournalRecord> Die(ImmutableArray<JournalRecord> inProgress, SplitMix random, Ending ending)
     {
         var wasUnreadable = HasUnreadableTail;
         var lastAcknowledged = _log.Last;
@@ -107,9 +104,7 @@ internal sealed class SimulatedJournal
             Interrupt(_defect == JournalDefect.SkipsTornRecord ? inProgress.RemoveAt(0) : inProgress);
         }
 
-        // Most crashes leave the power on, because a node in doubt hides the faults that need its vote.
-        var losesPower = tears || random.Below(3) == 0;
-        if (losesPower)
+        if (ending != Ending.Kill)
         {
             _disk.LosePower(random);
         }
@@ -133,12 +128,12 @@ internal sealed class SimulatedJournal
             );
         }
 
-        if (HasUnreadableTail && !wasUnreadable && !losesPower)
+        if (HasUnreadableTail && !wasUnreadable && ending == Ending.Kill)
         {
             throw new ViolationException("doubt without cause", "the journal has an unreadable tail after a kill");
         }
 
-        if (tears && _writes.Count > 0)
+        if (ending == Ending.TornWrite && _writes.Count > 0)
         {
             TearNextWrite();
         }
@@ -282,6 +277,19 @@ internal sealed class SimulatedJournal
 
     private ImmutableArray<JournalRecord> Records(ReadOnlyMemory<byte> bytes) =>
         _written[BitConverter.ToInt32(bytes.Span)];
+}
+
+/// <summary>How a process ends.</summary>
+internal enum Ending
+{
+    /// <summary>The page cache survives.</summary>
+    Kill,
+
+    /// <summary>Unflushed sectors may be lost or corrupted.</summary>
+    PowerFailure,
+
+    /// <summary>A power failure that is certain to leave an unreadable write.</summary>
+    TornWrite,
 }
 
 /// <summary>Injected bugs in the journal.</summary>
