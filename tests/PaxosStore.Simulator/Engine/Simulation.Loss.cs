@@ -17,6 +17,25 @@ internal sealed partial class Simulation
             || (facts.Admitted ? node.Journal.HasUnreadableTail : node.Identity is { HasLostRecords: true })
         );
 
+    /// <summary>
+    /// Decides whether a crash is a power failure. A node in doubt needs all voters, so the power stays on once a node
+    /// has lost its disk or the faults have ended.
+    /// </summary>
+    private Ending DrawEnding(bool tears)
+    {
+        if (_healed || _nodes.Any(n => n.Wiped))
+        {
+            return Ending.Kill;
+        }
+
+        if (tears)
+        {
+            return Ending.TornWrite;
+        }
+
+        return _faultRandom.Below(3) == 0 ? Ending.PowerFailure : Ending.Kill;
+    }
+
     /// <summary>Tells the checker that a journal has lost its newest writes and kept the others.</summary>
     private void OnNewestWritesLost(SimNode node)
     {
@@ -24,10 +43,12 @@ internal sealed partial class Simulation
 
         // Without its first admission record, a voter cannot tell its journal from a new one, and may stop for good.
         var wasAdmitted = records.Any(r => r is AdmittedRecord or LossRecord) || node.Identity!.HasLostRecords;
-        node.Wiped |= !wasAdmitted && _checker[node.Index].Admitted;
+        var facts = _checker[node.Index];
+        facts.HasLostAdmission |= !wasAdmitted && facts.Admitted;
+        node.Wiped |= facts.HasLostAdmission;
         _checker.OnRecordsLost(node.Index, wiped: false);
         OnDurable(node, [.. records.Where(r => r is not AdmittedRecord)]);
-        _checker[node.Index].HasLostRecords &= wasAdmitted;
+        facts.HasLostRecords &= wasAdmitted;
     }
 
     private void CopyDisk(SimNode node)
