@@ -76,9 +76,22 @@ public interface IStoreBackup : IDisposable
     long Length { get; }
 
     /// <summary>
+    /// Signals that the member has cancelled the backup to free memory. A holder that waits for its client must stop.
+    /// </summary>
+    CancellationToken Cancelled => CancellationToken.None;
+
+    /// <summary>
     /// Streams the backup in chunks. Each chunk is valid only until the enumerator advances. The last chunk is the
     /// SHA-256 of all previous chunks.
     /// </summary>
     /// <exception cref="KvException">Thrown during enumeration if the node is stopping.</exception>
+    /// <exception cref="BackupCancelledException">Thrown during enumeration after <see cref="Cancelled"/>.</exception>
     IEnumerable<ReadOnlyMemory<byte>> Chunks();
 }
+
+/// <summary>The member cancelled a backup, because the history that it pinned took too much memory.</summary>
+public sealed class BackupCancelledException()
+    : OperationCanceledException(
+        "The backup was cancelled, because it was too slow for the rate of writes and held too much memory. Save it "
+            + "to a faster destination, or raise the member's memory limit."
+    );

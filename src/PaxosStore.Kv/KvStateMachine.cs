@@ -16,9 +16,6 @@ public sealed class KvStateMachine
     /// </summary>
     public const int MaxLeaseExpiriesPerBatch = 1_000;
 
-    /// <summary>A pin may retain compacted history up to this size or the quota, whichever is larger.</summary>
-    private const long MinPinnedBytes = 1L << 30;
-
     private readonly ViewPins _pins = new();
     private KvState _state;
     private MvccStore _store;
@@ -42,6 +39,18 @@ public sealed class KvStateMachine
 
     /// <summary>Watchers of the event history.</summary>
     public WatchHub Watches { get; }
+
+    /// <summary>
+    /// Gets or sets how much compacted history a pin may retain. The limit is local, because it depends on the memory
+    /// of this member.
+    /// </summary>
+    public long MaxPinnedBytes { get; set; } = long.MaxValue;
+
+    /// <summary>The number of pins that have exceeded <see cref="MaxPinnedBytes"/>.</summary>
+    public long CancelledPins => _pins.Cancellations;
+
+    /// <summary>A caller's share of a batch. The simulator lowers it on all nodes, for its small requests.</summary>
+    internal long Share { get; set; } = BatchBudget.DefaultShare;
 
     /// <summary>Applies the next batch of the log and returns the result of each command, in their order.</summary>
     /// <exception cref="InvalidOperationException">The batch is out of order. The state is unchanged.</exception>
@@ -71,7 +80,7 @@ public sealed class KvStateMachine
         }
 
         var firstEvent = _store.History.End;
-        _pins.ReleaseStalled(_store.CompactedBytes, Math.Max(_state.Cluster.Settings.QuotaBytes, MinPinnedBytes));
+        _pins.CancelStalled(_store.CompactedBytes, MaxPinnedBytes);
         _store.BeginBatch(batch.WallClockUnixMs, _pins.Floor());
         _state.CommandInBatch = KvState.NoCommand;
         CompactAndExpire();
@@ -79,6 +88,7 @@ public sealed class KvStateMachine
         _state.RetryClients.Expire(_state.LogTime);
         _state.Auth = _state.Auth.Expire(_state.LogTime);
 
+        _state.BatchBudget.BeginBatch(Share);
         var applied = envelopes.Length == 0 ? [] : new AppliedCommand[envelopes.Length];
         for (var i = 0; i < envelopes.Length; i++)
         {
@@ -108,8 +118,8 @@ public sealed class KvStateMachine
 
     /// <summary>
     /// Pins the current view, so that its history survives compactions until the pin is disposed. This method is
-    /// thread-safe. Pins are local and affect only memory use. A pin is released if it retains more compacted history
-    /// than both the quota and 1 GiB; its reader then gets <see cref="KvErrorCode.Compacted"/>.
+    /// thread-safe. Pins are local and affect only memory use. A pin is cancelled if it retains more than
+    /// <see cref="MaxPinnedBytes"/>; its reader then gets <see cref="KvErrorCode.Compacted"/>.
     /// </summary>
     public KvPin PinView() => _pins.Pin(Watches);
 
@@ -140,6 +150,7 @@ public sealed class KvStateMachine
         newer._isTransferred = true;
         _state = newer._state;
         _store = newer._store;
+        _pins.Clear();
         Watches.Install(incoming);
     }
 
@@ -212,10 +223,19 @@ public sealed class KvStateMachine
             return new AppliedCommand(client, number, cachedResult, Repeat: true);
         }
 
+        if (!_state.BatchBudget.TryBegin(client, envelope.Command.Caller))
+        {
+            var notApplied = Stamp(new RefusedResult(KvErrorCode.Overloaded));
+            return new AppliedCommand(client, number, notApplied, Repeat: false) { IsDeferred = true };
+        }
+
         _state.CommandInBatch = index;
         var result = _state.Run(envelope.Command);
+        var resultBytes = result.Measure();
+        _state.Budget.RecordBytes(resultBytes);
+        _state.BatchBudget.End();
         session.Acknowledge(envelope.AcknowledgedBelow);
-        session.CacheResult(number, result);
+        session.CacheResult(number, result, resultBytes);
         return new AppliedCommand(client, number, result, Repeat: false);
     }
 

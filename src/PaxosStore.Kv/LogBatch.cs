@@ -42,7 +42,14 @@ public readonly record struct LogBatch(
 /// <param name="RequestNumber">The request number within the session.</param>
 /// <param name="Result">The reply.</param>
 /// <param name="Repeat">Whether the command is a duplicate, whose result comes from the session's cache.</param>
-public readonly record struct AppliedCommand(ulong ClientId, long RequestNumber, KvResult Result, bool Repeat);
+public readonly record struct AppliedCommand(ulong ClientId, long RequestNumber, KvResult Result, bool Repeat)
+{
+    /// <summary>
+    /// Whether the command did not run, because the batch had no budget left for its caller. The session does not
+    /// remember it, so its sender may send it again under the same number.
+    /// </summary>
+    public bool IsDeferred { get; init; }
+}
 
 /// <summary>A command with the metadata for exactly-once execution.</summary>
 /// <param name="ClientId">Client session.</param>

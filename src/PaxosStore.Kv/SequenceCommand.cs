@@ -42,11 +42,9 @@ public sealed record SequenceCommand(ImmutableArray<KvCommand> Commands) : KvCom
     internal override KvResult Apply(KvState state)
     {
         var results = ImmutableArray.CreateBuilder<KvResult>(Commands.Length);
-        var spent = 0L;
-        while (results.Count < Commands.Length && spent <= WorkBudget.MaxUnits)
+        while (results.Count < Commands.Length && state.BatchBudget.HasRoom)
         {
             results.Add(state.Run(Commands[results.Count] with { Caller = Caller }));
-            spent += state.Budget.Spent;
         }
 
         return new SequenceResult(results.DrainToImmutable());
@@ -54,8 +52,8 @@ public sealed record SequenceCommand(ImmutableArray<KvCommand> Commands) : KvCom
 }
 
 /// <summary>
-/// The results of the commands of a <see cref="SequenceCommand"/> that ran. A sequence stops when it has exhausted the
-/// work budget. The sender must then send the remaining commands again.
+/// The results of the commands of a <see cref="SequenceCommand"/> that ran. A sequence stops when its caller has spent
+/// its share of the batch. The sender must then send the remaining commands again.
 /// </summary>
 public sealed record SequenceResult(ImmutableArray<KvResult> Results) : KvResult
 {

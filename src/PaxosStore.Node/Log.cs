@@ -68,6 +68,14 @@ internal static partial class Log
     [LoggerMessage(90, LogLevel.Warning, "applying slot {Slot} ({Commands}) has taken {Milliseconds} ms")]
     public static partial void SlowApply(this ILogger log, long slot, string commands, long milliseconds);
 
+    [LoggerMessage(
+        91,
+        LogLevel.Warning,
+        "cancelled a backup or snapshot that kept more than {MaxBytes} bytes of old versions in memory: save backups "
+            + "to a faster destination, or raise the memory limit"
+    )]
+    public static partial void PinCancelled(this ILogger log, long maxBytes);
+
     [LoggerMessage(14, LogLevel.Warning, "a snapshot from a peer is unusable: {Reason}")]
     public static partial void SnapshotRejected(this ILogger log, string reason);
 

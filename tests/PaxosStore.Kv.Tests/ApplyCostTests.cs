@@ -202,20 +202,6 @@ public partial class ApplyCostTests
     }
 
     [Fact]
-    public void A_sequence_stops_when_its_commands_together_exhaust_the_budget()
-    {
-        _machine.Put("k", new string('v', 1 << 20));
-        var revision = _machine.View.Revision;
-        var reads = Enumerable.Repeat(new RangeOp(KeyRange.SingleKey(Bytes.Of("k"))), 40);
-        var command = new WriteCommand(new TxnOp([], [new PutOp(Bytes.Of("x"), default), .. reads], []));
-
-        var result = _machine.Run(new SequenceCommand(Many<KvCommand>(100, _ => command)));
-
-        Assert.Equal(2, Assert.IsType<SequenceResult>(result).Results.Length);
-        Assert.Equal(revision + 2, result.Revision);
-    }
-
-    [Fact]
     public void A_corrected_clock_jump_does_not_delete_tokens()
     {
         _machine.ClockOffsetMs += 1_000_000;

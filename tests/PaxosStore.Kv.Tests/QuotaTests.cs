@@ -1,7 +1,9 @@
 using PaxosStore.Formats.Etcd;
+using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Users;
 using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Kv.Tests;
@@ -103,19 +105,42 @@ public sealed class QuotaTests
     }
 
     [Fact]
+    public void Users_and_roles_count_against_the_quota_and_its_reserve()
+    {
+        Configure(Automatic);
+        _machine.Run(new RoleAddCommand("r"));
+
+        var grants = Enumerable.Range(0, 100).TakeWhile(i => Grant(i) is DoneResult).Count();
+
+        Assert.InRange(grants, 1, 20);
+        Assert.Equal(KvErrorCode.NoSpace, Assert.IsType<RefusedResult>(Grant(grants)).Code);
+        Assert.Equal(_machine.View.UsedBytes, Bytes.Restore(Bytes.Snapshot(_machine.View)).View.UsedBytes);
+        Assert.False(TryPut("k", Large));
+        Assert.IsType<DoneResult>(_machine.Run(new RoleDeleteCommand("r")));
+        Assert.True(TryPut("k", Large));
+
+        KvResult Grant(int i) =>
+            _machine.Run(
+                new RoleGrantCommand("r", new Permission(Access.Read, KeyRange.SingleKey(new byte[100_000 + i])))
+            );
+    }
+
+    [Fact]
     public void A_stalled_backup_fails_instead_of_holding_unbounded_history()
     {
         Configure(Automatic, quotaBytes: 32 << 20);
+        _machine.State.MaxPinnedBytes = 64 << 20;
         var put = new WriteCommand(new PutOp(Bytes.Of("key"), new byte[4 << 20]));
         _machine.Run(put);
         using var backup = new KvBackup(_machine.State.PinView());
-        for (var i = 0; i < 280; i++)
+        for (var i = 0; i < 40; i++)
         {
             _machine.Run(put);
         }
 
         Assert.InRange(_machine.View.HistoryBytes, 0, 40 << 20);
-        Assert.Equal(KvErrorCode.Compacted, Assert.Throws<KvException>(() => backup.Chunks().Count()).Code);
+        Assert.True(backup.Cancelled.IsCancellationRequested);
+        Assert.Throws<BackupCancelledException>(() => backup.Chunks().Count());
     }
 
     [Fact]

@@ -261,7 +261,6 @@ internal sealed class Connection(
     {
         var commands = new List<KvCommand>();
         var positions = new List<int>();
-        HashSet<string>? copiedPaths = null;
         for (var i = first; i < _calls.Count; i++)
         {
             if (Responder.IsPureRead(_calls[i].Request))
@@ -278,17 +277,6 @@ internal sealed class Connection(
                 new ZnodeWriteCommand(client.Lease.Session, client.Identity.Ids, GetOps(write), options.EnforceQuota)
             );
             positions.Add(i);
-
-            // These small requests copy the znode's data, and the quota is checked only between commands. End the batch
-            // when a path repeats.
-            if (write.Ops is [ZnodeSetAcl or ZnodeRestore])
-            {
-                copiedPaths ??= [];
-                if (!copiedPaths.Add(write.Ops[0].Path))
-                {
-                    break;
-                }
-            }
         }
 
         return (commands, positions);

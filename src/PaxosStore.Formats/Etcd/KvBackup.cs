@@ -63,13 +63,18 @@ public sealed class KvBackup : IStoreBackup
     public long Length => _image.Length + SHA256.HashSizeInBytes;
 
     /// <inheritdoc/>
+    public CancellationToken Cancelled => _pin.Cancelled;
+
+    /// <inheritdoc/>
     public IEnumerable<ReadOnlyMemory<byte>> Chunks()
     {
+        ThrowIfCancelled();
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         foreach (var piece in _image.Chunks())
         {
             hash.AppendData(piece.Span);
             yield return piece;
+            ThrowIfCancelled();
         }
 
         yield return hash.GetHashAndReset();
@@ -77,6 +82,14 @@ public sealed class KvBackup : IStoreBackup
 
     /// <inheritdoc/>
     public void Dispose() => _pin.Dispose();
+
+    private void ThrowIfCancelled()
+    {
+        if (Cancelled.IsCancellationRequested)
+        {
+            throw new BackupCancelledException();
+        }
+    }
 
     private static IEnumerable<BoltEntry> Versions(KvView view, KeyVersion[] older, bool userKeys)
     {

@@ -20,6 +20,9 @@ public sealed class AuthState
 
     internal const int MaxExpiriesPerBatch = 1_000;
 
+    // The quota cost of a user, a role, a permission or a grant, besides its names and keys.
+    private const long RecordBytes = 64;
+
     internal static readonly ImmutableSortedSet<string> NoNames = ImmutableSortedSet.Create<string>(
         StringComparer.Ordinal
     );
@@ -37,6 +40,7 @@ public sealed class AuthState
     private readonly ConcurrentDictionary<string, Grants> _grants;
 
     private readonly Lazy<UInt128> _hash;
+    private readonly Lazy<long> _bytes;
 
     private AuthState(
         bool enabled,
@@ -45,7 +49,8 @@ public sealed class AuthState
         ImmutableSortedDictionary<string, AuthRole> roles,
         ConcurrentDictionary<string, Grants> grants,
         AuthTokens tokens,
-        Lazy<UInt128>? hash = null
+        Lazy<UInt128>? hash = null,
+        Lazy<long>? bytes = null
     )
     {
         Enabled = enabled;
@@ -55,6 +60,7 @@ public sealed class AuthState
         _grants = grants;
         Tokens = tokens;
         _hash = hash ?? new Lazy<UInt128>(HashUsersAndRoles);
+        _bytes = bytes ?? new Lazy<long>(() => Users.Values.Sum(SizeOf) + Roles.Values.Sum(SizeOf));
     }
 
     /// <summary>Gets the initial state, with authentication disabled and no users or roles.</summary>
@@ -73,6 +79,9 @@ public sealed class AuthState
     public ImmutableSortedDictionary<string, AuthRole> Roles { get; }
 
     internal AuthTokens Tokens { get; }
+
+    /// <summary>The quota cost of all users and roles.</summary>
+    internal long Bytes => _bytes.Value;
 
     /// <summary>The log time at which the next token expires, or null if there is no token.</summary>
     public TimeSpan? NextTokenDeadline => Tokens.NextDeadline;
@@ -213,7 +222,7 @@ public sealed class AuthState
         new(on, on ? Revision : Revision + 1, Users, Roles, _grants, on ? Tokens : AuthTokens.None);
 
     internal AuthState With(AuthTokens tokens) =>
-        ReferenceEquals(tokens, Tokens) ? this : new AuthState(Enabled, Revision, Users, Roles, _grants, tokens, _hash);
+        ReferenceEquals(tokens, Tokens) ? this : new AuthState(Enabled, Revision, Users, Roles, _grants, tokens, _hash, _bytes);
 
     internal AuthState With(AuthUser user) => Changed(users: Users.SetItem(user.Name, user));
 
@@ -257,6 +266,17 @@ public sealed class AuthState
                 _ => 2,
             };
     }
+
+    private static long SizeOf(AuthUser user) =>
+        RecordBytes
+        + user.Name.Length
+        + (user.PasswordHash?.Length ?? 0)
+        + user.Roles.Sum(role => RecordBytes + role.Length);
+
+    private static long SizeOf(AuthRole role) =>
+        RecordBytes
+        + role.Name.Length
+        + role.Permissions.Sum(p => RecordBytes + p.Range.Start.Length + (p.Range.End?.Length ?? 0));
 
     private UInt128 HashUsersAndRoles()
     {

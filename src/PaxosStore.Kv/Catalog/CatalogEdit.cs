@@ -46,11 +46,11 @@ internal sealed class CatalogEdit
 
     /// <summary>
     /// Checks the work budget before another step. After it returns false, the edit is incomplete and
-    /// <see cref="Validate"/> rejects it. Read-only edits are exempt, because they block no other request.
+    /// <see cref="Validate"/> rejects it.
     /// </summary>
     public bool TryContinue()
     {
-        _isIncomplete |= _state is not null && _budget.IsExhausted;
+        _isIncomplete |= _budget.IsExhausted;
         return !_isIncomplete;
     }
 
@@ -68,7 +68,7 @@ internal sealed class CatalogEdit
         return isAmplified && !State.Quota.Fits(Keys.GrowthBytes) ? KvErrorCode.NoSpace : KvErrorCode.None;
     }
 
-    /// <summary>Charges reply bytes to the budget, because replies are cached in the replicated state.</summary>
+    /// <summary>Charges reply bytes to the budget, because the member builds a reply in memory.</summary>
     public void ChargeReply(long bytes) => _budget.ChargeBytes(bytes);
 
     public CatalogNode? Node(string name) => Find(CatalogKeys.Of(CatalogKeys.Nodes, name), CatalogNode.Read);

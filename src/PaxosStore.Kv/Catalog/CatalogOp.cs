@@ -21,6 +21,21 @@ public sealed record CatalogOp(ConsulVerb Verb, long Index, CatalogItem Item) : 
 
     internal override void Write(ByteWriter writer) => Item.WriteAny(writer.Byte((byte)Verb).Signed(Index));
 
+    /// <summary>
+    /// Deleting a missing record, or setting a check of a missing service, needs no permission and writes nothing.
+    /// </summary>
+    internal override bool MayWrite(CatalogEdit edit) =>
+        Item switch
+        {
+            CatalogCheck { ServiceId.Length: > 0 } check when Puts => edit.Service(check.Node, check.ServiceId)
+                is not null,
+            CatalogService or CatalogCheck when Deletes => Find(edit) is not null,
+            _ => Puts || Deletes,
+        };
+
+    internal override bool IsDenied(CatalogEdit edit, in Authorizer caller) =>
+        (Puts || Deletes) && !MayChange(new CatalogRights(edit, caller));
+
     internal override ConsulFailure? Run(
         CatalogEdit edit,
         in Authorizer caller,
@@ -29,7 +44,7 @@ public sealed record CatalogOp(ConsulVerb Verb, long Index, CatalogItem Item) : 
     {
         var rights = new CatalogRights(edit, caller);
         var existing = Find(edit);
-        if ((Puts || Deletes) && !MayChange(rights))
+        if (IsDenied(edit, caller))
         {
             return Failure(ConsulError.PermissionDenied);
         }

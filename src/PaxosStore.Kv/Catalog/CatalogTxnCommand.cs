@@ -23,21 +23,42 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
 
     internal override KvResult Apply(KvState state) => Run(state, Caller, Ops);
 
-    /// <summary>Evaluates a read-only transaction against a view, bypassing the log.</summary>
-    /// <exception cref="InvalidOperationException">An operation writes.</exception>
-    /// <exception cref="KvException">The caller is unknown.</exception>
-    public CatalogTxnResult Evaluate(KvView view, Caller? caller)
+    /// <summary>
+    /// Returns whether the caller's transaction may write in this view. If not, <see cref="Evaluate"/> answers it.
+    /// </summary>
+    public bool NeedsLog(KvView view, Caller? caller)
     {
         ArgumentNullException.ThrowIfNull(view);
-        if (Ops.Any(op => op.Verb is < ConsulVerb.Get or > ConsulVerb.CheckNotExists))
+        var edit = new CatalogEdit(view.Reader, new WorkBudget());
+        return Ops.Any(op => op.MayWrite(edit))
+            && FindDenied(edit, new Authorizer(view.Auth, view.Leases, caller)).IsEmpty;
+    }
+
+    /// <summary>Evaluates a transaction that cannot write against a view, bypassing the log.</summary>
+    /// <exception cref="InvalidOperationException">The transaction needs the log.</exception>
+    /// <exception cref="KvException">The caller is unknown, or the transaction exceeds the work budget.</exception>
+    public CatalogTxnResult Evaluate(KvView view, Caller? caller)
+    {
+        if (NeedsLog(view, caller))
         {
             throw new InvalidOperationException("A write must go through the log.");
         }
 
         KvResult.Of(view.Check(caller, this)).OrThrow(view);
         var edit = new CatalogEdit(view.Reader, new WorkBudget());
-        return (CatalogTxnResult)Prepare(edit, new Authorizer(view.Auth, view.Leases, caller), Ops);
+        var authorizer = new Authorizer(view.Auth, view.Leases, caller);
+        return Ops.Any(op => op.MayWrite(edit))
+            ? new CatalogTxnResult([], FindDenied(edit, authorizer))
+            : (CatalogTxnResult)Prepare(edit, authorizer, Ops).OrThrow(view);
     }
+
+    /// <summary>Authorizes all operations against the state before the transaction, as Consul does.</summary>
+    private ImmutableArray<ConsulFailure> FindDenied(CatalogEdit edit, Authorizer caller) =>
+        [
+            .. Ops.Index()
+                .Where(op => op.Item.IsDenied(edit, caller))
+                .Select(op => new ConsulFailure(op.Index, ConsulError.PermissionDenied, 0)),
+        ];
 
     internal static KvResult Run(KvState state, Caller? by, IReadOnlyList<ConsulOp> ops)
     {
@@ -91,6 +112,12 @@ public abstract record ConsulOp(ConsulVerb Verb)
     internal abstract long AddedBytes();
 
     internal abstract void Write(ByteWriter writer);
+
+    /// <summary>Returns whether the operation may change the state, if no earlier one has changed it.</summary>
+    internal abstract bool MayWrite(CatalogEdit edit);
+
+    /// <summary>Returns whether the operation fails for lack of a permission.</summary>
+    internal abstract bool IsDenied(CatalogEdit edit, in Authorizer caller);
 
     /// <summary>Stages the change and adds its result entries. Returns the failure, or null on success.</summary>
     internal abstract ConsulFailure? Run(

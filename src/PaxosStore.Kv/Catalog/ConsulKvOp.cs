@@ -85,6 +85,13 @@ public sealed record ConsulKvOp(
     internal override void Write(ByteWriter writer) =>
         writer.Byte((byte)Verb).Bytes(Key.Span).Bytes(Value.Span).Unsigned(Flags).Signed(Index).Signed(Session);
 
+    internal override bool MayWrite(CatalogEdit edit) => !Reads;
+
+    /// <summary>A get is never denied. It omits the keys that the caller may not read.</summary>
+    internal override bool IsDenied(CatalogEdit edit, in Authorizer caller) =>
+        Verb is not (ConsulVerb.Get or ConsulVerb.GetOrEmpty or ConsulVerb.GetTree)
+        && caller.Check(Reads ? Access.Read : Access.Write, Range) != KvErrorCode.None;
+
     internal override ConsulFailure? Run(
         CatalogEdit edit,
         in Authorizer caller,

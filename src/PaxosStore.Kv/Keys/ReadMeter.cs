@@ -5,7 +5,7 @@ namespace PaxosStore.Kv.Keys;
 
 /// <summary>
 /// Charges a transaction's reads to its budget before the transaction runs. A read is charged only when another read
-/// follows, so a single read is always allowed and has no metering overhead.
+/// follows, so a single read is always allowed.
 /// </summary>
 /// <param name="before">The state before the transaction.</param>
 /// <param name="history">The history of that state.</param>
@@ -39,6 +39,16 @@ internal sealed class ReadMeter(MvccReader before, HistoryView history, WorkBudg
 
         _unchargedRead = read;
         return !budget.IsExhausted;
+    }
+
+    /// <summary>Counts the last read, which cannot reject its transaction, towards the batch.</summary>
+    public void RecordLast()
+    {
+        if (_unchargedRead is { } last)
+        {
+            var scan = Candidates(last);
+            budget.Record(before.CostOf(scan) + NewerVersions(scan));
+        }
     }
 
     /// <summary>Counts the versions that a read at an old revision may have to skip.</summary>

@@ -14,6 +14,7 @@ internal sealed class Transaction
     private readonly WorkBudget _budget;
     private readonly HistoryView _history;
     private Dictionary<TxnOp, bool>? _outcomes;
+    private ReadMeter? _reads;
 
     /// <summary>Creates a transaction that may write.</summary>
     public Transaction(MvccStore store, WorkBudget budget)
@@ -32,7 +33,7 @@ internal sealed class Transaction
         _budget = new WorkBudget();
     }
 
-    public ReadMeter Reads => field ??= new ReadMeter(Before, _history, _budget, isLogged: _store is not null);
+    public ReadMeter Reads => _reads ??= new ReadMeter(Before, _history, _budget, isLogged: _store is not null);
 
     /// <summary>The state before the request. Valid until something is written.</summary>
     public MvccReader Before { get; }
@@ -56,6 +57,9 @@ internal sealed class Transaction
         IsTooCostly = !Reads.TryAdd(scan);
         return !IsTooCostly;
     }
+
+    /// <inheritdoc cref="ReadMeter.RecordLast"/>
+    public void RecordLastRead() => _reads?.RecordLast();
 
     private bool TryCharge(Comparison comparison) =>
         comparison.Range.IsSingle

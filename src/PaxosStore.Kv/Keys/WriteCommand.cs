@@ -30,6 +30,7 @@ public sealed record WriteCommand(KvOp Op) : KvCommand
     {
         var transaction = new Transaction(state.Store, state.Budget);
         var error = Op.Validate(transaction);
+        transaction.RecordLastRead();
         if (transaction.IsTooCostly)
         {
             return new RefusedResult(KvErrorCode.TooCostly);

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Machine;
 
@@ -11,12 +12,19 @@ internal sealed class ClientSession
     /// <summary>The maximum span of cached request numbers. Older results are evicted.</summary>
     public const int MaxResults = 65_536;
 
+    /// <summary>The maximum total size of the cached results that are not small.</summary>
+    public const int MaxLargeBytes = 4 << 20;
+
+    // Small results are always cached, because MaxResults bounds their sum.
+    private const int MaxSmallBytes = 256;
     private const int ChunkBits = 6;
     private const int ChunkSize = 1 << ChunkBits;
 
     private readonly long _edit;
     private Chunk?[] _chunks;
     private long _firstChunk;
+    private ImmutableSortedSet<(long Number, long Bytes)> _large = [];
+    private long _largeBytes;
 
     public ClientSession(ulong id, long acknowledgedBelow, TimeSpan now, long edit)
     {
@@ -35,6 +43,8 @@ internal sealed class ClientSession
         LastUsed = other.LastUsed;
         _chunks = [.. other._chunks];
         _firstChunk = other._firstChunk;
+        _large = other._large;
+        _largeBytes = other._largeBytes;
         _edit = edit;
     }
 
@@ -61,8 +71,11 @@ internal sealed class ClientSession
             : _chunks[chunk]?.Results[number & (ChunkSize - 1)];
     }
 
-    /// <summary>Caches a result, and evicts the oldest results if the window is full.</summary>
-    public void CacheResult(long number, KvResult result)
+    /// <summary>
+    /// Caches a result, and evicts the oldest results if the window is full. A result that does not fit is cached as
+    /// <see cref="KvErrorCode.RequestForgotten"/>, which still prevents a second execution.
+    /// </summary>
+    public void CacheResult(long number, KvResult result, long bytes)
     {
         Acknowledge(number - MaxResults + 1);
         if (number < AcknowledgedBelow)
@@ -70,6 +83,21 @@ internal sealed class ClientSession
             return;
         }
 
+        if (bytes > MaxSmallBytes && _largeBytes + bytes > MaxLargeBytes)
+        {
+            result = new RefusedResult(KvErrorCode.RequestForgotten) { Revision = result.Revision, Term = result.Term };
+        }
+        else if (bytes > MaxSmallBytes)
+        {
+            _large = _large.Add((number, bytes));
+            _largeBytes += bytes;
+        }
+
+        Set(number, result);
+    }
+
+    private void Set(long number, KvResult? result)
+    {
         var chunk = (number >> ChunkBits) - _firstChunk;
         if (chunk >= _chunks.Length)
         {
@@ -91,6 +119,14 @@ internal sealed class ClientSession
         if (number <= AcknowledgedBelow)
         {
             return;
+        }
+
+        while (!_large.IsEmpty && _large.Min is var oldest && oldest.Number < number)
+        {
+            // Its chunk may stay for a long time.
+            Set(oldest.Number, null);
+            _large = _large.Remove(oldest);
+            _largeBytes -= oldest.Bytes;
         }
 
         AcknowledgedBelow = number;

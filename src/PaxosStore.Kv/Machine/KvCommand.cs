@@ -104,6 +104,14 @@ public abstract record KvResult
     /// <summary>Writes the tag, revision and term, then the fields.</summary>
     internal abstract void Write(ByteWriter writer);
 
+    /// <summary>Returns the size of the encoding without copying any value.</summary>
+    internal long Measure()
+    {
+        var counter = new ByteWriter(16, onlyCounts: true);
+        Write(counter);
+        return counter.Count;
+    }
+
     private protected ByteWriter WriteHead(ByteWriter writer, byte tag) =>
         writer.Byte(tag).Signed(Revision).Unsigned(Term);
 }

@@ -34,6 +34,12 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     /// <summary>The work budget of the current command. Lease expiry ignores it.</summary>
     public WorkBudget Budget { get; } = new();
 
+    /// <summary>The budget of the current batch.</summary>
+    public BatchBudget BatchBudget => field ??= new BatchBudget(this);
+
+    /// <summary>Counts visited records and written bytes. Only its differences are equal on all nodes.</summary>
+    public long Work => Budget.Total + Store.WrittenUnits;
+
     public Quota Quota => new(this);
 
     /// <summary>Users, roles and tokens.</summary>
@@ -63,8 +69,15 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     public KvResult Run(KvCommand command)
     {
         Budget.Reset();
+        var authRevision = Auth.Revision;
         var error = command.Validate(this);
         var result = error == KvErrorCode.None ? command.Apply(this) : new RefusedResult(error);
+        if (Auth.Revision != authRevision)
+        {
+            // Each change measures and hashes all users and roles again.
+            Budget.RecordBytes(Auth.Bytes);
+        }
+
         Quota.Reevaluate();
 
         // A remembered result keeps the revision of its first run.

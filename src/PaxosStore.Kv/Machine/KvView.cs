@@ -25,6 +25,8 @@ public sealed class KvView
         RaisedAlarms = state.Alarms;
         Cluster = state.Cluster;
         UsedBytes = state.Quota.UsedBytes;
+        ChargedBytes = state.Quota.ChargedBytes;
+        Work = state.Work;
         CompactedBytes = store.CompactedBytes;
         _sum = store.Sum + store.Leases.Sum + state.Auth.Sum;
         Auth = state.Auth;
@@ -71,11 +73,17 @@ public sealed class KvView
     /// <summary>The replicated settings: feature level, quota and retention.</summary>
     public ClusterMetadata Cluster { get; }
 
-    /// <summary>The size in bytes of live keys, leases and readable history. It is equal on all nodes.</summary>
+    /// <summary>The size of live keys, leases, users, roles and readable history. It is equal on all nodes.</summary>
     public long UsedBytes { get; }
 
-    /// <summary>Gets a counter of written bytes. Only the difference between consecutive views is meaningful.</summary>
-    public long WrittenBytes => UsedBytes + CompactedBytes;
+    /// <summary>The part of <see cref="UsedBytes"/> that counts against the quota.</summary>
+    public long ChargedBytes { get; }
+
+    /// <summary>
+    /// A counter of applied work: one unit for each visited record and each 16 written bytes. Only the difference
+    /// between consecutive views is meaningful.
+    /// </summary>
+    public long Work { get; }
 
     /// <summary>The users, roles and tokens.</summary>
     public AuthState Auth { get; }

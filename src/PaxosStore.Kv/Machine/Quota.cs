@@ -12,8 +12,11 @@ internal readonly struct Quota(KvState state)
     private const long MinReserveBytes = 1 << 20;
     private const long MaxRequiredFreeBytes = 4 << 20;
 
-    /// <summary>The size of live keys, leases and readable history.</summary>
+    /// <summary>The size of live keys, leases, users, roles and readable history.</summary>
     public long UsedBytes => LiveBytes + state.Store.SupersededBytes;
+
+    /// <summary>The size that counts against the quota. With automatic compaction, history does not.</summary>
+    public long ChargedBytes => CompactsAutomatically ? LiveBytes : UsedBytes;
 
     /// <summary>Whether a command may write a new version of a record that does not grow.</summary>
     public bool AllowsRewrite => CompactsAutomatically || FitsReserve(0);
@@ -22,10 +25,9 @@ internal readonly struct Quota(KvState state)
 
     private bool CompactsAutomatically => state.Cluster.Settings.Retention.IsAutomatic;
 
-    private long LiveBytes => state.Store.DataBytes + ((long)state.Store.Leases.Table.Count * LeaseBytes);
+    private long LiveBytes => state.Store.DataBytes + ((long)state.Store.Leases.Table.Count * LeaseBytes) + state.Auth.Bytes;
 
-    // With automatic compaction, history does not count against the quota.
-    private long FreeBytes => Limit - (CompactsAutomatically ? LiveBytes : UsedBytes);
+    private long FreeBytes => Limit - ChargedBytes;
 
     /// <summary>Returns whether the bytes fit into the quota.</summary>
     public bool Fits(long bytes) => bytes <= FreeBytes;

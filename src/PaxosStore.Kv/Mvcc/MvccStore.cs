@@ -10,6 +10,7 @@ namespace PaxosStore.Kv.Mvcc;
 internal sealed class MvccStore
 {
     private const int MinTrimPerBatch = 512;
+    private const int WrittenBytesPerUnit = 16;
 
     private long _writing;
     private long _trimmingFrom;
@@ -43,6 +44,9 @@ internal sealed class MvccStore
 
     /// <summary>The size of all versions that were compacted since this node loaded the state.</summary>
     public long CompactedBytes { get; private set; }
+
+    /// <summary>The size of all versions that this node has added, in the units of <see cref="WorkBudget"/>.</summary>
+    public long WrittenUnits { get; private set; }
 
     /// <summary>Sum of the hashes of all live versions.</summary>
     public UInt128 Sum { get; private set; }
@@ -300,6 +304,7 @@ internal sealed class MvccStore
     /// <summary>Updates the size counters and the checksum for a new version.</summary>
     private void Count(KeyVersion version, KeyVersion? previous)
     {
+        WrittenUnits += version.HeldBytes / WrittenBytesPerUnit;
         HistoryBytes += version.HeldBytes;
         SupersededBytes += SupersededBy(version);
         if (previous is not null)

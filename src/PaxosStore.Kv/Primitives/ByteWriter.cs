@@ -7,7 +7,9 @@ namespace PaxosStore.Kv.Primitives;
 /// <summary>
 /// Encodes primitive values into a growable buffer. <see cref="ByteReader"/> has the matching read methods.
 /// </summary>
-internal sealed class ByteWriter(int capacity)
+/// <param name="capacity">The initial size of the buffer.</param>
+/// <param name="onlyCounts">Whether to discard the bytes, so that only <see cref="Count"/> is valid.</param>
+internal sealed class ByteWriter(int capacity, bool onlyCounts = false)
 {
     internal static readonly UTF8Encoding StrictUtf8 = new(
         encoderShouldEmitUTF8Identifier: false,
@@ -17,8 +19,12 @@ internal sealed class ByteWriter(int capacity)
     private byte[] _buffer = new byte[capacity];
     private int _length;
     private int _nesting;
+    private long _discarded;
 
     public int Length => _length;
+
+    /// <summary>The number of bytes written, including discarded ones.</summary>
+    public long Count => _discarded + _length;
 
     public ReadOnlySpan<byte> Written => _buffer.AsSpan(0, _length);
 
@@ -93,6 +99,12 @@ internal sealed class ByteWriter(int capacity)
     public ByteWriter Bytes(ReadOnlySpan<byte> value)
     {
         Unsigned((uint)value.Length);
+        if (onlyCounts)
+        {
+            _discarded += value.Length;
+            return this;
+        }
+
         Reserve(value.Length);
         value.CopyTo(_buffer.AsSpan(_length));
         _length += value.Length;
@@ -155,6 +167,12 @@ internal sealed class ByteWriter(int capacity)
 
     private void Reserve(int more)
     {
+        if (onlyCounts)
+        {
+            _discarded += _length;
+            _length = 0;
+        }
+
         if (_buffer.Length - _length < more)
         {
             Array.Resize(ref _buffer, Math.Max(_length + more, (int)Math.Min(_buffer.Length * 2L, Array.MaxLength)));

@@ -19,9 +19,22 @@ internal sealed class WorkBudget
 
     public bool IsExhausted => Spent > _limit;
 
-    public void Charge(long units) => Spent += units;
+    /// <summary>The work of all commands since this node loaded the state. Only differences are replicated.</summary>
+    public long Total { get; private set; }
 
-    public void ChargeBytes(long bytes) => Spent += bytes / BytesPerUnit;
+    public void Charge(long units)
+    {
+        Spent += units;
+        Total += units;
+    }
+
+    public void ChargeBytes(long bytes) => Charge(bytes / BytesPerUnit);
+
+    /// <summary>Counts work that cannot reject its command. It still delays the commands after it.</summary>
+    public void Record(long units) => Total += units;
+
+    /// <inheritdoc cref="Record"/>
+    public void RecordBytes(long bytes) => Record(bytes / BytesPerUnit);
 
     /// <summary>Raises the limit for a stored record that the command changes, so that large deletes fit.</summary>
     public void AllowChange(long bytes) => _limit += UnitsPerChange + (bytes / BytesPerUnit);

@@ -223,7 +223,8 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
 
         // Copy the bytes, because the decoded result keeps slices of them.
         var own = new ByteReader(reader.Rest().ToArray());
-        _session.CacheResult(number, CommandTable.ReadResult(ref own));
+        var result = CommandTable.ReadResult(ref own);
+        _session.CacheResult(number, result, result.Measure());
         own.End();
     }
 

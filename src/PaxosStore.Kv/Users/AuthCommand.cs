@@ -13,6 +13,14 @@ public abstract record AuthCommand : KvCommand
     {
         var auth = state.Auth;
         var error = Change(ref auth, state.LogTime);
+
+        // The reserve lets an operator manage the users of a full store, as in etcd.
+        var growth = auth.Bytes - state.Auth.Bytes;
+        if (growth > 0 && !state.Quota.FitsReserve(growth))
+        {
+            return new RefusedResult(KvErrorCode.NoSpace);
+        }
+
         state.Auth = auth;
         return KvResult.Of(error);
     }

@@ -8,18 +8,31 @@ namespace PaxosStore.Kv.Watch;
 public sealed class KvPin : IDisposable
 {
     private readonly ViewPins _pins;
+    private readonly CancellationTokenSource _cancellation = new();
 
     internal KvPin(ViewPins pins, KvView view)
     {
         _pins = pins;
         View = view;
+        Cancelled = _cancellation.Token;
     }
 
     /// <summary>The pinned view.</summary>
     public KvView View { get; }
 
+    /// <summary>Signals that the pin retained too much history and has lost it. Its holder must stop.</summary>
+    public CancellationToken Cancelled { get; }
+
     /// <summary>Releases the history. A second call does nothing.</summary>
-    public void Dispose() => _pins.Remove(this);
+    public void Dispose()
+    {
+        // The pins cancel only under their lock, so no cancellation follows the removal.
+        _pins.Remove(this);
+        _cancellation.Dispose();
+    }
+
+    /// <summary>Runs the holder's callbacks on another thread, so that they cannot delay or fail a batch.</summary>
+    internal void Cancel() => _ = _cancellation.CancelAsync();
 }
 
 /// <summary>The pins of one state machine. They limit how far its history may be trimmed.</summary>
@@ -27,6 +40,9 @@ internal sealed class ViewPins
 {
     private readonly Lock _gate = new();
     private readonly List<KvPin> _pins = [];
+
+    /// <summary>The number of pins that were cancelled.</summary>
+    public long Cancellations { get; private set; }
 
     /// <summary>
     /// Reads the view and adds the pin atomically with respect to <see cref="Floor"/>. A concurrent trim therefore
@@ -50,15 +66,26 @@ internal sealed class ViewPins
         }
     }
 
-    /// <summary>Releases the pins that hold too much compacted history, such as that of a stalled backup.</summary>
-    public void ReleaseStalled(long compactedBytes, long maxBytes)
+    /// <summary>Cancels the pins that hold too much compacted history, such as that of a stalled backup.</summary>
+    public void CancelStalled(long compactedBytes, long maxBytes)
     {
         lock (_gate)
         {
             while (_pins.Count > 0 && compactedBytes - _pins[0].View.CompactedBytes > maxBytes)
             {
+                _pins[0].Cancel();
                 _pins.RemoveAt(0);
+                Cancellations++;
             }
+        }
+    }
+
+    /// <summary>Drops the pins of a replaced state. Nothing trims that state, so their views stay complete.</summary>
+    public void Clear()
+    {
+        lock (_gate)
+        {
+            _pins.Clear();
         }
     }
 

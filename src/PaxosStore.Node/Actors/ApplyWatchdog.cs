@@ -39,8 +39,13 @@ internal sealed class ApplyWatchdog
 /// </summary>
 internal sealed class ApplyFailedException(LogBatch batch, Exception cause)
     : Exception(
-        $"slot {batch.Slot} ({batch.Describe()}) can't be applied: {cause.Message} If a newer version wrote "
-            + "it, run that version. Otherwise save the state before it with 'paxosctl log export FILE --data-dir "
+        $"slot {batch.Slot} ({batch.Describe()}) can't be applied: {cause.Message} "
+            + (
+                cause is OutOfMemoryException
+                    ? "Raise the memory limit and start the member again."
+                    : "If a newer version wrote it, run that version."
+            )
+            + " Otherwise save the state before it with 'paxosctl log export FILE --data-dir "
             + $"DIR --slot {batch.Slot - 1}' and give FILE to 'paxosctl snapshot restore'",
         cause
     )
@@ -52,7 +57,7 @@ internal sealed class ApplyFailedException(LogBatch batch, Exception cause)
         {
             return state.Apply(batch);
         }
-        catch (Exception e) when (e is not OutOfMemoryException)
+        catch (Exception e)
         {
             throw new ApplyFailedException(batch, e);
         }

@@ -5,6 +5,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Integrity;
+using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
@@ -61,6 +62,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
         _node = node;
         _replica = replica;
         _state = state;
+        _state.MaxPinnedBytes = MemoryLimit.MaxPinnedBytes(MemoryLimit.HeapBytes);
         _progress = progress;
         _facade = facade;
         _snapshots = snapshots;
@@ -196,14 +198,20 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     {
         var (slot, value, adoptedConfiguration, logTime, hash) = chosen;
         var batch = new LogBatch(slot.Number, (ulong)value.Ballot.Round, logTime, value.WallClock, value.Commands);
-        var writtenBefore = _state.View.WrittenBytes;
+        var workBefore = _state.View.Work;
+        var cancelledBefore = _state.CancelledPins;
         _progress.Watchdog.Begin(batch, _node.Elapsed);
         var commands = ApplyFailedException.ApplyOrThrow(_state, batch);
         _progress.Watchdog.End(_node.Elapsed, _log);
+        if (_state.CancelledPins > cancelledBefore)
+        {
+            _log.PinCancelled(_state.MaxPinnedBytes);
+        }
+
         var view = _state.View;
         RequireSupportedLevel(view);
         _progress.RecordApplied(view, _node.Elapsed);
-        _snapshotTrigger.OnApplied(value.Size, view.WrittenBytes - writtenBefore);
+        _snapshotTrigger.OnApplied(value.Size, view.Work - workBefore);
         _facade.Tell(new AppliedBatch(view, commands), ActorRefs.NoSender);
         if (value.Next is { } configuration)
         {

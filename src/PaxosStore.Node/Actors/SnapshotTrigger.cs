@@ -12,9 +12,6 @@ namespace PaxosStore.Node.Actors;
 /// <param name="headStart">The fraction, from 0 to 1, by which the first snapshot is brought forward.</param>
 internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogBytes = 16 << 20, double headStart = 0)
 {
-    // Replay writes at most this many bytes of state for each byte counted as log.
-    private const int MaxAmplification = 16;
-
     private long _slotsSinceSnapshot = (long)(headStart * maxSlots);
     private long _logBytes = (long)(headStart * minLogBytes);
     private bool _isBeingFetched;
@@ -29,11 +26,11 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
     public static double GetHeadStart(Configuration members, NodeId node) =>
         Math.Max(0.0, members.Voters.IndexOf(node)) / members.Voters.Length;
 
-    /// <summary>Records an applied entry. A small entry that writes much data counts for more than its size.</summary>
-    public void OnApplied(long valueBytes, long writtenBytes = 0)
+    /// <summary>Records an applied entry. A unit of work counts like a byte of log, because replay repeats it.</summary>
+    public void OnApplied(long valueBytes, long work = 0)
     {
         _slotsSinceSnapshot++;
-        _logBytes += Math.Max(valueBytes, writtenBytes / MaxAmplification);
+        _logBytes += Math.Max(valueBytes, work);
     }
 
     /// <summary>

@@ -58,8 +58,9 @@ internal sealed class ProposedBatch(long number, TimeSpan queryAt)
 
 /// <summary>
 /// Tracks a node's pending writes and linearizable reads. It numbers writes within a client session, sends them to the
-/// leader in batches and resends lost ones; the session deduplicates them. A write completes when this node applies it,
-/// and a read when this node reaches its read barrier. Single-threaded; its only side effect is to complete tasks.
+/// leader in batches and resends lost and deferred ones; the session deduplicates them. A write completes when this
+/// node applies it, and a read when this node reaches its read barrier. Single-threaded; its only side effect is to
+/// complete tasks.
 /// </summary>
 internal sealed class RequestTracker
 {
@@ -226,7 +227,16 @@ internal sealed class RequestTracker
                 continue;
             }
 
-            if (_pendingWrites.TryGetValue(command.RequestNumber, out var write))
+            if (!_pendingWrites.TryGetValue(command.RequestNumber, out var write))
+            {
+                continue;
+            }
+
+            if (command.IsDeferred)
+            {
+                Defer(write);
+            }
+            else
             {
                 Complete(write, command.Result, now);
             }
@@ -237,23 +247,31 @@ internal sealed class RequestTracker
     }
 
     /// <summary>
-    /// Completes the writes whose results are stored in an installed snapshot's session. The others remain pending.
+    /// Completes the writes whose results are stored in an installed snapshot's session, and resends the others.
     /// </summary>
     public void OnInstalled(KvView view, TimeSpan now)
     {
         _view = view;
         foreach (var write in _pendingWrites.Values.ToArray())
         {
-            if (view.FindCachedResult(_clientId, write.Number) is { } result)
+            if (view.FindCachedResult(_clientId, write.Number) is not { } result)
             {
-                Complete(write, result, now);
+                continue;
             }
+
+            // The write was applied, but its result was too large to cache.
+            if (result is RefusedResult { Code: KvErrorCode.RequestForgotten })
+            {
+                write.Completion.TrySetException(new KvException(KvErrorCode.Timeout, KvOutcome.Unknown));
+            }
+
+            Complete(write, result, now);
         }
 
-        // A snapshot holds no result for the opening of a session, which is idempotent.
-        if (_opening?.Batch is { } opening)
+        // A snapshot shows neither a deferred write nor the opening of a session.
+        foreach (var batch in _batches.ToArray())
         {
-            Requeue(opening);
+            Requeue(batch);
         }
 
         CompleteReads();
@@ -451,6 +469,23 @@ internal sealed class RequestTracker
         }
 
         write.Completion.TrySetResult(result);
+    }
+
+    /// <summary>Queues a deferred write behind the waiting ones, so that it does not hold up other callers.</summary>
+    private void Defer(PendingWrite write)
+    {
+        // An earlier copy was deferred or lost, so the write is already in the queue.
+        if (write.Batch is not { } batch)
+        {
+            return;
+        }
+
+        write.Batch = null;
+        _unsentWrites.Enqueue(write);
+        if (--batch.Remaining == 0)
+        {
+            OnBatchApplied(batch);
+        }
     }
 
     /// <summary>

@@ -27,7 +27,8 @@ internal sealed partial class Housekeeper(
 )
 {
     private readonly CompactionSchedule _compaction = new();
-    private readonly long _quotaBytes = FitQuota(node.Settings, log);
+    private long _quotaBytes = FitQuota(node.Settings, log);
+    private bool _hasSeenData;
     private ClusterSettings _loggedSettings;
     private bool _hasLoggedFull;
 
@@ -42,6 +43,7 @@ internal sealed partial class Housekeeper(
         while (true)
         {
             var view = await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
+            CoverStoredData(view);
             directory.RequireFeatureLevel(GetOwnSettings(view).StoredLevel);
             if (GetNextCommand(view) is not { } command)
             {
@@ -85,7 +87,7 @@ internal sealed partial class Housekeeper(
         var onDisk = DiskSpace.MaxQuota(new DriveInfo(settings.DataDirectory).TotalSize) is > 0 and var bytes
             ? bytes
             : long.MaxValue;
-        var heapBytes = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
+        var heapBytes = MemoryLimit.HeapBytes;
         var inMemory = MemoryLimit.MaxQuota(heapBytes);
         var quotaBytes =
             settings.QuotaBytes == NodeSettings.DefaultQuotaBytes
@@ -102,6 +104,23 @@ internal sealed partial class Housekeeper(
         }
 
         return quotaBytes;
+    }
+
+    /// <summary>Adjusts a derived quota to the data that the member finds at its start.</summary>
+    private void CoverStoredData(KvView view)
+    {
+        if (_hasSeenData || _quotaBytes == node.Settings.QuotaBytes)
+        {
+            return;
+        }
+
+        _hasSeenData = true;
+        var covering = MemoryLimit.CoverStoredData(_quotaBytes, view.ChargedBytes, view.Cluster.Settings.QuotaBytes);
+        if (covering > _quotaBytes)
+        {
+            _quotaBytes = Math.Min(covering, node.Settings.QuotaBytes);
+            LogMoreDataThanRoom(log, view.ChargedBytes, _quotaBytes);
+        }
     }
 
     private MemberSettings GetOwnSettings(KvView view)
@@ -226,6 +245,14 @@ internal sealed partial class Housekeeper(
             + "quota={QuotaBytes}. To store more, raise the memory limit"
     )]
     private static partial void LogLittleMemory(ILogger log, long heapBytes, long maxBytes, long quotaBytes);
+
+    [LoggerMessage(
+        117,
+        LogLevel.Warning,
+        "the store already holds {StoredBytes} bytes, more than this member's memory or disk is sure to hold; using "
+            + "quota={QuotaBytes}. Give the member more of both, or delete data"
+    )]
+    private static partial void LogMoreDataThanRoom(ILogger log, long storedBytes, long quotaBytes);
 
     [LoggerMessage(113, LogLevel.Information, "alarm NOSPACE ended: the store accepts new data")]
     private static partial void LogNoLongerFull(ILogger log);

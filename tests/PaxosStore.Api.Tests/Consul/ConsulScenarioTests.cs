@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text.Json;
 using ARSoft.Tools.Net.Dns;
+using PaxosStore.Kv.Catalog;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Consul;
@@ -219,6 +220,31 @@ public sealed class StoreScenarioTests : ConsulScenarios, IAsyncLifetime
     {
         await _host.DisposeAsync();
         Assert.Empty(_host.Warnings);
+    }
+
+    [Theory]
+    [InlineData("""{"KV":{"Verb":"set","Key":"public/a"}}""", 409)]
+    [InlineData("""{"KV":{"Verb":"set","Key":"own"}},{"KV":{"Verb":"delete-tree","Key":"public/"}}""", 409)]
+    [InlineData("""{"Node":{"Verb":"delete","Node":{"Node":"none"}}}""", 409)]
+    [InlineData("""{"Service":{"Verb":"delete","Node":"none","Service":{"ID":"none"}}}""", 200)]
+    [InlineData("""{"Check":{"Verb":"delete","Check":{"Node":"none","CheckID":"none"}}}""", 200)]
+    [InlineData("""{"Check":{"Verb":"set","Check":{"Node":"none","CheckID":"c","ServiceID":"none"}}}""", 409)]
+    public async Task A_transaction_that_cannot_write_does_not_reach_the_log(string operations, int status)
+    {
+        await StartAsync();
+        const string Rules = """key_prefix \"public/\" { policy = \"read\" } key \"own\" { policy = \"write\" }""";
+        await Root.OkAsync($$"""PUT acl/policy {"Name":"p","Rules":"{{Rules}}"}""");
+        var token = await Root.OkAsync("""PUT acl/token {"Policies":[{"Name":"p"}]}""");
+        var user = Root.WithToken($"{token.Json["SecretID"]}");
+        var transactions = 0;
+        _host.Store.BeforeCommand = command => transactions += command is CatalogTxnCommand ? 1 : 0;
+
+        var request = $$$"""PUT txn [{{{operations}}},{"KV":{"Verb":"get-tree","Key":"public/"}}]""";
+        await (status == 200 ? user.OkAsync(request) : user.FailsAsync(request, status, "OpIndex"));
+        Assert.Equal(0, transactions);
+
+        await user.OkAsync("""PUT txn [{"KV":{"Verb":"set","Key":"own"}}]""");
+        Assert.Equal(1, transactions);
     }
 
     protected override async Task StartAsync()

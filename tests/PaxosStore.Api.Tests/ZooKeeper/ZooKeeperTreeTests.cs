@@ -211,9 +211,7 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
         );
     }
 
-    /// <summary>
-    /// Each setACL copies the data into a new record, and the store checks its quota only between commands.
-    /// </summary>
+    /// <summary>Each setACL copies the data into a new record, so a batch has room for only five of these.</summary>
     [Fact]
     public async Task Pipelined_setACL_requests_on_a_large_node_are_split_into_several_commands()
     {
@@ -224,7 +222,7 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
         Assert.All(await PipelineAsync(client, [.. Enumerable.Repeat(SetAcl("/k", Open), 20)]), error =>
             Assert.Equal(Ok, error)
         );
-        Assert.InRange(commands, 10, int.MaxValue);
+        Assert.InRange(commands, 4, int.MaxValue);
     }
 
     private async Task<ZkClient> ConnectWithLongTimeoutAsync() =>

@@ -44,9 +44,18 @@ internal sealed class StateMachineHarness
     /// <summary>Returns a copy that continues from the same slot and request number on another state machine.</summary>
     public StateMachineHarness On(KvStateMachine state) => new(this, state);
 
-    public KvResult Run(KvCommand command) => RunAll([command])[0].Result;
+    public KvResult Run(KvCommand command) => RunBatch([command])[0].Result;
 
+    /// <summary>Runs the commands in one batch, and the deferred ones in further batches.</summary>
     public IReadOnlyList<AppliedCommand> RunAll(IReadOnlyList<KvCommand> commands)
+    {
+        var applied = RunBatch(commands);
+        var deferred = commands.Where((_, i) => applied[i].IsDeferred).ToList();
+        var later = new Queue<AppliedCommand>(deferred.Count > 0 ? RunAll(deferred) : []);
+        return [.. applied.Select(command => command.IsDeferred ? later.Dequeue() : command)];
+    }
+
+    public IReadOnlyList<AppliedCommand> RunBatch(IReadOnlyList<KvCommand> commands)
     {
         var encoded = new ReadOnlyMemory<byte>[commands.Count];
         for (var i = 0; i < encoded.Length; i++)

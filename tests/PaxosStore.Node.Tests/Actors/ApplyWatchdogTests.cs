@@ -36,4 +36,12 @@ public class ApplyWatchdogTests
 
         Assert.Matches(@"^slot 1 \(1 CompactCommand, 1 undecodable\).*log export .* --slot 0", failure.Message);
     }
+
+    [Fact]
+    public void The_error_for_a_lack_of_memory_includes_the_slot_and_the_next_step()
+    {
+        var failure = new ApplyFailedException(Batch, new InsufficientMemoryException());
+
+        Assert.Matches("^slot 1 .*Raise the memory limit.*--slot 0", failure.Message);
+    }
 }

@@ -106,13 +106,13 @@ public sealed class SnapshotTriggerTests
     }
 
     [Fact]
-    public void Small_entries_that_write_much_data_make_a_snapshot_due()
+    public void Small_entries_that_cost_much_work_make_a_snapshot_due()
     {
         var trigger = new SnapshotTrigger(maxSlots: 1_000_000, bytes: 0);
         for (var i = 0; i < 256; i++)
         {
             Assert.False(trigger.IsDue(0));
-            trigger.OnApplied(valueBytes: 100, writtenBytes: MiB);
+            trigger.OnApplied(valueBytes: 100, work: MiB / 16);
         }
 
         Assert.True(trigger.IsDue(0));

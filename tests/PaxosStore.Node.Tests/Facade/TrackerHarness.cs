@@ -55,9 +55,15 @@ internal sealed class TrackerHarness
     /// <summary>Chooses the proposals in one slot and applies them on this node.</summary>
     public void Choose(params Propose[] proposals)
     {
-        var commands = proposals.SelectMany(p => p.Commands).ToArray();
-        var applied = _state.Apply(new LogBatch(_state.View.AppliedSlot + 1, 1, _logTime, 0, commands));
+        var applied = Apply(proposals);
         Tracker.OnApplied(_state.View, applied, Now);
+    }
+
+    /// <summary>Chooses the proposals in one slot, which this node learns from a snapshot.</summary>
+    public void Install(params Propose[] proposals)
+    {
+        Apply(proposals);
+        Tracker.OnInstalled(_state.View, Now);
     }
 
     /// <summary>Gives the tracker a leader and opens its session.</summary>
@@ -84,4 +90,10 @@ internal sealed class TrackerHarness
     }
 
     public static KvException Error(Task task) => Assert.IsType<KvException>(task.Exception!.InnerException);
+
+    private IReadOnlyList<AppliedCommand> Apply(Propose[] proposals)
+    {
+        var commands = proposals.SelectMany(p => p.Commands).ToArray();
+        return _state.Apply(new LogBatch(_state.View.AppliedSlot + 1, 1, _logTime, 0, commands));
+    }
 }

@@ -1,11 +1,9 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
-using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Simulator.FullSystem;
 
@@ -81,7 +79,7 @@ internal sealed class HistoryChecker
         if (slot == Model.Last.Slot + 1)
         {
             var before = Model.Last;
-            Model.Apply(chosen, bytes => _asked[bytes], i => ChosenId(applied[i].Result));
+            Model.Apply(chosen, bytes => _asked[bytes], applied);
             foreach (var outcome in Model.Last.Outcomes)
             {
                 RecordLeaseGrant(slot, outcome);
@@ -131,15 +129,6 @@ internal sealed class HistoryChecker
         );
     }
 
-    private static long ChosenId(KvResult result) =>
-        result switch
-        {
-            LeaseGrantResult granted => granted.Id,
-            SessionResult begun => begun.Session.Id,
-            ZnodeConnectResult connected => connected.Session.Id,
-            _ => 0,
-        };
-
     private static void CheckReply(int node, long slot, ModelOutcome expected, AppliedCommand applied)
     {
         var actualReply = ReplyText.Of(applied.Result);
@@ -147,6 +136,11 @@ internal sealed class HistoryChecker
             applied.Repeat == expected.Repeat,
             "applied twice",
             $"n{node + 1} at #{slot} takes {expected.Asked.Command} for {(applied.Repeat ? "a repeat" : "new")}"
+        );
+        Check(
+            applied.IsDeferred == expected.IsDeferred,
+            "reply differs from the log",
+            $"n{node + 1} at #{slot} {(applied.IsDeferred ? "defers" : "runs")} {expected.Asked.Command}"
         );
         Check(
             IsDenial(actualReply) == IsDenial(expected.Reply),

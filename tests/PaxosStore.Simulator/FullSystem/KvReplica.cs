@@ -1,5 +1,6 @@
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Actors;
 
@@ -37,6 +38,9 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
     public ulong Digest =>
         _digest ??= Applied % DigestEvery == 0 ? BitConverter.ToUInt64(Machine.View.ComputeDigest()) : Chain;
 
+    /// <summary>In a quarter of the runs a share holds only a few requests, so that batches defer the others.</summary>
+    private long Share => plan.Seed % 4 == 3 ? 1 + (long)(plan.Seed / 4 % 40) : BatchBudget.DefaultShare;
+
     public void Reset()
     {
         Machine = new KvStateMachine();
@@ -54,6 +58,7 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
         var batch = new LogBatch(slot.Number, (ulong)value.Ballot.Round, logTime, value.WallClock, value.Commands);
         var asked = batch;
         var before = Machine.View;
+        Machine.Share = Share;
         if (defects.SystemDefect != FullSystemDefect.None)
         {
             batch = Tampering.WithBatch(defects.SystemDefect, batch, before, node.Index, ref _term);

@@ -23,7 +23,7 @@ internal sealed record Asked(ulong Client, long Number, long AcknowledgedBelow, 
 internal sealed record ModelLease(long Id, long Ttl, TimeSpan Deadline, ImmutableSortedSet<string> Keys);
 
 /// <summary>The result of one command in the model.</summary>
-internal readonly record struct ModelOutcome(Asked Asked, string Reply, bool Repeat);
+internal readonly record struct ModelOutcome(Asked Asked, string Reply, bool Repeat, bool IsDeferred = false);
 
 /// <summary>The model's state after a slot, and the results of the slot's commands.</summary>
 internal sealed record ModelSlot(
@@ -49,10 +49,12 @@ internal sealed class Model
 {
     private readonly List<ModelSlot> _slots = [];
     private readonly Dictionary<ulong, (long Below, Dictionary<long, string> Replies)> _sessions = [];
+    private readonly HashSet<(ulong Client, string? User)> _deferred = [];
     private ImmutableSortedDictionary<long, ModelLease> _leases = ImmutableSortedDictionary<long, ModelLease>.Empty;
     private ModelAuth _auth = ModelAuth.Initial;
     private TimeSpan _logTime;
     private ulong _term;
+    private bool _hasRun;
 
     public Model()
     {
@@ -87,10 +89,15 @@ internal sealed class Model
     /// <summary>Applies the next slot of the log.</summary>
     /// <param name="chosen">The chosen value.</param>
     /// <param name="find">Maps encoded bytes to their command.</param>
-    /// <param name="chosenId">
-    /// Returns the lease or session ID that the store generated for the command at an index in the batch.
+    /// <param name="applied">
+    /// The store's results. The model takes from them only what the store may choose: generated IDs, and how much fits
+    /// into the batch.
     /// </param>
-    public ModelSlot Apply(ChosenValue chosen, Func<ReadOnlyMemory<byte>, Asked> find, Func<int, long> chosenId)
+    public ModelSlot Apply(
+        ChosenValue chosen,
+        Func<ReadOnlyMemory<byte>, Asked> find,
+        IReadOnlyList<AppliedCommand> applied
+    )
     {
         var slot = Last.Slot + 1;
         var value = chosen.Value;
@@ -106,10 +113,12 @@ internal sealed class Model
             end();
         }
 
+        _hasRun = false;
+        _deferred.Clear();
         var outcomes = new ModelOutcome[value.Commands.Length];
         for (var i = 0; i < outcomes.Length; i++)
         {
-            outcomes[i] = ApplyOnce(find(value.Commands[i]), slot, i, chosenId);
+            outcomes[i] = ApplyOnce(find(value.Commands[i]), slot, applied[i]);
         }
 
         _slots.Add(
@@ -118,7 +127,7 @@ internal sealed class Model
         return Last;
     }
 
-    private ModelOutcome ApplyOnce(Asked asked, long slot, int index, Func<int, long> chosenId)
+    private ModelOutcome ApplyOnce(Asked asked, long slot, AppliedCommand applied)
     {
         var known = _sessions.TryGetValue(asked.Client, out var session);
         if (asked.Command is OpenClientSessionCommand)
@@ -145,13 +154,37 @@ internal sealed class Model
             return new ModelOutcome(asked, cachedReply, true);
         }
 
-        var reply = Text(Run(asked.Command, () => chosenId(index)));
+        // Each batch runs a command, and no command overtakes a deferred one of its caller.
+        var caller = (asked.Client, asked.Command.Caller?.User);
+        if (_deferred.Contains(caller) || (applied.IsDeferred && _hasRun))
+        {
+            _deferred.Add(caller);
+            return new ModelOutcome(asked, Text(ReplyText.Refused(KvErrorCode.Overloaded)), false, IsDeferred: true);
+        }
+
+        _hasRun = true;
+        var command = (asked.Command, applied.Result) is (SequenceCommand sequence, SequenceResult ran)
+            ? sequence with
+            {
+                Commands = [.. sequence.Commands.Take(Math.Max(1, ran.Results.Length))],
+            }
+            : asked.Command;
+        var reply = Text(Run(command, () => ChosenId(applied.Result)));
         session = Acknowledge(session, asked.AcknowledgedBelow);
         session.Replies[asked.Number] = reply;
         _sessions[asked.Client] = session;
         Effect(asked, slot, reply);
         return new ModelOutcome(asked, reply, false);
     }
+
+    private static long ChosenId(KvResult result) =>
+        result switch
+        {
+            LeaseGrantResult granted => granted.Id,
+            SessionResult begun => begun.Session.Id,
+            ZnodeConnectResult connected => connected.Session.Id,
+            _ => 0,
+        };
 
     private static (long, Dictionary<long, string>) Acknowledge(
         (long Below, Dictionary<long, string> Replies) session,

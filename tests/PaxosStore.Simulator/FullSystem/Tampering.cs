@@ -58,6 +58,9 @@ internal enum FullSystemDefect
     /// <summary>A retry is treated as a new request.</summary>
     RepeatGetsNewNumber,
 
+    /// <summary>A command that its batch deferred is answered instead of being sent again.</summary>
+    DeferredWriteCompletes,
+
     /// <summary>Watches stay with the old state when a node installs a snapshot.</summary>
     InstallLeavesWatchesBehind,
 
@@ -249,6 +252,15 @@ internal static class Tampering
                         }
                 ),
             ];
+
+    /// <summary>Returns the results as the facade sees them.</summary>
+    public static IReadOnlyList<AppliedCommand> ForFacade(
+        FullSystemDefect defect,
+        IReadOnlyList<AppliedCommand> applied
+    ) =>
+        defect == FullSystemDefect.DeferredWriteCompletes
+            ? [.. applied.Select(command => command with { IsDeferred = false })]
+            : applied;
 
     private static LogBatch With(LogBatch batch, Func<CommandEnvelope, CommandEnvelope> change) =>
         batch with

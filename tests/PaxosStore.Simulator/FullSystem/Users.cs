@@ -239,7 +239,7 @@ internal sealed partial class Users : IWorkload
                 && c.Number == command.RequestNumber
                 && c.Home == facade.Node.Index
             );
-            if (client?.Call is not { Command: { } asked } call)
+            if (command.IsDeferred || client?.Call is not { Command: { } asked } call)
             {
                 continue;
             }
@@ -373,7 +373,7 @@ internal sealed partial class Users : IWorkload
             node,
             Role.Learner,
             Role.Facade,
-            new AppliedInput(replica.Machine.View, replica.LastApplied)
+            new AppliedInput(replica.Machine.View, Tampering.ForFacade(_defect, replica.LastApplied))
         );
         RecordChecksum(_facades[node.Index]!, chosen.Slot, chosen.Hash);
     }

@@ -101,6 +101,12 @@ internal sealed partial record Mutant
                 FullSystemDefect.UnknownReportedAsDenied
             ),
             CreateFullSystemMutant(
+                "deferred-write-completes",
+                33,
+                "a command that its batch deferred is answered instead of being sent again",
+                FullSystemDefect.DeferredWriteCompletes
+            ),
+            CreateFullSystemMutant(
                 "repeat-gets-new-number",
                 33,
                 "a repeated request is applied under a new number",

@@ -28,6 +28,7 @@ internal sealed class SnapshotEndpoint(IStoreAdmin admin, ConsulStore store) : I
         store.SetQueryHeaders(call, view.Revision, consistency);
 
         using var backup = admin.OpenBackup();
+        using var abort = backup.Cancelled.Register(call.Abort);
         using var state = new HashingStream(backup);
         var metadata = ConsulJson.Serialize(
             new SnapshotMetadata($"{view.Term}-{view.AppliedSlot}", Index: view.Revision, view.Term, backup.Length)

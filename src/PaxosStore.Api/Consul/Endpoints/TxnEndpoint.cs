@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.Http;
 using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
+using PaxosStore.Kv;
 using PaxosStore.Kv.Catalog;
 
 namespace PaxosStore.Api.Consul.Endpoints;
@@ -79,17 +80,16 @@ internal sealed class TxnEndpoint(ConsulStore store, ConsulOptions options) : IC
     )
     {
         var command = new CatalogTxnCommand(ops);
-        CatalogTxnResult result;
-        if (isReadOnly)
+        var state = await store.ReadAsync(call, isReadOnly ? store.GetConsistency(call) : ReadConsistency.Serializable);
+        if (!isReadOnly && !command.NeedsLog(state.View, state.Caller))
         {
-            var state = await store.ReadAsync(call, store.GetConsistency(call));
-            result = command.Evaluate(state.View, state.Caller);
-        }
-        else
-        {
-            result = (CatalogTxnResult)await store.ExecuteAsync(call, command);
+            // This member may not have applied a new permission or record yet.
+            state = await store.ReadAsync(call, ReadConsistency.Linearizable);
         }
 
+        var result = command.NeedsLog(state.View, state.Caller)
+            ? (CatalogTxnResult)await store.ExecuteAsync(call, command)
+            : command.Evaluate(state.View, state.Caller);
         var errors = result
             .Failures.Select(failure =>
                 Array.Find(invalid, error => error.OpIndex == failure.Op)

@@ -59,6 +59,9 @@ internal sealed partial class ConsulCall
 
     internal CancellationToken Aborted => _http.RequestAborted;
 
+    /// <summary>Closes the connection, which also ends a write to a client that does not read.</summary>
+    internal void Abort() => _http.Abort();
+
     /// <summary>The client's token, or an empty string.</summary>
     internal string Token =>
         Parameter("token").IfEmpty(Headers["X-Consul-Token"].ToString()).IfEmpty(Authorization("Bearer "));

@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Consul.AgentSupport;
+using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Http;
@@ -49,6 +50,11 @@ internal sealed class ConsulRouter(
         catch (KvException e)
         {
             await WriteErrorAsync(http.Response, ConsulException.From(e));
+        }
+        catch (BackupCancelledException)
+        {
+            // The headers are sent, so only the member's log can give the reason.
+            http.Abort();
         }
         catch (OperationCanceledException) when (http.RequestAborted.IsCancellationRequested)
         {

@@ -149,7 +149,15 @@ internal sealed class MaintenanceService(
     {
         using var end = streams.Begin(context);
         using var backup = admin.OpenBackup();
-        await SnapshotStream.SendAsync(backup, StorageVersion, responseStream, end.Token);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(end.Token, backup.Cancelled);
+        try
+        {
+            await SnapshotStream.SendAsync(backup, StorageVersion, responseStream, stop.Token);
+        }
+        catch (OperationCanceledException) when (backup.Cancelled.IsCancellationRequested)
+        {
+            throw new RpcException(new Status(StatusCode.Aborted, new BackupCancelledException().Message));
+        }
     }
 
     /// <summary>

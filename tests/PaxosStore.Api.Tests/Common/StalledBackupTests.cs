@@ -1,0 +1,61 @@
+using System.Security.Cryptography;
+using Etcdserverpb;
+using PaxosStore.Kv;
+using PaxosStore.Testing;
+
+namespace PaxosStore.Api.Tests.Common;
+
+/// <summary>An API releases a cancelled backup even if its client has stopped reading.</summary>
+public sealed class StalledBackupTests
+{
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
+
+    [Fact]
+    public async Task The_etcd_API_releases_a_cancelled_backup()
+    {
+        await using var api = await ApiHost.StartAsync();
+        using var cancellation = new CancellationTokenSource();
+        var backup = new HugeBackup(cancellation.Token);
+        api.Store.Backup = () => backup;
+        using var call = api.Client.Maintenance.Snapshot(new SnapshotRequest());
+        Assert.True(await call.ResponseStream.MoveNext(default));
+
+        await cancellation.CancelAsync();
+
+        await backup.Released.Task.WaitAsync(Timeout);
+    }
+
+    [Fact]
+    public async Task The_Consul_API_releases_a_cancelled_backup()
+    {
+        await using var host = await ConsulHost.StartAsync();
+        using var cancellation = new CancellationTokenSource();
+        var backup = new HugeBackup(cancellation.Token);
+        host.Store.Backup = () => backup;
+        using var http = new HttpClient();
+        var url = new Uri(host.Address, "/v1/snapshot");
+        using var response = await http.GetAsync(url, HttpCompletionOption.ResponseHeadersRead);
+
+        await cancellation.CancelAsync();
+
+        await backup.Released.Task.WaitAsync(Timeout);
+    }
+
+    /// <summary>A backup that no buffer holds, even compressed.</summary>
+    private sealed class HugeBackup(CancellationToken cancelled) : IStoreBackup
+    {
+        private const int ChunkBytes = 1 << 20;
+        private const int ChunkCount = 1 << 10;
+
+        public TaskCompletionSource Released { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public long Length => (long)ChunkCount * ChunkBytes;
+
+        public CancellationToken Cancelled => cancelled;
+
+        public IEnumerable<ReadOnlyMemory<byte>> Chunks() =>
+            Enumerable.Repeat<ReadOnlyMemory<byte>>(RandomNumberGenerator.GetBytes(ChunkBytes), ChunkCount);
+
+        public void Dispose() => Released.TrySetResult();
+    }
+}
