@@ -222,7 +222,9 @@ public sealed class AuthState
         new(on, on ? Revision : Revision + 1, Users, Roles, _grants, on ? Tokens : AuthTokens.None);
 
     internal AuthState With(AuthTokens tokens) =>
-        ReferenceEquals(tokens, Tokens) ? this : new AuthState(Enabled, Revision, Users, Roles, _grants, tokens, _hash, _bytes);
+        ReferenceEquals(tokens, Tokens)
+            ? this
+            : new AuthState(Enabled, Revision, Users, Roles, _grants, tokens, _hash, _bytes);
 
     internal AuthState With(AuthUser user) => Changed(users: Users.SetItem(user.Name, user));
 

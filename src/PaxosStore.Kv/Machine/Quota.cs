@@ -25,7 +25,8 @@ internal readonly struct Quota(KvState state)
 
     private bool CompactsAutomatically => state.Cluster.Settings.Retention.IsAutomatic;
 
-    private long LiveBytes => state.Store.DataBytes + ((long)state.Store.Leases.Table.Count * LeaseBytes) + state.Auth.Bytes;
+    private long LiveBytes =>
+        state.Store.DataBytes + ((long)state.Store.Leases.Table.Count * LeaseBytes) + state.Auth.Bytes;
 
     private long FreeBytes => Limit - ChargedBytes;
 

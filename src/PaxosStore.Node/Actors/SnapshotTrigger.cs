@@ -26,7 +26,7 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
     public static double GetHeadStart(Configuration members, NodeId node) =>
         Math.Max(0.0, members.Voters.IndexOf(node)) / members.Voters.Length;
 
-    /// <summary>Records an applied entry. A unit of work counts like a byte of log, because replay repeats it.</summary>
+    /// <summary>Records an applied entry. A unit of work counts like a byte of log, since replay repeats it.</summary>
     public void OnApplied(long valueBytes, long work = 0)
     {
         _slotsSinceSnapshot++;

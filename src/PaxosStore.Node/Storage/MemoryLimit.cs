@@ -10,7 +10,7 @@ internal static class MemoryLimit
     // but exist twice while the member installs a snapshot or replays its journal.
     private const int MaxAmplification = 5;
 
-    /// <summary>The runtime's limit: three quarters of a container's memory limit, or else the machine's memory.</summary>
+    /// <summary>The runtime's limit: three quarters of a container's memory limit, or the machine's memory.</summary>
     public static long HeapBytes => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
 
     /// <summary>Returns how much compacted history a backup or a snapshot may keep in memory.</summary>
