@@ -27,7 +27,8 @@ public interface IPaxosStoreClient
     /// then on the watch resumes by itself after an outage of any length.
     /// </summary>
     /// <exception cref="PaxosStoreException">
-    /// <see cref="StoreError.Compacted"/> if compaction removed changes before the watch reported them.
+    /// <see cref="StoreError.Compacted"/> if compaction removed changes before the watch reported them, or if the store
+    /// was restored or created anew.
     /// </exception>
     IAsyncEnumerable<WatchBatch> WatchAsync(WatchRequest request, CancellationToken cancellationToken = default);
 

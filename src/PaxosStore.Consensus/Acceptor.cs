@@ -303,6 +303,13 @@ public sealed class Acceptor
         && _admission.HasMissedHistory(_log.HasUndecidedChange);
 
     /// <summary>
+    /// Handles a message from another cluster, and returns whether this node must stop. A founder without data or a
+    /// vote may be a member of that cluster that lost its directory, so it never votes from now on.
+    /// </summary>
+    public bool YieldsToOtherCluster(Message message) =>
+        message is Probe or Prepare or Accept or Confirm && Chosen == Slot.Zero && _admission.TryYield();
+
+    /// <summary>
     /// Returns whether to drop a message because the disk is behind and the reply would have to wait for a journal
     /// write. The sender retries. Also records the highest slot that the local proposer proposed: other nodes may vote
     /// in those slots, so they must be reported to a node that has lost its votes.

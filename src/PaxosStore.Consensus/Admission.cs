@@ -81,6 +81,7 @@ internal sealed class Admission(
     private TimeSpan? _listenedSince;
     private bool _hasListened = listenTime <= TimeSpan.Zero;
     private TimeSpan? _missedSince;
+    private bool _hasYielded;
     private ulong _round;
     private Ballot _fencingBallot;
     private long _highestGeneration;
@@ -250,7 +251,7 @@ internal sealed class Admission(
     /// <summary>Returns whether the node meets the conditions for admission.</summary>
     public bool MayAdmit(ImmutableArray<EffectiveConfiguration> governing, Slot chosen)
     {
-        if (IsRecorded)
+        if (IsRecorded || _hasYielded)
         {
             return false;
         }
@@ -287,6 +288,13 @@ internal sealed class Admission(
         && governing[^1].Configuration is { Version: > 0 } newest
         && newest.IsVoter(self)
         && (!founders.Contains(self) || governing.Voters() is [_]);
+
+    /// <summary>Gives up the founding of a cluster, unless this node is past it. Returns whether it gave up.</summary>
+    public bool TryYield()
+    {
+        _hasYielded |= founders.Contains(self) && !joined && !IsRecorded && !IsUnderRepair;
+        return _hasYielded;
+    }
 
     /// <summary>Whether this node is a founder and <paramref name="other"/> is not.</summary>
     public bool WasFoundedWithout(NodeId other) => founders.Contains(self) && !founders.Contains(other);

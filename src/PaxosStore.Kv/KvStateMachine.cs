@@ -143,6 +143,19 @@ public sealed class KvStateMachine
         Watches.Install(incoming);
     }
 
+    /// <summary>Creates the state machine of a new cluster from a stored state.</summary>
+    internal static KvStateMachine ForNewCluster(KvState stored, RestoreOptions options)
+    {
+        var state = stored.Renew(options);
+        if (options.RevisionBump > 0)
+        {
+            // The old cluster may have ended any of these leases, and given its locks to others.
+            LeaseEndings.EndClientLeases(state);
+        }
+
+        return new KvStateMachine(state);
+    }
+
     private static CommandEnvelope[] Decode(IReadOnlyList<ReadOnlyMemory<byte>> commands)
     {
         if (commands.Count == 0)
@@ -188,6 +201,8 @@ public sealed class KvStateMachine
         var session = _state.Sessions.Use(client, _state.LogTime, _store.Edit);
         if (envelope.Command is OpenClientSessionCommand)
         {
+            _state.Cluster = _state.Cluster.WithSession(client);
+
             // Opening a session is idempotent, so its result is not cached.
             session ??= _state.Sessions.Open(client, envelope.AcknowledgedBelow, _state.LogTime, _store.Edit);
             session.Acknowledge(envelope.AcknowledgedBelow);

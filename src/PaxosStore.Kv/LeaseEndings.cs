@@ -25,4 +25,26 @@ internal static class LeaseEndings
                 break;
         }
     }
+
+    /// <summary>
+    /// Ends the leases and sessions of all clients, as if they had expired. The timers of checks, lock delays,
+    /// containers and TTL nodes keep running.
+    /// </summary>
+    public static void EndClientLeases(KvState state)
+    {
+        state.Store.BeginBatch(state.Store.WallClockUnixMs, pinned: 0);
+        state.CommandInBatch = KvState.NoCommand;
+        foreach (var lease in state.Store.Leases.Table.Values.Where(BelongsToClient))
+        {
+            state.EndLease(lease.Id);
+        }
+    }
+
+    private static bool BelongsToClient(KeyLease lease) =>
+        lease.Ending switch
+        {
+            LeaseEnding.Znodes => lease.Keys.Contains(ZnodeKeys.Session(lease.Id)),
+            LeaseEnding.Catalog => lease.Keys.Contains(CatalogKeys.Session(lease.Id)),
+            _ => true,
+        };
 }

@@ -320,6 +320,27 @@ public class AdmissionTests
         );
     }
 
+    [Fact]
+    public void A_new_founder_never_votes_once_another_cluster_has_addressed_it()
+    {
+        var founder = Founder(1);
+        founder.Tick(TimeSpan.Zero);
+
+        Assert.True(founder.YieldsToOtherCluster(new Probe(1)));
+        Assert.Empty(founder.Tick(TimeSpan.FromHours(1)).Records);
+    }
+
+    [Fact]
+    public void A_member_with_a_vote_or_with_restored_data_ignores_another_cluster()
+    {
+        var slot = new Slot(7);
+        var backup = new LogBase(slot, default, [new EffectiveConfiguration(slot.Next, new Configuration([Self]))]);
+        var restored = new Acceptor(Self, backup, new PaxosOptions(), incarnation: 10);
+
+        Assert.False(restored.YieldsToOtherCluster(new Probe(1)));
+        Assert.False(Founder(1, new AdmittedRecord()).YieldsToOtherCluster(new Probe(1)));
+    }
+
     /// <summary>The delay lets the members of an existing cluster contact the node.</summary>
     [Theory]
     [InlineData(1)]

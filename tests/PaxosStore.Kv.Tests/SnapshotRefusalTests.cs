@@ -55,7 +55,7 @@ public class SnapshotRefusalTests
             "the counters must appear exactly once, as the first record"
         ),
         ["a token first"] = (
-            d => (d.Records[^1], d.Records[1]) = (d.Records[1], d.Records[^1]),
+            d => d.Records.Insert(1, d.Records[d.Find(SnapshotTag.Token)]),
             "the auth record is missing"
         ),
         ["misplaced lease"] = (

@@ -241,8 +241,9 @@ public class SnapshotTests
         + "80989ABC040D00000003016104D60F04020AD60F00310D00000004016208DA0F060400D80F0033060000000501620ADE0F0B"
         + "00000006070000000000000000000700000007020302010A7807000000070401040102000700000007060106010200070000"
         + "000708010801020005000000070A02080108000000070C010A0103020005000000070E020A010F0000000710070A01010300"
-        + "00000000000001160000000803000000000000000900000000000000016E0101750A00000009030000000000000001210000"
-        + "000A10F4B5F03D8A600B150EDCEA028F441AEF8F8BE62241251FC512493FB5402469";
+        + "00000000000001160000000803000000000000000900000000000000016E0101750A00000009030000000000000001170000"
+        + "000F15DF177B2330AE120200000000000000000000000000210000000A688731722E76ADC2E5D51CF15484B2441D7D999005"
+        + "B2EA9753171A89634D4998";
 
     private static byte[] Sample()
     {
@@ -318,7 +319,7 @@ public class SnapshotTests
     }
 
     [Fact]
-    public void A_restore_bumps_the_revision_and_drops_members_alarms_and_client_sessions()
+    public void A_restore_bumps_the_revision_and_drops_members_alarms_leases_and_client_sessions()
     {
         var machine = new StateMachineHarness();
         machine.Run(new LeaseGrantCommand(5, 60));
@@ -336,11 +337,10 @@ public class SnapshotTests
         Assert.Equal(Bytes.Digest(one.View), Bytes.Digest(other.View));
 
         var compacted = machine.View.Revision + RestoreOptions.DefaultRevisionBump;
-        Assert.Equal((compacted, compacted), (one.View.Revision, one.View.CompactRevision));
+        Assert.Equal((compacted + 1, compacted), (one.View.Revision, one.View.CompactRevision));
         Assert.Empty(one.View.Members);
         Assert.Empty(one.View.Alarms);
-        Assert.Equal(TimeSpan.FromSeconds(110), one.View.NextLeaseDeadline);
-        Assert.Equal(["a"], one.View.Lease(5)!.Keys.Select(Bytes.Text));
+        Assert.Empty(one.View.Leases);
         var gone = string.Join(' ', Bytes.AllSpaces.Select(_ => $"Compacted {compacted}"));
         Assert.Equal(gone, Watch(one, machine.View.Revision));
         Assert.Equal(gone, Watch(one, compacted - 1));
@@ -366,8 +366,8 @@ public class SnapshotTests
         ];
         var applied = one.Apply(new LogBatch(slot + 1, 1, TimeSpan.Zero, 0, commands));
         Assert.Equal(KvErrorCode.ClientSessionExpired, ((RefusedResult)applied[0].Result).Code);
-        Assert.Equal(compacted + 1, applied[2].Result.Revision);
-        using var watcher = one.Watches.Open(new WatchSpec(Bytes.AllKeys, compacted));
+        Assert.Equal(compacted + 2, applied[2].Result.Revision);
+        using var watcher = one.Watches.Open(new WatchSpec(Bytes.AllKeys, compacted + 2));
         var change = Assert.Single(watcher.TryRead(1000).Events);
         Assert.Equal(("3", "2"), (Bytes.Text(change.Kv.Value), Bytes.Text(change.Previous!.Value)));
         Assert.Equal(3, change.Kv.Version);
@@ -375,8 +375,22 @@ public class SnapshotTests
         // The second restored node reaches the same state.
         other.Apply(new LogBatch(slot + 1, 1, TimeSpan.Zero, 0, commands));
         Assert.Equal(Bytes.Digest(one.View), Bytes.Digest(other.View));
-        Assert.Equal(3, one.View.Range(new RangeOp(Bytes.AllKeys) { CountOnly = true }).Count + 1);
+        Assert.Equal(1, one.View.Range(new RangeOp(Bytes.AllKeys) { CountOnly = true }).Count);
         Assert.Equal(Bytes.Digest(one.View), Bytes.Digest(Bytes.Restore(Bytes.Snapshot(one.View)).View));
+    }
+
+    [Fact]
+    public void A_restore_without_a_bump_restarts_the_leases()
+    {
+        var machine = new StateMachineHarness();
+        machine.Run(new LeaseGrantCommand(5, 60));
+        machine.Put("a", "1", lease: 5);
+        machine.Tick(50);
+
+        var view = RestoreAsNewCluster(Bytes.Snapshot(machine.View), new RestoreOptions(RevisionBump: 0)).View;
+
+        Assert.Equal(TimeSpan.FromSeconds(110), view.NextLeaseDeadline);
+        Assert.Equal(["a"], view.Lease(5)!.Keys.Select(Bytes.Text));
     }
 
     [Fact]
@@ -384,7 +398,7 @@ public class SnapshotTests
     {
         var bytes = Sample();
         var view = RestoreAsNewCluster(bytes, new RestoreOptions(RevisionBump: 100, Slot: 7)).View;
-        Assert.Equal((7L, 122L), (view.AppliedSlot, view.Revision));
+        Assert.Equal((7L, 122L), (view.AppliedSlot, view.CompactRevision));
         Assert.Throws<ArgumentOutOfRangeException>(() => RestoreAsNewCluster(bytes, new RestoreOptions(-1)));
         Assert.Throws<ArgumentOutOfRangeException>(() => RestoreAsNewCluster(bytes, new RestoreOptions(long.MaxValue)));
         Assert.Throws<ArgumentOutOfRangeException>(() => RestoreAsNewCluster(bytes, new RestoreOptions(1, -1)));

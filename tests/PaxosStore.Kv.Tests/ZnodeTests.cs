@@ -54,7 +54,7 @@ public class ZnodeTests
         var before = Describe(Tree);
 
         var state = fromBackup
-            ? BackupTests.Read(BackupTests.Write(_machine.State), new RestoreOptions(1_000))
+            ? BackupTests.Read(BackupTests.Write(_machine.State), new RestoreOptions(RevisionBump: 0))
             : Bytes.Restore(Bytes.Snapshot(_machine.View));
         _machine = _machine.On(state);
         var start = _machine.Time = state.View.LogTime;

@@ -63,6 +63,7 @@ internal static class RecoverCommand
 
               * Acknowledged writes that did not reach this member ARE LOST.
               * Writes that were reported as failed may take effect.
+              * All leases and sessions end, and their keys and locks are released.
               * Stop the other members and move their data directories away. If they restart with their old data,
                 the old cluster will run alongside the new one.
               * If a majority of the members or their disks can be restored, do that instead.

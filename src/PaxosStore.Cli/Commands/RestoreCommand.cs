@@ -48,7 +48,7 @@ internal static class RestoreCommand
             "Run the command once per node, with the same FILE and a new directory. Each node loads the data when it "
                 + "first starts. etcd data keeps its revisions and history. For a PaxosStore backup, the revision is "
                 + "increased and the history is compacted, so clients reload their data and never see the revision "
-                + "decrease. Use --revision-bump 0 to keep the revisions and history."
+                + "decrease. All leases and sessions end. Use --revision-bump 0 to keep revisions, history and leases."
         );
 
     private static async Task<int> RunAsync(Session session)

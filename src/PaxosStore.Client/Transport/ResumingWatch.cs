@@ -10,11 +10,17 @@ namespace PaxosStore.Client.Transport;
 /// </summary>
 internal sealed class ResumingWatch(Connection connection, WatchRequest request) : IDisposable
 {
+    private const string IncarnationHeader = "paxosstore-incarnation";
+
     private static readonly TimeSpan ReopenDelay = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromMilliseconds(100);
 
     private AsyncDuplexStreamingCall<Wire.WatchRequest, Wire.WatchResponse>? _call;
     private long _nextRevision = request.FromRevision;
+
+    // What the watch knows of the store. The caller may start it at a revision that the store has not reached.
+    private long _reachedRevision;
+    private string? _incarnation;
 
     public void Dispose() => _call?.Dispose();
 
@@ -95,18 +101,46 @@ internal sealed class ResumingWatch(Connection connection, WatchRequest request)
     {
         _call?.Dispose();
         options.Headers!.RequireLeader();
+        options.Headers!.Add(IncarnationHeader, "true");
 
         // The attempt's time limit covers only the first reply.
         _call = member.Watch.Watch(new CallOptions(options.Headers));
         var create = ToWire.Watch(request with { FromRevision = _nextRevision });
         var reply = await _call.ExchangeAsync(create, options.CancellationToken).ConfigureAwait(false);
         ThrowIfCanceled(reply);
+        var incarnation = (await _call.ResponseHeadersAsync.ConfigureAwait(false)).GetValue(IncarnationHeader);
+        _incarnation ??= incarnation;
+        if (
+            (incarnation is not null && incarnation != _incarnation)
+            || await HasGoneBackAsync(member, reply.Header.Revision, options).ConfigureAwait(false)
+        )
+        {
+            var message =
+                "The store was restored or created anew, so the watch cannot resume. "
+                + "Read the keys again and watch from the result's Revision + 1.";
+            throw new PaxosStoreException(StoreError.Compacted, Outcome.DidNotHappen, message);
+        }
+
+        _reachedRevision = Math.Max(_reachedRevision, reply.Header.Revision);
         if (_nextRevision == 0)
         {
             _nextRevision = reply.Header.Revision + 1;
         }
 
         return new WatchBatch(_nextRevision - 1, []);
+    }
+
+    // etcd reports no incarnation, so only its revision shows a new store. A member may merely lag, though.
+    private async Task<bool> HasGoneBackAsync(Endpoint member, long memberRevision, CallOptions options)
+    {
+        if (memberRevision >= _reachedRevision)
+        {
+            return false;
+        }
+
+        var count = ToWire.Range(new RangeOperation(request.Range) { CountOnly = true });
+        var current = await member.Kv.RangeAsync(count, options).ResponseAsync.ConfigureAwait(false);
+        return current.Header.Revision < _reachedRevision;
     }
 
     // A member may drop a progress request while the watch catches up, so the request is repeated.
@@ -145,6 +179,7 @@ internal sealed class ResumingWatch(Connection connection, WatchRequest request)
         // While a watch on etcd catches up, the header's revision is ahead of the events.
         var revision = reply.Events.Count > 0 ? reply.Events[^1].Kv.ModRevision : reply.Header.Revision;
         _nextRevision = Math.Max(_nextRevision, revision + 1);
+        _reachedRevision = Math.Max(_reachedRevision, revision);
         return new WatchBatch(_nextRevision - 1, [.. reply.Events.Select(FromWire.Event)]);
     }
 }

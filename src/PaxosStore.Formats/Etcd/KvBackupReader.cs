@@ -135,7 +135,7 @@ public sealed class KvBackupReader
             throw new FormatException("the revision bump leaves too few revisions; restore with a smaller one");
         }
 
-        return new KvStateMachine(state.Renew(options));
+        return KvStateMachine.ForNewCluster(state, options);
     }
 
     /// <summary>Decodes every record that <see cref="Restore"/> reads, without keeping the keys in memory.</summary>

@@ -37,12 +37,18 @@ public readonly record struct ClusterSettings(int FeatureLevel, long QuotaBytes,
     }
 }
 
-/// <summary>The replicated settings of a cluster, and whether its store is full.</summary>
+/// <summary>The incarnation and the replicated settings of a cluster, and whether its store is full.</summary>
 public sealed record ClusterMetadata
 {
     private static readonly MemberSettings Unpublished = new(FeatureLevel.Initial, FeatureLevel.Initial, 0, default);
 
     internal static ClusterMetadata Initial { get; } = new();
+
+    /// <summary>
+    /// A random value that is new at each founding and each restore, and part of every ID that the store generates. It
+    /// is 0 until the first client session opens, which precedes every command.
+    /// </summary>
+    public ulong Incarnation { get; internal init; }
 
     /// <summary>The settings in effect.</summary>
     public ClusterSettings Settings { get; internal init; } = new() { FeatureLevel = FeatureLevel.Initial };
@@ -56,7 +62,7 @@ public sealed record ClusterMetadata
 
     internal bool IsFull => RequiredFreeBytes > 0;
 
-    internal bool IsInitial => Settings == Initial.Settings && Published.IsEmpty && !IsFull;
+    internal bool IsInitial => Incarnation == 0 && Settings == Initial.Settings && Published.IsEmpty && !IsFull;
 
     /// <summary>Returns the highest feature level that all <paramref name="members"/> understand.</summary>
     public int SupportedLevel(IEnumerable<ulong> members) => CommonLevel(members, member => member.SupportedLevel);
@@ -83,11 +89,19 @@ public sealed record ClusterMetadata
         return combined;
     }
 
+    /// <summary>
+    /// Takes the incarnation from the first client session. The state machine has no randomness of its own, but a
+    /// member draws the ID of each session at random.
+    /// </summary>
+    internal ClusterMetadata WithSession(ulong clientId) =>
+        Incarnation == 0 ? this with { Incarnation = BitMixer.Mix(clientId) | 1 } : this;
+
     /// <summary>Returns the metadata for a restored cluster, which inherits only the feature level.</summary>
     internal ClusterMetadata ForNewCluster() => new() { Settings = new() { FeatureLevel = Settings.FeatureLevel } };
 
     internal static ClusterMetadata Read(ref ByteReader reader)
     {
+        var incarnation = reader.Fixed64();
         var settings = ClusterSettings.Read(ref reader);
         var requiredFreeBytes = reader.Signed();
         var published = Initial.Published;
@@ -98,6 +112,7 @@ public sealed record ClusterMetadata
 
         return new ClusterMetadata
         {
+            Incarnation = incarnation,
             Settings = settings,
             RequiredFreeBytes = requiredFreeBytes,
             Published = published,
@@ -106,7 +121,7 @@ public sealed record ClusterMetadata
 
     internal void Write(ByteWriter writer)
     {
-        Settings.Write(writer);
+        Settings.Write(writer.Fixed64(Incarnation));
         writer.Signed(RequiredFreeBytes).Unsigned((uint)Published.Count);
         foreach (var (id, member) in Published)
         {

@@ -71,11 +71,12 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         return result.Revision > 0 ? result : result with { Revision = Store.Revision, Term = Term };
     }
 
-    /// <summary>Generates an unused positive lease ID that is pseudorandom but deterministic.</summary>
+    /// <summary>Generates an unused positive lease ID from the incarnation and the position in the log.</summary>
     /// <param name="attempt">A value that differs for each ID that one command generates.</param>
     public long GenerateLeaseId(int attempt = 0)
     {
-        var seed = ((ulong)Slot << 20) ^ (uint)CommandInBatch ^ ulong.RotateLeft((uint)attempt, 50);
+        var seed =
+            Cluster.Incarnation ^ ((ulong)Slot << 20) ^ (uint)CommandInBatch ^ ulong.RotateLeft((uint)attempt, 50);
         for (; ; seed += BitMixer.GoldenRatio)
         {
             var id = (long)(BitMixer.Mix(seed) & long.MaxValue);

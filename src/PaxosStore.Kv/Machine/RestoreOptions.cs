@@ -1,13 +1,13 @@
 namespace PaxosStore.Kv.Machine;
 
 /// <summary>
-/// Options for restoring a snapshot into a new cluster. A restore drops client sessions, alarms and member attributes,
-/// and restarts all lease TTLs. The same file and options give the same state on every node.
+/// Options for restoring a snapshot into a new cluster. A restore drops the incarnation, client sessions, alarms and
+/// member attributes, and restarts all lease TTLs. The same file and options give the same state on every node.
 /// </summary>
 /// <param name="RevisionBump">
 /// The amount to add to the revision. A bump also compacts the history, so clients that saw later revisions reload
-/// their data instead of missing changes. Use 0 to keep the revision and history if nothing was written after the
-/// snapshot.
+/// their data instead of missing changes. It ends all leases and sessions, so that no old lock returns. Use 0 to keep
+/// the revision, the history and the leases if nothing was written after the snapshot.
 /// </param>
 /// <param name="Slot">The slot of the new state; null keeps the snapshot's.</param>
 public sealed record RestoreOptions(long RevisionBump = RestoreOptions.DefaultRevisionBump, long? Slot = null)

@@ -91,7 +91,7 @@ public sealed class KvSnapshotReader : IDisposable
         ArgumentOutOfRangeException.ThrowIfNegative(options.Slot ?? 0);
         var state = TakeState();
         ArgumentOutOfRangeException.ThrowIfGreaterThan(options.RevisionBump, long.MaxValue - state.Store.Revision);
-        return new KvStateMachine(state.Renew(options));
+        return KvStateMachine.ForNewCluster(state, options);
     }
 
     /// <inheritdoc/>

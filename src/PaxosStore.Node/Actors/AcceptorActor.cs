@@ -89,9 +89,8 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
             case PeerMessage m when _replica is not null && ShouldHandle(m):
                 Dispatch(_replica.Step(Role.Acceptor, m.From, m.Message, _node.Now));
                 break;
-            case PeerMessage m when _replica is not null && m.ClusterId != _node.ClusterId && !_hasWarnedOfOtherCluster:
-                _hasWarnedOfOtherCluster = true;
-                _log.OtherCluster(m.From.Value, m.ClusterId, _node.ClusterId);
+            case PeerMessage m when _replica is not null && m.ClusterId != _node.ClusterId:
+                OnOtherCluster(m);
                 break;
             case Tick:
                 Dispatch(_replica!.Tick(Role.Acceptor, _node.Now));
@@ -137,6 +136,19 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
     private bool ShouldHandle(PeerMessage m) =>
         _node.Accepts(m)
         || (m.ClusterId == _node.ClusterId && _replica!.Acceptor.ShowsMissedHistory(m.From, m.Message));
+
+    private void OnOtherCluster(PeerMessage m)
+    {
+        if (_replica!.Acceptor.YieldsToOtherCluster(m.Message))
+        {
+            _parent.Tell(NodeFailures.MemberOfOtherCluster(_node, m.ClusterId));
+        }
+        else if (!_hasWarnedOfOtherCluster)
+        {
+            _hasWarnedOfOtherCluster = true;
+            _log.OtherCluster(m.From.Value, m.ClusterId, _node.ClusterId);
+        }
+    }
 
     private void Dispatch(ReplicaOutput output)
     {

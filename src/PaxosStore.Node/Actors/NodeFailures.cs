@@ -13,6 +13,15 @@ internal static class NodeFailures
                 + "separate cluster, use a different --initial-cluster-token"
         );
 
+    public static NodeFailure MemberOfOtherCluster(NodeContext node, ulong cluster) =>
+        new(
+            $"cluster {cluster:x} has a member at this node's peer URL, so the node does not found a new cluster in "
+                + $"{node.Settings.DataDirectory}. If the member lost its directory, run 'paxosctl member replace "
+                + $"{node.Settings.Name}' and start the node on an empty directory with --initial-cluster-state "
+                + "existing. To found a cluster, stop the other one, and start all founders on empty directories "
+                + "with the same --initial-cluster and --initial-cluster-token"
+        );
+
     public static NodeFailure Removed(NodeContext node) =>
         new(
             $"member {node.Self} ('{node.Settings.Name}') was removed from the cluster. To rejoin, move away "

@@ -53,6 +53,8 @@ public class ConsulCatalogTests
                 ^ long.Parse(id[16..], NumberStyles.HexNumber, CultureInfo.InvariantCulture)
         );
 
+        Assert.Equal($"{host.Store.View.Cluster.Incarnation:x16}", id[..16]);
+
         var waiting = GetAsync(client, $"event/list?name=deploy&index={index}&wait=1m");
         await PutAsync(client, "event/fire/deploy", "v2");
         Assert.Equal(2, (await waiting.WaitAsync(TimeSpan.FromSeconds(30))).Body.AsArray().Count);

@@ -9,6 +9,7 @@ internal sealed class FaultyLink : IDisposable
 {
     private readonly ConcurrentQueue<LossyStream> _streams = new();
     private volatile bool _isDown;
+    private volatile Uri? _redirect;
 
     internal FaultyLink(params string[] endpoints)
         : this(new PaxosStoreClientOptions { Endpoints = endpoints, RequestTimeout = Limit }) { }
@@ -44,6 +45,14 @@ internal sealed class FaultyLink : IDisposable
 
     internal void Heal() => _isDown = false;
 
+    /// <summary>Closes the open connections and leads new ones to another server.</summary>
+    internal void Redirect(string endpoint)
+    {
+        _redirect = new Uri(endpoint);
+        Cut();
+        Heal();
+    }
+
     private async ValueTask<Stream> ConnectAsync(
         SocketsHttpConnectionContext context,
         CancellationToken cancellationToken
@@ -55,7 +64,7 @@ internal sealed class FaultyLink : IDisposable
         }
 
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        await socket.ConnectAsync(IPAddress.Loopback, context.DnsEndPoint.Port, cancellationToken);
+        await socket.ConnectAsync(IPAddress.Loopback, _redirect?.Port ?? context.DnsEndPoint.Port, cancellationToken);
         var stream = new LossyStream(socket);
         _streams.Enqueue(stream);
         return stream;

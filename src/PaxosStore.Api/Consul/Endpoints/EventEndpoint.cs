@@ -32,7 +32,7 @@ internal sealed class EventEndpoint(ConsulStore store, ClientNodes nodes) : ICon
             Payload: await call.ReadBodyAsync(MaxPayloadBytes)
         );
         var result = await store.ExecuteAsync(call, new FireEventCommand(fired));
-        await call.WriteJsonAsync(new UserEvent(fired, result.Revision));
+        await call.WriteJsonAsync(new UserEvent(fired, store.View.Cluster.Incarnation, result.Revision));
 
         string GetPattern(string parameter) =>
             GoSyntax.ParseRegex(call.Parameter(parameter), $"Invalid {parameter} filter").ToString();
@@ -44,8 +44,9 @@ internal sealed class EventEndpoint(ConsulStore store, ClientNodes nodes) : ICon
         var name = call.Parameter("name");
         var node = nodes.Find(catalog, call).Name;
         var services = catalog.Records.ServicesOf(node).Select(service => service.Record).ToList();
+        var incarnation = store.View.Cluster.Incarnation;
         var events = catalog
-            .Records.Events.Select(fired => new UserEvent(fired.Record, fired.CreateRevision)
+            .Records.Events.Select(fired => new UserEvent(fired.Record, incarnation, fired.CreateRevision)
             {
                 LTime = fired.CreateRevision,
             })

@@ -19,8 +19,9 @@ internal static class ConsulIds
     /// <summary>
     /// Formats an event ID whose two halves XOR to the revision, because clients compute the event's index that way.
     /// </summary>
-    internal static string FormatEvent(long revision) =>
-        "70617878-6f73-4002-" + FormatHalf(0x7061_7878_6f73_4002 ^ revision);
+    internal static string FormatEvent(ulong incarnation, long revision) =>
+        $"{incarnation >> 32:x8}-{(ushort)(incarnation >> 16):x4}-{(ushort)incarnation:x4}-"
+        + FormatHalf((long)incarnation ^ revision);
 
     /// <summary>Returns an empty string for 0, which means no session.</summary>
     internal static string FormatSession(long lease) => lease == 0 ? "" : SessionPrefix + FormatHalf(lease);

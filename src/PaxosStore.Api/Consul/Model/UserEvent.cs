@@ -3,9 +3,9 @@ using PaxosStore.Kv.Catalog;
 namespace PaxosStore.Api.Consul.Model;
 
 /// <summary>An event that a client has fired.</summary>
-internal sealed class UserEvent(CatalogEvent fired, long revision)
+internal sealed class UserEvent(CatalogEvent fired, ulong incarnation, long revision)
 {
-    public string ID => ConsulIds.FormatEvent(revision);
+    public string ID => ConsulIds.FormatEvent(incarnation, revision);
     public string Name => fired.Name;
     public byte[]? Payload => fired.Payload.IsEmpty ? null : fired.Payload.ToArray();
     public string NodeFilter => fired.NodeFilter;

@@ -42,6 +42,16 @@ internal static class CallClient
     /// <summary>Returns the metadata that identifies a write across retries, or null.</summary>
     internal static string? RequestNumber(this ServerCallContext context) => GetHeader(context, "paxosstore-request");
 
+    /// <summary>Adds the store's incarnation to the reply's metadata, if the client asked and there is one.</summary>
+    internal static void ReportIncarnation(this ServerCallContext context, IKvStore store)
+    {
+        const string Name = "paxosstore-incarnation";
+        if (GetHeader(context, Name) == "true" && store.View.Cluster.Incarnation is not 0 and var incarnation)
+        {
+            context.Http().Response.Headers[Name] = $"{incarnation:x16}";
+        }
+    }
+
     /// <summary>
     /// Creates the cancellation scope for the call. If the call throws an <see cref="OperationCanceledException"/>, the
     /// client receives the reason for the cancellation.

@@ -48,6 +48,7 @@ internal sealed class WatchService(
         ServerCallContext context
     )
     {
+        context.ReportIncarnation(store);
         using var end = streams.Begin(context);
         var sink = new FrameSink(writer, flush, FlushBytes);
         try

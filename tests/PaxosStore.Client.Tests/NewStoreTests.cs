@@ -1,0 +1,48 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.Configuration;
+using PaxosStore.Extensions;
+using PaxosStore.Testing;
+
+namespace PaxosStore.Client.Tests;
+
+/// <summary>The client loses its store, and finds another one at the same address.</summary>
+public class NewStoreTests
+{
+    /// <summary>The new store is ahead of the old one, so only its incarnation reveals it.</summary>
+    [Fact]
+    public async Task Configuration_reloads_from_a_store_that_was_created_anew()
+    {
+        await using var created = await StartStoreAsync();
+        await created.Client.PutAsync("shop/Host", "new");
+        await created.Client.PutAsync("other", "1");
+        await created.Client.PutAsync("other", "2");
+        await using var old = await StartStoreAsync();
+        using var link = new FaultyLink(old.Endpoint);
+        var errors = new ConcurrentQueue<Exception>();
+        using var configuration = new ConfigurationManager();
+        configuration.AddPaxosStore(link.Client, "shop", onError: errors.Enqueue);
+        await old.Client.PutAsync("shop/Host", "old");
+        await UntilAsync(() => configuration["Host"] == "old");
+
+        link.Redirect(created.Endpoint);
+
+        await UntilAsync(() => configuration["Host"] == "new");
+        Assert.Equal(StoreError.Compacted, Assert.IsType<PaxosStoreException>(Assert.Single(errors)).Error);
+    }
+
+    /// <summary>Both hosts have the same incarnation, so the client has only the revision, as on etcd.</summary>
+    [Fact]
+    public async Task A_watch_fails_when_the_revision_has_gone_back()
+    {
+        await using var old = await ApiHost.StartAsync();
+        await using var created = await ApiHost.StartAsync();
+        using var link = new FaultyLink(old.Endpoint);
+        await link.Client.PutAsync("k", "v");
+        await using var watch = link.Client.WatchAsync(new WatchRequest(KeyRange.Prefix("k"))).GetAsyncEnumerator();
+        await watch.NextAsync();
+
+        link.Redirect(created.Endpoint);
+
+        await FailsAsync(StoreError.Compacted, watch.MoveNextAsync().AsTask());
+    }
+}

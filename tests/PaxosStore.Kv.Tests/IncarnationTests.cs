@@ -1,0 +1,107 @@
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Znodes;
+using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, string>;
+
+namespace PaxosStore.Kv.Tests;
+
+/// <summary>A restored or newly founded store shares no generated ID, lease or session with an earlier one.</summary>
+public class IncarnationTests
+{
+    private const ulong OtherClient = StateMachineHarness.Client + 1;
+
+    private static readonly CatalogRegisterCommand RegisterNode = new(
+        new CatalogNode("n1", "", "10.0.0.1", Texts.Empty, Texts.Empty, IsImplied: false),
+        KeepsNode: false,
+        null,
+        [],
+        KeepsStatus: false,
+        ReplacesChecks: false
+    );
+    private static readonly SessionCreateCommand CreateConsulSession = new(
+        new CatalogSession(0, "", "n1", TimeSpan.FromSeconds(15), false, "", TimeSpan.Zero, [], [])
+    );
+    private static readonly ZnodeConnectCommand Connect = new(0, Bytes.Of("secret"), 60_000);
+
+    [Fact]
+    public void A_new_store_does_not_repeat_the_ids_of_an_earlier_one() =>
+        Assert.Empty(
+            GenerateIds(new KvStateMachine(), StateMachineHarness.Client)
+                .Intersect(GenerateIds(new KvStateMachine(), OtherClient))
+        );
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1_000)]
+    public void Two_restores_of_one_backup_generate_different_ids(long bump)
+    {
+        var backup = BackupTests.Write(new StateMachineHarness().State);
+
+        var first = GenerateIds(BackupTests.Read(backup, new RestoreOptions(bump)), StateMachineHarness.Client);
+        var second = GenerateIds(BackupTests.Read(backup, new RestoreOptions(bump)), OtherClient);
+
+        Assert.Empty(first.Intersect(second));
+    }
+
+    [Fact]
+    public void A_snapshot_keeps_the_incarnation_and_later_sessions_do_not_change_it()
+    {
+        var machine = new StateMachineHarness();
+        var copy = Bytes.Restore(Bytes.Snapshot(machine.View));
+        var incarnation = machine.View.Cluster.Incarnation;
+
+        Assert.Equal(GenerateIds(machine.State, OtherClient), GenerateIds(copy, OtherClient));
+        Assert.Equal(incarnation, copy.View.Cluster.Incarnation);
+    }
+
+    [Theory]
+    [InlineData(0, true)]
+    [InlineData(1_000, false)]
+    public void Leases_and_sessions_survive_a_move_but_not_a_revision_bump(long bump, bool survive)
+    {
+        var old = new StateMachineHarness();
+        old.Run(new LeaseGrantCommand(5, 60));
+        old.Put("etcd", "held", lease: 5);
+        old.Run(RegisterNode);
+        var consul = ((SessionResult)old.Run(CreateConsulSession)).Session.Id;
+        old.Run(new ConsulTxnCommand([new(ConsulVerb.Lock, Bytes.Of("consul"), Bytes.Of("v"), Session: consul)]));
+        var zooKeeper = ((ZnodeConnectResult)old.Run(Connect)).Session;
+        var ephemeral = new ZnodeCreate("/e", null, ZnodeAcl.Open, CreateMode.Ephemeral);
+        var timed = new ZnodeCreate("/t", null, ZnodeAcl.Open, CreateMode.Ttl) { TtlMs = 60_000 };
+        old.Run(new ZnodeWriteCommand(zooKeeper, [], [ephemeral, timed], EnforcesQuota: true));
+
+        var restored = old.On(BackupTests.Read(BackupTests.Write(old.State), new RestoreOptions(bump)));
+
+        Assert.Equal(Bytes.Digest(restored.View), Bytes.Digest(Bytes.Restore(Bytes.Snapshot(restored.View)).View));
+        Assert.Equal(survive, restored.View.Lease(5) is not null);
+        Assert.Equal(survive, restored.Get("etcd").Count == 1);
+        Assert.Equal(survive ? consul : 0, restored.Get("consul").Kvs[0].Lease);
+        Assert.Equal(survive, new ZnodeTree(restored.View).Find("/e") is not null);
+        Assert.NotNull(new ZnodeTree(restored.View).Find("/t"));
+        restored.Run(new OpenClientSessionCommand());
+        Assert.Equal(survive, restored.Run(new SessionRenewCommand(consul)) is SessionResult);
+        Assert.Equal(survive, restored.Run(Connect with { Id = zooKeeper.Id }) is ZnodeConnectResult);
+    }
+
+    /// <summary>Opens a client session, and returns the IDs of a new lease and of a new session of each API.</summary>
+    private static long[] GenerateIds(KvStateMachine state, ulong client)
+    {
+        KvCommand[] commands =
+        [
+            new OpenClientSessionCommand(),
+            RegisterNode,
+            new LeaseGrantCommand(0, 60),
+            CreateConsulSession,
+            Connect,
+        ];
+        ReadOnlyMemory<byte>[] encoded = [.. commands.Select((c, number) => CommandCodec.Encode(client, number, 0, c))];
+        var applied = state.Apply(new LogBatch(state.View.AppliedSlot + 1, 1, TimeSpan.Zero, 0, encoded));
+        return
+        [
+            ((LeaseGrantResult)applied[2].Result).Id,
+            ((SessionResult)applied[3].Result).Session.Id,
+            ((ZnodeConnectResult)applied[4].Result).Session.Id,
+        ];
+    }
+}
