@@ -56,9 +56,11 @@ public sealed class ScheduledBackupRestoreTests
                 await node.Consul.GetStringAsync($"health/service/{place}?passing"),
                 StringComparison.Ordinal
             );
-            Assert.Contains(place, await node.Consul.GetStringAsync("session/list"), StringComparison.Ordinal);
-            Assert.Equal(86_400, (await node.Grpc.Lease.LeaseTimeToLiveAsync(new() { ID = place.Length })).GrantedTTL);
             Assert.Equal([place], (await node.Grpc.Auth.UserGetAsync(new() { Name = place })).Roles);
+
+            // The restore bumps the revision, which ends sessions and leases.
+            Assert.DoesNotContain(place, await node.Consul.GetStringAsync("session/list"), StringComparison.Ordinal);
+            Assert.Equal(-1, (await node.Grpc.Lease.LeaseTimeToLiveAsync(new() { ID = place.Length })).TTL);
         }
     }
 
