@@ -175,20 +175,9 @@ public sealed class Acceptor
                 }
 
                 break;
-            case PeerIncarnationRecord r:
-                _admission.Recover(r);
-                break;
-            case AdmittedRecord r:
-                _admission.Recover(r);
-                break;
-            case LossRecord r:
-                _admission.Recover(r);
-                break;
-            case PeerPositionRecord r:
-                Positions.Recover(r);
-                break;
             default:
-                throw new ArgumentException($"Unknown journal record type {record.GetType().Name}.", nameof(record));
+                _admission.Recover(record);
+                break;
         }
     }
 
@@ -284,7 +273,7 @@ public sealed class Acceptor
                 Positions.OnReport(from, m, _effects);
                 break;
             case JournalReceipt m when IsAdmitted && _rules.HasGoneBack(Positions.OnReceipt(from, m)):
-                Revoke(JournalLoss.Certain);
+                _admission.Revoke(JournalLoss.Certain, _effects);
                 _effects.Send(_self, Role.Proposer, new AdmissionRevoked());
                 break;
         }
@@ -359,24 +348,10 @@ public sealed class Acceptor
         _effects.Clear();
         if (IsAdmitted && _rules.DoubtsUnreadableTail)
         {
-            Revoke(JournalLoss.Possible);
+            _admission.Revoke(JournalLoss.Possible, _effects);
         }
 
         return _effects;
-    }
-
-    private void Revoke(JournalLoss loss)
-    {
-        _admission.Revoke(loss);
-        RecordAdmission();
-    }
-
-    private void RecordAdmission()
-    {
-        if (_admission.State is { } state)
-        {
-            _effects.Records.Add(state);
-        }
     }
 
     private void AdmitIfReady()
@@ -449,9 +424,9 @@ public sealed class Acceptor
         // Write the admission record both before and after the base. A crash or a split write may separate the three
         // records, and one copy must survive when the records before the base are deleted.
         _chosenRecorded = _log.Chosen;
-        RecordAdmission();
+        _admission.RecordState(_effects);
         _effects.Records.Add(new BaseRecord(newBase, _promisedBallot, _log.Chosen, _admission.Peers, _joinedAt));
-        RecordAdmission();
+        _admission.RecordState(_effects);
         Positions.RecordAll(Configurations.Nodes(), _effects);
     }
 

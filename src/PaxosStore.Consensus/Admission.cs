@@ -104,39 +104,48 @@ internal sealed class Admission(
     /// <summary>Gets the positions of this journal and of the peers' journals.</summary>
     public JournalPositions Positions { get; } = new(self, nonce);
 
-    /// <summary>Gets the record that restores the state of admission, or null for a node that needs none.</summary>
-    public JournalRecord? State
-    {
-        get
-        {
-            if (IsRecorded)
-            {
-                return new AdmittedRecord(Positions.Generation, _hasLostRecords);
-            }
-
-            return Loss == JournalLoss.None ? null : new LossRecord(Loss, Positions.Generation, _hasLostRecords);
-        }
-    }
-
     /// <summary>Gets the highest promise reported by any peer.</summary>
     public Ballot Promised { get; private set; }
 
     public ImmutableArray<PeerIncarnationRecord> Peers => [.. _peers.Values];
 
-    public void Recover(PeerIncarnationRecord record) => _peers.TryAdd(record.Node, record);
-
-    public void Recover(AdmittedRecord record)
+    /// <summary>Replays a record about admission or about a peer.</summary>
+    public void Recover(JournalRecord record)
     {
-        Positions.Enter(record.Generation);
-        _hasLostRecords |= record.HasLostRecords;
-        Admit();
+        switch (record)
+        {
+            case PeerIncarnationRecord r:
+                _peers.TryAdd(r.Node, r);
+                break;
+            case PeerPositionRecord r:
+                Positions.Recover(r);
+                break;
+            case AdmittedRecord r:
+                Positions.Enter(r.Generation);
+                _hasLostRecords |= r.HasLostRecords;
+                Admit();
+                break;
+            case LossRecord r:
+                Positions.Enter(r.Generation);
+                _hasLostRecords |= r.HasLostRecords;
+                BeginRepair(r.Loss);
+                break;
+            default:
+                throw new ArgumentException($"Unknown journal record type {record.GetType().Name}.", nameof(record));
+        }
     }
 
-    public void Recover(LossRecord record)
+    /// <summary>Queues the record that restores the state of admission. A new node needs none.</summary>
+    public void RecordState(Effects effects)
     {
-        Positions.Enter(record.Generation);
-        _hasLostRecords |= record.HasLostRecords;
-        Revoke(record.Loss);
+        if (IsRecorded)
+        {
+            effects.Records.Add(new AdmittedRecord(Positions.Generation, _hasLostRecords));
+        }
+        else if (IsUnderRepair)
+        {
+            effects.Records.Add(new LossRecord(Loss, Positions.Generation, _hasLostRecords));
+        }
     }
 
     public void Admit()
@@ -147,7 +156,13 @@ internal sealed class Admission(
     }
 
     /// <summary>Withdraws the admission, and forgets all replies from before the loss.</summary>
-    public void Revoke(JournalLoss loss)
+    public void Revoke(JournalLoss loss, Effects effects)
+    {
+        BeginRepair(loss);
+        RecordState(effects);
+    }
+
+    private void BeginRepair(JournalLoss loss)
     {
         IsAdmitted = IsRecorded = false;
         Loss = loss;
@@ -165,7 +180,7 @@ internal sealed class Admission(
     {
         IsRecorded = true;
         Positions.Enter(_nextGeneration);
-        effects.Records.Add(State!);
+        RecordState(effects);
         effects.AfterDurable.Add(new Outgoing(self, Role.Acceptor, new AdmissionDurable()));
     }
 
