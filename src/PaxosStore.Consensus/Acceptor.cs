@@ -175,20 +175,9 @@ public sealed class Acceptor
                 }
 
                 break;
-            case PeerIncarnationRecord r:
-                _admission.Recover(r);
-                break;
-            case AdmittedRecord r:
-                _admission.Recover(r);
-                break;
-            case LossRecord r:
-                _admission.Recover(r);
-                break;
-            case PeerPositionRecord r:
-                Positions.Recover(r);
-                break;
             default:
-                throw new ArgumentException($"Unknown journal record type {record.GetType().Name}.", nameof(record));
+                _admission.Recover(record);
+                break;
         }
     }
 
@@ -284,7 +273,7 @@ public sealed class Acceptor
                 Positions.OnReport(from, m, _effects);
                 break;
             case JournalReceipt m when IsAdmitted && _rules.HasGoneBack(Positions.OnReceipt(from, m)):
-                Revoke(JournalLoss.Certain);
+                _admission.Revoke(JournalLoss.Certain, _effects);
                 _effects.Send(_self, Role.Proposer, new AdmissionRevoked());
                 break;
         }
@@ -301,6 +290,13 @@ public sealed class Acceptor
         && _admission.WasFoundedWithout(from)
         && _log.LatestConfiguration.Version == 0
         && _admission.HasMissedHistory(_log.HasUndecidedChange);
+
+    /// <summary>
+    /// Handles a message from another cluster, and returns whether this node must stop. A founder without data or a
+    /// vote may be a member of that cluster that lost its directory, so it never votes from now on.
+    /// </summary>
+    public bool YieldsToOtherCluster(Message message) =>
+        message is Probe or Prepare or Accept or Confirm && Chosen == Slot.Zero && _admission.TryYield();
 
     /// <summary>
     /// Returns whether to drop a message because the disk is behind and the reply would have to wait for a journal
@@ -359,24 +355,10 @@ public sealed class Acceptor
         _effects.Clear();
         if (IsAdmitted && _rules.DoubtsUnreadableTail)
         {
-            Revoke(JournalLoss.Possible);
+            _admission.Revoke(JournalLoss.Possible, _effects);
         }
 
         return _effects;
-    }
-
-    private void Revoke(JournalLoss loss)
-    {
-        _admission.Revoke(loss);
-        RecordAdmission();
-    }
-
-    private void RecordAdmission()
-    {
-        if (_admission.State is { } state)
-        {
-            _effects.Records.Add(state);
-        }
     }
 
     private void AdmitIfReady()
@@ -449,9 +431,9 @@ public sealed class Acceptor
         // Write the admission record both before and after the base. A crash or a split write may separate the three
         // records, and one copy must survive when the records before the base are deleted.
         _chosenRecorded = _log.Chosen;
-        RecordAdmission();
+        _admission.RecordState(_effects);
         _effects.Records.Add(new BaseRecord(newBase, _promisedBallot, _log.Chosen, _admission.Peers, _joinedAt));
-        RecordAdmission();
+        _admission.RecordState(_effects);
         Positions.RecordAll(Configurations.Nodes(), _effects);
     }
 

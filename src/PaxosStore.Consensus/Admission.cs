@@ -81,6 +81,7 @@ internal sealed class Admission(
     private TimeSpan? _listenedSince;
     private bool _hasListened = listenTime <= TimeSpan.Zero;
     private TimeSpan? _missedSince;
+    private bool _hasYielded;
     private ulong _round;
     private Ballot _fencingBallot;
     private long _highestGeneration;
@@ -104,39 +105,48 @@ internal sealed class Admission(
     /// <summary>Gets the positions of this journal and of the peers' journals.</summary>
     public JournalPositions Positions { get; } = new(self, nonce);
 
-    /// <summary>Gets the record that restores the state of admission, or null for a node that needs none.</summary>
-    public JournalRecord? State
-    {
-        get
-        {
-            if (IsRecorded)
-            {
-                return new AdmittedRecord(Positions.Generation, _hasLostRecords);
-            }
-
-            return Loss == JournalLoss.None ? null : new LossRecord(Loss, Positions.Generation, _hasLostRecords);
-        }
-    }
-
     /// <summary>Gets the highest promise reported by any peer.</summary>
     public Ballot Promised { get; private set; }
 
     public ImmutableArray<PeerIncarnationRecord> Peers => [.. _peers.Values];
 
-    public void Recover(PeerIncarnationRecord record) => _peers.TryAdd(record.Node, record);
-
-    public void Recover(AdmittedRecord record)
+    /// <summary>Replays a record about admission or about a peer.</summary>
+    public void Recover(JournalRecord record)
     {
-        Positions.Enter(record.Generation);
-        _hasLostRecords |= record.HasLostRecords;
-        Admit();
+        switch (record)
+        {
+            case PeerIncarnationRecord r:
+                _peers.TryAdd(r.Node, r);
+                break;
+            case PeerPositionRecord r:
+                Positions.Recover(r);
+                break;
+            case AdmittedRecord r:
+                Positions.Enter(r.Generation);
+                _hasLostRecords |= r.HasLostRecords;
+                Admit();
+                break;
+            case LossRecord r:
+                Positions.Enter(r.Generation);
+                _hasLostRecords |= r.HasLostRecords;
+                BeginRepair(r.Loss);
+                break;
+            default:
+                throw new ArgumentException($"Unknown journal record type {record.GetType().Name}.", nameof(record));
+        }
     }
 
-    public void Recover(LossRecord record)
+    /// <summary>Queues the record that restores the state of admission. A new node needs none.</summary>
+    public void RecordState(Effects effects)
     {
-        Positions.Enter(record.Generation);
-        _hasLostRecords |= record.HasLostRecords;
-        Revoke(record.Loss);
+        if (IsRecorded)
+        {
+            effects.Records.Add(new AdmittedRecord(Positions.Generation, _hasLostRecords));
+        }
+        else if (IsUnderRepair)
+        {
+            effects.Records.Add(new LossRecord(Loss, Positions.Generation, _hasLostRecords));
+        }
     }
 
     public void Admit()
@@ -147,7 +157,13 @@ internal sealed class Admission(
     }
 
     /// <summary>Withdraws the admission, and forgets all replies from before the loss.</summary>
-    public void Revoke(JournalLoss loss)
+    public void Revoke(JournalLoss loss, Effects effects)
+    {
+        BeginRepair(loss);
+        RecordState(effects);
+    }
+
+    private void BeginRepair(JournalLoss loss)
     {
         IsAdmitted = IsRecorded = false;
         Loss = loss;
@@ -165,7 +181,7 @@ internal sealed class Admission(
     {
         IsRecorded = true;
         Positions.Enter(_nextGeneration);
-        effects.Records.Add(State!);
+        RecordState(effects);
         effects.AfterDurable.Add(new Outgoing(self, Role.Acceptor, new AdmissionDurable()));
     }
 
@@ -250,7 +266,7 @@ internal sealed class Admission(
     /// <summary>Returns whether the node meets the conditions for admission.</summary>
     public bool MayAdmit(ImmutableArray<EffectiveConfiguration> governing, Slot chosen)
     {
-        if (IsRecorded)
+        if (IsRecorded || _hasYielded)
         {
             return false;
         }
@@ -287,6 +303,13 @@ internal sealed class Admission(
         && governing[^1].Configuration is { Version: > 0 } newest
         && newest.IsVoter(self)
         && (!founders.Contains(self) || governing.Voters() is [_]);
+
+    /// <summary>Gives up the founding of a cluster, unless this node is past it. Returns whether it gave up.</summary>
+    public bool TryYield()
+    {
+        _hasYielded |= founders.Contains(self) && !joined && !IsRecorded && !IsUnderRepair;
+        return _hasYielded;
+    }
 
     /// <summary>Whether this node is a founder and <paramref name="other"/> is not.</summary>
     public bool WasFoundedWithout(NodeId other) => founders.Contains(self) && !founders.Contains(other);
