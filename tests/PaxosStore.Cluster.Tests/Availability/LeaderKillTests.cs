@@ -48,6 +48,26 @@ public class LeaderKillTests(ITestOutputHelper output)
         });
     }
 
+    /// <summary>The long timeout tells an election that the closed connection started from one that a timer did.</summary>
+    [SkippableFact]
+    public async Task The_end_of_the_leaders_process_starts_an_election_before_the_timeout()
+    {
+        const int timeoutMilliseconds = 4_000;
+        Skip.If(Target.UnderTest.IsEtcd, "etcd waits for its election timeout");
+        await using var cluster = await TestCluster.StartAsync(
+            "closed-leader",
+            3,
+            $"--election-timeout={timeoutMilliseconds}"
+        );
+        await cluster.RunAsync(async () =>
+        {
+            var probes = new List<Task>();
+            var gap = await KillLeaderAsync(cluster, new HistoryRecorder(), probes);
+            await Task.WhenAll(probes);
+            Assert.True(gap < timeoutMilliseconds * 0.9, $"writes resumed after {gap:F0} ms");
+        });
+    }
+
     /// <summary>PAXOSSTORE_CLUSTER_KILLS sets the number of kills.</summary>
     [SkippableFact]
     public async Task Killing_all_nodes_together_loses_no_writes()
