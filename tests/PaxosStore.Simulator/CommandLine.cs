@@ -20,8 +20,8 @@ internal static class CommandLine
           --plan FILE [--trace]             run the plan in FILE
           --mutants [NAME]                  run injected bugs at their recorded seeds; show which check detects each
           --mutants --search [--budget B] [--record FILE] [NAME]
-                                            search B seeds (default 100000), starting at --from, for seeds that
-                                            detect the mutants, and write them to FILE
+                                            search B seeds (default 100000), starting at --from, for each mutant
+                                            that its recorded seed misses, and write all seeds to FILE
           --seed N --mutant NAME [--trace]  run one seed with a mutant (implies --whole if necessary)
           --hash S...                       print the trace hash of each seed (for --verify)
           --explore [...]                   explore all states within small bounds; see --explore --help
@@ -151,14 +151,13 @@ internal static class CommandLine
                 : Mutant.All.Where(m => m.IsFullSystem || !options.UsesFullSystem)
         )
         {
-            var caught = options.Search
-                ? Runner.FirstFailure(mutant.Defects, options.From, options.Budget, mutant.IsFullSystem)
-                : Runner.FirstFailure(
-                    mutant.Defects,
-                    Mutant.KnownSeeds.GetValueOrDefault(mutant.Name),
-                    200,
-                    mutant.IsFullSystem
-                );
+            var known = Mutant.KnownSeeds.GetValueOrDefault(mutant.Name);
+            var caught = Runner.FirstFailure(mutant.Defects, known, 200, mutant.IsFullSystem);
+            if (options.Search)
+            {
+                caught ??= Runner.FirstFailure(mutant.Defects, options.From, options.Budget, mutant.IsFullSystem);
+            }
+
             if (caught is null)
             {
                 survivors++;
