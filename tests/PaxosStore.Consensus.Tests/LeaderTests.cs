@@ -428,6 +428,24 @@ public class LeaderTests
     }
 
     [Fact]
+    public void Votes_and_confirmations_in_doubt_count_only_if_all_voters_reply()
+    {
+        Lead(new PaxosOptions());
+        Step(N1, new Accepted(_leader.Ballot, new Slot(1), 1));
+        Step(N2, new Accepted(_leader.Ballot, new Slot(1), 1, IsInDoubt: true));
+        Assert.Equal(Slot.Zero, _leader.Chosen);
+        Step(N3, new Accepted(_leader.Ballot, new Slot(1), 1, IsInDoubt: true));
+        Assert.Equal(new Slot(1), _leader.Chosen);
+
+        Step(N1, new ReadBarrierRequest(1));
+        Step(N1, new Confirmed(_leader.Ballot, _confirmed, Slot.Zero));
+        Step(N2, new Confirmed(_leader.Ballot, _confirmed, Slot.Zero, InDoubtUntil: new Slot(1)));
+        Assert.Empty(_toClients);
+        Step(N3, new Confirmed(_leader.Ballot, _confirmed, Slot.Zero, InDoubtUntil: new Slot(1)));
+        Assert.IsType<ReadBarrier>(Assert.Single(_toClients));
+    }
+
+    [Fact]
     public void A_batch_is_known_only_to_the_leadership_that_took_it()
     {
         Lead(new PaxosOptions());
