@@ -175,6 +175,12 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
             Schedule(Plan.ElectionTimeout);
             if (muted.Up && !muted.Paused)
             {
+                // Empty values move the change beyond the slots that the successor fills before it dies.
+                for (var i = 0; i < 12 && muted.Up; i++)
+                {
+                    simulation.ProposeHere(muted, new Propose(0, []));
+                }
+
                 AskItself(muted);
             }
 
