@@ -163,7 +163,7 @@ internal sealed class CommandGenerator
             CatalogOp op => op with { Verb = Pick(ConsulVerb.Set, ConsulVerb.Set, ConsulVerb.Delete) },
             RoleRevokeCommand when View.Auth.Roles.Values.FirstOrDefault(r => !r.Permissions.IsEmpty) is { } role =>
                 new RoleRevokeCommand(role.Name, role.Permissions[0].Range),
-            LeaseRevokeCommand when View.LeaseIds().FirstOrDefault() is not 0 and var id => new LeaseRevokeCommand(id),
+            LeaseRevokeCommand when View.LeaseIds() is [var id, ..] => new LeaseRevokeCommand(id),
             RegisterClientCommand => new RegisterClientCommand(Pick(1, 2)),
             NumberedWriteCommand write => write with { ClientId = Pick(1, 2), Number = _random.Next(1, 20) },
             AuthenticateCommand signIn => signIn with { SeenRevision = View.Auth.Revision },
