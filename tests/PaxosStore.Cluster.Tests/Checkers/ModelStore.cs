@@ -95,7 +95,8 @@ internal sealed class ModelStore(Random random)
         }
 
         var isCut = end < wanted.Length && wanted[end].Revision == wanted[end - 1].Revision;
-        stream.Replies.Add(new WatchReply(0, WatchReplyKind.Events, _revision, wanted[next..end], isCut));
+        var header = isCut ? _revision : wanted[end - 1].Revision;
+        stream.Replies.Add(new WatchReply(0, WatchReplyKind.Events, header, wanted[next..end], isCut));
         if (!isCut && random.Next(3) == 0)
         {
             stream.Replies.Add(
