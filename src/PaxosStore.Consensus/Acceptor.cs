@@ -432,7 +432,7 @@ public sealed class Acceptor
 
     private void OnPrepare(NodeId from, Prepare m)
     {
-        // Reject a proposer that is too far behind to be sent all missing votes. Send the watermark so that the proposer
+        // Reject a proposer that is too far behind to be sent all missing votes. Send the watermark so that it
         // catches up, because its node may not know a leader to ask.
         var tooFarBehind = _log.Chosen - m.Held > _options.LearnerWindow || !_rules.ReportsAll(m.Held, _log.Evicted);
         if (tooFarBehind || !_rules.MayPromise(m.Ballot, _promisedBallot))

@@ -23,7 +23,7 @@ internal sealed class Followers(int window)
         _heartbeats.Enqueue((number, chosen));
     }
 
-    /// <summary>Records a reply, unless a later one has overtaken it. A restart may lower a member's watermark.</summary>
+    /// <summary>Records a reply, unless a later one has overtaken it. A restart may lower a watermark.</summary>
     public void Acknowledge(NodeId node, Slot chosen, long number)
     {
         if (number >= GetNumber(node))

@@ -583,7 +583,7 @@ internal sealed class Leadership
     private Slot Barrier =>
         HasVoted(_self, _lastSentToLearners) ? _rules.ReadBarrierSlot(_chosenSlot, _lastSentToLearners) : _chosenSlot;
 
-    /// <summary>Sends a member the lost and the new values that are not chosen yet, as far as its window allows.</summary>
+    /// <summary>Sends a member the lost and new values that are not chosen, as far as its window allows.</summary>
     /// <param name="newest">The message for the last slot, which all members share that need only this slot.</param>
     private void Replicate(NodeId node, TimeSpan now, Effects effects, Accept? newest = null)
     {

@@ -2,7 +2,7 @@ namespace PaxosStore.Consensus;
 
 /// <summary>
 /// Tracks the values that a leader has sent to one member and that the member has not answered. The window holds no
-/// values, so a slow member costs the leader no memory: it skips the slots that are chosen while its window has no room.
+/// values, so a slow member costs the leader no memory: it skips the slots chosen while its window has no room.
 /// </summary>
 /// <param name="maxBytes">The number of unanswered bytes at which the window is full.</param>
 internal sealed class SendWindow(int maxBytes)
@@ -26,7 +26,7 @@ internal sealed class SendWindow(int maxBytes)
     /// <summary>Gets the time at which the oldest unanswered message was sent, or null if there is none.</summary>
     public TimeSpan? WaitsSince => _unanswered.TryPeek(out var oldest) ? oldest.At : null;
 
-    /// <summary>Records a message with the values of the slots from <paramref name="first"/> through <paramref name="last"/>.</summary>
+    /// <summary>Records a message with the values of a range of slots.</summary>
     public void Add(Slot first, Slot last, int bytes, TimeSpan now)
     {
         var send = new Send(first, last, bytes + MessageOverhead, now);
@@ -35,7 +35,7 @@ internal sealed class SendWindow(int maxBytes)
         Last = Slot.Max(Last, last);
     }
 
-    /// <summary>Records a vote. An acceptor answers in order, so earlier messages without an answer were lost.</summary>
+    /// <summary>Records a vote. An acceptor answers in order, so earlier unanswered messages were lost.</summary>
     public void OnAccepted(Slot first)
     {
         var earlier = IndexOf(first);

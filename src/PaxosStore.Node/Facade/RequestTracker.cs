@@ -374,7 +374,7 @@ internal sealed class RequestTracker
         Outbox.Add(new Outgoing(leader, Role.Proposer, new Propose(batch.Number, commands.MoveToImmutable())));
     }
 
-    /// <summary>Asks the leader about late batches. They may only be slow, so only the answer causes a resend.</summary>
+    /// <summary>Asks the leader about late batches. They may be slow, so only the answer causes a resend.</summary>
     private void QueryBatches(TimeSpan now)
     {
         foreach (var batch in _batches)

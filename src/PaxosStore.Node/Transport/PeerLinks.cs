@@ -50,7 +50,7 @@ internal sealed class PeerLinks(NodeContext node, ILogger log)
         }
     }
 
-    /// <summary>Delivers a message from a peer's data queue. It runs on the reading thread, to keep the order.</summary>
+    /// <summary>Delivers a message from a peer's data queue on the reading thread, which keeps the order.</summary>
     public void Receive(ReadOnlySpan<byte> encoded)
     {
         node.Metrics.PeerBytesReceived.Add(encoded.Length);

@@ -48,7 +48,7 @@ public class LeaderKillTests(ITestOutputHelper output)
         });
     }
 
-    /// <summary>The long timeout tells an election that the closed connection started from one that a timer did.</summary>
+    /// <summary>With this long timeout, only the closed connection can start the election in time.</summary>
     [SkippableFact]
     public async Task The_end_of_the_leaders_process_starts_an_election_before_the_timeout()
     {

@@ -109,8 +109,8 @@ public sealed class SlowLinkTests(ITestOutputHelper output) : IAsyncLifetime
             await PutAsync((_leader + 1) % 3, "after", 1);
             Measurements.Report(
                 output,
-                $"leader died with 16 MB unchosen on 20 Mbit/s: writes resume after {stopwatch.Elapsed.TotalSeconds:F1} s "
-                    + $"and {(RelayedBytes - before) / Megabyte} MB"
+                $"leader died with 16 MB unchosen on 20 Mbit/s: writes resume after "
+                    + $"{stopwatch.Elapsed.TotalSeconds:F1} s and {(RelayedBytes - before) / Megabyte} MB"
             );
         });
 
@@ -136,7 +136,8 @@ public sealed class SlowLinkTests(ITestOutputHelper output) : IAsyncLifetime
             var waiting = (await GetSentBytesAsync() - queued - (RelayedBytes - relayed)) / Megabyte;
             Measurements.Report(
                 output,
-                $"follower on 1 Mbit/s: {waiting} MB wait for it; the leader's MB after each 50 MB: {string.Join(' ', memory)}"
+                $"follower on 1 Mbit/s: {waiting} MB wait for it; the leader's MB after each 50 MB: "
+                    + string.Join(' ', memory)
             );
             Assert.True(waiting <= 12, $"{waiting} MB wait for the slow follower");
             Assert.Equal(_term, await GetTermAsync());

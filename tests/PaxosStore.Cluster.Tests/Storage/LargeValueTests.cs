@@ -10,7 +10,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Storage;
 
-/// <summary>Follows values of nearly the highest request limit through everything that stores or carries them.</summary>
+/// <summary>Follows values near the highest request limit through everything that stores or carries them.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class LargeValueTests

@@ -14,7 +14,7 @@ internal sealed class LoadChecker(Plan plan)
     private int _elections;
     private long _lastWriteAt;
 
-    /// <summary>Gets the most bytes that may wait for a link: a window of votes or promises, a fetch, and writes.</summary>
+    /// <summary>Gets the bound of a link's queue: a window of votes, one of promises, a fetch, and writes.</summary>
     private long MaxQueuedBytes => (2L * plan.Options.PipelineBytes) + ((2L + plan.Clients) * LoadPlans.ValueBytes);
 
     private bool ExpectsElection => plan.Load is Load.LeaderDies or Load.LeaderStalls;

@@ -79,7 +79,7 @@ internal sealed class Network(Plan plan, Counters counters)
         }
     }
 
-    /// <summary>Sends over a link with a bandwidth. Returns the arrival time and the bytes that wait for the link.</summary>
+    /// <summary>Sends over a link with a bandwidth. Returns the arrival time and the size of its queue.</summary>
     public (long Arrival, long QueuedBytes) Transmit(int from, int to, bool isOrdered, int bytes, long delay, long now)
     {
         var link = _links[from, to] ??= new Link();

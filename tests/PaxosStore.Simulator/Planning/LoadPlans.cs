@@ -2,7 +2,7 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>What happens in a run whose clients keep the links full. <see cref="LoadChecker"/> judges these runs.</summary>
+/// <summary>What happens in a run whose clients keep the links full; see <see cref="LoadChecker"/>.</summary>
 internal enum Load
 {
     /// <summary>An ordinary run.</summary>
@@ -21,7 +21,7 @@ internal enum Load
     LeaderStalls,
 }
 
-/// <summary>Generates runs with large values on links that lose nothing, where a transfer may outlast any timeout.</summary>
+/// <summary>Generates runs with large values on lossless links, where a transfer may outlast any timeout.</summary>
 internal static class LoadPlans
 {
     public const int ValueBytes = 4_000;

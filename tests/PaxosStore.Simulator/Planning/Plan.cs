@@ -256,7 +256,8 @@ internal sealed record Plan
         );
         text.AppendLine($"work: think {ThinkMean} us, reads {ReadShare}, command {CommandBytes} B, load {Load}");
         text.AppendLine(
-            $"options: window {Options.PipelineWindow} or {Options.PipelineBytes} B, eager {Options.EagerSlots}, message "
+            $"options: window {Options.PipelineWindow} or {Options.PipelineBytes} B, "
+                + $"eager {Options.EagerSlots}, message "
                 + $"{Options.MessageBytes} B, batch {Options.MaxBatchBytes} B, queue {Options.QueueCommands}, reads "
                 + $"{Options.QueueReads}, rounds {Options.ReadRounds}, learner {Options.LearnerWindow}, backlog "
                 + $"{Options.BacklogBytes} B"
