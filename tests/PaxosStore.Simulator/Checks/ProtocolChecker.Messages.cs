@@ -39,6 +39,9 @@ internal sealed partial class ProtocolChecker
                 }
 
                 break;
+            case Hello { Generation: > 0 } when _nodes[node] is { Admitted: true, IsInDoubt: false } facts:
+                facts.HasUnrecordedRepair = true;
+                break;
             case Promise m:
                 CheckMayAcknowledge(node, m.Ballot, m.IsInDoubt);
                 var onDisk = _nodes[node].DurablePromise;
@@ -102,6 +105,14 @@ internal sealed partial class ProtocolChecker
         var facts = _nodes[node];
         Check(!facts.Wiped, "wiped node votes", $"n{node + 1} speaks for {ballot} although its journal was lost");
         Check(facts.Admitted || isInDoubt, "votes before it is admitted", $"n{node + 1} speaks for {ballot}");
+
+        // A node that has not caught up may not know the proposer of a lost promise. Its replies in doubt count only
+        // with those of all voters, which include that proposer.
+        if (isInDoubt && facts.HasLostRecords && ballot < facts.HighestAcknowledged)
+        {
+            return;
+        }
+
         Check(
             ballot >= facts.HighestAcknowledged,
             "promise taken back",

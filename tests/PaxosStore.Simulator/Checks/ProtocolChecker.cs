@@ -105,11 +105,15 @@ internal sealed partial class ProtocolChecker
                 break;
             case LossRecord r:
                 Check(
-                    r.Loss == JournalLoss.Possible || !facts.Admitted || facts.HasLostAdmission,
+                    r.Loss == JournalLoss.Possible
+                        || !facts.Admitted
+                        || facts.HasLostAdmission
+                        || facts.HasUnrecordedRepair,
                     "loss without cause",
                     $"n{node + 1} takes its intact journal for an old one"
                 );
                 facts.IsInDoubt = true;
+                facts.HasUnrecordedRepair = false;
                 break;
             case AdmittedRecord:
                 Check(
@@ -175,9 +179,9 @@ internal sealed partial class ProtocolChecker
 
     /// <summary>
     /// Checks a record that a node hands to its journal. The record must not contradict what the node has promised to
-    /// others.
+    /// others, unless the node has lost that promise and votes in doubt.
     /// </summary>
-    public void CheckSubmittedRecord(int node, JournalRecord record)
+    public void CheckSubmittedRecord(int node, JournalRecord record, Acceptor acceptor)
     {
         if (record is not AcceptRecord r)
         {
@@ -185,7 +189,7 @@ internal sealed partial class ProtocolChecker
         }
 
         Check(
-            r.Ballot >= _nodes[node].HighestAcknowledged,
+            r.Ballot >= _nodes[node].HighestAcknowledged || (!acceptor.IsAdmitted && _nodes[node].HasLostRecords),
             "vote below what was promised to others",
             $"n{node + 1} {r.Ballot} at {r.Slot} after {_nodes[node].HighestAcknowledged}"
         );

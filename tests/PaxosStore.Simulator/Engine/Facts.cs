@@ -129,6 +129,12 @@ internal sealed class NodeFacts
     /// <summary>Gets or sets whether the node lost its first admission record, and so started as a new one.</summary>
     public bool HasLostAdmission { get; set; }
 
+    /// <summary>
+    /// Gets or sets whether the node has told its peers of a repair that its journal does not record yet. They make it
+    /// repeat the repair, even if a crash leaves its journal readable.
+    /// </summary>
+    public bool HasUnrecordedRepair { get; set; }
+
     /// <summary>Gets or sets the slot that the journal must record as chosen before the next admission.</summary>
     public Slot MustKnowChosen { get; set; }
 

@@ -129,7 +129,7 @@ internal sealed partial class Simulation
     {
         foreach (var record in records)
         {
-            _checker.CheckSubmittedRecord(node.Index, record);
+            _checker.CheckSubmittedRecord(node.Index, record, node.Acceptor);
         }
 
         node.WriteInProgress = _defects.BaseWithoutPromise

@@ -397,7 +397,9 @@ internal sealed partial class Simulation
     /// Returns a connected node that is still running although it could have learned of its removal, or null.
     /// </summary>
     private SimNode? FindStrayNode() =>
-        _nodes.FirstOrDefault(n => n.Up && (InCore(n.Index) || _plan.Rest == Frozen.Slow) && IsStray(n));
+        _nodes.FirstOrDefault(n =>
+            n.Up && !n.HasOldImage && (InCore(n.Index) || _plan.Rest == Frozen.Slow) && IsStray(n)
+        );
 
     private bool IsStray(SimNode node)
     {

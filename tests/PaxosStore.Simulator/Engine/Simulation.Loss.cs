@@ -79,8 +79,8 @@ internal sealed partial class Simulation
 
         Counters.OldImages++;
         node.Journal.RestoreImage();
-        node.HasOldImage = true;
         OnNewestWritesLost(node);
+        node.HasOldImage = true;
         _trace.Note(_now, node.Index, $"gets the image of its journal at {image} back");
     }
 
