@@ -214,7 +214,7 @@ public class ChecksumTests
             [
                 "D269BEF7FC27962F805FF35A50721242",
                 "F377DA3C",
-                "2A1FCF1A72D3251759955A01349560B8",
+                "B22018294730A074E9F239FDAF653C23",
                 "2178B0A864E463C3214E959B856ED86D",
                 "88AFA114F91D9517E55B435B400DEC75",
             ],
