@@ -15,6 +15,11 @@ internal static class RarePlans
     {
         var plan = Plan.DrawWithFaults(seed % First);
         var r = new SplitMix(Plan.Mix(seed, 8));
+        if (seed % 3 == 0)
+        {
+            return DrawLateReplies(plan with { Seed = seed }, r);
+        }
+
         var forgets = r.Below(2) == 0;
         var voters = forgets ? 5 : 3;
         var end = 16L * ElectionTimeout;
@@ -31,6 +36,56 @@ internal static class RarePlans
             Extras = CreateQuietExtras(voters) with { Storage = forgets },
             Faults = [.. forgets ? DrawLostPeerRecordFaults(r) : DrawStaleStampFaults(r)],
         };
+    }
+
+    /// <summary>Delays and duplicates replies, so that they arrive after the node has asked again.</summary>
+    private static Plan DrawLateReplies(Plan plan, SplitMix r)
+    {
+        var repairs = r.Below(2) == 0;
+        return plan with
+        {
+            Voters = 3,
+            NonVoting = 0,
+            FaultsEnd = 20L * ElectionTimeout,
+            Drop = 0,
+            Duplicate = 0.5,
+            Tail = 0.2,
+            TailMean = 6 * ElectionTimeout,
+            Clients = 4,
+            ReadShare = 0.7,
+            Core = 0b111,
+            Extras = CreateQuietExtras(3) with { Storage = repairs, Relapses = repairs },
+            Faults = [.. repairs ? DrawSecondRepairFaults(r) : DrawReelectionFaults(r)],
+        };
+    }
+
+    /// <summary>
+    /// Damages a journal twice. Before the second time, one peer falls behind, and then the other peer is silent.
+    /// </summary>
+    private static IEnumerable<Fault> DrawSecondRepairFaults(SplitMix r)
+    {
+        var second = (5L + r.Below(3)) * ElectionTimeout;
+        yield return new Fault(2L * ElectionTimeout, FaultKind.JournalDamage, 0, -1, 1_000, 1);
+        yield return new Fault(second - (2L * ElectionTimeout), FaultKind.Deafen, 1, -1, 2L * ElectionTimeout, 0);
+        yield return new Fault(second, FaultKind.JournalDamage, 0, -1, 1_000, 1);
+        yield return new Fault(second, FaultKind.Pause, 2, -1, 10L * ElectionTimeout, 0);
+    }
+
+    /// <summary>
+    /// Restarts a leader, which may be elected again while confirmations of its old ballot are in transit. The leader
+    /// is then isolated, and its slow clock lets it lead until after another has replaced it.
+    /// </summary>
+    private static IEnumerable<Fault> DrawReelectionFaults(SplitMix r)
+    {
+        var restart = 8L * ElectionTimeout;
+        var isolated = restart + ((3L + r.Below(3)) * ElectionTimeout);
+        yield return new Fault(restart, FaultKind.PowerLoss, 0, -1, 1_000, 0);
+        yield return new Fault(isolated, FaultKind.Drift, -1, -1, 0, 200);
+        yield return new Fault(isolated, FaultKind.Isolate, -1, -1, 5L * ElectionTimeout, 0);
+        for (var node = 0; node < 3; node++)
+        {
+            yield return new Fault(isolated + (5L * ElectionTimeout), FaultKind.Drift, node, -1, 0, 1_000);
+        }
     }
 
     /// <summary>
