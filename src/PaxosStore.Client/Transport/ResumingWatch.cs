@@ -18,7 +18,7 @@ internal sealed class ResumingWatch(Connection connection, WatchRequest request)
     private AsyncDuplexStreamingCall<Wire.WatchRequest, Wire.WatchResponse>? _call;
     private long _nextRevision = request.FromRevision;
 
-    // What the watch knows of the store. The caller may start it at a revision that the store has not reached.
+    // The store has reported this revision and incarnation. The start revision is no proof: it can be in the future.
     private long _reachedRevision;
     private string? _incarnation;
 
