@@ -1,4 +1,5 @@
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 
@@ -24,6 +25,9 @@ public interface IKvStore
     /// <summary>Gets the latest locally applied state, which may be stale.</summary>
     /// <exception cref="KvException"><see cref="KvErrorCode.NotReady"/>.</exception>
     KvView View { get; }
+
+    /// <summary>Gets this node's memory account, to which the APIs charge their clients.</summary>
+    MemoryAccount Memory { get; }
 
     /// <summary>
     /// Gets an estimate of the current log time. Log time does not advance while the store is idle, so the APIs use

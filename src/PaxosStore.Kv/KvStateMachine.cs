@@ -1,4 +1,5 @@
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
@@ -32,6 +33,7 @@ public sealed class KvStateMachine
         _state = state;
         _store = state.Store;
         Watches = new WatchHub(state.TakeView());
+        Memory.OnStateChanged(View.UsedBytes, discardedBytes: 0);
     }
 
     /// <summary>The state after the last batch. <see cref="Apply"/> swaps it once per batch.</summary>
@@ -40,13 +42,10 @@ public sealed class KvStateMachine
     /// <summary>Watchers of the event history.</summary>
     public WatchHub Watches { get; }
 
-    /// <summary>
-    /// Gets or sets how much compacted history a pin may retain. The limit is local, because it depends on the memory
-    /// of this member.
-    /// </summary>
-    public long MaxPinnedBytes { get; set; } = long.MaxValue;
+    /// <summary>The memory account of the member that runs this state machine.</summary>
+    public MemoryAccount Memory { get; } = new();
 
-    /// <summary>The number of pins that have exceeded <see cref="MaxPinnedBytes"/>.</summary>
+    /// <summary>The number of pins that <see cref="Memory"/> has cancelled.</summary>
     public long CancelledPins => _pins.Cancellations;
 
     /// <summary>A caller's share of a batch. The simulator lowers it on all nodes, for its small requests.</summary>
@@ -80,7 +79,7 @@ public sealed class KvStateMachine
         }
 
         var firstEvent = _store.History.End;
-        _pins.CancelStalled(_store.CompactedBytes, MaxPinnedBytes);
+        var compactedBefore = _store.CompactedBytes;
         _store.BeginBatch(batch.WallClockUnixMs, _pins.Floor());
         _state.CommandInBatch = KvState.NoCommand;
         CompactAndExpire();
@@ -96,6 +95,7 @@ public sealed class KvStateMachine
         }
 
         Watches.Publish(_state.TakeView(), firstEvent);
+        Memory.OnStateChanged(View.UsedBytes, _store.CompactedBytes - compactedBefore);
         return applied;
     }
 
@@ -118,10 +118,11 @@ public sealed class KvStateMachine
 
     /// <summary>
     /// Pins the current view, so that its history survives compactions until the pin is disposed. This method is
-    /// thread-safe. Pins are local and affect only memory use. A pin is cancelled if it retains more than
-    /// <see cref="MaxPinnedBytes"/>; its reader then gets <see cref="KvErrorCode.Compacted"/>.
+    /// thread-safe. Pins are local and affect only memory use. The reader of a pin that <see cref="Memory"/> has
+    /// cancelled gets <see cref="KvErrorCode.Compacted"/>.
     /// </summary>
-    public KvPin PinView() => _pins.Pin(Watches);
+    /// <param name="isEssential">Whether the pin is for the member's own snapshot, which is cancelled last.</param>
+    public KvPin PinView(bool isEssential = false) => new(Memory, _pins, Watches, isEssential);
 
     /// <summary>
     /// Takes over the state of <paramref name="newer"/>, which must not be used afterwards. Call it only on the
@@ -152,6 +153,7 @@ public sealed class KvStateMachine
         _store = newer._store;
         _pins.Clear();
         Watches.Install(incoming);
+        Memory.OnStateChanged(incoming.UsedBytes, current.UsedBytes);
     }
 
     /// <summary>Creates the state machine of a new cluster from a stored state.</summary>

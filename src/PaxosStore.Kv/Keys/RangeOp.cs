@@ -99,7 +99,13 @@ public sealed record RangeOp(KeyRange Range) : KvOp
     internal override KvErrorCode Validate(Transaction transaction)
     {
         var error = transaction.Before.Check(Revision);
-        return error == KvErrorCode.None && !transaction.TryCharge(this) ? KvErrorCode.TooCostly : error;
+        if (error != KvErrorCode.None)
+        {
+            return error;
+        }
+
+        var fits = transaction.TryCharge(this) && transaction.Reads.TryAddResult(this);
+        return fits ? KvErrorCode.None : KvErrorCode.TooCostly;
     }
 
     internal override KvOpResult Run(Transaction transaction) => transaction.Now.Range(this);

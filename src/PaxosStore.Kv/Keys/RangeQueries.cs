@@ -37,6 +37,7 @@ internal static class RangeQueries
                 return new RangeResult([], false, 0);
             }
 
+            reader.ChargeRecords(1, op.CountOnly ? 0 : SharedBytes(version, op));
             return new RangeResult(op.CountOnly ? [] : [version.ToKeyValue(op.KeysOnly)], false, 1);
         }
 
@@ -47,28 +48,46 @@ internal static class RangeQueries
         }
 
         var sorted = op.Target != SortTarget.Key || op.Order == SortOrder.Descend;
+        reader.ChargeVisits(op.StopsAtLimit() ? Math.Min(count, op.Limit) : count);
         var collector = new Collector(op, count, unlimited: sorted);
         KeyTree.Walk(reader.Root, range, at, ref collector);
         var versions = collector.Versions;
         if (sorted)
         {
+            reader.ChargeVisits(versions.Count * (long)int.Log2(versions.Count));
             versions.Sort(new VersionOrder(op.Target, op.Order == SortOrder.Descend));
         }
 
         var more = op.Limit > 0 && versions.Count > op.Limit;
         var taken = more ? (int)op.Limit : versions.Count;
+        reader.ChargeRecords(taken);
         var kvs = ImmutableArray.CreateBuilder<KeyValue>(taken);
         for (var i = 0; i < taken; i++)
         {
+            reader.ChargeRecords(0, SharedBytes(versions[i], op));
             kvs.Add(versions[i].ToKeyValue(op.KeysOnly));
         }
 
         return new RangeResult(kvs.MoveToImmutable(), more, count);
     }
 
+    /// <summary>Returns the versions of a scan without filters or sorting. The revision must be readable.</summary>
+    public static IEnumerable<KeyVersion> Find(this MvccReader reader, RangeOp scan)
+    {
+        var count = reader.CostOf(scan);
+        reader.ChargeVisits(count);
+        var collector = new Collector(scan, count, unlimited: false);
+        var at = scan.Revision <= 0 ? MvccReader.LatestRevision : scan.Revision;
+        KeyTree.Walk(reader.Root, scan.Range.ToInternal(), at, ref collector);
+        return collector.Versions;
+    }
+
     /// <summary>Returns whether a range visits no keys beyond its limit.</summary>
     public static bool StopsAtLimit(this RangeOp op) =>
         op is { Limit: > 0, Target: SortTarget.Key, Order: not SortOrder.Descend } && !HasFilters(op);
+
+    private static long SharedBytes(KeyVersion version, RangeOp op) =>
+        version.Key.Length + (op.KeysOnly ? 0L : version.Value.Length);
 
     private static bool HasFilters(RangeOp op) =>
         op.MinModRevision != 0 || op.MaxModRevision != 0 || op.MinCreateRevision != 0 || op.MaxCreateRevision != 0;
@@ -76,7 +95,7 @@ internal static class RangeQueries
     /// <summary>Whether <paramref name="comparison"/> holds in the newest state.</summary>
     public static bool Holds(this MvccReader reader, Comparison comparison)
     {
-        var check = new ComparisonCheck(comparison);
+        var check = new ComparisonCheck(comparison, reader);
         KeyTree.Walk(reader.Root, comparison.Range.ToInternal(), MvccReader.LatestRevision, ref check);
         if (check.Seen)
         {
@@ -150,7 +169,7 @@ internal static class RangeQueries
         }
     }
 
-    private struct ComparisonCheck(Comparison comparison) : IKeyVisitor
+    private struct ComparisonCheck(Comparison comparison, MvccReader reader) : IKeyVisitor
     {
         public bool Seen { get; private set; }
 
@@ -158,6 +177,7 @@ internal static class RangeQueries
 
         public bool Visit(KeyVersion version)
         {
+            reader.ChargeVisits(1);
             Seen = true;
             var order = comparison.Target switch
             {

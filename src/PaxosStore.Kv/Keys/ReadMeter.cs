@@ -19,6 +19,7 @@ internal sealed class ReadMeter(MvccReader before, HistoryView history, WorkBudg
     private readonly List<PutOp> _puts = [];
     private RangeOp? _unchargedRead;
     private bool _hasDeletes;
+    private long _resultRecords;
 
     /// <summary>Records a put, which the transaction's reads may return.</summary>
     public void Add(PutOp put) => _puts.Add(put);
@@ -39,6 +40,18 @@ internal sealed class ReadMeter(MvccReader before, HistoryView history, WorkBudg
 
         _unchargedRead = read;
         return !budget.IsExhausted;
+    }
+
+    /// <summary>Returns false if the result of a logged transaction would have too many records.</summary>
+    public bool TryAddResult(RangeOp read)
+    {
+        if (isLogged && !read.CountOnly)
+        {
+            var count = before.CostOf(read) + (read.Range.IsSingle ? 0 : _puts.Count);
+            _resultRecords += read.Limit > 0 ? Math.Min(count, read.Limit) : count;
+        }
+
+        return _resultRecords <= WorkBudget.MaxResultRecords;
     }
 
     /// <summary>Counts the last read, which cannot reject its transaction, towards the batch.</summary>
@@ -88,8 +101,8 @@ internal sealed class ReadMeter(MvccReader before, HistoryView history, WorkBudg
 
     private long StoredBytes(RangeOp read, RangeOp scan)
     {
-        var candidates = before.Range(scan).Kvs;
-        var values = candidates.Select(kv => (long)kv.Value.Length);
+        var candidates = before.Find(scan);
+        var values = candidates.Select(version => (long)version.Value.Length);
         var valueBytes = read switch
         {
             { Target: SortTarget.Value } => values.Sum(),
@@ -97,7 +110,7 @@ internal sealed class ReadMeter(MvccReader before, HistoryView history, WorkBudg
             { Limit: > 0 and < int.MaxValue } => values.OrderDescending().Take((int)read.Limit).Sum(),
             _ => values.Sum(),
         };
-        return candidates.Sum(kv => (long)kv.Key.Length) + valueBytes;
+        return candidates.Sum(version => (long)version.Name.Length) + valueBytes;
     }
 
     private long WrittenBytes(KeyRange range) =>

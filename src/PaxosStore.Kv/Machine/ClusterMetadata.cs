@@ -24,7 +24,7 @@ public readonly record struct MemberSettings(int SupportedLevel, int StoredLevel
 /// <param name="FeatureLevel">The cluster uses no command or format above this level. It never decreases.</param>
 /// <param name="QuotaBytes">The smallest quota of the members; 0 for none.</param>
 /// <param name="QuotaMember">The member with the smallest quota, which the NOSPACE alarm reports.</param>
-/// <param name="Retention">The longest retention of the members that compact automatically.</param>
+/// <param name="Retention">The longest retention that a member has set, or the default.</param>
 public readonly record struct ClusterSettings(int FeatureLevel, long QuotaBytes, ulong QuotaMember, Retention Retention)
 {
     internal static ClusterSettings Read(ref ByteReader reader) =>
@@ -81,12 +81,10 @@ public sealed record ClusterMetadata
                 combined = combined with { QuotaBytes = member.QuotaBytes, QuotaMember = id };
             }
 
-            var age = new TimeSpan(Math.Max(combined.Retention.Age.Ticks, member.Retention.Age.Ticks));
-            var revisions = Math.Max(combined.Retention.Revisions, member.Retention.Revisions);
-            combined = combined with { Retention = new Retention(age, revisions) };
-        }
+            }
 
-        return combined;
+        var published = members.Where(Published.ContainsKey).Select(id => Published[id].Retention);
+        return combined with { Retention = Retention.Combine(published) };
     }
 
     /// <summary>

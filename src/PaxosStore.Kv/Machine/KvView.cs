@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
@@ -10,11 +11,10 @@ namespace PaxosStore.Kv.Machine;
 /// </summary>
 public sealed class KvView
 {
-    private readonly MvccReader _reader;
-
     private readonly ImmutableSortedDictionary<ulong, MemberAttributes> _members;
     private readonly ImmutableSortedSet<AlarmInfo> _alarms;
     private readonly UInt128 _sum;
+    private MvccReader _reader;
 
     internal KvView(KvState state)
     {
@@ -27,7 +27,6 @@ public sealed class KvView
         UsedBytes = state.Quota.UsedBytes;
         ChargedBytes = state.Quota.ChargedBytes;
         Work = state.Work;
-        CompactedBytes = store.CompactedBytes;
         _sum = store.Sum + store.Leases.Sum + state.Auth.Sum;
         Auth = state.Auth;
         Leases = store.Leases.Table;
@@ -115,10 +114,6 @@ public sealed class KvView
     /// <inheritdoc cref="KvState.Alarms"/>
     internal ImmutableSortedSet<AlarmInfo> RaisedAlarms { get; }
 
-    /// <inheritdoc cref="MvccStore.CompactedBytes"/>
-    internal long CompactedBytes { get; }
-
-    internal MvccReader Reader => _reader;
 
     internal KeyNode? Root => _reader.Root;
 
@@ -131,6 +126,14 @@ public sealed class KvView
     internal ImmutableSortedDictionary<long, RetryClient> RetryClients { get; }
 
     internal ImmutableSortedDictionary<long, KeyLease> Leases { get; }
+
+    /// <summary>Returns the same state, whose scans are charged to <paramref name="budget"/>.</summary>
+    public KvView WithBudget(IReadBudget budget)
+    {
+        var view = (KvView)MemberwiseClone();
+        view._reader = _reader with { Budget = budget };
+        return view;
+    }
 
     /// <summary>
     /// Returns the revision of the last change in <paramref name="range"/>, or 0 if there is none. The result is at
@@ -162,15 +165,17 @@ public sealed class KvView
     /// <summary>The lease <paramref name="id"/>, or null when there is none.</summary>
     /// <param name="id">The ID.</param>
     /// <param name="logTime">The log time for computing the remaining TTL, or null to use this view's log time.</param>
-    public LeaseInfo? Lease(long id, TimeSpan? logTime = null)
+    /// <param name="withKeys">Whether to list the attached keys.</param>
+    public LeaseInfo? Lease(long id, TimeSpan? logTime = null, bool withKeys = true)
     {
         if (!Leases.TryGetValue(id, out var lease) || lease.Ending != LeaseEnding.Delete)
         {
             return null;
         }
 
-        var keys = lease
-            .Keys.Where(key => key[0] == (byte)KeySpace.User)
+        var attached = withKeys ? lease.Keys : KeyLeases.NoKeys;
+        _reader.ChargeRecords(attached.Count);
+        var keys = attached.Where(key => key[0] == (byte)KeySpace.User)
             .Select(key => (ReadOnlyMemory<byte>)key.AsMemory(1));
         var remaining = (lease.Deadline - (logTime ?? LogTime)).Ticks / TimeSpan.TicksPerSecond;
         return new LeaseInfo(id, lease.TtlSeconds, remaining, [.. keys]);
@@ -185,8 +190,11 @@ public sealed class KvView
         Sessions.TryGetValue(clientId, out var session) ? session.Find(requestNumber) : null;
 
     /// <summary>IDs of all leases in ascending order.</summary>
-    public IReadOnlyList<long> LeaseIds() =>
-        [.. Leases.Values.Where(lease => lease.Ending == LeaseEnding.Delete).Select(lease => lease.Id)];
+    public IReadOnlyList<long> LeaseIds()
+    {
+        _reader.ChargeRecords(Leases.Count);
+        return [.. Leases.Values.Where(lease => lease.Ending == LeaseEnding.Delete).Select(lease => lease.Id)];
+    }
 
     /// <summary>
     /// Hash of all versions that can be read from the compact revision through <paramref name="revision"/> (0 =

@@ -6,17 +6,25 @@ namespace PaxosStore.Kv.Machine;
 /// </summary>
 internal readonly struct Quota(KvState state)
 {
-    /// <summary>The quota cost of a lease, as in etcd.</summary>
-    public const int LeaseBytes = 64;
+    /// <summary>The memory of a lease.</summary>
+    public const int LeaseBytes = 256;
 
     private const long MinReserveBytes = 1 << 20;
     private const long MaxRequiredFreeBytes = 4 << 20;
+    private const long MinCacheBytes = 4 << 20;
+    private const long MaxCacheBytes = 32 << 20;
 
     /// <summary>The size of live keys, leases, users, roles and readable history.</summary>
     public long UsedBytes => LiveBytes + state.Store.SupersededBytes;
 
     /// <summary>The size that counts against the quota. With automatic compaction, history does not.</summary>
     public long ChargedBytes => CompactsAutomatically ? LiveBytes : UsedBytes;
+
+    /// <summary>
+    /// The size of each table that evicts its oldest entries instead of refusing new ones: tokens, and the results that
+    /// applications may ask for again.
+    /// </summary>
+    public long CacheBytes => Math.Clamp(Limit / 8, MinCacheBytes, MaxCacheBytes);
 
     /// <summary>Whether a command may write a new version of a record that does not grow.</summary>
     public bool AllowsRewrite => CompactsAutomatically || FitsReserve(0);
@@ -71,11 +79,11 @@ internal readonly struct Quota(KvState state)
 
     /// <summary>
     /// Compacts early if the history uses more than three quarters of the free space. The history may always use an
-    /// eighth of the quota, so that watchers can keep up in a full store.
+    /// eighth of the quota, so that watchers can keep up in a full store. The default retention keeps no more.
     /// </summary>
     public void CompactUnderPressure()
     {
-        var maxBytes = Math.Max(FreeBytes / 4 * 3, Limit / 8);
+        var maxBytes = state.Cluster.Settings.Retention.IsDefault ? Limit / 8 : Math.Max(FreeBytes / 4 * 3, Limit / 8);
         if (CompactsAutomatically && state.Store.SupersededBytes > maxBytes)
         {
             state.Store.CompactToSize(maxBytes - (maxBytes / 8));

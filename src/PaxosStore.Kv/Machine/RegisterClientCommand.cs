@@ -26,7 +26,7 @@ public sealed record RegisterClientCommand(long ClientId) : KvCommand
             return new RefusedResult(KvErrorCode.RequestForgotten);
         }
 
-        state.RetryClients.Set(new RetryClient(ClientId, Caller?.User ?? "", state.LogTime));
+        state.RetryClients.Set(new RetryClient(ClientId, Caller?.User ?? "", state.LogTime), state.Quota.CacheBytes);
         return new DoneResult();
     }
 }

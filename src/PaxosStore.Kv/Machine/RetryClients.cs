@@ -8,8 +8,6 @@ namespace PaxosStore.Kv.Machine;
 /// </summary>
 internal sealed class RetryClients
 {
-    /// <summary>The maximum size of all clients. Above it, the least recently used ones are evicted.</summary>
-    public const int MaxBytes = 32 << 20;
 
     private const int MaxExpiriesPerBatch = 1_000;
     private static readonly TimeSpan IdleTime = TimeSpan.FromHours(1);
@@ -20,11 +18,11 @@ internal sealed class RetryClients
     public ImmutableSortedDictionary<long, RetryClient> ById { get; private set; } =
         ImmutableSortedDictionary<long, RetryClient>.Empty;
 
-    /// <summary>Adds or replaces a client.</summary>
-    public void Set(RetryClient client)
+    /// <summary>Adds or replaces a client, and evicts the least recently used ones above the given size.</summary>
+    public void Set(RetryClient client, long maxBytes)
     {
         Remove(client.Id);
-        while (_byUse.Count > 0 && _bytes + client.Bytes > MaxBytes)
+        while (_byUse.Count > 0 && _bytes + client.Bytes > maxBytes)
         {
             Remove(_byUse.Min.Id);
         }

@@ -8,8 +8,8 @@ namespace PaxosStore.Kv.Mvcc;
 /// </summary>
 internal sealed class KeyVersion : KeyEntry
 {
-    /// <summary>The accounting overhead per version, in addition to the internal key and the value.</summary>
-    private const int Overhead = 63;
+    /// <summary>The memory of a version beside its key and value: three objects, and its place in tree and history.</summary>
+    private const int Overhead = 199;
 
     private KeyVersion? _previous;
 

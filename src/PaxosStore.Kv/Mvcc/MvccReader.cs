@@ -1,3 +1,4 @@
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Mvcc;
@@ -11,6 +12,20 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
 {
     /// <summary>The revision value that selects the latest version of each key.</summary>
     public const long LatestRevision = long.MaxValue;
+
+    /// <summary>The budget of a client's read, or null for a read that must complete.</summary>
+    public IReadBudget? Budget { get; init; }
+
+    /// <summary>Charges records that the read returns, and their keys and values, which it shares.</summary>
+    public void ChargeRecords(long count, long sharedBytes = 0) =>
+        Budget?.Charge(count * IReadBudget.RecordBytes, sharedBytes);
+
+    /// <summary>Charges records that the read only visits.</summary>
+    public void ChargeVisits(long count) => Budget?.Charge(0, count * IReadBudget.VisitBytes);
+
+    /// <summary>Charges a stored record that the read decodes. Its strings take more memory than its bytes.</summary>
+    public void ChargeDecoding(KeyVersion version) =>
+        Budget?.Charge(IReadBudget.RecordBytes + (4L * version.Value.Length), 0);
 
     /// <summary>
     /// Returns an error if <paramref name="revision"/> is compacted or in the future; otherwise,
@@ -32,7 +47,7 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     /// <summary>Returns the versions in a range of internal keys that are live at a revision.</summary>
     public List<KeyVersion> LiveAt(in KeyRange inner, long revision)
     {
-        var collector = new LiveCollector();
+        var collector = new LiveCollector(this);
         KeyTree.Walk(Root, inner, revision, ref collector);
         return collector.Versions;
     }
@@ -43,12 +58,13 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     /// <summary>Counts the live internal keys with a prefix, in logarithmic time.</summary>
     public long CountUnder(byte[] prefix) => KeyTree.Count(Root, KeyRange.Prefix(prefix), LatestRevision);
 
-    private readonly struct LiveCollector() : IKeyVisitor
+    private readonly struct LiveCollector(MvccReader reader) : IKeyVisitor
     {
         public List<KeyVersion> Versions { get; } = [];
 
         public bool Visit(KeyVersion version)
         {
+            reader.ChargeVisits(1);
             Versions.Add(version);
             return true;
         }

@@ -10,6 +10,10 @@ namespace PaxosStore.Kv.Primitives;
 internal sealed class WorkBudget
 {
     public const long MaxUnits = 1 << 20;
+
+    /// <summary>The records that the reads of one command may return. Every member builds that result.</summary>
+    public const int MaxResultRecords = 100_000;
+
     private const int BytesPerUnit = 64;
     private const int UnitsPerChange = 32;
 

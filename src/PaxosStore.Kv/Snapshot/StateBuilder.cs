@@ -86,7 +86,7 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
                 _state.Cluster = ClusterMetadata.Read(ref reader);
                 break;
             case SnapshotTag.RetryClient:
-                _state.RetryClients.Set(RetryClient.Read(ref reader));
+                _state.RetryClients.Set(RetryClient.Read(ref reader), maxBytes: long.MaxValue);
                 break;
             default:
                 throw new FormatException($"record {(byte)tag} is unknown");

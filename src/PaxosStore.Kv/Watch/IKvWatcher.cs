@@ -1,4 +1,5 @@
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Watch;
@@ -12,6 +13,9 @@ public sealed record WatchSpec(KeyRange Range, long StartRevision, bool IncludeP
 {
     /// <summary>Whether the watcher sets <see cref="WatchBatch.IsProgressDue"/>.</summary>
     public bool Progress { get; init; }
+
+    /// <summary>Whether a read ends at its first event, for a caller that only waits for a change.</summary>
+    public bool FirstEventOnly { get; init; }
 }
 
 /// <summary>
@@ -30,12 +34,12 @@ public interface IKvWatcher : IDisposable
 
     /// <summary>
     /// Returns the next events without blocking, or an empty batch if there are none. A revision is never split, so
-    /// <paramref name="maxBytes"/> is a soft limit.
+    /// <paramref name="maxBytes"/> is a soft limit. If <paramref name="budget"/> stops the read, no events are lost.
     /// </summary>
     /// <exception cref="KvException">
     /// The cursor's revision was compacted. <see cref="KvException.CompactRevision"/> is the oldest available revision.
     /// </exception>
-    WatchBatch TryRead(int maxBytes);
+    WatchBatch TryRead(int maxBytes, IReadBudget? budget = null);
 
     /// <summary>
     /// Like <see cref="TryRead"/>, but waits for events or progress. Replaces the <see cref="OnReady"/> callback.

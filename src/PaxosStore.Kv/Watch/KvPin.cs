@@ -1,45 +1,52 @@
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Kv.Watch;
 
 /// <summary>
 /// Keeps a view's history in memory. Dispose it promptly, because it prevents later compactions from freeing memory.
 /// </summary>
-public sealed class KvPin : IDisposable
+public sealed class KvPin : MemoryHolder
 {
     private readonly ViewPins _pins;
     private readonly CancellationTokenSource _cancellation = new();
 
-    internal KvPin(ViewPins pins, KvView view)
+    internal KvPin(MemoryAccount account, ViewPins pins, WatchHub hub, bool isEssential)
+        : base(account)
     {
         _pins = pins;
-        View = view;
-        Cancelled = _cancellation.Token;
+        IsEssential = isEssential;
+        Owner = "(backups)";
+        RetainState(true);
+        View = pins.Add(this, hub);
+        Open();
     }
 
     /// <summary>The pinned view.</summary>
     public KvView View { get; }
 
-    /// <summary>Signals that the pin retained too much history and has lost it. Its holder must stop.</summary>
-    public CancellationToken Cancelled { get; }
+    /// <summary>Signals that the member needed the memory and the pin has lost its history. Its user must stop.</summary>
+    public CancellationToken Cancelled => _cancellation.Token;
 
-    /// <summary>Releases the history. A second call does nothing.</summary>
-    public void Dispose()
+    /// <inheritdoc/>
+    protected internal override bool IsEssential { get; }
+
+    /// <summary>Runs the user's callbacks on another thread, so that they cannot delay or fail a batch.</summary>
+    protected internal override void OnCancelled()
     {
-        // The pins cancel only under their lock, so no cancellation follows the removal.
-        _pins.Remove(this);
-        _cancellation.Dispose();
+        _ = _cancellation.CancelAsync();
+        _pins.Remove(this, isCancelled: true);
     }
 
-    /// <summary>Runs the holder's callbacks on another thread, so that they cannot delay or fail a batch.</summary>
-    internal void Cancel() => _ = _cancellation.CancelAsync();
+    /// <inheritdoc/>
+    protected override void OnDisposed() => _pins.Remove(this, isCancelled: false);
 }
 
 /// <summary>The pins of one state machine. They limit how far its history may be trimmed.</summary>
 internal sealed class ViewPins
 {
     private readonly Lock _gate = new();
-    private readonly List<KvPin> _pins = [];
+    private readonly Dictionary<KvPin, long> _compactRevisions = [];
 
     /// <summary>The number of pins that were cancelled.</summary>
     public long Cancellations { get; private set; }
@@ -48,35 +55,22 @@ internal sealed class ViewPins
     /// Reads the view and adds the pin atomically with respect to <see cref="Floor"/>. A concurrent trim therefore
     /// either sees the pin or uses a view that is no newer than the pinned view.
     /// </summary>
-    public KvPin Pin(WatchHub hub)
+    public KvView Add(KvPin pin, WatchHub hub)
     {
         lock (_gate)
         {
-            var pin = new KvPin(this, hub.View);
-            _pins.Add(pin);
-            return pin;
+            var view = hub.View;
+            _compactRevisions.Add(pin, view.CompactRevision);
+            return view;
         }
     }
 
-    public void Remove(KvPin pin)
+    public void Remove(KvPin pin, bool isCancelled)
     {
         lock (_gate)
         {
-            _pins.Remove(pin);
-        }
-    }
-
-    /// <summary>Cancels the pins that hold too much compacted history, such as that of a stalled backup.</summary>
-    public void CancelStalled(long compactedBytes, long maxBytes)
-    {
-        lock (_gate)
-        {
-            while (_pins.Count > 0 && compactedBytes - _pins[0].View.CompactedBytes > maxBytes)
-            {
-                _pins[0].Cancel();
-                _pins.RemoveAt(0);
-                Cancellations++;
-            }
+            _compactRevisions.Remove(pin);
+            Cancellations += isCancelled ? 1 : 0;
         }
     }
 
@@ -85,7 +79,7 @@ internal sealed class ViewPins
     {
         lock (_gate)
         {
-            _pins.Clear();
+            _compactRevisions.Clear();
         }
     }
 
@@ -94,13 +88,7 @@ internal sealed class ViewPins
     {
         lock (_gate)
         {
-            var floor = long.MaxValue;
-            foreach (var pin in _pins)
-            {
-                floor = Math.Min(floor, pin.View.CompactRevision);
-            }
-
-            return floor;
+            return _compactRevisions.Count == 0 ? long.MaxValue : _compactRevisions.Values.Min();
         }
     }
 }

@@ -1,5 +1,6 @@
 using System.Threading.Channels;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
@@ -116,7 +117,7 @@ internal sealed class KvWatcher : IKvWatcher
 
     internal void Notify() => Volatile.Read(ref _ready)?.Invoke();
 
-    public WatchBatch TryRead(int maxBytes)
+    public WatchBatch TryRead(int maxBytes, IReadBudget? budget = null)
     {
         // The order of these reads matters: every event up to the published revision has woken the watcher, and the
         // view holds every event that has woken it.
@@ -144,8 +145,10 @@ internal sealed class KvWatcher : IKvWatcher
             throw new KvException(KvErrorCode.Compacted, compactRevision: view.CompactRevision);
         }
 
+        // No earlier event matches, so a scan that its budget stops can start here again.
+        Volatile.Write(ref _delivered, from - 1);
         var events = new List<KvEvent>();
-        var through = Scan(view, from, maxBytes, events);
+        var through = Scan(view, from, maxBytes, events, budget);
         view.Trim.ThrowIfTrimmed(from);
 
         _isBehind = through < view.Revision;
@@ -206,7 +209,7 @@ internal sealed class KvWatcher : IKvWatcher
     /// Collects events, and stops at a revision boundary when the size limit is reached. Returns the last revision
     /// scanned.
     /// </summary>
-    private long Scan(KvView view, long from, int maxBytes, List<KvEvent> events)
+    private long Scan(KvView view, long from, int maxBytes, List<KvEvent> events, IReadBudget? budget)
     {
         var history = view.History;
         var bytes = 0L;
@@ -225,18 +228,25 @@ internal sealed class KvWatcher : IKvWatcher
             }
 
             revision = version.ModRevision;
+            budget?.Charge(0, IReadBudget.VisitBytes);
             if (!_spec.Range.Contains(version.Key) || !MatchesFilter(version))
             {
                 continue;
             }
 
             var kvEvent = ToEvent(version, view.CompactRevision);
-            events.Add(kvEvent);
-            bytes +=
-                EventOverhead
+            var eventBytes =
+ EventOverhead
                 + kvEvent.Kv.Key.Length
                 + kvEvent.Kv.Value.Length
                 + (kvEvent.Previous is { } previous ? previous.Key.Length + previous.Value.Length : 0);
+            budget?.Charge(IReadBudget.RecordBytes, eventBytes);
+            events.Add(kvEvent);
+            bytes += eventBytes;
+            if (_spec.FirstEventOnly)
+            {
+                return revision;
+            }
         }
 
         return view.Revision;

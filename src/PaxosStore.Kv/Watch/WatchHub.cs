@@ -156,11 +156,7 @@ public sealed class WatchHub
             MoveTo(view);
             if (_byKey.Count > 0 || !_byRange.IsEmpty)
             {
-                var history = view.History;
-                for (var position = firstEvent; position < history.End; position++)
-                {
-                    Wake(history[position]!);
-                }
+                WakeMatching(view, firstEvent);
             }
 
             Volatile.Write(ref _published, view.Revision);
@@ -184,12 +180,7 @@ public sealed class WatchHub
         {
             var since = _view.Revision + 1;
             MoveTo(view);
-            foreach (var set in _byKey.Values)
-            {
-                set.WakeAll(since, view.Revision, _woken);
-            }
-
-            _byRange.WakeAll(since, view.Revision, _woken);
+            WakeAll(since, view.Revision);
             Volatile.Write(ref _published, view.Revision);
         }
 
@@ -237,14 +228,36 @@ public sealed class WatchHub
         _woken.AddRange(_wantProgress);
     }
 
-    private void Wake(KeyVersion version)
+    /// <summary>
+    /// Wakes the watchers of the new events. The work is events times watchers, so above a limit all watchers scan the
+    /// rest themselves, off the apply thread.
+    /// </summary>
+    private void WakeMatching(KvView view, long firstEvent)
     {
-        if (_byKey.TryGetValue(version.Key, out var set))
+        var history = view.History;
+        var checks = 0L;
+        for (var position = firstEvent; position < history.End; position++)
         {
-            set.Wake(version, _woken);
+            var version = history[position]!;
+            if (checks > MaxChecksPerBatch)
+            {
+                WakeAll(version.ModRevision, view.Revision);
+                return;
+            }
+
+            checks += _byKey.GetValueOrDefault(version.Key)?.Wake(version, _woken) ?? 0;
+            checks += _byRange.Wake(version, _woken);
+        }
+    }
+
+    private void WakeAll(long since, long revision)
+    {
+        foreach (var set in _byKey.Values)
+        {
+            set.WakeAll(since, revision, _woken);
         }
 
-        _byRange.Wake(version, _woken);
+        _byRange.WakeAll(since, revision, _woken);
     }
 
     /// <summary>Completes when the state reaches a revision.</summary>
@@ -304,7 +317,8 @@ internal sealed class WatcherSet
         woken.AddRange(_watchers);
     }
 
-    public void Wake(KeyVersion version, List<KvWatcher> woken)
+    /// <summary>Returns the number of watchers that it has checked.</summary>
+    public int Wake(KeyVersion version, List<KvWatcher> woken)
     {
         foreach (var watcher in _watchers)
         {
@@ -313,5 +327,7 @@ internal sealed class WatcherSet
                 woken.Add(watcher);
             }
         }
+
+        return _watchers.Count;
     }
 }

@@ -1,0 +1,135 @@
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Memory;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>Gives each connection on every port, and each HTTP request, its part of the member's memory account.</summary>
+internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalLog log)
+{
+    private readonly Lock _gate = new();
+
+    // The connections that have not signed in, oldest first.
+    private readonly LinkedList<ConnectionAccount> _anonymous = [];
+    private readonly Dictionary<ConnectionAccount, LinkedListNode<ConnectionAccount>> _positions = [];
+
+    public MemoryAccount Memory => store.Memory;
+
+    public TimeProvider Time => time;
+
+    public RefusalLog Log => log;
+
+    public LargeReadQueue LargeReads { get; } = new();
+
+    /// <summary>Serves a connection with a <see cref="ConnectionAccount"/> among its features.</summary>
+    public async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
+    {
+        using var account = new ConnectionAccount(this, connection.RemoteEndPoint, () =>
+            connection.Abort(new ConnectionAbortedException("The member needs the resources of this connection."))
+        );
+        if (!account.TryAdmit())
+        {
+            account.OnRefused();
+            return;
+        }
+
+        AddAnonymous(account);
+        var transport = connection.Transport;
+        connection.Features.Set(account);
+        connection.Transport = new MeteredTransport(transport, account);
+        try
+        {
+            await next(connection);
+        }
+        finally
+        {
+            connection.Transport = transport;
+        }
+    }
+
+    public void ForgetAnonymous(ConnectionAccount account)
+    {
+        lock (_gate)
+        {
+            if (_positions.Remove(account, out var position))
+            {
+                _anonymous.Remove(position);
+            }
+        }
+    }
+
+    /// <summary>Keeps half of the connection limit for users while authentication is enabled.</summary>
+    private void AddAnonymous(ConnectionAccount account)
+    {
+        ConnectionAccount? oldest;
+        lock (_gate)
+        {
+            _positions.Add(account, _anonymous.AddLast(account));
+            oldest = _anonymous.Count > ConnectionLimit.MaxConnections / 2 ? _anonymous.First!.Value : null;
+        }
+
+        if (oldest is not null && (!store.HasState || store.View.Auth.Enabled))
+        {
+            log.AnonymousConnectionClosed(oldest.Remote, ConnectionLimit.MaxConnections / 2);
+            ForgetAnonymous(oldest);
+            oldest.Abort();
+        }
+    }
+
+    /// <summary>Opens <see cref="RequestAccount.Current"/> for each HTTP request.</summary>
+    internal sealed class RequestFilter : IStartupFilter
+    {
+        private const int RequestBytes = 8 << 10;
+
+        public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) =>
+            app => next(app.Use(ServeAsync));
+
+        private static async Task ServeAsync(HttpContext http, RequestDelegate next)
+        {
+            if (http.Features.Get<ConnectionAccount>() is not { } connection)
+            {
+                await next(http);
+                return;
+            }
+
+            using var request = connection.OpenRequest();
+            if (!request.TryCharge(RequestBytes + GetHeaderBytes(http)))
+            {
+                http.Abort();
+                return;
+            }
+
+            using var body = new MeteredBody(http, connection, request);
+            http.Features.Set<IRequestBodyPipeFeature>(body);
+            RequestAccount.Current = request;
+            await next(http);
+
+            // gRPC leaves its reply in the web server's buffer, which must stay charged until the client has read it.
+            if (request.IsSending)
+            {
+                await http.Response.BodyWriter.FlushAsync(CancellationToken.None);
+            }
+
+            await request.YieldIfDueAsync();
+        }
+
+        /// <summary>Counts each character four times: in the web server's buffers, and in a string.</summary>
+        private static long GetHeaderBytes(HttpContext http)
+        {
+            var length = (long)http.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget.Length;
+            foreach (var (name, values) in http.Request.Headers)
+            {
+                foreach (var value in values)
+                {
+                    length += name.Length + (value?.Length ?? 0);
+                }
+            }
+
+            return 4 * length;
+        }
+    }
+}

@@ -1,0 +1,128 @@
+using System.Net;
+using PaxosStore.Kv.Memory;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>
+/// The memory of one connection: a fixed cost, the received bytes that no request has read yet, and all that its
+/// <see cref="RequestAccount"/>s charge. The member closes the connection when it cancels this holder.
+/// </summary>
+internal sealed class ConnectionAccount : MemoryHolder
+{
+    private const int ConnectionBytes = 32 << 10;
+
+    // Pings and flow control belong to no request, so they must not add up on an idle connection.
+    private const int MaxControlBytes = 64;
+
+    private static readonly TimeSpan StallTime = TimeSpan.FromSeconds(2);
+
+    private readonly Lock _gate = new();
+    private readonly ClientAccounts _accounts;
+    private readonly Action _abort;
+    private long _unreadBytes;
+    private int _busyReaders;
+    private int _senders;
+    private long _sendingSince;
+    private long _usedAt;
+
+    /// <param name="abort">Closes the connection. It must not block.</param>
+    public ConnectionAccount(ClientAccounts accounts, EndPoint? remote, Action abort)
+        : base(accounts.Memory)
+    {
+        _accounts = accounts;
+        _abort = abort;
+        _usedAt = accounts.Time.GetTimestamp();
+        Remote = remote;
+        Open();
+    }
+
+    public EndPoint? Remote { get; }
+
+    /// <summary>Gets the name under which large reads take turns: the user, or else the address.</summary>
+    public string Caller => Owner.Length > 0 ? Owner : (Remote as IPEndPoint)?.Address.ToString() ?? "";
+
+    protected override bool IsStalled => _senders > 0 && _accounts.Time.GetElapsedTime(_sendingSince) > StallTime;
+
+    protected override TimeSpan IdleTime => _accounts.Time.GetElapsedTime(_usedAt);
+
+    /// <summary>Charges the fixed cost. Returns false if the member has no memory for the connection.</summary>
+    public bool TryAdmit() => TryCharge(ConnectionBytes);
+
+    /// <summary>Opens the account of a request, or of a stream of requests.</summary>
+    public RequestAccount OpenRequest()
+    {
+        _usedAt = _accounts.Time.GetTimestamp();
+        return new RequestAccount(this, _accounts.LargeReads);
+    }
+
+    /// <summary>Makes the connection's memory count for a user.</summary>
+    public void SignIn(string user)
+    {
+        if (Owner.Length == 0)
+        {
+            _accounts.ForgetAnonymous(this);
+        }
+
+        Owner = user;
+    }
+
+    /// <summary>Charges bytes that have arrived. They cannot be refused, so the connection closes instead.</summary>
+    public void OnReceived(long bytes)
+    {
+        if (bytes <= MaxControlBytes && _busyReaders == 0)
+        {
+            return;
+        }
+
+        if (TryCharge(bytes))
+        {
+            Interlocked.Add(ref _unreadBytes, bytes);
+        }
+        else
+        {
+            Dispose();
+            OnCancelled();
+        }
+    }
+
+    /// <summary>Reports that a request may have input that it has not read yet.</summary>
+    public void OnReaderBusy() => Interlocked.Increment(ref _busyReaders);
+
+    /// <summary>Ends <see cref="OnReaderBusy"/>. Without a busy reader, requests have taken over all input.</summary>
+    public void OnReaderIdle()
+    {
+        _usedAt = _accounts.Time.GetTimestamp();
+        if (Interlocked.Decrement(ref _busyReaders) == 0 && Interlocked.Exchange(ref _unreadBytes, 0) is > 0 and var read)
+        {
+            Release(read);
+        }
+    }
+
+    /// <summary>Reports that a large reply starts or stops waiting for the client. Its request may keep a view.</summary>
+    public void OnSending(bool isSending)
+    {
+        lock (_gate)
+        {
+            var isProgress = !isSending || _senders == 0;
+            _senders += isSending ? 1 : -1;
+            if (isProgress)
+            {
+                _sendingSince = _accounts.Time.GetTimestamp();
+                RetainState(_senders > 0);
+            }
+        }
+    }
+
+    /// <summary>Logs that the member had no memory for a request of this connection.</summary>
+    public void OnRefused() => _accounts.Log.RequestRefusedForMemory(Remote, Owner, Bytes, Account.CapacityBytes);
+
+    public void Abort() => _abort();
+
+    protected override void OnCancelled()
+    {
+        _accounts.Log.ConnectionClosedForMemory(Remote, Owner, Bytes + RetainedBytes, Account.CapacityBytes);
+        Abort();
+    }
+
+    protected override void OnDisposed() => _accounts.ForgetAnonymous(this);
+}

@@ -1,0 +1,93 @@
+namespace PaxosStore.Api.Common;
+
+/// <summary>
+/// Runs large reads on at most half of the cores, so that small requests never wait behind them. Callers take turns. A
+/// read occupies a thread from <see cref="WaitAsync"/> to its next wait, so a slow client cannot block the queue.
+/// </summary>
+/// <remarks>Each waiting read is charged to the memory account, which bounds the queue.</remarks>
+internal sealed class LargeReadQueue
+{
+    private static readonly int MaxThreads = Math.Max(1, Environment.ProcessorCount / 2);
+
+    private readonly Lock _gate = new();
+    private readonly Dictionary<string, LinkedList<TaskCompletionSource>> _byCaller = [];
+    private readonly Queue<string> _turns = new();
+    private int _threads;
+
+    /// <summary>Completes on a thread of the queue when it is the caller's turn.</summary>
+    /// <exception cref="OperationCanceledException">The client has left.</exception>
+    public async Task WaitAsync(string caller, CancellationToken cancellation)
+    {
+        // The caller's continuation runs on the thread that completes this task.
+        var turn = new LinkedListNode<TaskCompletionSource>(new TaskCompletionSource());
+        Enqueue(caller, turn);
+        try
+        {
+            await turn.Value.Task.WaitAsync(cancellation);
+        }
+        catch (OperationCanceledException)
+        {
+            lock (_gate)
+            {
+                turn.List?.Remove(turn);
+            }
+
+            throw;
+        }
+    }
+
+    private void Enqueue(string caller, LinkedListNode<TaskCompletionSource> turn)
+    {
+        lock (_gate)
+        {
+            if (!_byCaller.TryGetValue(caller, out var waiting))
+            {
+                _byCaller.Add(caller, waiting = []);
+                _turns.Enqueue(caller);
+            }
+
+            waiting.AddLast(turn);
+            if (_threads == MaxThreads)
+            {
+                return;
+            }
+
+            _threads++;
+        }
+
+        // The thread starts from the pool, so that the caller has begun to wait by then.
+        var thread = new Thread(Serve) { IsBackground = true, Name = "large reads" };
+        ThreadPool.UnsafeQueueUserWorkItem(static thread => thread.UnsafeStart(), thread, preferLocal: true);
+    }
+
+    private void Serve()
+    {
+        while (TakeNext() is { } turn)
+        {
+            turn.SetResult();
+        }
+    }
+
+    /// <summary>Returns the next read, or null if the thread must end.</summary>
+    private TaskCompletionSource? TakeNext()
+    {
+        lock (_gate)
+        {
+            while (_turns.TryDequeue(out var caller))
+            {
+                var waiting = _byCaller[caller];
+                if (waiting.First is { } first)
+                {
+                    waiting.RemoveFirst();
+                    _turns.Enqueue(caller);
+                    return first.Value;
+                }
+
+                _byCaller.Remove(caller);
+            }
+
+            _threads--;
+            return null;
+        }
+    }
+}

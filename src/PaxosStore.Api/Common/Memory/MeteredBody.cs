@@ -1,0 +1,78 @@
+using System.IO.Pipelines;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>
+/// The body of an HTTP request. It charges an incomplete message to the request, and tells the connection whether the
+/// web server may hold more of the body.
+/// </summary>
+internal sealed class MeteredBody : PipeReader, IRequestBodyPipeFeature, IDisposable
+{
+    private readonly HttpContext _http;
+    private readonly PipeReader _inner;
+    private readonly ConnectionAccount _connection;
+    private readonly RequestAccount _request;
+    private bool _isBusy;
+
+    public MeteredBody(HttpContext http, ConnectionAccount connection, RequestAccount request)
+    {
+        _http = http;
+        _inner = http.Request.BodyReader;
+        _connection = connection;
+        _request = request;
+        SetBusy(true);
+        SetBusy(http.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody ?? true);
+    }
+
+    public PipeReader Reader => this;
+
+    public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
+    {
+        var reading = _inner.ReadAsync(cancellationToken);
+        SetBusy(reading.IsCompleted);
+        return Meter(await reading);
+    }
+
+    public override bool TryRead(out ReadResult result) => _inner.TryRead(out result);
+
+    public override void AdvanceTo(SequencePosition consumed) => _inner.AdvanceTo(consumed);
+
+    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) =>
+        _inner.AdvanceTo(consumed, examined);
+
+    public override void CancelPendingRead() => _inner.CancelPendingRead();
+
+    public override void Complete(Exception? exception = null) => _inner.Complete(exception);
+
+    public void Dispose() => SetBusy(false);
+
+    private ReadResult Meter(ReadResult result)
+    {
+        SetBusy(!result.IsCompleted);
+        if (!_request.TryChargeInput(result.Buffer.Length))
+        {
+            _http.Abort();
+        }
+
+        return result;
+    }
+
+    private void SetBusy(bool isBusy)
+    {
+        if (Interlocked.Exchange(ref _isBusy, isBusy) == isBusy)
+        {
+            return;
+        }
+
+        if (isBusy)
+        {
+            _connection.OnReaderBusy();
+        }
+        else
+        {
+            _connection.OnReaderIdle();
+        }
+    }
+}

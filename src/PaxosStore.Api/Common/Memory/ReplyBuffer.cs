@@ -1,0 +1,96 @@
+using System.Buffers;
+using System.IO.Pipelines;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>Collects a reply in segments, each charged before it is allocated, and sends it at the client's pace.</summary>
+/// <param name="account">The account of the request; null for none.</param>
+internal sealed class ReplyBuffer(RequestAccount? account) : IBufferWriter<byte>
+{
+    private const int MinSegmentBytes = 1 << 10;
+    private const int MaxSegmentBytes = 64 << 10;
+
+    private readonly List<ReadOnlyMemory<byte>> _written = [];
+    private Memory<byte> _segment;
+    private int _used;
+
+    public long Length { get; private set; }
+
+    public void Advance(int count)
+    {
+        _used += count;
+        Length += count;
+    }
+
+    /// <exception cref="Kv.Primitives.KvException">The member has no memory for the reply.</exception>
+    public Memory<byte> GetMemory(int sizeHint = 0)
+    {
+        if (_segment.Length - _used < Math.Max(sizeHint, 1))
+        {
+            var size = Math.Max(sizeHint, (int)Math.Clamp(2 * Length, MinSegmentBytes, MaxSegmentBytes));
+            account?.ChargeReply(size);
+            CloseSegment();
+            _segment = GC.AllocateUninitializedArray<byte>(size);
+        }
+
+        return _segment[_used..];
+    }
+
+    public Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;
+
+    /// <summary>Sends and forgets all that was written. Returns false if the client has stopped reading.</summary>
+    public async ValueTask<bool> SendAsync(PipeWriter output, CancellationToken cancellation)
+    {
+        CloseSegment();
+        account?.BeginSending();
+        try
+        {
+            var unflushed = 0;
+            foreach (var segment in _written)
+            {
+                for (var offset = 0; offset < segment.Length; offset += MaxSegmentBytes)
+                {
+                    var piece = segment.Slice(offset, Math.Min(MaxSegmentBytes, segment.Length - offset));
+                    output.Write(piece.Span);
+                    unflushed += piece.Length;
+                    if (unflushed < MaxSegmentBytes)
+                    {
+                        continue;
+                    }
+
+                    unflushed = 0;
+                    if ((await output.FlushAsync(cancellation)).IsCompleted)
+                    {
+                        return false;
+                    }
+                }
+            }
+
+            return !(await output.FlushAsync(cancellation)).IsCompleted;
+        }
+        finally
+        {
+            Discard();
+        }
+    }
+
+    /// <summary>Forgets all that was written.</summary>
+    public void Discard()
+    {
+        CloseSegment();
+        _written.Clear();
+        Length = 0;
+        account?.EndReply();
+    }
+
+    private void CloseSegment()
+    {
+        if (_used > 0)
+        {
+            _written.Add(_segment[.._used]);
+        }
+
+        _segment = default;
+        _used = 0;
+    }
+}

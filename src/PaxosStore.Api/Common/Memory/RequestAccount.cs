@@ -1,0 +1,266 @@
+using System.Diagnostics.CodeAnalysis;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>
+/// Charges one request, or one stream of requests, to its connection: its input, what it reads from the store, and its
+/// reply. Each is charged before it is allocated, so a request that does not fit fails instead of the member.
+/// <para>It is also the budget of the request's reads. A read starts with a small budget on the caller's thread. If it
+/// needs more, it starts again from the <see cref="LargeReadQueue"/>, and stops when its client leaves.</para>
+/// </summary>
+/// <remarks>One task may charge input while another one reads and replies.</remarks>
+internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueue largeReads) : IReadBudget, IDisposable
+{
+    private const long SmallReadBytes = 2 << 20;
+
+    // Most requests stay below this size in each part, and never touch the shared account for it.
+    private const long UnchargedBytes = 4 << 10;
+
+    private static readonly AsyncLocal<RequestAccount?> Ambient = new();
+
+    private long _chargedBytes;
+    private Part _input;
+    private Part _read;
+    private Part _reply;
+    private ReadMode _mode;
+    private long _work;
+    private long _workSinceYield;
+    private bool _hasWritten;
+    private CancellationToken _disconnected;
+
+    private enum ReadMode
+    {
+        None,
+        Small,
+        Large,
+    }
+
+    /// <summary>Gets or sets the account of the running HTTP request; null on a host without accounts.</summary>
+    public static RequestAccount? Current
+    {
+        get => Ambient.Value;
+        set => Ambient.Value = value;
+    }
+
+    /// <summary>Gets whether the request must call <see cref="WaitForTurnAsync"/> before it reads a view.</summary>
+    public bool IsLargeRead => _mode == ReadMode.Large;
+
+    /// <summary>Gets whether a charged reply waits for the client.</summary>
+    public bool IsSending { get; private set; }
+
+    /// <summary>Charges memory that lasts until <see cref="Release"/> or the end of the request.</summary>
+    public bool TryCharge(long bytes)
+    {
+        if (!connection.TryCharge(bytes))
+        {
+            connection.OnRefused();
+            return false;
+        }
+
+        Interlocked.Add(ref _chargedBytes, bytes);
+        return true;
+    }
+
+    public void Release(long bytes)
+    {
+        Interlocked.Add(ref _chargedBytes, -bytes);
+        connection.Release(bytes);
+    }
+
+    /// <summary>Charges a message. A stream is charged for its largest message, because it keeps few at once.</summary>
+    public bool TryChargeInput(long bytes) => TryResize(ref _input, Math.Max(_input.Bytes, bytes));
+
+    /// <inheritdoc cref="TryChargeInput"/>
+    /// <exception cref="KvException">The member has no memory for it.</exception>
+    public void ChargeInput(long bytes)
+    {
+        if (!TryChargeInput(bytes))
+        {
+            throw new KvException(KvErrorCode.Overloaded);
+        }
+    }
+
+    /// <summary>Releases the input, for a stream that knows that it keeps none.</summary>
+    public void EndInput() => TryResize(ref _input, 0);
+
+    /// <summary>Runs a request's handler, and runs it again as a large read if it needs that before it writes.</summary>
+    public async Task<T> RunAsync<T>(Func<Task<T>> handler, CancellationToken disconnected)
+    {
+        try
+        {
+            BeginRead(ReadMode.Small, disconnected);
+            return await handler();
+        }
+        catch (LargeReadException)
+        {
+            BeginRead(ReadMode.Large, disconnected);
+            EndReply();
+            return await handler();
+        }
+        finally
+        {
+            _mode = ReadMode.None;
+        }
+    }
+
+    /// <summary>Runs one read of a stream. Its result stays charged until <see cref="EndRead"/> or the next read.</summary>
+    public async ValueTask<T> ReadAsync<TState, T>(
+        TState state,
+        Func<TState, IReadBudget, T> read,
+        CancellationToken disconnected
+    )
+    {
+        T result;
+        try
+        {
+            BeginRead(ReadMode.Small, disconnected);
+            result = read(state, this);
+        }
+        catch (LargeReadException)
+        {
+            BeginRead(ReadMode.Large, disconnected);
+            await WaitForTurnAsync(disconnected);
+            result = read(state, this);
+        }
+        finally
+        {
+            _mode = ReadMode.None;
+        }
+
+        await YieldIfDueAsync();
+        return result;
+    }
+
+    /// <summary>Returns the view with this budget, unless the request is a stream that meters its own reads.</summary>
+    public KvView Meter(KvView view) => _mode == ReadMode.None ? view : view.WithBudget(this);
+
+    /// <summary>Continues on a thread of the <see cref="LargeReadQueue"/>.</summary>
+    public Task WaitForTurnAsync(CancellationToken disconnected)
+    {
+        _workSinceYield = SmallReadBytes;
+        return largeReads.WaitAsync(connection.Caller, disconnected);
+    }
+
+    /// <summary>Gives up the thread after much work, because a client can keep a loop from ever waiting.</summary>
+    public async ValueTask YieldIfDueAsync()
+    {
+        if (_workSinceYield >= SmallReadBytes)
+        {
+            _workSinceYield = 0;
+            await Task.Yield();
+        }
+    }
+
+    /// <summary>Reports a write. The request cannot start again, and a later refusal leaves its outcome open.</summary>
+    public void OnWrite() => _hasWritten = true;
+
+    /// <inheritdoc/>
+    public void Charge(long allocatedBytes, long scannedBytes)
+    {
+        if (_mode == ReadMode.None)
+        {
+            return;
+        }
+
+        _work += allocatedBytes + scannedBytes;
+        _workSinceYield += allocatedBytes + scannedBytes;
+        if (_work > SmallReadBytes)
+        {
+            _disconnected.ThrowIfCancellationRequested();
+            if (_mode == ReadMode.Small && !_hasWritten)
+            {
+                throw new LargeReadException();
+            }
+        }
+
+        Grow(ref _read, allocatedBytes);
+    }
+
+    /// <summary>Releases the result of a read, after the reply has copied it.</summary>
+    public void EndRead() => TryResize(ref _read, 0);
+
+    /// <summary>Charges more bytes of a reply.</summary>
+    /// <exception cref="KvException">The member has no memory for them.</exception>
+    public void ChargeReply(long bytes) => Grow(ref _reply, bytes);
+
+    /// <summary>Reports that the reply now waits for the client.</summary>
+    public void BeginSending()
+    {
+        if (!IsSending && _reply.ChargedBytes > 0)
+        {
+            IsSending = true;
+            connection.OnSending(true);
+        }
+    }
+
+    /// <summary>Releases the reply, after the client has taken it.</summary>
+    public void EndReply()
+    {
+        TryResize(ref _reply, 0);
+        if (IsSending)
+        {
+            IsSending = false;
+            connection.OnSending(false);
+        }
+    }
+
+    public void Dispose()
+    {
+        EndReply();
+        connection.Release(Interlocked.Exchange(ref _chargedBytes, 0));
+    }
+
+    private void BeginRead(ReadMode mode, CancellationToken disconnected)
+    {
+        EndRead();
+        _mode = mode;
+        _work = 0;
+        _hasWritten = false;
+        _disconnected = disconnected;
+    }
+
+    private void Grow(ref Part part, long bytes)
+    {
+        var canEverFit = _read.Bytes + _reply.Bytes + bytes <= connection.Account.CapacityBytes;
+        if (canEverFit && TryResize(ref part, part.Bytes + bytes))
+        {
+            return;
+        }
+
+        throw _hasWritten
+            ? new KvException(KvErrorCode.Overloaded, KvOutcome.Unknown)
+            : new KvException(canEverFit ? KvErrorCode.Overloaded : KvErrorCode.ReplyTooLarge);
+    }
+
+    /// <summary>Charges a sixteenth ahead, so that a part that grows in small steps seldom takes a lock.</summary>
+    private bool TryResize(ref Part part, long bytes)
+    {
+        if (bytes > part.ChargedBytes + UnchargedBytes)
+        {
+            var charged = bytes + Math.Min(bytes / 16, SmallReadBytes);
+            if (!TryCharge(charged - part.ChargedBytes))
+            {
+                return false;
+            }
+
+            part.ChargedBytes = charged;
+        }
+        else if (bytes == 0 && part.ChargedBytes > 0)
+        {
+            Release(part.ChargedBytes);
+            part.ChargedBytes = 0;
+        }
+
+        part.Bytes = bytes;
+        return true;
+    }
+
+    private record struct Part(long Bytes, long ChargedBytes);
+
+    /// <summary>Unwinds a read that has exceeded the small budget.</summary>
+    [SuppressMessage("Design", "CA1064", Justification = "It never leaves this class.")]
+    private sealed class LargeReadException : Exception;
+}

@@ -1,0 +1,16 @@
+namespace PaxosStore.Kv.Memory;
+
+/// <summary>Meters a read of a view while it runs, and stops it by throwing.</summary>
+public interface IReadBudget
+{
+    /// <summary>The memory of one returned record and its form in a reply, without its key and value.</summary>
+    const int RecordBytes = 256;
+
+    /// <summary>The work of visiting one record, in scanned bytes.</summary>
+    const int VisitBytes = 32;
+
+    /// <summary>Charges the next step of a read before it runs.</summary>
+    /// <param name="allocatedBytes">The memory that the step allocates and the reply keeps.</param>
+    /// <param name="scannedBytes">The stored bytes that the step reads, but does not copy.</param>
+    void Charge(long allocatedBytes, long scannedBytes);
+}

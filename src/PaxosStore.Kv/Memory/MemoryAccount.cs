@@ -1,0 +1,145 @@
+namespace PaxosStore.Kv.Memory;
+
+/// <summary>
+/// Divides the memory of one member. The quota bounds the replicated state. All that the state leaves belongs to the
+/// <see cref="MemoryHolder"/>s: connections with their requests, replies and watches, and backups. When they need more,
+/// the account cancels some of them. It is local to the member and thread-safe, and never affects a command's result.
+/// </summary>
+public sealed class MemoryAccount
+{
+    // The runtime, the log in memory, and the young generation of the heap.
+    private const long WorkingBytes = 64 << 20;
+
+    // The state exists twice while the member installs a snapshot, and nearly twice after a delete of all keys.
+    private const int StateCopies = 2;
+
+    // Holders below this size count as equal, so that one request does not make a connection the largest.
+    private const long SmallHolderBytes = 256 << 10;
+
+    private const long CheckIntervalBytes = 1 << 20;
+
+    private readonly Lock _gate = new();
+    private readonly HashSet<MemoryHolder> _holders = [];
+    private long _chargedBytes;
+    private long _retainedBytes;
+    private long _stateBytes;
+    private long _discardedBytes;
+    private long _checkedAtBytes;
+
+    /// <summary>Gets or sets the limit of the heap in bytes. By default there is none.</summary>
+    public long LimitBytes { get; set; } = long.MaxValue;
+
+    /// <summary>The largest quota that fits into <see cref="LimitBytes"/> and leaves as much to the holders.</summary>
+    public long MaxQuotaBytes => UsableBytes / (2 * StateCopies);
+
+    /// <summary>The bytes that all holders together may use beside the present state.</summary>
+    public long CapacityBytes => Math.Max(UsableBytes - (StateCopies * ReservedStateBytes), UsableBytes / 4);
+
+    /// <summary>The bytes that the holders use, with the discarded history that they keep in memory.</summary>
+    public long HeldBytes => Volatile.Read(ref _chargedBytes) + Volatile.Read(ref _retainedBytes);
+
+    /// <summary>The number of holders that the account has cancelled.</summary>
+    public long Cancellations { get; private set; }
+
+    /// <summary>The size of all versions that the state has discarded. A holder of an old view retains them.</summary>
+    internal long DiscardedBytes => Volatile.Read(ref _discardedBytes);
+
+    private long UsableBytes => Math.Max(LimitBytes - WorkingBytes, LimitBytes / 4);
+
+    // A member with little data may still receive a snapshot of a full store.
+    private long ReservedStateBytes => Math.Max(Volatile.Read(ref _stateBytes), MaxQuotaBytes / 2);
+
+    /// <summary>Records the state after a batch. Only the apply thread calls it.</summary>
+    /// <param name="stateBytes">The size of the data and its readable history.</param>
+    /// <param name="discardedBytes">The size of the versions that the batch has compacted or replaced.</param>
+    internal void OnStateChanged(long stateBytes, long discardedBytes)
+    {
+        Volatile.Write(ref _stateBytes, stateBytes);
+        Volatile.Write(ref _discardedBytes, _discardedBytes + discardedBytes);
+        if (HeldBytes > CapacityBytes || _discardedBytes - _checkedAtBytes >= CheckIntervalBytes)
+        {
+            _checkedAtBytes = _discardedBytes;
+            MakeRoom(requester: null);
+        }
+    }
+
+    internal void Open(MemoryHolder holder)
+    {
+        lock (_gate)
+        {
+            _holders.Add(holder);
+        }
+    }
+
+    internal void Close(MemoryHolder holder)
+    {
+        lock (_gate)
+        {
+            _holders.Remove(holder);
+        }
+    }
+
+    internal void Add(long bytes) => Interlocked.Add(ref _chargedBytes, bytes);
+
+    /// <summary>Cancels holders until the others fit. Returns false if the requester is next in line.</summary>
+    internal bool MakeRoom(MemoryHolder? requester)
+    {
+        var cancelled = new List<MemoryHolder>();
+        bool fits;
+        lock (_gate)
+        {
+            UpdateRetained();
+            if (HeldBytes <= CapacityBytes)
+            {
+                return true;
+            }
+
+            // The margin keeps a flood of connections from causing one sort each.
+            var targetBytes = CapacityBytes - (CapacityBytes / 32);
+            foreach (var holder in Rank(requester).TakeWhile(holder => holder != requester && HeldBytes > targetBytes))
+            {
+                holder.Close();
+                cancelled.Add(holder);
+                if (holder.RetainedBytes > 0)
+                {
+                    UpdateRetained();
+                }
+            }
+
+            Cancellations += cancelled.Count;
+            fits = HeldBytes <= CapacityBytes;
+        }
+
+        cancelled.ForEach(static holder => holder.OnCancelled());
+        return fits;
+    }
+
+    /// <summary>All old views share the discarded history, so only the oldest one counts.</summary>
+    private void UpdateRetained() =>
+        Volatile.Write(ref _retainedBytes, _holders.Select(holder => holder.RetainedBytes).DefaultIfEmpty().Max());
+
+    /// <summary>
+    /// Returns the holders in the order of cancellation: large ones that make no progress, then those of the owner that
+    /// holds the most, so that no caller can displace another. The requester counts double, because a refusal wastes
+    /// less work than a cancellation.
+    /// </summary>
+    private MemoryHolder[] Rank(MemoryHolder? requester)
+    {
+        var sizes = _holders
+            .Select(holder => (Holder: holder, holder.Owner, Bytes: holder.Bytes + holder.RetainedBytes))
+            .ToArray();
+        var bytesByOwner = sizes
+            .AggregateBy(entry => entry.Owner, 0L, (sum, entry) => sum + entry.Bytes)
+            .ToDictionary();
+        return
+        [
+            .. sizes
+                .OrderBy(entry => entry.Holder.IsEssential)
+                .ThenByDescending(entry => entry.Bytes > SmallHolderBytes && entry.Holder.IsStalled)
+                .ThenByDescending(entry => bytesByOwner[entry.Owner])
+                .ThenByDescending(entry => Math.Max(entry.Bytes * (entry.Holder == requester ? 2 : 1), SmallHolderBytes))
+                .ThenByDescending(entry => entry.Holder.IdleTime)
+                .Select(entry => entry.Holder),
+        ];
+    }
+}

@@ -1,0 +1,105 @@
+namespace PaxosStore.Kv.Memory;
+
+/// <summary>
+/// Something that uses memory for a client and can be cancelled, such as a connection or a backup. It is thread-safe.
+/// </summary>
+public abstract class MemoryHolder(MemoryAccount account) : IDisposable
+{
+    private const long RetainsNothing = long.MaxValue;
+
+    private readonly Lock _gate = new();
+    private long _retainsFrom = RetainsNothing;
+    private bool _isClosed;
+
+    /// <summary>The account that this holder is charged to.</summary>
+    public MemoryAccount Account => account;
+
+    /// <summary>The charged bytes.</summary>
+    public long Bytes { get; private set; }
+
+    /// <summary>The user that the memory counts for. All holders without a user share the empty name.</summary>
+    public string Owner { get; protected set; } = "";
+
+    /// <summary>The size of the discarded history that this holder keeps in memory.</summary>
+    public long RetainedBytes => Math.Max(0, Account.DiscardedBytes - Volatile.Read(ref _retainsFrom));
+
+    /// <summary>Whether the member itself needs the holder, which is then cancelled last.</summary>
+    protected internal virtual bool IsEssential => false;
+
+    /// <summary>Whether the holder waits for a client that does not read.</summary>
+    protected internal virtual bool IsStalled => false;
+
+    /// <summary>The time since the last request. Among small holders, the longest idle one is cancelled first.</summary>
+    protected internal virtual TimeSpan IdleTime => TimeSpan.Zero;
+
+    /// <summary>
+    /// Charges memory before it is allocated, and cancels other holders if necessary. Returns false, and charges
+    /// nothing, if this holder is cancelled or would be the next one.
+    /// </summary>
+    public bool TryCharge(long bytes)
+    {
+        if (!TryAdd(bytes))
+        {
+            return false;
+        }
+
+        if (Account.HeldBytes <= Account.CapacityBytes || Account.MakeRoom(this))
+        {
+            return true;
+        }
+
+        Release(bytes);
+        return false;
+    }
+
+    /// <summary>Takes back a charge.</summary>
+    public void Release(long bytes) => TryAdd(-bytes);
+
+    /// <summary>Takes back all charges. A second call does nothing.</summary>
+    public void Dispose()
+    {
+        Close();
+        OnDisposed();
+        GC.SuppressFinalize(this);
+    }
+
+    internal void Close()
+    {
+        Account.Close(this);
+        lock (_gate)
+        {
+            if (!_isClosed)
+            {
+                _isClosed = true;
+                Account.Add(-Bytes);
+            }
+        }
+    }
+
+    /// <summary>Frees the holder's memory. It runs on any thread, also between batches, and must not block.</summary>
+    protected internal abstract void OnCancelled();
+
+    /// <summary>Enters the account. Call it once, when the holder is ready to be cancelled.</summary>
+    protected void Open() => account.Open(this);
+
+    /// <summary>Runs after the holder has left the account.</summary>
+    protected virtual void OnDisposed() { }
+
+    /// <summary>Sets whether the holder keeps the present state, so that all history discarded from now on counts.</summary>
+    protected void RetainState(bool retains) =>
+        Volatile.Write(ref _retainsFrom, retains ? Account.DiscardedBytes : RetainsNothing);
+
+    private bool TryAdd(long bytes)
+    {
+        lock (_gate)
+        {
+            if (!_isClosed)
+            {
+                Bytes += bytes;
+                Account.Add(bytes);
+            }
+
+            return !_isClosed;
+        }
+    }
+}
