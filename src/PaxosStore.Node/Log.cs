@@ -71,8 +71,8 @@ internal static partial class Log
     [LoggerMessage(
         91,
         LogLevel.Warning,
-        "cancelled a backup or snapshot that kept more than {MaxBytes} bytes of old versions in memory: save backups "
-            + "to a faster destination, or raise the memory limit"
+        "cancelled a backup or snapshot, because clients and the old versions that backups keep need more than "
+            + "{MaxBytes} bytes of memory: save backups to a faster destination, or raise the memory limit"
     )]
     public static partial void PinCancelled(this ILogger log, long maxBytes);
 

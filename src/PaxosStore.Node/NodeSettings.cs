@@ -99,7 +99,7 @@ public sealed record NodeSettings
     public int MaxFeatureLevel { get; init; } = FeatureLevel.Latest;
 
     /// <summary>How much history this member asks the cluster to keep.</summary>
-    public Retention Retention { get; init; }
+    public Retention Retention { get; init; } = Retention.Default;
 
     /// <summary>
     /// The number of log entries between snapshots. Snapshots are less frequent if the state is much larger than the

@@ -12,6 +12,7 @@ public class ArchitectureTests
     private static readonly string[] Layers =
     [
         $"{Root}.Primitives",
+        $"{Root}.Memory",
         $"{Root}.Mvcc",
         $"{Root}.Auth",
         $"{Root}.Machine",

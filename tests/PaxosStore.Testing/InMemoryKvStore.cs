@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 
@@ -53,6 +54,9 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     /// applied nothing.
     /// </summary>
     public bool IsReading { get; set; }
+
+    /// <inheritdoc/>
+    public MemoryAccount Memory => _machine.Memory;
 
     /// <inheritdoc/>
     public StoreStatus Status =>

@@ -1,3 +1,4 @@
+using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
@@ -25,8 +26,6 @@ public sealed class CommonOptions
     /// <summary>The idle time after which a simple token expires.</summary>
     public TimeSpan AuthTokenTtl { get; set; } = TimeSpan.FromSeconds(300);
 
-    /// <summary>The maximum total memory of unauthenticated connections, in bytes.</summary>
-    public long MaxUnauthenticatedBytes { get; set; } = 64 << 20;
 }
 
 /// <summary>The services that every API needs.</summary>
@@ -41,10 +40,12 @@ internal static class CommonServices
         services.TryAddSingleton<RefusalLog>();
         services.TryAddSingleton<RecentStatus>();
         services.TryAddSingleton<ConnectionLimit>();
-        services.TryAddSingleton<UnauthenticatedBudget>();
-        services.TryAddEnumerable(ServiceDescriptor.Singleton<IStartupFilter, UnauthenticatedBudget.RequestFilter>());
+        services.TryAddSingleton<ClientAccounts>();
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<IStartupFilter, ClientAccounts.RequestFilter>());
 
-        // Limit the transport's read-ahead, which UnauthenticatedBudget cannot measure.
+        services.Replace(ServiceDescriptor.Singleton<IMemoryPoolFactory<byte>, BlockPool>());
+
+        // Limit the transport's read-ahead, which ClientAccounts cannot measure.
         services.Configure<SocketTransportOptions>(sockets => sockets.MaxReadBufferSize = 64 << 10);
         services.TryAddSingleton<Passwords>();
         services.TryAddSingleton<TokenRenewer>();

@@ -10,11 +10,28 @@ internal static partial class Log
     [LoggerMessage(
         EventId = 2006,
         Level = LogLevel.Warning,
-        Message = "connections that have not signed in use more than {MaxBytes} bytes, so the member is closing some "
-            + "of them, starting with {Client}; if these clients are yours, give them credentials or raise "
-            + "--max-unauthenticated-bytes"
+        Message = "closed the connection of {Client} user='{User}', which held {Bytes} bytes: all clients together "
+            + "may use {MaxBytes} bytes of memory; make the client read its replies or ask for less, or raise the "
+            + "memory limit"
     )]
-    internal static partial void UnauthenticatedBudgetExceeded(this ILogger logger, long maxBytes, EndPoint? client);
+    internal static partial void ConnectionClosedForMemory(this ILogger logger, EndPoint? client, string user, long bytes, long maxBytes);
+
+    [LoggerMessage(
+        EventId = 2030,
+        Level = LogLevel.Warning,
+        Message = "refused a request of {Client} user='{User}', whose connection holds {Bytes} bytes: all clients "
+            + "together may use {MaxBytes} bytes of memory; make the client ask for less at once, or raise the memory "
+            + "limit"
+    )]
+    internal static partial void RequestRefusedForMemory(this ILogger logger, EndPoint? client, string user, long bytes, long maxBytes);
+
+    [LoggerMessage(
+        EventId = 2031,
+        Level = LogLevel.Warning,
+        Message = "closed the connection of {Client}, the oldest of more than {Count} that have not signed in; give "
+            + "these clients credentials, or raise the open file limit"
+    )]
+    internal static partial void AnonymousConnectionClosed(this ILogger logger, EndPoint? client, int count);
 
     [LoggerMessage(
         EventId = 2010,

@@ -50,7 +50,11 @@ internal sealed class CallInterceptor(
                 context,
                 isLong: kind != MethodType.Unary || EtcdErrors.IsLockOrElection(context.Method)
             );
-            return await next();
+            return await (
+                kind == MethodType.Unary && RequestAccount.Current is { } account
+                    ? account.RunAsync(next, context.CancellationToken)
+                    : next()
+            );
         }
         catch (IOException reset) when (kind == MethodType.DuplexStreaming)
         {

@@ -162,15 +162,17 @@ internal static class EtcdErrors
             "rpc not supported for learner"
         );
 
+    /// <summary>Clients take "too many requests" to mean that the write did not happen.</summary>
+    internal static RpcException FromStore(KvException error) =>
+        error is { Code: KvErrorCode.Overloaded, Outcome: KvOutcome.Unknown } ? RequestTimedOut : FromStore(error.Code);
+
     /// <summary>
     /// Returns the error for a request that failed with <paramref name="exception"/>; null for an unexpected failure.
     /// </summary>
     internal static RpcException? Map(Exception exception, ServerCallContext context) =>
         exception switch
         {
-            // Clients take "too many requests" to mean that the write did not happen.
-            KvException { Code: KvErrorCode.Overloaded, Outcome: KvOutcome.Unknown } => RequestTimedOut,
-            KvException refused => FromStore(refused.Code),
+            KvException refused => FromStore(refused),
             OperationCanceledException or IOException when context.CancellationToken.IsCancellationRequested =>
                 Cancelled(context),
             OperationCanceledException => context.EndReason() is { } reason ? FromStore(reason.Code) : RequestTimedOut,
@@ -236,6 +238,10 @@ internal static class EtcdErrors
             KvErrorCode.PermissionNotGranted => PermissionNotGranted,
             KvErrorCode.InvalidAuthManagement => InvalidAuthManagement,
             KvErrorCode.Overloaded => TooManyRequests,
+            KvErrorCode.ReplyTooLarge => CreateError(
+                StatusCode.InvalidArgument,
+                "the reply needs more memory than the member has; read fewer keys at once"
+            ),
             KvErrorCode.NoLeader => NoLeader,
             KvErrorCode.Timeout => RequestTimedOut,
             KvErrorCode.LeaderChanged => LeaderChanged,

@@ -16,7 +16,8 @@ namespace PaxosStore.Api.ZooKeeper;
 /// </summary>
 internal sealed class Connection(
     IDuplexPipe transport,
-    ConnectionAccount account,
+    ConnectionAccount memory,
+RequestAccount account,
     Client client,
     CallerStore store,
     Responder responder,
@@ -29,12 +30,19 @@ internal sealed class Connection(
     private const int MaxBatchBytes = 512 << 10;
     private const int MaxBatchCalls = 1_000;
     private const int FlushBytes = 64 << 10;
+    private const int MaxWriteBytes = 2 * FlushBytes;
 
-    private readonly RequestFrames _frames = new(options.MaxRequestBytes);
     private readonly SaslExchange _sasl = new(client, options, refusals);
     private readonly List<Call> _calls = [];
     private bool _isAdmitted;
     private bool _isClosing;
+    private long _inputBytes;
+
+    // Whether the member has passed a read barrier since it received the current batch.
+    private bool _isCurrent;
+
+    private RequestFrames Frames =>
+        field ??= new RequestFrames(options.MaxRequestBytes, bytes => account.ChargeInput(_inputBytes += bytes));
 
     /// <summary>Serves requests until the connection closes.</summary>
     /// <exception cref="KvException">A request failed in the store, or the session has expired or moved.</exception>
@@ -60,7 +68,8 @@ internal sealed class Connection(
     private async ValueTask ServeBatchAsync()
     {
         var receivedAt = client.Traffic.RecordReceived(_calls.Count);
-        account.BeginRequest();
+        memory.OnReaderBusy();
+        _isCurrent = false;
 
         var next = 0;
         while (next < _calls.Count && !_isClosing)
@@ -94,8 +103,10 @@ internal sealed class Connection(
 
         await FlushAsync();
         client.Traffic.RecordAnswered(_calls.Count, receivedAt);
-        account.EndRequest();
+        memory.OnReaderIdle();
         _calls.Clear();
+        _inputBytes = 0;
+        account.EndInput();
     }
 
     /// <summary>
@@ -121,10 +132,10 @@ internal sealed class Connection(
         var size = 0;
         while (size < MaxBatchBytes && _calls.Count < MaxBatchCalls)
         {
-            if (_frames.Take(ref bytes) is not { } call)
+            if (Frames.Take(ref bytes) is not { } call)
             {
                 transport.Input.AdvanceTo(bytes.Start, bytes.End);
-                return read.IsCompleted || _frames.IsMalformed;
+                return read.IsCompleted || Frames.IsMalformed;
             }
 
             if (call.Request is Request.Refused { OversizedBytes: { } oversized })
@@ -191,7 +202,22 @@ internal sealed class Connection(
                 break;
         }
 
-        responder.Answer(call.Xid, request, new ZnodeTree(responder.View));
+        await ReadAsync(call.Xid, request, revision: null);
+    }
+
+    /// <summary>Answers a request from the latest tree, or from an earlier revision.</summary>
+    private async ValueTask ReadAsync(int xid, Request request, long? revision)
+    {
+        await account.ReadAsync(
+            (responder, xid, request, revision),
+            static (read, budget) =>
+            {
+                read.responder.Answer(read.xid, read.request, new ZnodeTree(read.responder.View, read.revision), budget);
+                return true;
+            },
+            cancellation
+        );
+        account.EndRead();
     }
 
     private static bool NeedsUser(Request request) =>
@@ -248,7 +274,7 @@ internal sealed class Connection(
     {
         var (commands, positions) = CollectWrites(first);
         await FlushAsync();
-        var results = await ExecuteAsync(commands);
+        var results = await FindFailureAsync(commands[0]) is { } failure ? [failure] : await ExecuteAsync(commands);
 
         // Writes without a result did not run. They start the next batch.
         var last = positions[results.Count - 1];
@@ -257,9 +283,9 @@ internal sealed class Connection(
     }
 
     /// <summary>Returns the commands for consecutive writes, and the positions of their requests.</summary>
-    private (List<KvCommand> Commands, List<int> Positions) CollectWrites(int first)
+    private (List<ZnodeWriteCommand> Commands, List<int> Positions) CollectWrites(int first)
     {
-        var commands = new List<KvCommand>();
+        var commands = new List<ZnodeWriteCommand>();
         var positions = new List<int>();
         for (var i = first; i < _calls.Count; i++)
         {
@@ -284,7 +310,6 @@ internal sealed class Connection(
 
     private async ValueTask SendResultsAsync(int first, int last, IReadOnlyList<KvResult> results)
     {
-        var view = responder.View;
         var writeIndex = -1;
         for (var i = first; i <= last; i++)
         {
@@ -300,10 +325,10 @@ internal sealed class Connection(
                 case Request.Write when result is RefusedResult { Code: KvErrorCode.NoSpace }:
                     refusals.WriteRefusedForSpace(client.Address);
                     var refused = new Request.Refused(ZnodeError.ConnectionLoss);
-                    responder.Answer(xid, refused, new ZnodeTree(view, result.Revision));
+                    await ReadAsync(xid, refused, result.Revision);
                     break;
                 case Request.Write write:
-                    var written = (ZnodeWriteResult)result.OrThrow(view);
+                    var written = (ZnodeWriteResult)result.OrThrow(responder.View);
                     if (written.Error == ZnodeError.QuotaExceeded)
                     {
                         refusals.ZnodeQuotaExceeded(client.Address);
@@ -312,7 +337,7 @@ internal sealed class Connection(
                     responder.Answer(xid, write, written);
                     break;
                 default:
-                    responder.Answer(xid, request, new ZnodeTree(view, result.Revision));
+                    await ReadAsync(xid, request, result.Revision);
                     break;
             }
 
@@ -320,7 +345,30 @@ internal sealed class Connection(
         }
     }
 
-    private async ValueTask<IReadOnlyList<KvResult>> ExecuteAsync(List<KvCommand> commands)
+    /// <summary>Answers a write that fails, such as one that an ACL denies, without the log.</summary>
+    private async ValueTask<ZnodeWriteResult?> FindFailureAsync(ZnodeWriteCommand command)
+    {
+        while (true)
+        {
+            var caller = (await store.ReadAsync(ReadConsistency.Serializable, cancellation)).Caller;
+            var failure = await account.ReadAsync(
+                (store, command: command with { Caller = caller }),
+                static (write, budget) => write.command.FindFailure(write.store.View.WithBudget(budget)),
+                cancellation
+            );
+            account.EndRead();
+            if (failure is null || _isCurrent)
+            {
+                return failure;
+            }
+
+            // Another member may have changed the znode a moment ago.
+            await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
+            _isCurrent = true;
+        }
+    }
+
+    private async ValueTask<IReadOnlyList<KvResult>> ExecuteAsync(List<ZnodeWriteCommand> commands)
     {
         try
         {
@@ -362,16 +410,22 @@ internal sealed class Connection(
     private async ValueTask SendAsync()
     {
         client.Traffic.RecordSent(output.Frames);
+        account.BeginSending();
         var rest = output.Written;
         while (!rest.IsEmpty)
         {
             // Send each frame in its own TLS record. kazoo polls the socket before every frame, so it would miss a
             // frame that its TLS library has already buffered.
             var length = client.IsTls ? 4 + BinaryPrimitives.ReadInt32BigEndian(rest.Span) : rest.Length;
-            await transport.Output.WriteAsync(rest[..length], cancellation);
+            for (var offset = 0; offset < length; offset += MaxWriteBytes)
+            {
+                await transport.Output.WriteAsync(rest[offset..Math.Min(length, offset + MaxWriteBytes)], cancellation);
+            }
+
             rest = rest[length..];
         }
 
         output.Clear();
+        account.EndReply();
     }
 }

@@ -126,7 +126,8 @@ internal sealed class Handshake(
         await using var _ = outage.Token.Register(cancellation.Cancel);
 
         var lease = new SessionLease(store, options, time, cancellation);
-        var output = new JuteWriter();
+        using var account = connection.Features.GetRequiredFeature<ConnectionAccount>().OpenRequest();
+        var output = new JuteWriter(account.ChargeReply);
         var password = request.SessionId == 0 ? RandomNumberGenerator.GetBytes(PasswordBytes) : request.Password;
         if (
             !await HasReachedAsync(request.LastZxid, connection, cancellation.Token)
@@ -139,7 +140,7 @@ internal sealed class Handshake(
         }
 
         output.Connected(request, lease.TimeoutMs, lease.Session.Id, password);
-        await ServeAsync(connection, lease, output, cancellation.Token);
+        await ServeAsync(connection, account, lease, output, cancellation.Token);
     }
 
     /// <summary>
@@ -167,8 +168,9 @@ internal sealed class Handshake(
 
     private async Task ServeAsync(
         ConnectionContext connection,
-        SessionLease lease,
-        JuteWriter output,
+        RequestAccount account,
+SessionLease lease,
+JuteWriter output,
         CancellationToken cancellation
     )
     {
@@ -184,15 +186,16 @@ internal sealed class Handshake(
             new Traffic(time, clients.Total),
             connection.Abort
         );
-        using var responder = new Responder(store, watches, lease.Session.Id, identity, output);
+        var memory = connection.Features.GetRequiredFeature<ConnectionAccount>();
+        using var responder = new Responder(store, watches, lease.Session.Id, identity, output, memory);
         clients.Add(client);
         try
         {
             var caller = guarded.For(() => identity.Credentials, isLong: true, connection.Features, cancellation);
-            var account = connection.Features.GetRequiredFeature<ConnectionAccount>();
             await new Connection(
-                connection.Transport,
-                account,
+connection.Transport,
+memory,
+account,
                 client,
                 caller,
                 responder,

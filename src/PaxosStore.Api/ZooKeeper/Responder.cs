@@ -1,6 +1,7 @@
 using PaxosStore.Formats.ZooKeeper;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Api.ZooKeeper;
@@ -15,7 +16,8 @@ internal sealed class Responder(
     WatchTable watches,
     long sessionId,
     ClientIdentity identity,
-    JuteWriter output
+    JuteWriter output,
+MemoryHolder memory
 ) : IDisposable
 {
     /// <summary>
@@ -37,18 +39,19 @@ internal sealed class Responder(
     /// <param name="tree">
     /// The tree of <see cref="View"/>, or an earlier tree if <see cref="IsPureRead"/> is true for the request.
     /// </param>
-    public void Answer(int xid, Request request, ZnodeTree tree)
+    /// <param name="budget">The budget of the read. If it throws, the request can be answered again.</param>
+    public void Answer(int xid, Request request, ZnodeTree tree, IReadBudget budget)
     {
         var reply = request switch
         {
-            Request.Read read => Read(xid, read, read.Watches ? Register(read) : tree),
-            Request.MultiRead multi => Read(xid, multi, tree),
+            Request.Read read => Read(xid, read, (read.Watches ? Register(read) : tree).WithBudget(budget)),
+            Request.MultiRead multi => Read(xid, multi, tree.WithBudget(budget)),
             Request.Ping or Request.CloseSession => WriteReply(xid, tree.Revision),
             Request.Sync sync => WriteReply(xid, tree.Revision).Text(sync.Path),
             Request.AddWatch add => WriteReply(xid, Register(add).Revision).Int(0),
             Request.CheckWatches check => Check(xid, check),
-            Request.SetWatches set => Restore(xid, set),
-            Request.GetEphemerals get => Ephemerals(xid, get.Prefix),
+            Request.SetWatches set => Restore(xid, set, budget),
+            Request.GetEphemerals get => Ephemerals(xid, get.Prefix, budget),
             Request.WhoAmI => WriteReply(xid, tree.Revision)
                 .Vector(identity.Ids, static (w, id) => w.Text(id.Scheme).Text(ClientIdentity.NameOf(id))),
             Request.Refused refused => WriteReply(
@@ -76,7 +79,7 @@ internal sealed class Responder(
         }
     }
 
-    private Watcher GetOrCreateWatcher() => Watcher ??= new Watcher(sessionId, identity);
+    private Watcher GetOrCreateWatcher() => Watcher ??= new Watcher(sessionId, identity, memory);
 
     private JuteWriter WriteReply(int xid, long revision, ZnodeError error = ZnodeError.None)
     {
@@ -150,9 +153,9 @@ internal sealed class Responder(
             }
             : entry;
 
-    private JuteWriter Ephemerals(int xid, string prefix)
-    {
-        var view = View;
+    private JuteWriter Ephemerals(int xid, string prefix, IReadBudget budget)
+{
+var view = View.WithBudget(budget);
         var paths = ZnodeSession
             .Ephemerals(view, sessionId)
             .Where(path => path.StartsWith(prefix, StringComparison.Ordinal));
@@ -182,8 +185,10 @@ internal sealed class Responder(
     /// <summary>
     /// Fires the watches whose znodes changed while the client was disconnected, and registers the rest.
     /// </summary>
-    private JuteWriter Restore(int xid, Request.SetWatches set)
+    private JuteWriter Restore(int xid, Request.SetWatches set, IReadBudget budget)
     {
+        var count = set.Data.Length + set.Exist.Length + set.Children.Length + set.Persistent.Length + set.Recursive.Length;
+        budget.Charge(0, (long)count * IReadBudget.RecordBytes);
         var watcher = GetOrCreateWatcher();
         var all = new List<(string Path, WatchKinds Kind, ZnodeChange Missed)>();
         var revision = watches

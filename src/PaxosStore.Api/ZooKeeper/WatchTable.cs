@@ -222,7 +222,13 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
             return;
         }
 
-        _recursive += (kinds.HasFlag(WatchKinds.Recursive) ? 1 : 0) - (before.HasFlag(WatchKinds.Recursive) ? 1 : 0);
+        // This step can fail, so it comes first.
+        if (before == WatchKinds.None)
+{
+watcher.AddPath(path);
+}
+
+_recursive += (kinds.HasFlag(WatchKinds.Recursive) ? 1 : 0) - (before.HasFlag(WatchKinds.Recursive) ? 1 : 0);
         if (!_byPath.TryGetValue(path, out var watchers))
         {
             _byPath.Add(path, watchers = []);
@@ -230,11 +236,7 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
 
         watchers[watcher] = kinds;
         Count += int.PopCount((int)kinds) - int.PopCount((int)before);
-        if (before == WatchKinds.None)
-        {
-            watcher.AddPath(path);
-        }
-        else if (kinds == WatchKinds.None)
+        if (kinds == WatchKinds.None)
         {
             watcher.RemovePath(path);
             watchers.Remove(watcher);

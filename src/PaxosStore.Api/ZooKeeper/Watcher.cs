@@ -1,47 +1,43 @@
 using PaxosStore.Formats.ZooKeeper;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>The watched paths and pending events of one connection in the <see cref="WatchTable"/>.</summary>
-internal sealed class Watcher(long sessionId, ClientIdentity identity)
+internal sealed class Watcher(long sessionId, ClientIdentity identity, MemoryHolder memory)
 {
-    /// <summary>The maximum total memory of a connection's watches and pending events.</summary>
-    private const long MaxBytes = 128 << 20;
+    // A watched path has an entry here, and a dictionary of its own in the table.
+    private const int PathBytes = 384;
+    private const int EventBytes = 128;
 
     private readonly Lock _gate = new();
     private readonly HashSet<string> _paths = [];
     private readonly Queue<ZnodeEvent> _events = new();
     private TaskCompletionSource? _ready;
     private KvErrorCode _failure;
-    private long _bytes;
 
     public long SessionId => sessionId;
 
     /// <summary>Gets the watched paths, which change only under the watch table's lock.</summary>
     public IReadOnlyCollection<string> Paths => _paths;
 
+    /// <exception cref="KvException">The member has no memory for the watch.</exception>
     public void AddPath(string path)
     {
-        lock (_gate)
+        if (!memory.TryCharge(GetSize(PathBytes, path)))
         {
-            if (_paths.Add(path))
-            {
-                ChargeMemory(path);
-            }
+            throw new KvException(KvErrorCode.Overloaded);
         }
+
+        _paths.Add(path);
     }
 
     public void RemovePath(string path)
     {
-        lock (_gate)
-        {
-            if (_paths.Remove(path))
-            {
-                _bytes -= GetSize(path);
-            }
-        }
+        _paths.Remove(path);
+        memory.Release(GetSize(PathBytes, path));
     }
 
     /// <summary>Queues an event if the connection may read its znode.</summary>
@@ -59,8 +55,13 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity)
                 return;
             }
 
+            if (!memory.TryCharge(GetSize(EventBytes, znodeEvent.Path)))
+            {
+                Fail(KvErrorCode.Overloaded);
+                return;
+            }
+
             _events.Enqueue(znodeEvent with { Acl = [] });
-            ChargeMemory(znodeEvent.Path);
             _ready?.TrySetResult();
         }
     }
@@ -110,18 +111,11 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity)
             while (_events.TryPeek(out var next) && next.Revision <= through)
             {
                 output.Event(next.Change, next.Path, next.Revision);
-                _bytes -= GetSize(_events.Dequeue().Path);
+                memory.Release(GetSize(EventBytes, _events.Dequeue().Path));
             }
         }
     }
 
-    private static int GetSize(string path) => 64 + (2 * path.Length);
+    private static long GetSize(int overhead, string path) => overhead + (2L * path.Length);
 
-    private void ChargeMemory(string path)
-    {
-        if ((_bytes += GetSize(path)) > MaxBytes)
-        {
-            Fail(KvErrorCode.Overloaded);
-        }
-    }
 }

@@ -30,16 +30,26 @@ public sealed class KvBackup : IStoreBackup
     /// <summary>The field number of a role's permissions outside the user key space.</summary>
     internal const int OtherPermission = 15;
 
+    // The memory of a backup is its buffers, a reference to each version, and a copy of leases, users and roles.
+    private const long BufferBytes = 2 << 20;
+
     private readonly KvPin _pin;
     private readonly BoltImage _image;
 
     /// <summary>Creates a backup, and scans all entries once to compute its length. Values are not copied.</summary>
     /// <param name="pin">Keeps the history until the backup is disposed.</param>
+    /// <exception cref="KvException">The member has no memory for the backup. The pin is disposed.</exception>
     public KvBackup(KvPin pin)
     {
         ArgumentNullException.ThrowIfNull(pin);
         _pin = pin;
         var view = pin.View;
+        if (!pin.TryCharge(BufferBytes + (view.UsedBytes / 16) + (view.Leases.Count * 128L) + view.Auth.Bytes))
+        {
+            pin.Dispose();
+            throw new KvException(KvErrorCode.Overloaded);
+        }
+
         var older = SnapshotVersions.Base(view).ToArray();
         Array.Sort(older, (x, y) =>
             x.ModRevision != y.ModRevision

@@ -6,10 +6,13 @@ using PaxosStore.Kv.Znodes;
 namespace PaxosStore.Formats.ZooKeeper;
 
 /// <summary>
-/// Writes frames in Jute, ZooKeeper's encoding. The buffer is pooled, so an idle connection holds none.
+/// Writes frames in Jute, ZooKeeper's encoding. Small buffers are pooled, and an idle connection holds none.
 /// </summary>
-public sealed class JuteWriter
+/// <param name="onGrow">Receives the added bytes before the buffer grows, and may throw to prevent that.</param>
+public sealed class JuteWriter(Action<long>? onGrow = null)
 {
+    private const int MaxPooledBytes = 128 << 10;
+
     private byte[] _buffer = [];
     private int _frame;
 
@@ -37,7 +40,7 @@ public sealed class JuteWriter
 
     public void Clear()
     {
-        ArrayPool<byte>.Shared.Return(_buffer);
+        ReturnBuffer();
         _buffer = [];
         _frame = 0;
         Length = 0;
@@ -112,13 +115,23 @@ public sealed class JuteWriter
             .Int(stat.NumChildren)
             .Long(stat.Pzxid);
 
+    private void ReturnBuffer()
+    {
+        if (_buffer.Length <= MaxPooledBytes)
+        {
+            ArrayPool<byte>.Shared.Return(_buffer);
+        }
+    }
+
     private Span<byte> Take(int length)
     {
         if (_buffer.Length - Length < length)
         {
-            var larger = ArrayPool<byte>.Shared.Rent(Math.Max(4096, Length + length));
+            var size = Math.Max(Math.Max(4096, Length + length), _buffer.Length + (_buffer.Length / 2));
+            onGrow?.Invoke(size - _buffer.Length);
+            var larger = size <= MaxPooledBytes ? ArrayPool<byte>.Shared.Rent(size) : new byte[size];
             Written.CopyTo(larger);
-            ArrayPool<byte>.Shared.Return(_buffer);
+            ReturnBuffer();
             _buffer = larger;
         }
 

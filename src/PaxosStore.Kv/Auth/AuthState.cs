@@ -15,8 +15,8 @@ public sealed class AuthState
     /// </summary>
     public const string Root = "root";
 
-    /// <summary>The maximum number of tokens. At the limit, a new token evicts the one that expires first.</summary>
-    public const int MaxTokens = 100_000;
+    /// <summary>The memory of one token.</summary>
+    internal const int TokenBytes = 320;
 
     internal const int MaxExpiriesPerBatch = 1_000;
 

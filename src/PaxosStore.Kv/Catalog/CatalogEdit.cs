@@ -28,6 +28,7 @@ internal sealed class CatalogEdit
 
     private readonly KvState? _state;
     private readonly WorkBudget _budget;
+    private readonly MvccReader _reader;
     private bool _isIncomplete;
 
     public CatalogEdit(KvState state)
@@ -37,6 +38,7 @@ internal sealed class CatalogEdit
     public CatalogEdit(MvccReader reader, WorkBudget budget)
     {
         _budget = budget;
+        _reader = reader;
         Keys = new Edit(reader, budget);
     }
 
@@ -68,8 +70,15 @@ internal sealed class CatalogEdit
         return isAmplified && !State.Quota.Fits(Keys.GrowthBytes) ? KvErrorCode.NoSpace : KvErrorCode.None;
     }
 
-    /// <summary>Charges reply bytes to the budget, because the member builds a reply in memory.</summary>
-    public void ChargeReply(long bytes) => _budget.ChargeBytes(bytes);
+    /// <summary>Charges a record of the reply, because the member builds a reply in memory.</summary>
+    public void ChargeReply(long bytes)
+    {
+        _budget.ChargeBytes(bytes);
+        _reader.ChargeRecords(1, bytes);
+    }
+
+    /// <summary>Returns whether a result of so many records is allowed. A read has its own budget instead.</summary>
+    public bool AllowsResult(int records) => _state is null || records <= WorkBudget.MaxResultRecords;
 
     public CatalogNode? Node(string name) => Find(CatalogKeys.Of(CatalogKeys.Nodes, name), CatalogNode.Read);
 

@@ -85,7 +85,7 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
         var failures = ImmutableArray.CreateBuilder<ConsulFailure>();
         for (var i = 0; i < ops.Count; i++)
         {
-            if (!edit.TryContinue())
+            if (!edit.TryContinue() || !edit.AllowsResult(entries.Count))
             {
                 return new RefusedResult(KvErrorCode.TooCostly);
             }
@@ -101,7 +101,9 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
             return new CatalogTxnResult([], failures.ToImmutable());
         }
 
-        return new CatalogTxnResult(entries.ToImmutable(), []);
+        return edit.AllowsResult(entries.Count)
+ ? new CatalogTxnResult(entries.ToImmutable(), [])
+ : new RefusedResult(KvErrorCode.TooCostly);
     }
 }
 

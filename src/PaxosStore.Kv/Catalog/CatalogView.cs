@@ -206,6 +206,7 @@ public sealed class CatalogView(KvView view)
 
     private ConsulEntry Entry(KeyVersion version)
     {
+        view.Reader.ChargeRecords(1, version.Key.Length + version.Value.Length);
         var session =
             version.Lease != 0 && view.Find(CatalogKeys.Session(version.Lease)) is not null ? version.Lease : 0;
         return new ConsulEntry(
@@ -225,8 +226,9 @@ public sealed class CatalogView(KvView view)
     private IEnumerable<Recorded<T>> All<T>(byte[] prefix, ByteReader.Item<T> read) =>
         view.Under(prefix).Select(version => Of(version, read));
 
-    private static Recorded<T> Of<T>(KeyVersion version, ByteReader.Item<T> read)
+    private Recorded<T> Of<T>(KeyVersion version, ByteReader.Item<T> read)
     {
+        view.Reader.ChargeDecoding(version);
         var reader = new ByteReader(version.Value);
         return new Recorded<T>(read(ref reader), version.CreateRevision, version.ModRevision);
     }

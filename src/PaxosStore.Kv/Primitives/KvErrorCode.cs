@@ -179,4 +179,7 @@ public enum KvErrorCode
 
     /// <summary>The command needs a higher feature level than the cluster has. The request had no effect.</summary>
     FeatureLevelTooLow = 57,
+
+    /// <summary>A read and its reply need more memory than the member has for all its clients.</summary>
+    ReplyTooLarge = 58,
 }

@@ -21,6 +21,11 @@ public abstract record AuthCommand : KvCommand
             return new RefusedResult(KvErrorCode.NoSpace);
         }
 
+        while (auth.Tokens.Count > state.Quota.CacheBytes / AuthState.TokenBytes)
+        {
+            auth = auth.With(auth.Tokens.RemoveFirst());
+        }
+
         state.Auth = auth;
         return KvResult.Of(error);
     }

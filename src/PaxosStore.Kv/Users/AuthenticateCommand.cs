@@ -42,8 +42,7 @@ public sealed record AuthenticateCommand(string User, long SeenRevision, string 
             return KvErrorCode.AuthFailed;
         }
 
-        var others = auth.Tokens.Count >= AuthState.MaxTokens ? auth.Tokens.RemoveFirst() : auth.Tokens;
-        auth = auth.With(others.Set(TokenId, new AuthToken(user.Name, TtlSeconds, KeyLeases.After(now, TtlSeconds))));
+        auth = auth.With(auth.Tokens.Set(TokenId, new AuthToken(user.Name, TtlSeconds, KeyLeases.After(now, TtlSeconds))));
         return KvErrorCode.None;
     }
 }

@@ -42,7 +42,8 @@ internal sealed class IntervalIndex
         }
     }
 
-    public void Wake(KeyVersion version, List<KvWatcher> woken) => Wake(_root, version, woken);
+    /// <summary>Returns the number of watchers that it has checked.</summary>
+    public int Wake(KeyVersion version, List<KvWatcher> woken) => Wake(_root, version, woken);
 
     public void WakeAll(long since, long revision, List<KvWatcher> woken) => WakeAll(_root, since, revision, woken);
 
@@ -55,23 +56,26 @@ internal sealed class IntervalIndex
         }
     }
 
-    private static void Wake(Node? node, KeyVersion version, List<KvWatcher> woken)
+    private static int Wake(Node? node, KeyVersion version, List<KvWatcher> woken)
     {
+        var checks = 0;
         while (node is not null && EndsAfter(node.MaxEnd, version.Key))
         {
-            Wake(node.Left, version, woken);
+            checks += Wake(node.Left, version, woken);
             if (version.Key.AsSpan().SequenceCompareTo(node.Start) < 0)
             {
-                return;
+                break;
             }
 
             if (EndsAfter(node.End, version.Key))
             {
-                node.Watchers.Wake(version, woken);
+                checks += node.Watchers.Wake(version, woken);
             }
 
             node = node.Right;
         }
+
+        return checks;
     }
 
     private static bool EndsAfter(byte[] end, byte[] key) => end.Length == 0 || key.AsSpan().SequenceCompareTo(end) < 0;

@@ -9,6 +9,8 @@ namespace PaxosStore.Kv.Watch;
 /// </summary>
 public sealed class WatchHub
 {
+    private const long MaxChecksPerBatch = 1 << 22;
+
     /// <summary>
     /// The interval between progress notifications once compaction is in use. It is shorter than any practical
     /// retention.

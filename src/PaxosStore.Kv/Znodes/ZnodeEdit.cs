@@ -9,10 +9,13 @@ namespace PaxosStore.Kv.Znodes;
 /// Stages a request's znode changes, which are then committed at one revision or discarded. Reads see the staged
 /// changes. Unlike <see cref="Edit"/>, it writes every step in order, because each step produces a watch event.
 /// </summary>
-internal sealed class ZnodeEdit(KvState state)
+internal sealed class ZnodeEdit
 {
     // Counting a quota's subtree has a fixed cost. Nine counts exhaust the budget.
     private const long RecountUnits = (WorkBudget.MaxUnits / 9) + 1;
+
+    // A copied byte stays in the history, so it costs more than a byte that is only read.
+    private const int CopyFactor = 4;
 
     /// <summary>
     /// How long a container or an expired TTL node is kept after its last child is deleted. The delay lets client
@@ -20,26 +23,56 @@ internal sealed class ZnodeEdit(KvState state)
     /// </summary>
     private static readonly TimeSpan Linger = TimeSpan.FromSeconds(60);
 
-    private readonly MvccStore _store = state.Store;
+    private readonly KvState? _state;
+    private readonly MvccReader _stored;
+    private readonly WorkBudget _budget;
+    private readonly Authorizer _caller;
+    private readonly long _wallClockUnixMs;
     private readonly Dictionary<string, Znode?> _seen = [];
     private readonly List<Action> _steps = [];
     private SortedSet<string>? _usages;
     private int _leasesGenerated;
 
+    /// <summary>Creates an edit that can be committed.</summary>
+    public ZnodeEdit(KvState state, Caller? caller = null)
+    {
+        _state = state;
+        _stored = state.Store.Reader;
+        _budget = state.Budget;
+        _caller = state.AuthorizerFor(caller);
+        _wallClockUnixMs = state.Store.WallClockUnixMs;
+    }
+
+    /// <summary>Creates an edit that only finds out whether a request would fail.</summary>
+    public ZnodeEdit(KvView view, Caller? caller)
+    {
+        _stored = view.Reader;
+        _budget = new WorkBudget();
+        _caller = new Authorizer(view.Auth, view.Leases, caller);
+        _wallClockUnixMs = view.WallClockUnixMs;
+    }
+
     /// <summary>
     /// Gets whether a multi has exhausted its work budget and must stop, to avoid stalling all members. Even a small
     /// operation can copy a long ACL or count a subtree.
     /// </summary>
-    public bool IsTooCostly => state.Budget.IsExhausted;
+    public bool IsTooCostly => _budget.IsExhausted;
 
     /// <summary>The revision at which the changes will be written.</summary>
-    public long Zxid => Math.Max(_store.Revision + 1, MinZxid);
+    public long Zxid => Math.Max(_stored.Revision + 1, MinZxid);
 
     /// <summary>Gets or sets the lowest revision for the changes. The store skips the revisions before it.</summary>
     public long MinZxid { get; set; }
 
+    /// <summary>Gets whether the caller has the root role, or authentication is disabled.</summary>
+    public bool IsRoot => _caller.IsRoot;
+
+    private KvState State => _state ?? throw new InvalidOperationException("A write must go through the log.");
+
+    private MvccStore Store => State.Store;
+
     /// <summary>Gets the tree without the staged changes.</summary>
-    private ZnodeTree Stored => new(_store.Reader, Zxid);
+    private ZnodeTree Stored => new(_stored, Zxid);
 
     /// <summary>
     /// Expires a lease in one revision. A session lease deletes its ephemeral znodes. A timer lease deletes its znode
@@ -70,23 +103,22 @@ internal sealed class ZnodeEdit(KvState state)
         if (!_seen.TryGetValue(path, out var node))
         {
             _seen[path] = node = Stored.Find(path);
+            _stored.ChargeRecords(2 + (node?.Acl.Length ?? 0));
         }
 
         if (node is not null)
         {
-            state.Budget.ChargeBytes(ZnodeAcl.Size(node.Acl, []));
+            _budget.ChargeBytes(ZnodeAcl.Size(node.Acl, []));
         }
 
         return node;
     }
 
-    /// <summary>Returns whether the caller has the root role, or authentication is disabled.</summary>
-    public bool IsRoot(Caller? caller) => state.AuthorizerFor(caller).IsRoot;
 
     /// <summary>Adds a znode whose parent exists.</summary>
     public Znode Create(string path, Znode node)
     {
-        node = node with { Czxid = Zxid, Mzxid = Zxid, Ctime = _store.WallClockUnixMs, Mtime = _store.WallClockUnixMs };
+        node = node with { Czxid = Zxid, Mzxid = Zxid, Ctime = _wallClockUnixMs, Mtime = _wallClockUnixMs };
         Put(path, node, ZnodeChange.Created);
         CountChildren(ZnodePaths.GetParent(path), created: 1, added: 1);
         ZnodeQuota.Charge(this, path, 1, node.Length);
@@ -95,7 +127,7 @@ internal sealed class ZnodeEdit(KvState state)
             return node;
         }
 
-        state.Budget.Charge(RecountUnits);
+        _budget.Charge(RecountUnits);
         SetUsage(path, ZnodeQuota.GetUsage(Stored, _seen, counted));
         return node;
     }
@@ -109,7 +141,7 @@ internal sealed class ZnodeEdit(KvState state)
             Data = data,
             Version = before.Version + 1,
             Mzxid = Zxid,
-            Mtime = _store.WallClockUnixMs,
+            Mtime = _wallClockUnixMs,
         };
         Put(path, node, ZnodeChange.Data);
         ZnodeQuota.Charge(this, path, 0, node.Length - before.Length);
@@ -126,6 +158,12 @@ internal sealed class ZnodeEdit(KvState state)
     /// <summary>Writes the record of a znode. A change that fires watches also restarts the znode's TTL.</summary>
     public void Put(string path, Znode node, ZnodeChange change)
     {
+        if (change == ZnodeChange.None)
+        {
+            // The new record copies data that the request does not contain.
+            _budget.ChargeBytes((long)CopyFactor * node.Length);
+        }
+
         _seen[path] = node;
         _steps.Add(() =>
         {
@@ -148,7 +186,7 @@ internal sealed class ZnodeEdit(KvState state)
             Remove(ZnodeKeys.Of(ZnodeKeys.Counters, path));
             if (Remove(ZnodeKeys.Of(ZnodeKeys.Timers, path)) is { } timer)
             {
-                _store.Leases.Remove(timer.Lease);
+                Store.Leases.Remove(timer.Lease);
             }
         });
         CountChildren(ZnodePaths.GetParent(path), created: 0, added: -1);
@@ -158,7 +196,7 @@ internal sealed class ZnodeEdit(KvState state)
     /// <summary>Writes all steps. The revision grows if there are any.</summary>
     public void Commit()
     {
-        _store.Begin(MinZxid);
+        Store.Begin(MinZxid);
         foreach (var step in _steps)
         {
             step();
@@ -172,7 +210,7 @@ internal sealed class ZnodeEdit(KvState state)
             }
         }
 
-        _store.Commit();
+        Store.Commit();
     }
 
     /// <summary>Adjusts a znode's counters of created and current children.</summary>
@@ -183,7 +221,7 @@ internal sealed class ZnodeEdit(KvState state)
         _seen[path] = parent with { Children = counters };
         _steps.Add(() =>
         {
-            _store.Put(ZnodeKeys.Of(ZnodeKeys.Counters, path), counters.Encode(), 0, null);
+            Store.Put(ZnodeKeys.Of(ZnodeKeys.Counters, path), counters.Encode(), 0, null);
             if (counters.Count == 0 && (parent.IsContainer || parent.TtlMs > 0))
             {
                 StartTimer(path, Linger, restarts: false);
@@ -192,14 +230,14 @@ internal sealed class ZnodeEdit(KvState state)
     }
 
     private void Write(string path, Znode node, ZnodeChange change) =>
-        _store.Put(ZnodeKeys.Node(path), node.Encode(change), node.Owner, null);
+        Store.Put(ZnodeKeys.Node(path), node.Encode(change), node.Owner, null);
 
     private KeyVersion? Remove(byte[] key)
     {
-        var live = _store.Find(key);
+        var live = Store.Find(key);
         if (live is not null)
         {
-            _store.Delete(live);
+            Store.Delete(live);
         }
 
         return live;
@@ -208,17 +246,17 @@ internal sealed class ZnodeEdit(KvState state)
     private void StartTimer(string path, TimeSpan time, bool restarts)
     {
         var key = ZnodeKeys.Of(ZnodeKeys.Timers, path);
-        var running = _store.Find(key);
+        var running = Store.Find(key);
         if (running is not null && !restarts)
         {
             return;
         }
 
-        var lease = running?.Lease ?? state.GenerateLeaseId((int)Zxid + _leasesGenerated++);
-        _store.Leases.Set(lease, state.LogTime + time, state.LogTime, LeaseEnding.Znodes);
+        var lease = running?.Lease ?? State.GenerateLeaseId((int)Zxid + _leasesGenerated++);
+        Store.Leases.Set(lease, State.LogTime + time, State.LogTime, LeaseEnding.Znodes);
         if (running is null)
         {
-            _store.Put(key, default, lease, null);
+            Store.Put(key, default, lease, null);
         }
     }
 }

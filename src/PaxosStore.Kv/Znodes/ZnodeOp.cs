@@ -362,7 +362,7 @@ public sealed record ZnodeRestore(string Path, ZnodeStat Original) : ZnodeOp(Pat
         }
 
         // A jump of the revision affects the clients of all APIs.
-        if (zxids.Max() >= edit.Zxid && !edit.IsRoot(command.Caller))
+        if (zxids.Max() >= edit.Zxid && !edit.IsRoot)
         {
             return new(ZnodeError.NoAuth);
         }

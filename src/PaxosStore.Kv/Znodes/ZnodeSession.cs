@@ -1,4 +1,5 @@
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
@@ -17,14 +18,22 @@ public readonly record struct ZnodeSession(long Id, long Epoch)
         view.Under(ZnodeKeys.Of(ZnodeKeys.Sessions, "")).Select(session => session.Lease);
 
     /// <summary>The paths of a session's ephemeral znodes.</summary>
-    public static IEnumerable<string> Ephemerals(KvView view, long id) =>
-        view.Leases.GetValueOrDefault(id) is { Ending: LeaseEnding.Znodes } lease
-            ? lease.Keys.Where(key => key[1] == ZnodeKeys.Nodes).Select(ZnodeKeys.GetPath)
-            : [];
+    public static IEnumerable<string> Ephemerals(KvView view, long id)
+    {
+        var keys = view.Leases.GetValueOrDefault(id) is { Ending: LeaseEnding.Znodes } lease ? lease.Keys : [];
+        foreach (var key in keys.Where(key => key[1] == ZnodeKeys.Nodes))
+        {
+            view.Reader.Budget?.Charge(IReadBudget.RecordBytes + (2L * key.Length), 0);
+            yield return ZnodeKeys.GetPath(key);
+        }
+    }
 
     internal static ZnodeSession Read(ref ByteReader reader) => new(reader.Signed(), reader.Signed());
 
     internal ByteWriter Write(ByteWriter writer) => writer.Signed(Id).Signed(Epoch);
+
+    /// <inheritdoc cref="IsHeld(KvState)"/>
+    internal bool IsHeld(KvView view) => view.Find(ZnodeKeys.Session(Id))?.ModRevision == Epoch;
 
     /// <summary>Returns whether the session exists and this connection still owns it.</summary>
     internal bool IsHeld(KvState state) => state.Store.Find(ZnodeKeys.Session(Id))?.ModRevision == Epoch;

@@ -1,5 +1,6 @@
 using System.Text;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
@@ -33,6 +34,9 @@ public readonly struct ZnodeTree
     /// <summary>The revision, which is reported to clients as the zxid.</summary>
     public long Revision { get; }
 
+    /// <summary>Returns the same tree, whose reads are charged to <paramref name="budget"/>.</summary>
+    public ZnodeTree WithBudget(IReadBudget budget) => new(_reader with { Budget = budget }, Revision);
+
     /// <summary>
     /// The znode at a path; null when there is none or the path is malformed. The empty path is the root.
     /// </summary>
@@ -54,6 +58,7 @@ public readonly struct ZnodeTree
             return null;
         }
 
+        _reader.ChargeRecords(0, IReadBudget.RecordBytes + (record?.Value.Length ?? 0));
         var children = CountersOf(path);
         return record is null ? Untouched(path) with { Children = children } : Znode.Decode(record.Value, children);
     }
@@ -62,7 +67,9 @@ public readonly struct ZnodeTree
     public List<ReadOnlyMemory<byte>> Children(string path)
     {
         var range = ZnodeKeys.Children(path);
-        var names = Live(range).ConvertAll(child => (ReadOnlyMemory<byte>)child.Key.AsMemory(range.Start.Length));
+        var children = Live(range);
+        _reader.Budget?.Charge(32L * children.Count, children.Sum(child => (long)child.Key.Length));
+        var names = children.ConvertAll(child => (ReadOnlyMemory<byte>)child.Key.AsMemory(range.Start.Length));
         foreach (var name in GetBuiltInChildren(path))
         {
             names.Add(Encoding.UTF8.GetBytes(name));

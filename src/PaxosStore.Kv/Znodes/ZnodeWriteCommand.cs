@@ -57,7 +57,30 @@ public sealed record ZnodeWriteCommand(
             return new RefusedResult(KvErrorCode.SessionNotFound);
         }
 
-        var edit = new ZnodeEdit(state);
+        var edit = new ZnodeEdit(state, Caller);
+        var result = Stage(edit);
+        if (result.Error == ZnodeError.None)
+        {
+            edit.Commit();
+        }
+
+        return result;
+    }
+
+    /// <summary>
+    /// Returns the result if the command would fail on a view, or null if it needs the log. A linearizable view can
+    /// answer such a command, so a client without permissions cannot make the members write.
+    /// </summary>
+    public ZnodeWriteResult? FindFailure(KvView view)
+    {
+        ArgumentNullException.ThrowIfNull(view);
+        return Session.IsHeld(view) && Stage(new ZnodeEdit(view, Caller)) is { Error: not ZnodeError.None } failure
+            ? failure with { Revision = view.Revision, Term = view.Term }
+            : null;
+    }
+
+    private ZnodeWriteResult Stage(ZnodeEdit edit)
+    {
         var outcomes = new ZnodeOutcome[Ops.Length];
         for (var i = 0; i < outcomes.Length; i++)
         {
@@ -68,7 +91,6 @@ public sealed record ZnodeWriteCommand(
             }
         }
 
-        edit.Commit();
         return new ZnodeWriteResult(ImmutableCollectionsMarshal.AsImmutableArray(outcomes));
     }
 }

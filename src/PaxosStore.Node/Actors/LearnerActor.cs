@@ -5,7 +5,6 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Integrity;
-using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
@@ -45,6 +44,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     private ImmutableArray<EffectiveConfiguration> _activeConfigurations;
     private bool _needsSnapshot;
     private bool _mayServe;
+    private long _loggedPins;
 
     /// <param name="snapshotBytes">Size of the snapshot that the state was loaded from; 0 = none.</param>
     public LearnerActor(
@@ -62,7 +62,6 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
         _node = node;
         _replica = replica;
         _state = state;
-        _state.MaxPinnedBytes = MemoryLimit.MaxPinnedBytes(MemoryLimit.HeapBytes);
         _progress = progress;
         _facade = facade;
         _snapshots = snapshots;
@@ -118,6 +117,12 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
                 if (_needsSnapshot && !_snapshotTrigger.IsRunning)
                 {
                     StartSnapshot();
+                }
+
+                if (_state.CancelledPins > _loggedPins)
+                {
+                    _loggedPins = _state.CancelledPins;
+                    _log.PinCancelled(_state.Memory.CapacityBytes);
                 }
 
                 break;
@@ -191,7 +196,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     {
         _needsSnapshot = false;
         _snapshotTrigger.OnSnapshotStarted();
-        _snapshots.Tell(new TakeSnapshot(_state.PinView(), Learner.Base));
+        _snapshots.Tell(new TakeSnapshot(_state.PinView(isEssential: true), Learner.Base));
     }
 
     private void Apply(ChosenValue chosen)
@@ -199,15 +204,9 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
         var (slot, value, adoptedConfiguration, logTime, hash) = chosen;
         var batch = new LogBatch(slot.Number, (ulong)value.Ballot.Round, logTime, value.WallClock, value.Commands);
         var workBefore = _state.View.Work;
-        var cancelledBefore = _state.CancelledPins;
         _progress.Watchdog.Begin(batch, _node.Elapsed);
         var commands = ApplyFailedException.ApplyOrThrow(_state, batch);
         _progress.Watchdog.End(_node.Elapsed, _log);
-        if (_state.CancelledPins > cancelledBefore)
-        {
-            _log.PinCancelled(_state.MaxPinnedBytes);
-        }
-
         var view = _state.View;
         RequireSupportedLevel(view);
         _progress.RecordApplied(view, _node.Elapsed);

@@ -3,9 +3,11 @@ using Akka.Actor;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Actors;
+using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Facade;
@@ -38,6 +40,7 @@ internal sealed class PaxosKvStore : IKvStore
     {
         _node = node;
         _state = state;
+        _state.Memory.LimitBytes = MemoryLimit.HeapBytes;
         _progress = progress;
         _storageBytes = storageBytes;
         var bound = new BoundedChannelOptions(node.Settings.MaxPendingRequests) { SingleReader = true };
@@ -58,6 +61,8 @@ internal sealed class PaxosKvStore : IKvStore
     public bool HasState => _progress.HasCaughtUp;
 
     public KvView View => HasState ? AppliedView : throw new KvException(KvErrorCode.NotReady);
+
+    public MemoryAccount Memory => _state.Memory;
 
     /// <summary>The applied state, even if it is incomplete. It must not reach a client.</summary>
     public KvView AppliedView => _progress.View;
@@ -149,6 +154,7 @@ internal sealed class PaxosKvStore : IKvStore
         }
         finally
         {
+            write.ReleaseCommand();
             _node.Metrics.ProposalsPending.Add(-1);
         }
 

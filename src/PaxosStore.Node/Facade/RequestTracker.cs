@@ -26,7 +26,8 @@ internal abstract class Pending<T>
 /// <summary>A write that waits for its result.</summary>
 internal sealed class PendingWrite(KvCommand command) : Pending<KvResult>
 {
-    public KvCommand Command => command;
+    /// <summary>The command, or null once its caller has stopped waiting.</summary>
+    public KvCommand? Command { get; private set; } = command;
 
     public long Number { get; set; }
 
@@ -38,6 +39,9 @@ internal sealed class PendingWrite(KvCommand command) : Pending<KvResult>
     /// The number of times the write was sent. Once it has been sent, a failure leaves its outcome unknown.
     /// </summary>
     public int Attempts { get; set; }
+
+    /// <summary>Frees the command of a completed write, which may stay in a queue after its memory is released.</summary>
+    public void ReleaseCommand() => Command = null;
 }
 
 /// <summary>A linearizable read that waits for its barrier.</summary>
@@ -350,12 +354,12 @@ internal sealed class RequestTracker
             var writes = new List<PendingWrite>();
             for (var bytes = 0; bytes < BatchBytes && _unsentWrites.TryDequeue(out var write); )
             {
-                if (write.Completion.Task.IsCompleted)
-                {
-                    continue;
-                }
+                if (write.Command is not { } command || write.Completion.Task.IsCompleted)
+{
+continue;
+}
 
-                if (write.Number == 0 && !TryAssignNumber(write, _lastNumber + 1))
+if (write.Number == 0 && !TryAssignNumber(write, command, _lastNumber + 1))
                 {
                     write.Completion.TrySetException(new KvException(KvErrorCode.RequestTooLarge));
                     continue;
@@ -405,19 +409,18 @@ internal sealed class RequestTracker
         }
     }
 
-    /// <summary>Gives a write its number in the client session.</summary>
     /// <summary>
-    /// Returns false for a command that no message could carry. A request can grow when an API translates it, so the
-    /// APIs' limit is not enough.
+    /// Gives a write its number in the client session. Returns false for a command that no message could carry. A
+    /// request can grow when an API translates it, so the APIs' limit is not enough.
     /// </summary>
-    private bool TryAssignNumber(PendingWrite write, long number)
+    private bool TryAssignNumber(PendingWrite write, KvCommand command, long number)
     {
         while (_firstPending < number && !_pendingWrites.ContainsKey(_firstPending))
         {
             _firstPending++;
         }
 
-        var encoded = CommandCodec.Encode(_clientId, number, _firstPending, write.Command);
+        var encoded = CommandCodec.Encode(_clientId, number, _firstPending, command);
         if (encoded.Length > CommandCodec.MaxCommandBytes)
         {
             return false;
@@ -432,8 +435,9 @@ internal sealed class RequestTracker
 
     private void OpenSession(TimeSpan now)
     {
-        _opening = new PendingWrite(new OpenClientSessionCommand()) { Deadline = TimeSpan.MaxValue };
-        _ = TryAssignNumber(_opening, 1);
+        var command = new OpenClientSessionCommand();
+        _opening = new PendingWrite(command) { Deadline = TimeSpan.MaxValue };
+        _ = TryAssignNumber(_opening, command, 1);
         _sessionUsedAt = now;
     }
 
@@ -525,6 +529,7 @@ internal sealed class RequestTracker
     private ProposedBatch? RemovePending(PendingWrite write)
     {
         _pendingWrites.Remove(write.Number);
+        write.Encoded = default;
         var batch = write.Batch;
         write.Batch = null;
         batch?.Remaining -= 1;

@@ -4,6 +4,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Storage;
@@ -27,7 +28,7 @@ internal sealed partial class Housekeeper(
 )
 {
     private readonly CompactionSchedule _compaction = new();
-    private long _quotaBytes = FitQuota(node.Settings, log);
+    private long _quotaBytes = FitQuota(node.Settings, store.Memory, log);
     private bool _hasSeenData;
     private ClusterSettings _loggedSettings;
     private bool _hasLoggedFull;
@@ -79,32 +80,35 @@ internal sealed partial class Housekeeper(
     }
 
     /// <summary>
-    /// Lowers the default quota to what the disk and the memory can hold. Any other quota stays, with a warning.
+    /// Lowers any quota to what the memory can hold, and the default quota also to what the disk can hold.
     /// </summary>
-    private static long FitQuota(NodeSettings settings, ILogger log)
+    private static long FitQuota(NodeSettings settings, MemoryAccount memory, ILogger log)
     {
         // Some file systems report no size.
         var onDisk = DiskSpace.MaxQuota(new DriveInfo(settings.DataDirectory).TotalSize) is > 0 and var bytes
             ? bytes
             : long.MaxValue;
-        var heapBytes = MemoryLimit.HeapBytes;
-        var inMemory = MemoryLimit.MaxQuota(heapBytes);
-        var quotaBytes =
-            settings.QuotaBytes == NodeSettings.DefaultQuotaBytes
-                ? Math.Min(settings.QuotaBytes, Math.Min(onDisk, inMemory))
-                : settings.QuotaBytes;
+        var quotaBytes = Math.Min(GetRequestedQuota(settings), memory.MaxQuotaBytes);
+        if (settings.QuotaBytes == NodeSettings.DefaultQuotaBytes)
+        {
+            quotaBytes = Math.Min(quotaBytes, onDisk);
+        }
+
         if (settings.QuotaBytes > onDisk)
         {
             LogSmallDisk(log, onDisk, quotaBytes);
         }
 
-        if (settings.QuotaBytes > inMemory)
+        if (GetRequestedQuota(settings) > memory.MaxQuotaBytes)
         {
-            LogLittleMemory(log, heapBytes, inMemory, quotaBytes);
+            LogLittleMemory(log, memory.LimitBytes, memory.MaxQuotaBytes, quotaBytes);
         }
 
         return quotaBytes;
     }
+
+    private static long GetRequestedQuota(NodeSettings settings) =>
+        settings.QuotaBytes > 0 ? settings.QuotaBytes : long.MaxValue;
 
     /// <summary>Adjusts a derived quota to the data that the member finds at its start.</summary>
     private void CoverStoredData(KvView view)
@@ -118,7 +122,7 @@ internal sealed partial class Housekeeper(
         var covering = MemoryLimit.CoverStoredData(_quotaBytes, view.ChargedBytes, view.Cluster.Settings.QuotaBytes);
         if (covering > _quotaBytes)
         {
-            _quotaBytes = Math.Min(covering, node.Settings.QuotaBytes);
+            _quotaBytes = Math.Min(covering, GetRequestedQuota(node.Settings));
             LogMoreDataThanRoom(log, view.ChargedBytes, _quotaBytes);
         }
     }
@@ -218,7 +222,7 @@ internal sealed partial class Housekeeper(
         111,
         LogLevel.Warning,
         "this member's quota={QuotaBytes} retention={Retention} differ from the cluster's, which uses the smallest "
-            + "quota and the longest automatic retention of its members: give all members the same options"
+            + "quota and the longest retention that its members set: give all members the same options"
     )]
     private static partial void LogSettingsDiffer(ILogger log, long quotaBytes, Retention retention);
 
@@ -241,7 +245,7 @@ internal sealed partial class Housekeeper(
     [LoggerMessage(
         116,
         LogLevel.Warning,
-        "the heap limit of {HeapBytes} bytes has room for only {MaxBytes} bytes of data in small keys; using "
+        "the heap limit of {HeapBytes} bytes has room for only {MaxBytes} bytes of data; using "
             + "quota={QuotaBytes}. To store more, raise the memory limit"
     )]
     private static partial void LogLittleMemory(ILogger log, long heapBytes, long maxBytes, long quotaBytes);

@@ -239,9 +239,9 @@ public static class NodeOptions
         "quota-backend-bytes",
         "BYTES",
         "Data size above which the store raises the NOSPACE alarm and rejects new data. 0 means 2 GiB, or "
-            + "less if the disk or the memory limit is too small for that. A negative value means no limit. The "
-            + "smallest quota of all members applies. All data is also held in memory, so keep the quota well below "
-            + "the available RAM.",
+            + "less on a small disk. A negative value means as much as the memory allows. All data is held in "
+            + "memory, so the quota is at most about a quarter of the heap limit. The smallest quota of all members "
+            + "applies.",
         min: long.MinValue
     ) with
     {

@@ -1,20 +1,10 @@
 namespace PaxosStore.Node.Storage;
 
-/// <summary>Divides the memory of the process, so that the store is full before the memory is.</summary>
+/// <summary>Relates the quota to the memory of the process, so that the store is full before the memory is.</summary>
 internal static class MemoryLimit
 {
-    // The log in memory, the buffers of connections and the young generation of the heap.
-    private const long WorkingBytes = 96 << 20;
-
-    // A tiny key or a lease takes up to this many times its quota cost. Large values take little more than their cost,
-    // but exist twice while the member installs a snapshot or replays its journal.
-    private const int MaxAmplification = 5;
-
     /// <summary>The runtime's limit: three quarters of a container's memory limit, or the machine's memory.</summary>
     public static long HeapBytes => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
-
-    /// <summary>Returns how much compacted history a backup or a snapshot may keep in memory.</summary>
-    public static long MaxPinnedBytes(long heapBytes) => heapBytes / 4;
 
     /// <summary>
     /// Raises a derived quota that is below the stored data to a quarter above it, so that one small member does not
@@ -28,7 +18,4 @@ internal static class MemoryLimit
         var covering = Math.Min(storedBytes + (storedBytes / 4), clusterBytes > 0 ? clusterBytes : long.MaxValue);
         return storedBytes > derivedBytes ? Math.Max(derivedBytes, covering) : derivedBytes;
     }
-
-    /// <summary>Returns the largest quota that a heap can hold, whatever the size of the keys.</summary>
-    public static long MaxQuota(long heapBytes) => Math.Max(heapBytes - WorkingBytes, heapBytes / 4) / MaxAmplification;
 }

@@ -50,7 +50,6 @@ internal static class ServerApp
         builder.Services.Configure<CommonOptions>(common =>
         {
             common.LeaderLossGrace = options.Node.ElectionTimeout * ElectionsWithoutLeader;
-            common.MaxUnauthenticatedBytes = options.Get(OptionTable.MaxUnauthenticatedBytes);
             common.BcryptCost = options.Get(OptionTable.BcryptCost);
             common.AuthToken = options.Get(OptionTable.AuthToken);
             common.AuthTokenTtl = TimeSpan.FromSeconds(options.Get(OptionTable.AuthTokenTtl));

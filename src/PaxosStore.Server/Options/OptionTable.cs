@@ -307,19 +307,6 @@ internal static class OptionTable
         Default = "10",
     };
 
-    internal static readonly ConfigOption<long> MaxUnauthenticatedBytes = Number<long>(
-        Users,
-        "max-unauthenticated-bytes",
-        "BYTES",
-        "Total memory limit for unauthenticated connections when authentication is enabled. Each connection "
-            + "counts as 16 KiB plus its pending requests. Above the limit, the node closes the connections that "
-            + "use the most.",
-        min: 1 << 20
-    ) with
-    {
-        Default = "67108864",
-    };
-
     internal static readonly ConfigOption<string> AutoCompactionMode = Choice(
         History,
         "auto-compaction-mode",
@@ -337,10 +324,8 @@ internal static class OptionTable
         "auto-compaction-retention",
         "LENGTH",
         "Amount of key history to keep. In periodic mode, give a number of hours (8) or a duration (30m). In "
-            + "revision mode, give a number of revisions. The store keeps less when it nears its quota. 0 disables "
-            + "automatic compaction. Use 0 with Kubernetes, which compacts the store itself. "
-            + "With the Consul or ZooKeeper API "
-            + "enabled, the default is 5m, because their clients never compact."
+            + "revision mode, give a number of revisions. The store keeps less when it nears its quota. By default "
+            + "it keeps a day, within an eighth of the quota. 0 disables automatic compaction, as in etcd."
     ) with
     {
         Default = "0",

@@ -83,10 +83,8 @@ internal sealed record ServerOptions
         {
             Node = node with
             {
-                Retention = Compaction(
-                    values.Get(OptionTable.AutoCompactionMode),
-                    values.Get(OptionTable.AutoCompactionRetention)
-                ),
+                Retention = values.Has(OptionTable.AutoCompactionRetention) ? Compaction(
+values.Get(OptionTable.AutoCompactionMode), values.Get(OptionTable.AutoCompactionRetention)) : Retention.Default,
             },
             Values = values,
             ClientTls = ClientTlsOptions.Read(values),
@@ -96,20 +94,7 @@ internal sealed record ServerOptions
             Notices = notices,
         };
         CrossChecks.Check(options, notices);
-        if (
-            values.Has(OptionTable.AutoCompactionRetention)
-            || options.ConsulUrls.Count + options.ZooKeeperUrls.Count == 0
-        )
-        {
-            return options;
-        }
-
-        // Consul and ZooKeeper clients never compact, so their history would fill the store.
-        notices.Add(
-            "the store keeps 5 minutes of history, because clients of Consul and ZooKeeper never compact; "
-                + $"{OptionTable.AutoCompactionRetention.Flag} changes that"
-        );
-        return options with { Node = node with { Retention = new Retention(TimeSpan.FromMinutes(5)) } };
+        return options;
     }
 
     private Uri[] ApiUrls(ConfigOption<Uri[]> urls, ConfigOption<bool> enabled, int defaultPort)

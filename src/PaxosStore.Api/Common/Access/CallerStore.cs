@@ -99,10 +99,11 @@ internal sealed class CallerStore(
         for (var attempt = 1; ; attempt++)
         {
             var caller = renews && _renewsWithoutAuth ? Caller.Node : await AuthorizeAsync(command, view, cancellation);
+            RequestAccount.Current?.OnWrite();
             try
-            {
-                var result = await store.ExecuteAsync(
-                    caller is null ? command : command with { Caller = caller },
+{
+var result = await store.ExecuteAsync(
+caller is null ? command : command with { Caller = caller },
                     cancellation
                 );
 
@@ -135,7 +136,16 @@ internal sealed class CallerStore(
     internal async ValueTask<CallerView> ReadAsync(ReadConsistency consistency, CancellationToken cancellation)
     {
         var view = await store.ReadAsync(consistency, cancellation);
-        return await IdentifyAsync(view, isFresh: consistency == ReadConsistency.Linearizable, cancellation);
+        var request = RequestAccount.Current;
+        if (request is { IsLargeRead: true })
+        {
+            // A waiting read must not keep an old view in memory.
+            await request.WaitForTurnAsync(cancellation);
+            view = store.View;
+        }
+
+        var seen = await IdentifyAsync(view, isFresh: consistency == ReadConsistency.Linearizable, cancellation);
+        return request is null ? seen : seen with { View = request.Meter(seen.View) };
     }
 
     /// <summary>Returns a linearizable view after authorizing <paramref name="op"/> against it.</summary>
@@ -249,7 +259,7 @@ internal sealed class CallerStore(
 
         if (found.User != AclToken.Anonymous.User)
         {
-            connection?.Release();
+            connection?.SignIn(found.User);
         }
 
         if (isLong)

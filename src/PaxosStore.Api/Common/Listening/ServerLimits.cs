@@ -21,11 +21,11 @@ public static class ServerLimits
         // Each API enforces the request limit with its own error. Kestrel's default lies below the highest limit.
         kestrel.Limits.MaxRequestBodySize = Kv.CommandCodec.MaxCommandBytes;
 
-        // The budget needs the store, which must not be created while the web server is configured.
+        // The accounts need the store, which must not be created while the web server is configured.
         kestrel.ConfigureEndpointDefaults(port =>
             port.Use(next =>
                 connection =>
-                    port.ApplicationServices.GetRequiredService<UnauthenticatedBudget>().ServeAsync(connection, next)
+                    port.ApplicationServices.GetRequiredService<ClientAccounts>().ServeAsync(connection, next)
             )
         );
     }

@@ -55,9 +55,7 @@ internal sealed class LargeReadQueue
             _threads++;
         }
 
-        // The thread starts from the pool, so that the caller has begun to wait by then.
-        var thread = new Thread(Serve) { IsBackground = true, Name = "large reads" };
-        ThreadPool.UnsafeQueueUserWorkItem(static thread => thread.UnsafeStart(), thread, preferLocal: true);
+        new Thread(Serve) { IsBackground = true, Name = "large reads" }.UnsafeStart();
     }
 
     private void Serve()

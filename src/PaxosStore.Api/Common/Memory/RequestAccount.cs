@@ -51,6 +51,10 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
     /// <summary>Gets whether a charged reply waits for the client.</summary>
     public bool IsSending { get; private set; }
 
+    /// <summary>Makes the current request wait for its turn, because it will visit the whole state.</summary>
+    public static Task BeginFullScanAsync(CancellationToken disconnected) =>
+        Current?.WaitForTurnAsync(disconnected) ?? Task.CompletedTask;
+
     /// <summary>Charges memory that lasts until <see cref="Release"/> or the end of the request.</summary>
     public bool TryCharge(long bytes)
     {

@@ -27,6 +27,7 @@ internal sealed class SnapshotEndpoint(IStoreAdmin admin, ConsulStore store) : I
         GuardedStore.ThrowIfError(view.Auth.CheckAdmin(caller));
         store.SetQueryHeaders(call, view.Revision, consistency);
 
+        await RequestAccount.BeginFullScanAsync(call.Aborted);
         using var backup = admin.OpenBackup();
         using var abort = backup.Cancelled.Register(call.Abort);
         using var state = new HashingStream(backup);

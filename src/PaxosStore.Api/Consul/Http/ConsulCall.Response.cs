@@ -14,7 +14,7 @@ internal sealed partial class ConsulCall
     internal Task WriteJsonAsync<T>(T value, int status = StatusCodes.Status200OK)
     {
         var isPretty = Has("pretty");
-        var body = new ArrayBufferWriter<byte>(1024);
+        var body = new ReplyBuffer(Account);
         using (var writer = new Utf8JsonWriter(body, new JsonWriterOptions { Indented = isPretty, IndentSize = 4 }))
         {
             JsonSerializer.Serialize(writer, value, ConsulJson.Contract<T>());
@@ -25,7 +25,7 @@ internal sealed partial class ConsulCall
             body.Write("\n"u8);
         }
 
-        return WriteAsync(body.WrittenMemory, "application/json", status);
+        return SendAsync(body, "application/json", status);
     }
 
     internal Task WriteEmptyAsync(int status = StatusCodes.Status200OK) => WriteAsync(default, null, status);
@@ -33,15 +33,15 @@ internal sealed partial class ConsulCall
     internal Task WriteTextAsync(string text, string contentType, int status) =>
         WriteAsync(Encoding.UTF8.GetBytes(text), contentType, status);
 
-    internal async Task WriteAsync(ReadOnlyMemory<byte> body, string? contentType, int status = StatusCodes.Status200OK)
+    internal Task WriteAsync(ReadOnlyMemory<byte> body, string? contentType, int status = StatusCodes.Status200OK)
     {
-        _http.Response.StatusCode = status;
-        _http.Response.ContentType = contentType;
-        _http.Response.ContentLength = body.Length;
+        var buffer = new ReplyBuffer(Account);
         if (!body.IsEmpty)
         {
-            await _http.Response.Body.WriteAsync(body, Aborted);
+            buffer.Write(body.Span);
         }
+
+        return SendAsync(buffer, contentType, status);
     }
 
     /// <summary>Redirects to another path with the same query.</summary>
@@ -65,5 +65,16 @@ internal sealed partial class ConsulCall
     {
         _http.Response.ContentType = contentType;
         return _http.Response.Body;
+    }
+
+    private async Task SendAsync(ReplyBuffer body, string? contentType, int status)
+    {
+        _http.Response.StatusCode = status;
+        _http.Response.ContentType = contentType;
+        _http.Response.ContentLength = body.Length;
+        if (body.Length > 0)
+        {
+            await body.SendAsync(_http.Response.BodyWriter, Aborted);
+        }
     }
 }

@@ -20,6 +20,7 @@ internal sealed partial class ConsulCall
     private readonly HttpContext _http;
     private readonly int _maxBodyBytes;
     private readonly ILookup<string, string> _parameters;
+    private byte[]? _body;
 
     /// <exception cref="ConsulException">The target has an invalid percent escape.</exception>
     internal ConsulCall(HttpContext http, int maxBodyBytes)
@@ -31,6 +32,12 @@ internal sealed partial class ConsulCall
         RawQuery = target.Length > 1 ? target[1] : "";
         _parameters = RequestTarget.ParseQuery(RawQuery);
     }
+
+    /// <summary>The memory of the request; null in an agent. A large read makes the handler run a second time.</summary>
+    internal RequestAccount? Account { get; } = RequestAccount.Current;
+
+    /// <summary>Whether a blocking query has waited already, in an earlier run of the handler.</summary>
+    internal bool HasWaited { get; set; }
 
     internal string Method => _http.Request.Method;
 
@@ -115,7 +122,9 @@ internal sealed partial class ConsulCall
 
     internal ValueTask<byte[]> ReadBodyAsync() => ReadBodyAsync(_maxBodyBytes);
 
-    internal async ValueTask<byte[]> ReadBodyAsync(int maxBytes)
+    internal async ValueTask<byte[]> ReadBodyAsync(int maxBytes) => _body ??= await ReceiveBodyAsync(maxBytes);
+
+    private async ValueTask<byte[]> ReceiveBodyAsync(int maxBytes)
     {
         CheckSize(_http.Request.ContentLength ?? 0);
         using var body = new MemoryStream();
@@ -124,6 +133,7 @@ internal sealed partial class ConsulCall
         while ((read = await _http.Request.Body.ReadAsync(buffer.Memory, Aborted)) > 0)
         {
             CheckSize(body.Length + read);
+            Account?.ChargeInput(3 * (body.Length + read));
             body.Write(buffer.Memory.Span[..read]);
         }
 
@@ -147,6 +157,7 @@ internal sealed partial class ConsulCall
         where T : class
     {
         var body = await ReadBodyAsync();
+        Account?.ChargeInput(2 * DecodingCost.OfJson(new ReadOnlySequence<byte>(body)));
         var json = body.AsSpan().Trim(" \t\r\n"u8);
         var isEmpty = json.IsEmpty || json.SequenceEqual("null"u8);
         return isEmpty ? null : RequestDecoder.Decode(json, ConsulJson.Contract<T>(), errorPrefix);

@@ -41,7 +41,7 @@ internal sealed class ConsulRouter(
         {
             call = new ConsulCall(http, options.MaxRequestBytes);
             call.Agent = await agents.AuthenticateAsync(call);
-            await DispatchAsync(call);
+            await (call.Account?.RunAsync(() => DispatchOnceAsync(call), call.Aborted) ?? DispatchAsync(call));
         }
         catch (ConsulException e)
         {
@@ -81,6 +81,12 @@ internal sealed class ConsulRouter(
             activity?.SetTag("http.response.status_code", status);
             activity?.SetStatus(status >= 500 ? ActivityStatusCode.Error : ActivityStatusCode.Unset);
         }
+    }
+
+    private async Task<bool> DispatchOnceAsync(ConsulCall call)
+    {
+        await DispatchAsync(call);
+        return true;
     }
 
     private Task DispatchAsync(ConsulCall call)

@@ -4,6 +4,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Json;
 
@@ -18,6 +19,9 @@ internal sealed class GatewayExchange(
 {
     // A message near the size limit is less than twice as large in JSON as in protobuf.
     private readonly JsonValueSplitter _values = new(input, 2L * maxMessageBytes);
+
+    private readonly RequestAccount? _account = RequestAccount.Current;
+    private readonly ReplyBuffer _reply = new(RequestAccount.Current);
 
     private bool _isBroken;
 
@@ -36,6 +40,7 @@ internal sealed class GatewayExchange(
             var found = await _values.ReadAsync(
                 json =>
                 {
+                    _account?.ChargeInput(DecodingCost.OfJson(json));
                     message = Activator.CreateInstance<TRequest>();
                     JsonReader.Read(json, (IMessage)message);
                 },
@@ -50,7 +55,11 @@ internal sealed class GatewayExchange(
         {
             throw GatewayErrors.TooLarge(e.Bytes, maxMessageBytes);
         }
-        catch (IOException e)
+        catch (KvException e)
+{
+throw EtcdErrors.FromStore(e);
+}
+catch (IOException e)
         {
             // The body is truncated or is invalid HTTP. The connection cannot be reused, because the start of the next
             // request is unknown.
@@ -65,19 +74,20 @@ internal sealed class GatewayExchange(
     }
 
     /// <summary>Sends the reply to a unary call.</summary>
-    internal async Task ReplyAsync(IMessage reply)
+    /// <exception cref="RpcException">The member has no memory for the reply.</exception>
+    internal Task ReplyAsync(IMessage reply)
     {
-        var body = new ArrayBufferWriter<byte>();
-        JsonWriter.Write(body, reply);
-        await SendAsync(StatusCodes.Status200OK, body);
+        Buffer(reply, JsonWriter.Write);
+        _account?.EndRead();
+        return SendAsync(StatusCodes.Status200OK, _reply);
     }
 
     /// <summary>Sends an error response.</summary>
-    internal async Task RefuseAsync(Status status)
+    internal Task RefuseAsync(Status status)
     {
-        var body = new ArrayBufferWriter<byte>();
+        var body = new ReplyBuffer(account: null);
         GatewayErrors.WriteCall(body, status);
-        await SendAsync(GatewayErrors.ToHttpCode(status.StatusCode), body);
+        return SendAsync(GatewayErrors.ToHttpCode(status.StatusCode), body);
     }
 
     /// <summary>Starts the response stream if it has not started yet.</summary>
@@ -108,15 +118,23 @@ internal sealed class GatewayExchange(
     internal void Write<TReply>(TReply reply, Action<IBufferWriter<byte>, TReply> write)
     {
         Begin();
-        output.Write("{\"result\":"u8);
-        write(output, reply);
-        output.Write("}\n"u8);
+        Buffer(reply, (to, reply) =>
+        {
+            to.Write("{\"result\":"u8);
+            write(to, reply);
+            to.Write("}\n"u8);
+        });
     }
 
     /// <summary>Ends a failed stream with its error.</summary>
     internal async Task FailAsync(Status status)
     {
         Begin(GatewayErrors.ToHttpCode(status.StatusCode));
+        if (_reply.Length > 0)
+        {
+            await FlushAsync(Call.CancellationToken);
+        }
+
         GatewayErrors.WriteStream(output, status);
         output.Write("\n"u8);
         await FlushAsync(Call.CancellationToken);
@@ -144,22 +162,35 @@ internal sealed class GatewayExchange(
     /// <summary>Flushes the output. Waits if the client reads slowly, which applies backpressure.</summary>
     internal async ValueTask FlushAsync(CancellationToken cancellation)
     {
-        var flushed = await output.FlushAsync(cancellation);
-        if (flushed.IsCompleted)
+        if (!await _reply.SendAsync(output, cancellation))
         {
             throw new OperationCanceledException("The client has stopped reading.");
         }
     }
 
-    private async Task SendAsync(int httpCode, ArrayBufferWriter<byte> body)
+    /// <summary>A failure discards the earlier unsent replies too, because the call ends with it.</summary>
+    private void Buffer<TReply>(TReply reply, Action<IBufferWriter<byte>, TReply> write)
+    {
+        try
+        {
+            write(_reply, reply);
+        }
+        catch (Exception e) when (e is KvException or RpcException)
+        {
+            _reply.Discard();
+            throw e as RpcException ?? EtcdErrors.FromStore((KvException)e);
+        }
+    }
+
+    private async Task SendAsync(int httpCode, ReplyBuffer body)
     {
         if (!http.Response.HasStarted)
         {
             http.Response.StatusCode = httpCode;
             http.Response.ContentType = "application/json";
-            http.Response.ContentLength = body.WrittenCount;
+            http.Response.ContentLength = body.Length;
         }
 
-        await output.WriteAsync(body.WrittenMemory, Call.CancellationToken);
+        await body.SendAsync(output, Call.CancellationToken);
     }
 }

@@ -49,7 +49,7 @@ internal sealed class BoundService<TService>(
         {
             ArgumentNullException.ThrowIfNull(handler);
             context.AddServerStreamingMethod(Checked(method), [], (_, request, writer, call) =>
-                handler(request, writer, call)
+                handler(request, GrpcMessages.Releasing(writer), call)
             );
         }
 
@@ -60,7 +60,7 @@ internal sealed class BoundService<TService>(
         {
             ArgumentNullException.ThrowIfNull(handler);
             context.AddDuplexStreamingMethod(Checked(method), [], (_, reader, writer, call) =>
-                handler(reader, writer, call)
+                handler(reader, GrpcMessages.Releasing(writer), call)
             );
         }
 
@@ -82,6 +82,7 @@ internal sealed class BoundService<TService>(
         private TRequest Parse<TRequest>(Marshaller<TRequest> marshaller, DeserializationContext context)
         {
             metrics.BytesReceived.Add(context.PayloadLength);
+            GrpcMessages.ChargeRequest(context, static () => ((IMessage)Activator.CreateInstance<TRequest>()!).Descriptor);
             try
             {
                 return marshaller.ContextualDeserializer(context);
@@ -97,10 +98,12 @@ internal sealed class BoundService<TService>(
         {
             var message = (IMessage)reply!;
             var size = message.CalculateSize();
+            GrpcMessages.ChargeReply(size);
             metrics.BytesSent.Add(size);
             context.SetPayloadLength(size);
             message.WriteTo(context.GetBufferWriter());
             context.Complete();
+            RequestAccount.Current?.EndRead();
         }
     }
 }

@@ -6,6 +6,7 @@ using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Api.Etcd.Services;
 
@@ -39,15 +40,24 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
         RequestChecks.CheckStream(request);
         var op = ToKv.ConvertOp(request);
         var view = await ReadAsync(op, request.Serializable, context);
+        var header = headers.At(view);
         var chunks = new RangeChunker(view, op, _limits.MaxRequestBytes);
-        while (chunks.Next() is { } chunk)
+        var account = RequestAccount.Current;
+
+        // Each chunk reads the latest view at the same revision, so a slow client keeps no old view in memory.
+        RangeResult? ReadChunk(CallerStore store, IReadBudget? budget) =>
+            chunks.Next(budget is null ? store.View : store.View.WithBudget(budget));
+        while (
+            (
+                account is null
+                    ? ReadChunk(context.Store(), budget: null)
+                    : await account.ReadAsync(context.Store(), ReadChunk, context.CancellationToken)
+            )
+                is { } chunk
+        )
         {
             var reply = FromKv.ToReply(chunk);
-            if (chunks.IsAtEnd)
-            {
-                reply.Header = headers.At(view);
-            }
-
+            reply.Header = chunks.IsAtEnd ? header : null;
             await responseStream.WriteAsync(
                 new RangeStreamResponse { RangeResponse = reply },
                 context.CancellationToken

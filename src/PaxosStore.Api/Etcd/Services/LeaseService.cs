@@ -61,7 +61,7 @@ internal sealed class LeaseService(
             request.Keys ? view.CheckLease(caller, request.ID, Access.Read) : view.Auth.CheckUser(caller)
         );
         var reply = new LeaseTimeToLiveResponse { Header = headers.At(view), ID = request.ID };
-        if (view.Lease(request.ID, store.LogTimeEstimate) is not { } lease)
+        if (view.Lease(request.ID, store.LogTimeEstimate, request.Keys) is not { } lease)
         {
             reply.TTL = -1;
             return reply;

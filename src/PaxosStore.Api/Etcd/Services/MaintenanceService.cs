@@ -114,30 +114,28 @@ internal sealed class MaintenanceService(
     /// <summary>
     /// Returns a hash of the whole replicated state. It is equal on members that have applied the same slots.
     /// </summary>
-    public override Task<HashResponse> Hash(HashRequest request, ServerCallContext context)
-    {
+    public override async Task<HashResponse> Hash(HashRequest request, ServerCallContext context)
+{
+await RequestAccount.BeginFullScanAsync(context.CancellationToken);
         var (view, digest) = ScanLatestView(view => view.ComputeDigest());
-        return Task.FromResult(
-            new HashResponse { Header = headers.At(view), Hash = BinaryPrimitives.ReadUInt32LittleEndian(digest) }
-        );
+        return new HashResponse { Header = headers.At(view), Hash = BinaryPrimitives.ReadUInt32LittleEndian(digest) };
     }
 
     /// <summary>
     /// Returns a hash of the keys and their history. It is equal on members with the same hash revision and compact
     /// revision.
     /// </summary>
-    public override Task<HashKVResponse> HashKV(HashKVRequest request, ServerCallContext context)
-    {
+    public override async Task<HashKVResponse> HashKV(HashKVRequest request, ServerCallContext context)
+{
+await RequestAccount.BeginFullScanAsync(context.CancellationToken);
         var (view, hash) = ScanLatestView(view => view.HashKv(request.Revision));
-        return Task.FromResult(
-            new HashKVResponse
+        return new HashKVResponse
             {
                 Header = headers.At(view),
                 Hash = hash.Hash,
                 CompactRevision = hash.CompactRevision,
                 HashRevision = hash.HashRevision,
-            }
-        );
+};
     }
 
     /// <summary>Streams a backup of this member's state.</summary>
@@ -148,6 +146,7 @@ internal sealed class MaintenanceService(
     )
     {
         using var end = streams.Begin(context);
+        await RequestAccount.BeginFullScanAsync(end.Token);
         using var backup = admin.OpenBackup();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(end.Token, backup.Cancelled);
         try

@@ -10,6 +10,7 @@ using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Api.Etcd.Metrics;
 using PaxosStore.Api.Etcd.Watching;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Api.Etcd.Services;
 
@@ -50,10 +51,11 @@ internal sealed class WatchService(
     {
         context.ReportIncarnation(store);
         using var end = streams.Begin(context);
-        var sink = new FrameSink(writer, flush, FlushBytes);
+        var account = RequestAccount.Current;
+        var sink = new FrameSink(writer, flush, FlushBytes, account);
         try
         {
-            await new WatchStream(store, context.Store(), headers, options.Value, sink).RunAsync(reader, time, end);
+            await new WatchStream(store, context.Store(), headers, options.Value, sink, account).RunAsync(reader, time, end);
         }
         catch (OperationCanceledException) when (end.Reason() is null)
         {
@@ -64,6 +66,7 @@ internal sealed class WatchService(
     private WatchRequest Read(DeserializationContext context)
     {
         metrics.BytesReceived.Add(context.PayloadLength);
+        GrpcMessages.ChargeRequest(context, static () => WatchRequest.Descriptor);
         try
         {
             return WatchRequest.Parser.ParseFrom(context.PayloadAsReadOnlySequence());
@@ -77,6 +80,7 @@ internal sealed class WatchService(
     private void Write(WatchFrame frame, SerializationContext context)
     {
         var size = WatchFrameWriter.GetSize(frame);
+        GrpcMessages.ChargeReply(size);
         metrics.BytesSent.Add(size);
         context.SetPayloadLength(size);
         WatchFrameWriter.Write(frame, context.GetBufferWriter());
@@ -86,7 +90,9 @@ internal sealed class WatchService(
     // The JSON writer needs a generated message, so parse one from the frame's bytes.
     private static void WriteJson(IBufferWriter<byte> to, WatchFrame frame)
     {
-        var bytes = new ArrayBufferWriter<byte>(WatchFrameWriter.GetSize(frame));
+        var size = WatchFrameWriter.GetSize(frame);
+        GrpcMessages.ChargeReply((2L * size) + ((long)frame.Events.Length * IReadBudget.RecordBytes));
+        var bytes = new ArrayBufferWriter<byte>(size);
         WatchFrameWriter.Write(frame, bytes);
         JsonWriter.Write(to, WatchResponse.Parser.ParseFrom(bytes.WrittenSpan));
     }

@@ -8,13 +8,13 @@ namespace PaxosStore.Api.Etcd.Translation;
 /// Splits a range into chunks of about <paramref name="chunkBytes"/> bytes. The first chunk is small to reduce latency.
 /// Later chunks adapt their key count to the size of the data.
 /// </summary>
-internal sealed class RangeChunker(KvView view, RangeOp op, int chunkBytes)
+internal sealed class RangeChunker(KvView first, RangeOp op, int chunkBytes)
 {
     private const long InitialKeyCount = 10;
     private const long MaxKeys = 100_000;
 
-    private readonly long _total = view.Range(op with { CountOnly = true }).Count;
-    private readonly long _revision = op.Revision > 0 ? op.Revision : view.Revision;
+    private readonly long _total = first.Range(op with { CountOnly = true }).Count;
+    private readonly long _revision = op.Revision > 0 ? op.Revision : first.Revision;
     private ReadOnlyMemory<byte> _from = op.Range.Start;
     private long _remainingKeys = op switch
     {
@@ -28,12 +28,12 @@ internal sealed class RangeChunker(KvView view, RangeOp op, int chunkBytes)
     internal bool IsAtEnd { get; private set; }
 
     /// <summary>
-    /// Returns the next chunk, or null at the end. Only the last chunk sets <c>Count</c> and <c>More</c>.
+    /// Reads the next chunk, or null at the end. Only the last chunk sets <c>Count</c> and <c>More</c>.
     /// </summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.Compacted"/> or <see cref="KvErrorCode.FutureRevision"/>.
     /// </exception>
-    internal RangeResult? Next()
+    internal RangeResult? Next(KvView view)
     {
         if (IsAtEnd)
         {

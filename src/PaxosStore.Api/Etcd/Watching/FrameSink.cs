@@ -7,7 +7,7 @@ namespace PaxosStore.Api.Etcd.Watching;
 /// Buffers the frames of a watch stream, so that many watchers share one flush. It is the stream's only writer. A slow
 /// client delays the flush, which applies backpressure.
 /// </summary>
-internal sealed class FrameSink(IServerStreamWriter<WatchFrame> writer, StreamFlush flush, int flushBytes)
+internal sealed class FrameSink(IServerStreamWriter<WatchFrame> writer, StreamFlush flush, int flushBytes, RequestAccount? account)
 {
     private static readonly WriteOptions Buffered = new(WriteFlags.BufferHint);
 
@@ -33,5 +33,6 @@ internal sealed class FrameSink(IServerStreamWriter<WatchFrame> writer, StreamFl
 
         _bufferedBytes = 0;
         await flush(cancellation);
+        account?.EndReply();
     }
 }

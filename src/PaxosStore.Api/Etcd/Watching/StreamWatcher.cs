@@ -1,5 +1,6 @@
 using Etcdserverpb;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 
@@ -8,6 +9,11 @@ namespace PaxosStore.Api.Etcd.Watching;
 /// <summary>One watcher of a stream: the store's cursor, and the options that the client has set.</summary>
 internal sealed class StreamWatcher : IDisposable
 {
+    /// <summary>The memory of a watcher here and in the store's index, without its keys.</summary>
+    internal const int OverheadBytes = 768;
+
+    private const int MaxBatchBytes = 512 * 1024;
+
     private readonly IKvWatcher _cursor;
     private readonly Action<StreamWatcher> _enqueue;
     private readonly KeyRange _range;
@@ -41,6 +47,9 @@ internal sealed class StreamWatcher : IDisposable
 
     internal bool ProgressNotify { get; }
 
+    /// <summary>Gets the memory of the watcher's keys.</summary>
+    internal long KeyBytes => GetKeyBytes(_range);
+
     /// <summary>Gets the first revision that the client requested.</summary>
     internal long StartRevision { get; }
 
@@ -55,6 +64,9 @@ internal sealed class StreamWatcher : IDisposable
 
     /// <summary>Gets or sets whether events were sent since the last periodic progress notification.</summary>
     internal bool HasSentEvents { get; set; }
+
+    /// <summary>Counts the keys of the request, of the cursor and of the index.</summary>
+    internal static long GetKeyBytes(KeyRange range) => 3L * (range.Start.Length + (range.End?.Length ?? 0));
 
     /// <summary>Puts the watcher into the ready queue unless it is there already. Any thread may call this.</summary>
     internal void MarkReady()
@@ -83,7 +95,7 @@ internal sealed class StreamWatcher : IDisposable
         return await caller.CheckReadAsync(auth, _range);
     }
 
-    internal WatchBatch Read(int maxBytes) => _cursor.TryRead(maxBytes);
+    internal WatchBatch Read(IReadBudget? budget) => _cursor.TryRead(MaxBatchBytes, budget);
 
     public void Dispose()
     {

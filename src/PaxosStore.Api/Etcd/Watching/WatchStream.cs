@@ -23,11 +23,12 @@ internal sealed class WatchStream(
     CallerStore caller,
     ReplyHeaders headers,
     EtcdApiOptions options,
-    FrameSink sink
+    FrameSink sink,
+ RequestAccount? account
 )
 {
-    private const int MaxBatchBytes = 512 * 1024;
-    private const int MaxPendingRequests = 64;
+    // The account covers only a few decoded requests of a stream.
+    private const int MaxPendingRequests = 1;
 
     private readonly Dictionary<long, StreamWatcher> _watchers = [];
 
@@ -155,7 +156,7 @@ internal sealed class WatchStream(
 
     private async ValueTask CreateAsync(WatchCreateRequest request, CancellationToken cancellation)
     {
-        if ((await caller.AuthorizeWatchAsync(GetRange(request), cancellation) ?? Validate(request)) is { } reason)
+        if ((await caller.AuthorizeWatchAsync(GetRange(request), cancellation) ?? Validate(request) ?? Charge(request)) is { } reason)
         {
             await sink.WriteAsync(
                 CreateFrame(-1, store.View.Revision) with
@@ -201,6 +202,23 @@ internal sealed class WatchStream(
         return request.WatchId != 0 && IsIdInUse(request.WatchId) ? EtcdErrors.WatchDuplicateId : null;
     }
 
+    private string? Charge(WatchCreateRequest request) =>
+        account?.TryCharge(StreamWatcher.OverheadBytes + StreamWatcher.GetKeyBytes(GetRange(request))) == false
+            ? EtcdErrors.WatchRefused(EtcdErrors.FromStore(KvErrorCode.Overloaded))
+            : null;
+
+    /// <summary>Closes a watcher. Its overhead stays charged while its ID is reserved.</summary>
+    private void Close(StreamWatcher watcher, bool reservesId = false)
+    {
+        _watchers.Remove(watcher.Id);
+        watcher.Dispose();
+        account?.Release(watcher.KeyBytes + (reservesId ? 0 : StreamWatcher.OverheadBytes));
+        if (reservesId)
+        {
+            _compactedIds.Add(watcher.Id);
+        }
+    }
+
     private static KeyRange GetRange(WatchCreateRequest request)
     {
         var range = ToKv.ConvertRange(request.Key, request.RangeEnd);
@@ -221,11 +239,15 @@ internal sealed class WatchStream(
 
     private async ValueTask CancelAsync(long id, CancellationToken cancellation)
     {
-        if (_watchers.Remove(id, out var watcher))
+        if (_watchers.TryGetValue(id, out var watcher))
         {
-            watcher.Dispose();
+            Close(watcher);
         }
-        else if (!_compactedIds.Remove(id))
+        else if (_compactedIds.Remove(id))
+        {
+            account?.Release(StreamWatcher.OverheadBytes);
+        }
+        else
         {
             return;
         }
@@ -241,13 +263,11 @@ internal sealed class WatchStream(
         var before = watcher.DeliveredThrough;
         try
         {
-            batch = watcher.Read(MaxBatchBytes);
+            batch = account is null ? watcher.Read(budget: null) : await account.ReadAsync(watcher, static (watcher, budget) => watcher.Read(budget), cancellation);
         }
         catch (KvException e) when (e.Code == KvErrorCode.Compacted)
         {
-            _watchers.Remove(watcher.Id);
-            _compactedIds.Add(watcher.Id);
-            watcher.Dispose();
+            Close(watcher, reservesId: true);
 
             // As in etcd, the frame carries the compact revision but no header revision.
             var compacted = CreateFrame(watcher.Id, revision: 0) with
@@ -263,8 +283,9 @@ internal sealed class WatchStream(
         {
             var refusal = batch.Auth is { } auth ? await watcher.CheckAsync(auth, caller) : KvErrorCode.None;
             if (refusal != KvErrorCode.None)
-            {
-                await RefuseAsync(watcher, refusal, cancellation);
+{
+account?.EndRead();
+await RefuseAsync(watcher, refusal, cancellation);
                 return -1;
             }
 
@@ -272,6 +293,7 @@ internal sealed class WatchStream(
             await SendEventsAsync(watcher, batch, cancellation);
         }
 
+        account?.EndRead();
         if (batch.IsProgressDue)
         {
             await sink.WriteAsync(CreateFrame(watcher.Id, batch.Revision), cancellation);
@@ -294,8 +316,7 @@ internal sealed class WatchStream(
     // Cancels a watcher whose client has lost its read permission. Pending events are not sent.
     private ValueTask RefuseAsync(StreamWatcher watcher, KvErrorCode refusal, CancellationToken cancellation)
     {
-        _watchers.Remove(watcher.Id);
-        watcher.Dispose();
+        Close(watcher);
         var reason = EtcdErrors.WatchRefused(EtcdErrors.FromStore(refusal));
         return sink.WriteAsync(
             CreateFrame(watcher.Id, store.View.Revision) with

@@ -5,7 +5,8 @@ using PaxosStore.Kv.Znodes;
 namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>Splits the input of a connection into requests. Oversized requests are skipped without buffering.</summary>
-internal sealed class RequestFrames(int maxRequestBytes)
+/// <param name="onDecode">Receives the memory that a request will take, and may throw to prevent its decoding.</param>
+internal sealed class RequestFrames(int maxRequestBytes, Action<long> onDecode)
 {
     private const int HeaderBytes = 8;
     private const int MaxSetWatchesBytes = 16 << 20;
@@ -55,6 +56,9 @@ internal sealed class RequestFrames(int maxRequestBytes)
             return null;
         }
 
+        // A few bytes of a list can encode an object.
+        var isList = setsWatches || (OpCode)type is OpCode.Multi or OpCode.MultiRead;
+        onDecode((isList ? 12L : 3L) * length);
         var body = bytes.Slice(header.Position, length - HeaderBytes);
         bytes = bytes.Slice(body.End);
         return new Call(xid, Request.Decode((OpCode)type, new JuteReader(body.ToArray())), length);
