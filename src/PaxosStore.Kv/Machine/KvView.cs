@@ -115,6 +115,8 @@ public sealed class KvView
     internal ImmutableSortedSet<AlarmInfo> RaisedAlarms { get; }
 
 
+    internal MvccReader Reader => _reader;
+
     internal KeyNode? Root => _reader.Root;
 
     internal TrimMark Trim => _reader.Trim;

@@ -328,7 +328,7 @@ internal static class OptionTable
             + "it keeps a day, within an eighth of the quota. 0 disables automatic compaction, as in etcd."
     ) with
     {
-        Default = "0",
+        Default = "24h",
         Expected = "a number such as 8, or a duration such as 30m",
     };
 
