@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
@@ -8,6 +9,8 @@ namespace PaxosStore.Client;
 /// <param name="memory">The contents. They are not copied, so do not change them while a request uses them.</param>
 public readonly struct Bytes(ReadOnlyMemory<byte> memory) : IEquatable<Bytes>
 {
+    internal const string JsonNeedsReflection = "This overload uses reflection. Use the one that takes a JsonTypeInfo.";
+
     /// <summary>The contents.</summary>
     public ReadOnlyMemory<byte> Memory { get; } = memory;
 
@@ -30,6 +33,8 @@ public readonly struct Bytes(ReadOnlyMemory<byte> memory) : IEquatable<Bytes>
     public static bool operator !=(Bytes left, Bytes right) => !left.Equals(right);
 
     /// <summary>Serializes a value as JSON.</summary>
+    [RequiresUnreferencedCode(JsonNeedsReflection)]
+    [RequiresDynamicCode(JsonNeedsReflection)]
     public static Bytes Json<T>(T value, JsonSerializerOptions? options = null) =>
         JsonSerializer.SerializeToUtf8Bytes(value, options);
 
@@ -37,6 +42,8 @@ public readonly struct Bytes(ReadOnlyMemory<byte> memory) : IEquatable<Bytes>
     public static Bytes Json<T>(T value, JsonTypeInfo<T> type) => JsonSerializer.SerializeToUtf8Bytes(value, type);
 
     /// <summary>Deserializes the contents as JSON.</summary>
+    [RequiresUnreferencedCode(JsonNeedsReflection)]
+    [RequiresDynamicCode(JsonNeedsReflection)]
     public T? ReadJson<T>(JsonSerializerOptions? options = null) => JsonSerializer.Deserialize<T>(Memory.Span, options);
 
     /// <summary>Deserializes the contents as JSON, without reflection.</summary>

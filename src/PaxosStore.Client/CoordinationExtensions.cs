@@ -15,7 +15,8 @@ public static class CoordinationExtensions
 
     /// <summary>Waits for a lock. Waiters get it in order of arrival. The lock is not reentrant.</summary>
     /// <exception cref="PaxosStoreException">
-    /// <see cref="StoreError.LeaseNotFound"/> if the waiter lost its lease, for example in a long outage.
+    /// <see cref="StoreError.Unavailable"/> if an outage outlasts the waiter's lease, or
+    /// <see cref="StoreError.LeaseNotFound"/> if someone removed the waiter.
     /// </exception>
     public static Task<StoreLock> LockAsync(
         this IPaxosStoreClient store,
@@ -24,13 +25,80 @@ public static class CoordinationExtensions
         CancellationToken cancellationToken = default
     ) => store.CampaignAsync(name, value: default, options, cancellationToken);
 
-    /// <summary>Takes a lock if it is free; otherwise returns null.</summary>
-    public static Task<StoreLock?> TryLockAsync(
+    /// <summary>Takes a lock if it is free. Returns null only if the store confirms another holder.</summary>
+    /// <exception cref="PaxosStoreException"><see cref="StoreError.Unavailable"/> in an outage.</exception>
+    public static async Task<StoreLock?> TryLockAsync(
         this IPaxosStoreClient store,
         string name,
         LeaseOptions? options = null,
         CancellationToken cancellationToken = default
-    ) => StoreLock.AcquireAsync(store, name, value: default, wait: false, options, cancellationToken);
+    )
+    {
+        // Reading first keeps callers that poll a taken lock out of the log.
+        var count = new RangeOperation(StoreLock.Contenders(name)) { CountOnly = true };
+        var contenders = await store.RangeAsync(count, cancellationToken).ConfigureAwait(false);
+        return contenders.Count > 0
+            ? null
+            : await StoreLock
+                .AcquireAsync(store, name, value: default, wait: false, options, cancellationToken)
+                .ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Waits for a lock for a limited time. Returns null only if the store confirms another holder after the timeout.
+    /// The store has two more seconds for that answer, so a free lock is taken however short the timeout is.
+    /// </summary>
+    /// <exception cref="PaxosStoreException"><see cref="StoreError.Unavailable"/> in an outage.</exception>
+    public static async Task<StoreLock?> TryLockAsync(
+        this IPaxosStoreClient store,
+        string name,
+        TimeSpan timeout,
+        LeaseOptions? options = null,
+        CancellationToken cancellationToken = default
+    )
+    {
+        if (timeout == Timeout.InfiniteTimeSpan)
+        {
+            return await store.LockAsync(name, options, cancellationToken).ConfigureAwait(false);
+        }
+
+        ArgumentOutOfRangeException.ThrowIfLessThan(timeout, TimeSpan.Zero);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(timeout, TimeSpan.FromMilliseconds(int.MaxValue));
+        using var waiting = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        waiting.CancelAfter(timeout);
+        deadline.CancelAfter(timeout + StoreLock.Grace);
+        try
+        {
+            return await WaitAsync().ConfigureAwait(false)
+                ?? await store.TryLockAsync(name, options, deadline.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException e)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            throw new PaxosStoreException(
+                StoreError.Unavailable,
+                Outcome.DidNotHappen,
+                $"The store did not say in time whether the lock '{name}' is free. Check that it is reachable and "
+                    + "that a majority of members runs.",
+                e
+            );
+        }
+
+        async Task<StoreLock?> WaitAsync()
+        {
+            try
+            {
+                return timeout == TimeSpan.Zero
+                    ? null
+                    : await store.LockAsync(name, options, waiting.Token).ConfigureAwait(false);
+            }
+            catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+            {
+                return null;
+            }
+        }
+    }
 
     /// <summary>
     /// Waits until the caller is elected leader, and publishes the value to observers. Dispose the result to resign.

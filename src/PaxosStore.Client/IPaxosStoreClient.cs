@@ -1,7 +1,7 @@
 namespace PaxosStore.Client;
 
 /// <summary>
-/// The operations of a store, remote or embedded. <see cref="KeyValueExtensions"/> and
+/// The basic operations of a store. <see cref="KeyValueExtensions"/> and
 /// <see cref="CoordinationExtensions"/> build everything else on them, so a mock needs only these.
 /// </summary>
 /// <remarks>

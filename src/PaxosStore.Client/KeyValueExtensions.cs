@@ -1,4 +1,6 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
+using System.Text.Json.Serialization.Metadata;
 
 namespace PaxosStore.Client;
 
@@ -32,6 +34,8 @@ public static class KeyValueExtensions
     /// <summary>
     /// Deserializes the value of a key from JSON. Returns the type's default if the key does not exist.
     /// </summary>
+    [RequiresUnreferencedCode(Bytes.JsonNeedsReflection)]
+    [RequiresDynamicCode(Bytes.JsonNeedsReflection)]
     public static async Task<T?> GetJsonAsync<T>(
         this IPaxosStoreClient store,
         Bytes key,
@@ -40,6 +44,21 @@ public static class KeyValueExtensions
     {
         var entry = await store.GetAsync(key, cancellationToken).ConfigureAwait(false);
         return entry is null ? default : entry.Value.ReadJson<T>();
+    }
+
+    /// <summary>
+    /// Deserializes the value of a key from JSON, without reflection. Returns the type's default if the key does not
+    /// exist.
+    /// </summary>
+    public static async Task<T?> GetJsonAsync<T>(
+        this IPaxosStoreClient store,
+        Bytes key,
+        JsonTypeInfo<T> type,
+        CancellationToken cancellationToken = default
+    )
+    {
+        var entry = await store.GetAsync(key, cancellationToken).ConfigureAwait(false);
+        return entry is null ? default : entry.Value.ReadJson(type);
     }
 
     /// <summary>Sets the value of a key.</summary>
@@ -59,13 +78,40 @@ public static class KeyValueExtensions
         CancellationToken cancellationToken = default
     ) => store.PutAsync(Operation.Put(key, value, lease.Id), cancellationToken);
 
+    /// <summary>
+    /// Sets a key that the store deletes after a time, rounded up to whole seconds, unless a later put replaces it.
+    /// Each call creates a lease; let keys that expire together share one.
+    /// </summary>
+    public static async Task<PutResult> PutAsync(
+        this IPaxosStoreClient store,
+        Bytes key,
+        Bytes value,
+        TimeSpan timeToLive,
+        CancellationToken cancellationToken = default
+    )
+    {
+        var lease = await store.GrantLeaseAsync(timeToLive, cancellationToken).ConfigureAwait(false);
+        return await store.PutAsync(Operation.Put(key, value, lease.Id), cancellationToken).ConfigureAwait(false);
+    }
+
     /// <summary>Sets the value of a key to an object's JSON.</summary>
+    [RequiresUnreferencedCode(Bytes.JsonNeedsReflection)]
+    [RequiresDynamicCode(Bytes.JsonNeedsReflection)]
     public static Task<PutResult> PutJsonAsync<T>(
         this IPaxosStoreClient store,
         Bytes key,
         T value,
         CancellationToken cancellationToken = default
     ) => store.PutAsync(key, Bytes.Json(value), cancellationToken);
+
+    /// <summary>Sets the value of a key to an object's JSON, without reflection.</summary>
+    public static Task<PutResult> PutJsonAsync<T>(
+        this IPaxosStoreClient store,
+        Bytes key,
+        T value,
+        JsonTypeInfo<T> type,
+        CancellationToken cancellationToken = default
+    ) => store.PutAsync(key, Bytes.Json(value, type), cancellationToken);
 
     /// <summary>Deletes a key or a range of keys.</summary>
     public static Task<DeleteResult> DeleteAsync(
@@ -112,25 +158,28 @@ public static class KeyValueExtensions
         [EnumeratorCancellation] CancellationToken cancellationToken = default
     )
     {
-        while (true)
+        await foreach (var page in store.ReadPagesAsync(range, revision, cancellationToken).ConfigureAwait(false))
         {
-            var request = new RangeOperation(range) { Limit = PageSize, Revision = revision };
-            var page = await store.RangeAsync(request, cancellationToken).ConfigureAwait(false);
             foreach (var entry in page.Entries)
             {
                 yield return entry;
             }
-
-            if (!page.HasMore)
-            {
-                yield break;
-            }
-
-            byte[] nextKey = [.. page.Entries[^1].Key.Memory.Span, 0];
-            range = range with { Start = nextKey };
-            revision = revision > 0 ? revision : page.Revision;
         }
     }
+
+    /// <summary>
+    /// Yields the current state of a range, and then its state after each batch of changes. A transaction is never
+    /// split. After a compaction or a restore of the store, the next state reports the difference to the last one, so
+    /// changes in between can be skipped. The range is kept in memory.
+    /// </summary>
+    /// <exception cref="PaxosStoreException">
+    /// The store refuses the request, or is unavailable at the start. Later outages only delay the next state.
+    /// </exception>
+    public static IAsyncEnumerable<RangeState> ObserveAsync(
+        this IPaxosStoreClient store,
+        KeyRange range,
+        CancellationToken cancellationToken = default
+    ) => RangeObserver.RunAsync(store, range, cancellationToken);
 
     /// <summary>
     /// Yields each change once, in order, starting at <c>fromRevision</c>. If that is 0, yields only changes made after
@@ -153,6 +202,29 @@ public static class KeyValueExtensions
             {
                 yield return change;
             }
+        }
+    }
+
+    internal static async IAsyncEnumerable<RangeResult> ReadPagesAsync(
+        this IPaxosStoreClient store,
+        KeyRange range,
+        long revision,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        while (true)
+        {
+            var request = new RangeOperation(range) { Limit = PageSize, Revision = revision };
+            var page = await store.RangeAsync(request, cancellationToken).ConfigureAwait(false);
+            yield return page;
+            if (!page.HasMore)
+            {
+                yield break;
+            }
+
+            byte[] nextKey = [.. page.Entries[^1].Key.Memory.Span, 0];
+            range = range with { Start = nextKey };
+            revision = revision > 0 ? revision : page.Revision;
         }
     }
 }

@@ -3,7 +3,7 @@ namespace PaxosStore.Client;
 /// <summary>Helpers that keep long-running operations going while the store is unavailable.</summary>
 internal static class Outages
 {
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
+    internal static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
 
     /// <summary>Repeats an idempotent request until the store answers it.</summary>
     internal static async Task<T> RetryAsync<T>(Func<Task<T>> request, CancellationToken cancellationToken)

@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Microsoft.Extensions.Logging;
 using PaxosStore.Client.Administration;
 using PaxosStore.Client.Transport;
 using Wire = Etcdserverpb;
@@ -13,7 +14,15 @@ public sealed class PaxosStoreClient : IPaxosStoreClient, IDisposable
     /// <summary>The name of the <c>ActivitySource</c> that traces requests.</summary>
     public const string ActivitySourceName = "PaxosStore.Client";
 
+    /// <summary>The name of the <c>Meter</c> that measures requests and leases.</summary>
+    public const string MeterName = "PaxosStore.Client";
+
     private readonly Connection _connection;
+
+    /// <summary>Creates a client from a URL or a connection string.</summary>
+    /// <seealso cref="PaxosStoreClientOptions.UseConnectionString"/>
+    public PaxosStoreClient(string connectionString)
+        : this(new PaxosStoreClientOptions().UseConnectionString(connectionString)) { }
 
     /// <summary>Creates a client for the members at these URLs.</summary>
     public PaxosStoreClient(params string[] endpoints)
@@ -38,6 +47,8 @@ public sealed class PaxosStoreClient : IPaxosStoreClient, IDisposable
 
     /// <summary>Manages users and roles.</summary>
     public AuthClient Auth { get; }
+
+    internal ILogger Logger => _connection.Logger;
 
     /// <inheritdoc/>
     public async Task<RangeResult> RangeAsync(RangeOperation operation, CancellationToken cancellationToken = default)
@@ -127,11 +138,10 @@ public sealed class PaxosStoreClient : IPaxosStoreClient, IDisposable
     {
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(timeToLive, TimeSpan.Zero);
 
-        // A retry can create a second lease. That is harmless: the unused lease has no keys and expires.
         var request = new Wire.LeaseGrantRequest { TTL = (long)Math.Ceiling(timeToLive.TotalSeconds) };
         var reply = await _connection
             .CallAsync(
-                CallKind.Idempotent,
+                CallKind.Grant,
                 request,
                 static (member, request, options) => member.Lease.LeaseGrantAsync(request, options),
                 cancellationToken

@@ -1,9 +1,10 @@
 using System.Net.Security;
+using Microsoft.Extensions.Logging;
 using PaxosStore.Client.Transport;
 
 namespace PaxosStore.Client;
 
-/// <summary>Options for a <see cref="PaxosStoreClient"/>. They can be bound from configuration.</summary>
+/// <summary>Options for a <see cref="PaxosStoreClient"/>.</summary>
 public sealed class PaxosStoreClientOptions
 {
     /// <summary>
@@ -17,6 +18,12 @@ public sealed class PaxosStoreClientOptions
 
     /// <summary>The user's password.</summary>
     public string? Password { get; set; }
+
+    /// <summary>
+    /// Supplies the current password whenever the client signs in, in place of <see cref="Password"/>. Held locks
+    /// survive a password change if the provider returns the new password before their leases run out.
+    /// </summary>
+    public Func<CancellationToken, ValueTask<string>>? PasswordProvider { get; set; }
 
     /// <summary>A PEM file with the certificate authorities to trust; null for those of the system.</summary>
     public string? CaFile { get; set; }
@@ -46,6 +53,22 @@ public sealed class PaxosStoreClientOptions
 
     /// <summary>Adjusts the HTTP handler, for example to use a proxy or certificates from another source.</summary>
     public Action<SocketsHttpHandler>? ConfigureHandler { get; set; }
+
+    /// <summary>Receives outages of members and lost leases; null for no logging.</summary>
+    public ILoggerFactory? LoggerFactory { get; set; }
+
+    /// <summary>
+    /// Sets the options that a connection string names, such as <c>Endpoints=a:2379,b:2379;User=shop;Password=x</c>. A
+    /// list of endpoints alone is a connection string too.
+    /// </summary>
+    /// <returns>These options.</returns>
+    /// <exception cref="ArgumentException">An option is unknown or invalid.</exception>
+    public PaxosStoreClientOptions UseConnectionString(string connectionString)
+    {
+        ArgumentNullException.ThrowIfNull(connectionString);
+        ConnectionString.Apply(connectionString, this);
+        return this;
+    }
 
     /// <summary>Loads the certificate files, for use on another connection to the same members.</summary>
     /// <exception cref="ArgumentException">The CA file has no certificate, or a key has no certificate.</exception>

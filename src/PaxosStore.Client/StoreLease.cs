@@ -1,6 +1,13 @@
+using System.Diagnostics.CodeAnalysis;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+
 namespace PaxosStore.Client;
 
-/// <summary>A lease that renews itself until it is disposed or lost. A lost lease cannot be recovered.</summary>
+/// <summary>
+/// A lease that renews itself. It ends once: either its holder releases it, or it is lost and cannot be recovered.
+/// </summary>
+[SuppressMessage("Usage", "CA2213", Justification = "The tokens stay in use after disposal, and own no timer.")]
 public sealed class StoreLease : IAsyncDisposable
 {
     // Fractions of the time to live, counted from the moment when the last confirmed renewal was sent.
@@ -9,24 +16,29 @@ public sealed class StoreLease : IAsyncDisposable
 
     private static readonly TimeSpan MaxTimeToLive = TimeSpan.FromDays(30);
     private static readonly TimeSpan DisposeTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(200);
 
     private readonly IPaxosStoreClient _store;
     private readonly TimeProvider _time;
-    private readonly CancellationTokenSource _lost;
-    private readonly Task _renewalTask;
+    private readonly ILogger _logger;
+    private readonly ITimer _expiry;
+    private readonly CancellationTokenSource _lost = new();
+    private readonly CancellationTokenSource _ended = new();
     private readonly object _gate = new();
     private long _renewedAt;
+    private volatile PaxosStoreException? _lastError;
     private volatile bool _isReleased;
 
     private StoreLease(IPaxosStoreClient store, LeaseGrant grant, long requestedAt, TimeProvider time)
     {
         _store = store;
         _time = time;
+        _logger = (store as PaxosStoreClient)?.Logger ?? NullLogger.Instance;
         _renewedAt = requestedAt;
-        _lost = new CancellationTokenSource(Timeout.InfiniteTimeSpan, time);
+        _expiry = time.CreateTimer(_ => Expire(), state: null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         Id = grant.Id;
         TimeToLive = grant.TimeToLive;
-        _renewalTask = RenewAsync(requestedAt);
+        Telemetry.HeldLeases.Add(1);
     }
 
     /// <summary>The ID to attach keys to.</summary>
@@ -36,9 +48,13 @@ public sealed class StoreLease : IAsyncDisposable
     public TimeSpan TimeToLive { get; }
 
     /// <summary>
-    /// A token that is canceled when the lease is about to expire, is found to be revoked, or is disposed.
+    /// A token that is canceled when the lease is about to expire, or when someone else has revoked it. A release by
+    /// the holder does not cancel it.
     /// </summary>
     public CancellationToken Lost => _lost.Token;
+
+    /// <summary>A token that is canceled when the lease is lost or released.</summary>
+    public CancellationToken Ended => _ended.Token;
 
     /// <summary>
     /// Whether the lease is still held. This property checks the clock, so it is accurate after a process pause, even
@@ -50,15 +66,15 @@ public sealed class StoreLease : IAsyncDisposable
         {
             lock (_gate)
             {
-                return !_lost.IsCancellationRequested && TimeUntil(GiveUpAtFraction) > TimeSpan.Zero;
+                return !_ended.IsCancellationRequested && TimeUntil(GiveUpAtFraction) > TimeSpan.Zero;
             }
         }
     }
 
-    /// <summary>The error that ended the lease early, such as a withdrawn permission; otherwise null.</summary>
+    /// <summary>Why the lease was lost, such as an outage or a withdrawn permission; null if it was not lost.</summary>
     public Exception? Failure { get; private set; }
 
-    /// <summary>Cancels <see cref="Lost"/>, then ends the lease and deletes its keys.</summary>
+    /// <summary>Cancels <see cref="Ended"/>, then ends the lease and deletes its keys.</summary>
     /// <exception cref="PaxosStoreException">
     /// The store did not confirm the revocation. The lease will expire.
     /// </exception>
@@ -66,74 +82,45 @@ public sealed class StoreLease : IAsyncDisposable
     {
         try
         {
-            await _lost.CancelAsync().ConfigureAwait(false);
+            await EndByHolder().ConfigureAwait(false);
         }
         finally
         {
             // A callback that throws must not keep the lease alive.
-            await _renewalTask.ConfigureAwait(false);
             await _store.RevokeLeaseAsync(Id, cancellationToken).ConfigureAwait(false);
             _isReleased = true;
         }
     }
 
     /// <summary>
-    /// Revokes the lease. If the store does not confirm that within five seconds, leaves it to expire.
+    /// Revokes the lease, and waits up to five seconds for the store. If the store stays away, the lease expires.
     /// </summary>
-    public async ValueTask DisposeAsync()
-    {
-        if (_isReleased)
-        {
-            return;
-        }
+    public ValueTask DisposeAsync() => new(ReleaseAsync(DisposeTimeout));
 
-        _isReleased = true;
-        using var timeout = new CancellationTokenSource(DisposeTimeout);
-        try
-        {
-            await RevokeAsync(timeout.Token).ConfigureAwait(false);
-        }
-        catch (Exception e) when (e is PaxosStoreException or OperationCanceledException or ObjectDisposedException)
-        {
-            // Renewals have stopped, so the store ends the lease after its time to live.
-            Failure ??= e;
-        }
-    }
-
-    /// <summary>
-    /// Cancels <see cref="Lost"/> and stops renewing. The lease and its keys remain until it expires.
-    /// </summary>
+    /// <summary>Cancels <see cref="Ended"/> and stops renewing. The keys remain until the lease expires.</summary>
     public void Abandon()
     {
         _isReleased = true;
-        _lost.Cancel();
+        _ = EndByHolder();
     }
 
-    /// <summary>Treats the lease as lost when a key is deleted. The task completes when the lease is lost.</summary>
+    /// <summary>Treats the lease as lost when a key is deleted. The task completes when the lease ends.</summary>
     /// <param name="key">The key that represents ownership.</param>
     /// <param name="createRevision">The revision at which the holder created the key.</param>
-    public Task MonitorKeyAsync(string key, long createRevision) =>
-        HoldWhileAsync(async () =>
+    public Task MonitorKeyAsync(string key, long createRevision)
+    {
+        // etcd may evaluate a transaction without operations on a stale member. The read makes it linearizable.
+        var check = Transaction
+            .If(Condition.CreateRevision(key, createRevision))
+            .Then(new RangeOperation(key) { CountOnly = true });
+        var revision = createRevision;
+        return HoldWhileAsync(async () =>
         {
-            // etcd may evaluate a transaction without operations on a stale member. The read makes it linearizable.
-            var check = Transaction
-                .If(Condition.CreateRevision(key, createRevision))
-                .Then(new RangeOperation(key) { CountOnly = true });
-            var revision = createRevision;
-            while (true)
-            {
-                await _store.WaitForChangeAsync(key, revision, Lost).ConfigureAwait(false);
-                var result = await Outages
-                    .RetryAsync(() => _store.CommitAsync(check, Lost), Lost)
-                    .ConfigureAwait(false);
-                if (!result.Succeeded)
-                {
-                    return;
-                }
-
-                revision = result.Revision;
-            }
+            await _store.WaitForChangeAsync(key, revision, Ended).ConfigureAwait(false);
+            var result = await _store.CommitAsync(check, Ended).ConfigureAwait(false);
+            revision = result.Succeeded ? result.Revision : throw NotFound($"The key '{key}' was deleted.");
         });
+    }
 
     internal static async Task<StoreLease> CreateAsync(
         IPaxosStoreClient store,
@@ -153,64 +140,133 @@ public sealed class StoreLease : IAsyncDisposable
             // half of that time, let the lease expire and request another.
             if (!isFirstAttempt || time.GetElapsedTime(requestedAt) < grant.TimeToLive / 2)
             {
-                return new StoreLease(store, grant, requestedAt, time);
+                var lease = new StoreLease(store, grant, requestedAt, time);
+                lease.Extend(requestedAt);
+                _ = lease.HoldWhileAsync(lease.RenewAsync);
+                return lease;
             }
         }
     }
 
-    /// <summary>
-    /// Runs work that the lease depends on. The lease is lost when the work ends, for whatever reason.
-    /// </summary>
-    private async Task HoldWhileAsync(Func<Task> work)
+    /// <summary>Revokes the lease. After the time limit, the revocation goes on in the background.</summary>
+    internal async Task ReleaseAsync(TimeSpan limit)
     {
-        try
-        {
-            await work().ConfigureAwait(false);
-        }
-        catch (OperationCanceledException) when (Lost.IsCancellationRequested)
+        if (_isReleased)
         {
             return;
         }
-        catch (Exception e)
-        {
-            Failure ??= e;
-        }
 
-        // Not awaited: a callback of the token may dispose the lease, which waits for this task.
-        _ = _lost.CancelAsync();
+        _isReleased = true;
+        using var timeout = new CancellationTokenSource(limit);
+        var revocation = RevokeOrLogAsync();
+        await revocation.WaitAsync(timeout.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    private Task RenewAsync(long sentAt) =>
-        HoldWhileAsync(async () =>
+    private static PaxosStoreException NotFound(string message) =>
+        new(StoreError.LeaseNotFound, Outcome.DidNotHappen, message);
+
+    private async Task RevokeOrLogAsync()
+    {
+        try
         {
-            var exists = true;
-            while (exists && TryExtend(sentAt))
-            {
-                await Task.Delay(TimeUntil(RenewAtFraction), _time, Lost).ConfigureAwait(false);
-                exists = await Outages.RetryAsync(SendAsync, Lost).ConfigureAwait(false);
-            }
+            await RevokeAsync().ConfigureAwait(false);
+        }
+        catch (Exception e)
+        {
+            // Renewals have stopped, so the store ends the lease after its time to live.
+            _logger.ReleaseFailed(Id, e.Message);
+        }
+    }
 
-            Task<bool> SendAsync()
+    /// <summary>Repeats a step that the lease depends on. The lease is lost when the step fails for good.</summary>
+    private async Task HoldWhileAsync(Func<Task> step)
+    {
+        while (!Ended.IsCancellationRequested)
+        {
+            try
             {
-                sentAt = _time.GetTimestamp();
-                return IsHeld ? _store.RenewLeaseAsync(Id, Lost) : Task.FromResult(false);
+                await step().ConfigureAwait(false);
             }
-        });
+            catch (PaxosStoreException e) when (e.Error is StoreError.Unavailable or StoreError.Unauthenticated)
+            {
+                // The store may come back, and the password provider may learn a new password, before the lease ends.
+                _lastError = e;
+                await Task.Delay(RetryDelay, Ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+            catch (Exception e)
+            {
+                _ = End(loss: e);
+            }
+        }
+    }
 
-    private bool TryExtend(long sentAt)
+    private async Task RenewAsync()
+    {
+        await Task.Delay(TimeUntil(RenewAtFraction), _time, Ended).ConfigureAwait(false);
+        var sentAt = _time.GetTimestamp();
+        if (IsHeld && !await _store.RenewLeaseAsync(Id, Ended).ConfigureAwait(false))
+        {
+            throw NotFound("The lease was revoked or has expired.");
+        }
+
+        Extend(sentAt);
+    }
+
+    private void Extend(long sentAt)
     {
         lock (_gate)
         {
-            if (!IsHeld)
+            if (IsHeld)
             {
-                return false;
+                _renewedAt = sentAt;
+                _lastError = null;
+                _expiry.Change(TimeUntil(GiveUpAtFraction), Timeout.InfiniteTimeSpan);
+                return;
             }
-
-            _renewedAt = sentAt;
         }
 
-        _lost.CancelAfter(TimeUntil(GiveUpAtFraction));
-        return true;
+        Expire();
+    }
+
+    private void Expire() => _ = End(NotRenewed());
+
+    // After a pause the lease may have run out before its timer fires. That is a loss, even at a release.
+    private Task EndByHolder() => End(IsHeld ? null : NotRenewed());
+
+    private PaxosStoreException NotRenewed()
+    {
+        var cause = _lastError;
+        return new PaxosStoreException(
+            cause?.Error ?? StoreError.Unavailable,
+            Outcome.DidNotHappen,
+            $"The lease was not renewed in time: {cause?.Reason ?? "no reply, or this process was paused"}.",
+            cause
+        );
+    }
+
+    /// <summary>Ends the lease unless it has ended. The task completes when the callbacks of Ended have run.</summary>
+    private Task End(Exception? loss)
+    {
+        // The callbacks run on the thread pool, so they may dispose the lease and do not run under the lock.
+        lock (_gate)
+        {
+            if (_ended.IsCancellationRequested)
+            {
+                return Task.CompletedTask;
+            }
+
+            _expiry.Dispose();
+            Telemetry.HeldLeases.Add(-1);
+            if (loss is not null)
+            {
+                Failure = loss;
+                Telemetry.LostLeases.Add(1);
+                _logger.LeaseLost(Id, loss.Message);
+                _ = _lost.CancelAsync();
+            }
+
+            return _ended.CancelAsync();
+        }
     }
 
     private TimeSpan TimeUntil(double fraction)

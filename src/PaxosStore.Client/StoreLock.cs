@@ -7,9 +7,11 @@ namespace PaxosStore.Client;
 /// </remarks>
 public sealed class StoreLock : IAsyncDisposable
 {
+    /// <summary>How long a caller that gives up still waits for the store.</summary>
+    internal static readonly TimeSpan Grace = TimeSpan.FromSeconds(2);
+
     private readonly IPaxosStoreClient _store;
     private readonly string _name;
-    private Task _deletionMonitor = Task.CompletedTask;
 
     private StoreLock(IPaxosStoreClient store, string name, StoreLease lease)
     {
@@ -34,9 +36,13 @@ public sealed class StoreLock : IAsyncDisposable
     public long FencingToken { get; private set; }
 
     /// <summary>
-    /// A token that is canceled when the lease is about to expire, the key is deleted, or the lock is disposed.
+    /// A token that is canceled when the lease is about to expire, or when someone else has deleted the key. Releasing
+    /// the lock does not cancel it.
     /// </summary>
     public CancellationToken Lost => Lease.Lost;
+
+    /// <summary>A token that is canceled when the lock is lost or released.</summary>
+    public CancellationToken Ended => Lease.Ended;
 
     /// <inheritdoc cref="StoreLease.IsHeld"/>
     public bool IsHeld => Lease.IsHeld;
@@ -45,7 +51,7 @@ public sealed class StoreLock : IAsyncDisposable
     public Condition StillHeld => Condition.CreateRevision(Key, FencingToken);
 
     /// <summary>Changes the value that observers of the election see.</summary>
-    /// <exception cref="PaxosStoreException"><see cref="StoreError.LeaseNotFound"/> if the lock is lost.</exception>
+    /// <exception cref="PaxosStoreException">The lock is lost, or the store is unavailable.</exception>
     public async Task ProclaimAsync(Bytes value, CancellationToken cancellationToken = default)
     {
         var transaction = Transaction.If(StillHeld).Then(Operation.Put(Key, value, Lease.Id));
@@ -57,11 +63,7 @@ public sealed class StoreLock : IAsyncDisposable
     }
 
     /// <summary>Releases the lock. If the store is unavailable, the lock ends when its lease expires.</summary>
-    public async ValueTask DisposeAsync()
-    {
-        await Lease.DisposeAsync().ConfigureAwait(false);
-        await _deletionMonitor.ConfigureAwait(false);
-    }
+    public ValueTask DisposeAsync() => Lease.DisposeAsync();
 
     internal static KeyRange Contenders(string name)
     {
@@ -86,9 +88,18 @@ public sealed class StoreLock : IAsyncDisposable
         var isAcquired = false;
         try
         {
-            await contender.EnqueueAsync(value, stop.Token).ConfigureAwait(false);
-            isAcquired = await contender.TryReachQueueHeadAsync(wait, stop.Token).ConfigureAwait(false);
-            return isAcquired ? contender : null;
+            if (wait)
+            {
+                await contender.EnqueueAsync(value, stop.Token).ConfigureAwait(false);
+                await contender.ReachQueueHeadAsync(stop.Token).ConfigureAwait(false);
+            }
+            else if (!await contender.TryTakeAsync(value, stop.Token).ConfigureAwait(false))
+            {
+                return null;
+            }
+
+            isAcquired = lease.IsHeld;
+            return isAcquired ? contender : throw contender.CreateLockLostException();
         }
         catch (OperationCanceledException)
         {
@@ -99,9 +110,22 @@ public sealed class StoreLock : IAsyncDisposable
         {
             if (!isAcquired)
             {
-                await contender.DisposeAsync().ConfigureAwait(false);
+                await lease.ReleaseAsync(Grace).ConfigureAwait(false);
             }
         }
+    }
+
+    // A failed try leaves no key, so it never stands in the way of another caller.
+    private async Task<bool> TryTakeAsync(Bytes value, CancellationToken cancellationToken)
+    {
+        var take = Transaction.If(Condition.Missing(Contenders(_name))).Then(Operation.Put(Key, value, Lease.Id));
+        var result = await _store.CommitAsync(take, cancellationToken).ConfigureAwait(false);
+        if (result.Succeeded)
+        {
+            OnKeyCreated(result.Revision);
+        }
+
+        return result.Succeeded;
     }
 
     private async Task EnqueueAsync(Bytes value, CancellationToken cancellationToken)
@@ -111,12 +135,17 @@ public sealed class StoreLock : IAsyncDisposable
             .Then(Operation.Put(Key, value, Lease.Id))
             .Else(Operation.Get(Key));
         var result = await CommitAsync(create, cancellationToken).ConfigureAwait(false);
-        FencingToken = result.Results[0] is RangeResult existing ? existing.Entries[0].CreateRevision : result.Revision;
-        _deletionMonitor = Lease.MonitorKeyAsync(Key, FencingToken);
+        OnKeyCreated(result.Results[0] is RangeResult existing ? existing.Entries[0].CreateRevision : result.Revision);
+    }
+
+    private void OnKeyCreated(long revision)
+    {
+        FencingToken = revision;
+        _ = Lease.MonitorKeyAsync(Key, revision);
     }
 
     // Each waiter watches only its predecessor, so a release wakes one waiter.
-    private async Task<bool> TryReachQueueHeadAsync(bool wait, CancellationToken cancellationToken)
+    private async Task ReachQueueHeadAsync(CancellationToken cancellationToken)
     {
         var findPredecessor = new RangeOperation(Contenders(_name))
         {
@@ -130,19 +159,14 @@ public sealed class StoreLock : IAsyncDisposable
         while (true)
         {
             var result = await CommitAsync(check, cancellationToken).ConfigureAwait(false);
-            if (!result.Succeeded || !IsHeld)
+            if (!result.Succeeded)
             {
                 throw CreateLockLostException();
             }
 
             if (result.Results[0] is not RangeResult { Entries: [var predecessor] })
             {
-                return true;
-            }
-
-            if (!wait)
-            {
-                return false;
+                return;
             }
 
             await _store.WaitForChangeAsync(predecessor.Key, result.Revision, cancellationToken).ConfigureAwait(false);
@@ -156,9 +180,10 @@ public sealed class StoreLock : IAsyncDisposable
 
     private PaxosStoreException CreateLockLostException() =>
         new(
-            StoreError.LeaseNotFound,
+            (Lease.Failure as PaxosStoreException)?.Error ?? StoreError.LeaseNotFound,
             Outcome.DidNotHappen,
-            $"The key '{Key}' was deleted or its lease was lost. Acquire the lock again.",
+            $"The lock '{_name}' is not held. {Lease.Failure?.Message ?? "Its key or lease has ended."} "
+                + "Acquire it again.",
             Lease.Failure
         );
 }

@@ -2,7 +2,7 @@ using Medallion.Threading;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
-using Microsoft.Extensions.Options;
+using Microsoft.Extensions.Hosting;
 using PaxosStore.Client;
 
 namespace PaxosStore.Extensions;
@@ -12,20 +12,19 @@ public static class HostingExtensions
 {
     /// <summary>Registers one shared <see cref="PaxosStoreClient"/>, also as <see cref="IPaxosStoreClient"/>.</summary>
     /// <param name="services">The host's services.</param>
-    /// <param name="configure">Overrides the options from the configuration section <c>PaxosStoreClient</c>.</param>
+    /// <param name="configure">
+    /// Overrides the options from the connection string <c>PaxosStore</c> and the section <c>PaxosStoreClient</c>.
+    /// </param>
     public static IServiceCollection AddPaxosStoreClient(
         this IServiceCollection services,
         Action<PaxosStoreClientOptions>? configure = null
     )
     {
-        if (!services.Any(service => service.ServiceType == typeof(PaxosStoreClient)))
+        if (!services.Any(service => service.ServiceType == typeof(ClientFactory)))
         {
-            services
-                .AddOptions<PaxosStoreClientOptions>()
-                .BindConfiguration("PaxosStoreClient", binder => binder.ErrorOnUnknownConfiguration = true);
-            services.AddSingleton(provider => new PaxosStoreClient(
-                provider.GetRequiredService<IOptions<PaxosStoreClientOptions>>().Value
-            ));
+            services.AddOptions<PaxosStoreClientOptions>().Configure<IServiceProvider>(ClientFactory.ReadConfiguration);
+            services.AddSingleton<ClientFactory>();
+            services.AddSingleton(provider => provider.GetRequiredService<ClientFactory>().Create());
             services.AddSingleton<IPaxosStoreClient>(provider => provider.GetRequiredService<PaxosStoreClient>());
         }
 
@@ -79,7 +78,7 @@ public static class HostingExtensions
     /// <param name="store">The client. The caller disposes it.</param>
     /// <param name="prefix">The prefix of the keys. A missing final slash is added.</param>
     /// <param name="optional">
-    /// Whether to start without the values if the store is unavailable, and load them later.
+    /// Whether to start without the values if the store does not answer within two seconds, and load them later.
     /// </param>
     /// <param name="onError">
     /// Receives errors of background reloads, which keep the last values. By default they are written to
@@ -95,8 +94,34 @@ public static class HostingExtensions
     {
         ArgumentNullException.ThrowIfNull(store);
         ArgumentException.ThrowIfNullOrEmpty(prefix);
-        return builder.Add(
-            new StoreConfigurationSource(store, prefix.EndsWith('/') ? prefix : prefix + "/", optional, onError)
+        return builder.Add(new StoreConfigurationSource(store, prefix, optional, onError));
+    }
+
+    /// <summary>
+    /// Adds the keys below a prefix as configuration, from the registered <see cref="IPaxosStoreClient"/>, which may
+    /// belong to an embedded member. The values arrive when the host starts, before it creates its hosted services.
+    /// </summary>
+    /// <param name="builder">The host.</param>
+    /// <param name="prefix">The prefix of the keys. A missing final slash is added.</param>
+    /// <param name="optional">
+    /// Whether to start without the values if the store does not answer within two seconds, and load them later.
+    /// </param>
+    public static IHostApplicationBuilder AddPaxosStoreConfiguration(
+        this IHostApplicationBuilder builder,
+        string prefix,
+        bool optional = false
+    )
+    {
+        ArgumentException.ThrowIfNullOrEmpty(prefix);
+        builder.Services.Insert(
+            0,
+            ServiceDescriptor.Singleton<IHostedService>(provider => new ConfigurationService(
+                builder.Configuration,
+                provider,
+                prefix,
+                optional
+            ))
         );
+        return builder;
     }
 }

@@ -13,8 +13,10 @@ namespace PaxosStore.Extensions;
 /// <param name="logger">Receives changes of leadership and outages.</param>
 public abstract class LeaderService(IPaxosStoreClient store, string election, ILogger logger) : BackgroundService
 {
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MinRetryDelay = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromSeconds(5);
 
+    private TimeSpan _retryDelay = MinRetryDelay;
     private volatile StoreLock? _leadership;
 
     /// <summary>Whether this instance leads now.</summary>
@@ -28,10 +30,11 @@ public abstract class LeaderService(IPaxosStoreClient store, string election, IL
 
     /// <summary>
     /// Runs the leader's work. If this method returns, the instance stays the leader. If it throws, the instance
-    /// resigns. After an outage or a lost lease the instance campaigns again; the host handles other exceptions.
+    /// resigns. After an error of the store, such as an outage or a full store, the instance campaigns again. The host
+    /// handles invalid requests and other exceptions.
     /// </summary>
     /// <param name="leadership">The leadership, with its fencing token.</param>
-    /// <param name="cancellationToken">Canceled when the leadership is lost or the host stops.</param>
+    /// <param name="cancellationToken">Canceled when the leadership ends or the host stops.</param>
     protected abstract Task LeadAsync(StoreLock leadership, CancellationToken cancellationToken);
 
     /// <inheritdoc/>
@@ -43,10 +46,11 @@ public abstract class LeaderService(IPaxosStoreClient store, string election, IL
             {
                 await CampaignAndLeadAsync(stoppingToken).ConfigureAwait(false);
             }
-            catch (PaxosStoreException e) when (e.Error is StoreError.Unavailable or StoreError.LeaseNotFound)
+            catch (PaxosStoreException e) when (e.Error != StoreError.InvalidRequest)
             {
                 logger.CampaignInterrupted(election, e.Message);
-                await Task.Delay(RetryDelay, stoppingToken).ConfigureAwait(false);
+                await Task.Delay(_retryDelay, stoppingToken).ConfigureAwait(false);
+                _retryDelay = _retryDelay * 2 < MaxRetryDelay ? _retryDelay * 2 : MaxRetryDelay;
             }
         }
     }
@@ -56,10 +60,11 @@ public abstract class LeaderService(IPaxosStoreClient store, string election, IL
         var leadership = await store
             .CampaignAsync(election, CandidateName, LeaseOptions, stoppingToken)
             .ConfigureAwait(false);
-        using var leading = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken, leadership.Lost);
+        using var leading = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken, leadership.Ended);
         try
         {
             _leadership = leadership;
+            _retryDelay = MinRetryDelay;
             logger.Elected(election, leadership.FencingToken);
             await LeadAsync(leadership, leading.Token).ConfigureAwait(false);
             await Task.Delay(Timeout.InfiniteTimeSpan, leading.Token).ConfigureAwait(false);

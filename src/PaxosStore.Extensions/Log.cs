@@ -12,4 +12,7 @@ internal static partial class Log
 
     [LoggerMessage(3, LogLevel.Warning, "The campaign for {Election} starts again: {Reason}")]
     internal static partial void CampaignInterrupted(this ILogger logger, string election, string reason);
+
+    [LoggerMessage(4, LogLevel.Warning, "The configuration below {Prefix} was not reloaded: {Reason}")]
+    internal static partial void ReloadFailed(this ILogger logger, string prefix, string reason);
 }

@@ -7,6 +7,7 @@ namespace PaxosStore.Extensions;
 public sealed class PaxosStoreLockHandle : IDistributedSynchronizationHandle
 {
     private readonly StoreLock _lock;
+    private volatile bool _isDisposed;
 
     internal PaxosStoreLockHandle(StoreLock held) => _lock = held;
 
@@ -14,11 +15,17 @@ public sealed class PaxosStoreLockHandle : IDistributedSynchronizationHandle
     public long FencingToken => _lock.FencingToken;
 
     /// <inheritdoc cref="StoreLock.Lost"/>
-    public CancellationToken HandleLostToken => _lock.Lost;
+    /// <exception cref="ObjectDisposedException">The handle is disposed.</exception>
+    public CancellationToken HandleLostToken =>
+        _isDisposed ? throw new ObjectDisposedException(nameof(PaxosStoreLockHandle)) : _lock.Lost;
 
     /// <summary>Releases the lock.</summary>
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 
     /// <summary>Releases the lock.</summary>
-    public ValueTask DisposeAsync() => _lock.DisposeAsync();
+    public ValueTask DisposeAsync()
+    {
+        _isDisposed = true;
+        return _lock.DisposeAsync();
+    }
 }

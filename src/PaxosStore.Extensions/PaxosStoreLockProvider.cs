@@ -45,28 +45,9 @@ public sealed class PaxosStoreLockProvider(
         public async ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(
             TimeSpan timeout,
             CancellationToken cancellationToken
-        )
-        {
-            using var waiting = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-            waiting.CancelAfter(timeout);
-
-            // The timeout limits the wait for another holder. A free lock is acquired however short the timeout is.
-            var held = await store.TryLockAsync(name, options, cancellationToken).ConfigureAwait(false);
-            if (held is null && timeout == TimeSpan.Zero)
-            {
-                return null;
-            }
-
-            try
-            {
-                return new PaxosStoreLockHandle(
-                    held ?? await store.LockAsync(name, options, waiting.Token).ConfigureAwait(false)
-                );
-            }
-            catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-            {
-                return null;
-            }
-        }
+        ) =>
+            await store.TryLockAsync(name, timeout, options, cancellationToken).ConfigureAwait(false) is { } held
+                ? new PaxosStoreLockHandle(held)
+                : null;
     }
 }

@@ -11,6 +11,9 @@ internal sealed record StoreConfigurationSource(
     Action<Exception>? OnError
 ) : IConfigurationSource
 {
+    /// <summary>Ends the reloads, like disposing the configuration.</summary>
+    internal CancellationToken Stopping { get; init; }
+
     public IConfigurationProvider Build(IConfigurationBuilder builder) => new StoreConfigurationProvider(this);
 }
 
@@ -18,107 +21,74 @@ internal sealed record StoreConfigurationSource(
 internal sealed class StoreConfigurationProvider(StoreConfigurationSource source) : ConfigurationProvider, IDisposable
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan OptionalLoadTimeout = TimeSpan.FromSeconds(2);
 
-    private readonly KeyRange _range = KeyRange.Prefix(source.Prefix);
-    private readonly CancellationTokenSource _disposed = new();
+    private readonly string _prefix = source.Prefix.EndsWith('/') ? source.Prefix : source.Prefix + "/";
+    private readonly CancellationTokenSource _stop = CancellationTokenSource.CreateLinkedTokenSource(source.Stopping);
 
-    // Store keys are case-sensitive and configuration keys are not. If two keys differ only in case, the last one in
-    // ordinal order wins.
-    private readonly SortedDictionary<string, string> _values = new(StringComparer.Ordinal);
-    private Task? _watchTask;
+    // Completes when Load may return. Load reports the errors before that, and OnError those after it.
+    private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private Task? _observer;
 
+    // Configuration has no asynchronous way to load.
     public override void Load()
     {
-        if (_watchTask is not null)
+        _observer ??= Task.Run(ObserveAsync);
+        Task.WaitAny([_loaded.Task, _observer], source.IsOptional ? OptionalLoadTimeout : Timeout.InfiniteTimeSpan);
+        if (_loaded.TrySetResult())
         {
-            return;
+            ReportError(new TimeoutException("The store has not answered yet. The values will load when it does."));
         }
 
-        long? revision = null;
-        try
-        {
-            // Configuration has no asynchronous way to load.
-            revision = ReadAllAsync().GetAwaiter().GetResult();
-        }
-        catch (PaxosStoreException e) when (source.IsOptional && e.Error == StoreError.Unavailable)
-        {
-            ReportError(e);
-        }
-
-        _watchTask = Task.Run(() => WatchWithRetriesAsync(revision));
+        _loaded.Task.GetAwaiter().GetResult();
     }
 
-    public void Dispose() => _disposed.Cancel();
+    public void Dispose() => _stop.Cancel();
 
-    private async Task WatchWithRetriesAsync(long? revision)
+    private async Task ObserveAsync()
     {
-        while (!_disposed.IsCancellationRequested)
+        while (!_stop.IsCancellationRequested)
         {
             try
             {
-                await ApplyChangesAsync(revision ?? await ReadAllAsync());
+                await foreach (var state in source.Store.ObserveAsync(KeyRange.Prefix(_prefix), _stop.Token))
+                {
+                    Publish(state);
+                    _loaded.TrySetResult();
+                }
             }
-            catch (Exception) when (_disposed.IsCancellationRequested)
+            catch (Exception) when (_stop.IsCancellationRequested)
             {
                 return;
             }
             catch (Exception e)
             {
+                var isTolerated = source.IsOptional && e is PaxosStoreException { Error: StoreError.Unavailable };
+                if (!isTolerated && _loaded.TrySetException(e))
+                {
+                    return;
+                }
+
                 ReportError(e);
+                _loaded.TrySetResult();
                 if (e is ObjectDisposedException)
                 {
                     return;
                 }
             }
 
-            revision = null;
-            await Task.Delay(RetryDelay, _disposed.Token);
+            await Task.Delay(RetryDelay, _stop.Token);
         }
     }
 
-    private async Task<long> ReadAllAsync()
+    private void Publish(RangeState state)
     {
-        var result = await source.Store.RangeAsync(new RangeOperation(_range), _disposed.Token).ConfigureAwait(false);
-        _values.Clear();
-        foreach (var entry in result.Entries)
-        {
-            _values[entry.Key.ToString()] = entry.Value.ToString();
-        }
-
-        Publish();
-        return result.Revision;
-    }
-
-    private async Task ApplyChangesAsync(long revision)
-    {
-        var request = new WatchRequest(_range) { FromRevision = revision + 1 };
-        await foreach (var batch in source.Store.WatchAsync(request, _disposed.Token))
-        {
-            foreach (var (kind, entry, _) in batch.Events)
-            {
-                if (kind == WatchEventKind.Put)
-                {
-                    _values[entry.Key.ToString()] = entry.Value.ToString();
-                }
-                else
-                {
-                    _values.Remove(entry.Key.ToString());
-                }
-            }
-
-            if (batch.Events.Count > 0)
-            {
-                Publish();
-            }
-        }
-    }
-
-    private void Publish()
-    {
+        // Store keys are case-sensitive and configuration keys are not. If two keys differ only in case, the last one
+        // in key order wins.
         var data = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
-        foreach (var (key, value) in _values)
+        foreach (var (key, entry) in state.Entries)
         {
-            data[key[source.Prefix.Length..].Replace('/', ':')] = value;
+            data[key.ToString()[_prefix.Length..].Replace('/', ':')] = entry.Value.ToString();
         }
 
         Data = data;

@@ -91,6 +91,17 @@ public class AdministrationTests
         await FailsAsync(StoreError.PermissionDenied, watch.NextAsync());
     }
 
+    [Theory]
+    [InlineData("", "at least one URL")]
+    [InlineData("Endpoint=a:1", "Use one of: Endpoints")]
+    [InlineData("Endpoints=a:1;RequestTimeout=15", "00:00:15")]
+    [InlineData("Endpoints=a:1;FailFast=1", "true or false")]
+    public void A_bad_connection_string_names_the_remedy(string text, string hint)
+    {
+        var error = Assert.Throws<ArgumentException>(() => new PaxosStoreClient(text));
+        Assert.Contains(hint, error.Message, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void The_constructor_rejects_invalid_options()
     {

@@ -160,10 +160,56 @@ public abstract class ContractTests : IAsyncLifetime
         Assert.True(await store.RenewLeaseAsync(lease.Id));
 
         await lease.DisposeAsync();
-        Assert.True(lease.Lost.IsCancellationRequested);
+        Assert.Equal((true, false), (lease.Ended.IsCancellationRequested, lease.Lost.IsCancellationRequested));
         Assert.Null(await store.GetAsync("k"));
         Assert.False(await store.RenewLeaseAsync(lease.Id));
         await store.RevokeLeaseAsync(lease.Id);
+    }
+
+    [SkippableFact]
+    public async Task A_key_with_a_time_to_live_expires_unless_it_is_replaced()
+    {
+        var store = await StartAsync();
+        await store.PutAsync("replaced", "1", TimeSpan.FromSeconds(2));
+        await store.PutAsync("replaced", "2");
+        var put = await store.PutAsync("brief", "v", TimeSpan.FromSeconds(2));
+
+        await store.WatchAsync("brief", put.Revision + 1).FirstAsync().AsTask().WaitAsync(Limit);
+        Assert.Equal("replaced", (await store.ListAsync(KeyRange.All).SingleAsync()).Key.ToString());
+    }
+
+    [SkippableFact]
+    public async Task An_observer_gets_the_current_values_and_then_whole_transactions()
+    {
+        var store = await StartAsync();
+        await using var empty = store.ObserveAsync("none").GetAsyncEnumerator();
+        Assert.Empty((await empty.NextAsync()).Entries);
+        await store.PutAsync("p/a", "1");
+        await using var states = store.ObserveAsync(KeyRange.Prefix("p/")).GetAsyncEnumerator();
+        var first = await states.NextAsync();
+
+        var move = await store.CommitAsync(Transaction.Of(Operation.Delete("p/a"), Operation.Put("p/b", "2")));
+        var second = await states.NextAsync();
+
+        Assert.Equal("1", first.Entries["p/a"].Value.ToString());
+        Assert.Equal(move.Revision, second.Revision);
+        Assert.Equal("p/b", Assert.Single(second.Entries).Key.ToString());
+        Assert.Equal(
+            [(WatchEventKind.Delete, first.Entries["p/a"]), (WatchEventKind.Put, null)],
+            second.Changes.Select(change => (change.Kind, change.Previous))
+        );
+    }
+
+    [SkippableFact]
+    public async Task Failed_tries_leave_no_keys_that_could_block_others()
+    {
+        var store = await StartAsync();
+        var tries = await Task.WhenAll(Enumerable.Range(0, 20).Select(_ => store.TryLockAsync("lock")));
+        await using var held = Assert.Single(tries, held => held is not null)!;
+        Assert.Null(await store.TryLockAsync("lock"));
+
+        Assert.Equal(held.FencingToken, (await store.RangeAsync(Operation.Get(held.Key))).Revision);
+        Assert.True((await store.CommitAsync(Transaction.If(held.StillHeld))).Succeeded);
     }
 
     [SkippableFact]

@@ -4,7 +4,9 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Options;
 using Microsoft.Extensions.Primitives;
 using PaxosStore.Extensions;
 using PaxosStore.Testing;
@@ -66,21 +68,84 @@ public class ExtensionsTests
     }
 
     [Fact]
-    public async Task The_lock_provider_keeps_the_contract_of_DistributedLock()
+    public void Optional_configuration_does_not_wait_for_the_request_timeout()
+    {
+        using var link = new FaultyLink(FreeUrl());
+        using var configuration = new ConfigurationManager();
+        var errors = new ConcurrentQueue<Exception>();
+        configuration.AddPaxosStore(link.Client, "shop", optional: true, errors.Enqueue);
+        Assert.IsType<TimeoutException>(Assert.Single(errors));
+    }
+
+    [Fact]
+    public async Task A_lock_handle_has_a_fencing_token()
     {
         await using var server = await StartStoreAsync();
-        var locks = new PaxosStoreLockProvider(server.Client);
-        var brief = TimeSpan.FromMilliseconds(1);
-        await using var nested = await locks.AcquireLockAsync("a/b", brief);
-        using var first = locks.AcquireLock("a", brief);
+        await using var held = await new PaxosStoreLockProvider(server.Client).AcquireLockAsync("a");
+        var entry = await server.Client.GetLeaderAsync("locks/a");
+        Assert.Equal(entry!.CreateRevision, ((PaxosStoreLockHandle)held).FencingToken);
+    }
 
-        Assert.Null(await locks.TryAcquireLockAsync("a"));
-        await Assert.ThrowsAsync<TimeoutException>(() => locks.AcquireLockAsync("a", brief).AsTask());
-        var waiting = locks.AcquireLockAsync("a", Limit);
-        await server.Client.DeleteAsync((await server.Client.GetLeaderAsync("locks/a"))!.Key);
-        await CanceledAsync(first.HandleLostToken);
-        await using var second = (PaxosStoreLockHandle)await waiting;
-        Assert.True(second.FencingToken > ((PaxosStoreLockHandle)first).FencingToken);
+    [Theory]
+    [InlineData("ConnectionStrings:PaxosStore=a:1, b:2")]
+    [InlineData("ConnectionStrings:PaxosStore=endpoints=a:1,b:2")]
+    [InlineData("PaxosStoreClient:Endpoints=a:1,b:2")]
+    [InlineData(
+        "ConnectionStrings:PaxosStore=c:3",
+        "PaxosStoreClient:Endpoints:0=a:1",
+        "PaxosStoreClient:Endpoints:1=b:2"
+    )]
+    public void The_endpoints_come_from_a_connection_string_or_a_section(params string[] settings)
+    {
+        var builder = Host.CreateEmptyApplicationBuilder(settings: null);
+        builder.Configuration.AddCommandLine([.. settings, "PaxosStoreClient:Password=a;b='c\" "]);
+        builder.Services.AddPaxosStoreClient();
+        using var host = builder.Build();
+
+        var options = host.Services.GetRequiredService<IOptions<PaxosStoreClientOptions>>().Value;
+        Assert.Equal(["a:1", "b:2"], options.Endpoints);
+        Assert.Equal("a;b='c\" ", options.Password);
+    }
+
+    [Fact]
+    public async Task A_held_lock_survives_a_password_change_that_reaches_the_configuration()
+    {
+        await using var server = await StartStoreAsync();
+        using var root = SignIn(server.Endpoint, "root");
+        await root.EnableUsersAsync();
+        var builder = Host.CreateEmptyApplicationBuilder(settings: null);
+        builder.Configuration["ConnectionStrings:PaxosStore"] = $"Endpoints={server.Endpoint};User=app;Password=secret";
+        builder.Services.AddPaxosStoreClient();
+        using var host = builder.Build();
+        var store = host.Services.GetRequiredService<IPaxosStoreClient>();
+        await using var held = await store.LockAsync("app/lock");
+
+        await root.Auth.ChangePasswordAsync("app", "new");
+        await root.PutAsync(held.Key, "wakes the holder", held.Lease);
+        await FailsAsync(StoreError.Unauthenticated, store.GetAsync("app/k"));
+        builder.Configuration["PaxosStoreClient:Password"] = "new";
+
+        await held.ProclaimAsync("still held");
+        Assert.True(held.IsHeld);
+        await root.DeleteAsync(held.Key);
+        await CanceledAsync(held.Lost);
+        Assert.Equal(StoreError.LeaseNotFound, Assert.IsType<PaxosStoreException>(held.Lease.Failure).Error);
+    }
+
+    [Fact]
+    public async Task A_leader_service_outlasts_a_full_store()
+    {
+        await using var api = await ApiHost.StartAsync();
+        using var client = new PaxosStoreClient(api.Endpoint);
+        using var log = new LogCounter();
+        using var worker = new Worker(client, log);
+        api.Store.Fault = new Kv.Primitives.KvException(Kv.Primitives.KvErrorCode.NoSpace);
+        await worker.StartAsync(default);
+        await UntilAsync(() => log.Lines.Any(line => line.Contains("space exceeded", StringComparison.Ordinal)));
+
+        api.Store.Fault = null;
+        await UntilAsync(() => worker.IsLeader);
+        await worker.StopAsync(default);
     }
 
     [Fact]
@@ -120,7 +185,8 @@ public class ExtensionsTests
         Assert.Null(await store.GetLeaderAsync("work"));
     }
 
-    private sealed class Worker(IPaxosStoreClient store) : LeaderService(store, "work", NullLogger.Instance)
+    private sealed class Worker(IPaxosStoreClient store, ILogger? logger = null)
+        : LeaderService(store, "work", logger ?? NullLogger.Instance)
     {
         internal ConcurrentQueue<CancellationToken> Terms { get; } = new();
 

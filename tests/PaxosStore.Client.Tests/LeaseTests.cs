@@ -58,6 +58,32 @@ public class LeaseTests
         Assert.False(lease.IsHeld);
     }
 
+    [Fact]
+    public async Task A_release_is_no_loss_even_when_the_time_runs_out_later()
+    {
+        var released = await CreateAsync(_time);
+        var abandoned = await CreateAsync(_time);
+        await released.DisposeAsync();
+        abandoned.Abandon();
+        Advance(100);
+
+        Assert.All([released, abandoned], lease =>
+        {
+            Assert.True(lease.Ended.IsCancellationRequested);
+            Assert.False(lease.Lost.IsCancellationRequested);
+            Assert.Null(lease.Failure);
+        });
+    }
+
+    [Fact]
+    public async Task A_release_after_a_long_pause_reports_the_loss()
+    {
+        var lease = await CreateAsync(new StalledTimers(_time));
+        Advance(100);
+        await lease.DisposeAsync();
+        Assert.True(lease.Lost.IsCancellationRequested);
+    }
+
     private void Advance(int seconds) => _time.Advance(TimeSpan.FromSeconds(seconds));
 
     private Task<StoreLease> CreateAsync(TimeProvider time) =>

@@ -27,7 +27,7 @@ public class NewStoreTests
         link.Redirect(created.Endpoint);
 
         await UntilAsync(() => configuration["Host"] == "new");
-        Assert.Equal(StoreError.Compacted, Assert.IsType<PaxosStoreException>(Assert.Single(errors)).Error);
+        Assert.Empty(errors);
     }
 
     /// <summary>Both hosts have the same incarnation, so the client has only the revision, as on etcd.</summary>

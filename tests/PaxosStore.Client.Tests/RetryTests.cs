@@ -51,6 +51,21 @@ public class RetryTests
         await FailsAsync(StoreError.Unavailable, client.Auth.AddRoleAsync("role"), Outcome.Unknown);
     }
 
+    [Theory]
+    [InlineData(Failures.KvErrorCode.NoSpace, StoreError.NoSpace)]
+    [InlineData(Failures.KvErrorCode.Corrupt, StoreError.ServerError)]
+    public async Task A_refused_write_did_not_happen(Failures.KvErrorCode refusal, StoreError error)
+    {
+        await using var api = await ApiHost.StartAsync();
+        using var client = new PaxosStoreClient(api.Endpoint);
+        await client.PutAsync("k", "v");
+        api.Store.Fault = new Failures.KvException(refusal);
+
+        await FailsAsync(error, client.PutAsync("k", "v"));
+        await FailsAsync(error, client.GrantLeaseAsync(Limit));
+        await FailsAsync(error, client.Auth.AddRoleAsync("role"));
+    }
+
     [Fact]
     public async Task A_write_that_reaches_no_member_did_not_happen()
     {
@@ -120,6 +135,30 @@ public class RetryTests
         await direct.Maintenance.CompactAsync((await direct.PutAsync("k", "v")).Revision);
         link.Heal();
         await FailsAsync(StoreError.Compacted, watch.NextAsync());
+    }
+
+    [Fact]
+    public async Task An_observer_reports_the_difference_after_a_compaction()
+    {
+        await using var server = await StartStoreAsync();
+        using var direct = new PaxosStoreClient(server.Endpoint);
+        using var link = new FaultyLink(server.Endpoint);
+        await direct.CommitAsync(Transaction.Of(Operation.Put("gone", "1"), Operation.Put("same", "1")));
+        await using var states = link.Client.ObserveAsync(KeyRange.All).GetAsyncEnumerator();
+        await states.NextAsync();
+
+        link.Cut();
+        await direct.DeleteAsync("gone");
+        await direct.PutAsync("new", "1");
+        await direct.Maintenance.CompactAsync((await direct.PutAsync("new", "2")).Revision);
+        link.Heal();
+
+        var state = await states.NextAsync();
+        Assert.Equal(["new", "same"], state.Entries.Keys.Select(key => key.ToString()));
+        Assert.Equal(
+            ["Delete gone ", "Put new 2"],
+            state.Changes.Select(change => $"{change.Kind} {change.Entry.Key} {change.Entry.Value}")
+        );
     }
 
     [Fact]

@@ -9,6 +9,12 @@ internal enum CallKind
     /// <summary>A write that is safe to apply twice. Always retried.</summary>
     Idempotent,
 
+    /// <summary>
+    /// A lease grant. Always retried, and never has an unknown outcome: a lease whose ID nobody learns has no keys and
+    /// expires.
+    /// </summary>
+    Grant,
+
     /// <summary>A write that is retried only if the store can deduplicate it by its sequence number.</summary>
     NumberedWrite,
 

@@ -1,13 +1,14 @@
 using System.Diagnostics;
 using Google.Protobuf;
 using Grpc.Core;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace PaxosStore.Client.Transport;
 
 /// <summary>The endpoints of a cluster, and the one that requests currently go to.</summary>
 internal sealed class Connection : IDisposable
 {
-    private static readonly ActivitySource Tracing = new(PaxosStoreClient.ActivitySourceName);
     private static readonly TimeSpan MaxTimeout = TimeSpan.FromDays(1);
 
     private readonly HttpClient _http;
@@ -24,7 +25,8 @@ internal sealed class Connection : IDisposable
         RequestTimeout = options.RequestTimeout;
         AttemptTimeout = options.AttemptTimeout;
         FailFast = options.FailFast;
-        Identity = new Identity(options.User, options.Password);
+        Identity = new Identity(options);
+        Logger = options.LoggerFactory?.CreateLogger("PaxosStore.Client") ?? NullLogger.Instance;
         var addresses = HttpSetup.ParseEndpoints(options);
         _http = HttpSetup.CreateClient(options);
         _endpoints = [.. addresses.Select(address => new Endpoint(address, _http))];
@@ -40,6 +42,8 @@ internal sealed class Connection : IDisposable
     internal int EndpointCount => _endpoints.Length;
 
     internal Identity Identity { get; }
+
+    internal ILogger Logger { get; }
 
     internal Endpoint Current => Volatile.Read(ref _current);
 
@@ -63,6 +67,33 @@ internal sealed class Connection : IDisposable
     {
         var next = _endpoints[(Array.IndexOf(_endpoints, failed) + 1) % _endpoints.Length];
         Interlocked.CompareExchange(ref _current, next, failed);
+    }
+
+    /// <summary>Counts a failed attempt. An outage is logged once for each member, not for each request.</summary>
+    internal void OnUnavailable(Endpoint member, Failure failure)
+    {
+        if (_isDisposed)
+        {
+            return;
+        }
+
+        Telemetry.FailedAttempts.Add(
+            1,
+            new("server.address", member.Address.Host),
+            new("server.port", member.Address.Port)
+        );
+        if (member.SetFailing(true))
+        {
+            Logger.MemberUnavailable(member.Address.Authority, failure.Reason);
+        }
+    }
+
+    internal void OnServed(Endpoint member)
+    {
+        if (member.SetFailing(false))
+        {
+            Logger.MemberAvailable(member.Address.Authority);
+        }
     }
 
     /// <summary>Gets an HTTP page from the current endpoint, without credentials or retries.</summary>
@@ -110,8 +141,10 @@ internal sealed class Connection : IDisposable
         CancellationToken cancellationToken
     )
     {
-        using var activity = Tracing.StartActivity(name, ActivityKind.Client);
+        using var activity = Telemetry.Tracing.StartActivity(name, ActivityKind.Client);
         activity?.SetTag("db.system.name", "paxosstore").SetTag("db.operation.name", name);
+        var tags = new TagList { { "db.system.name", "paxosstore" }, { "db.operation.name", name } };
+        var start = Stopwatch.GetTimestamp();
         using var call = new RetryingCall<T>(this, name, kind, send);
         try
         {
@@ -120,7 +153,17 @@ internal sealed class Connection : IDisposable
         catch (PaxosStoreException e)
         {
             activity?.SetStatus(ActivityStatusCode.Error, e.Message).SetTag("error.type", e.Error.ToString());
+            tags.Add("error.type", e.Error.ToString());
             throw;
+        }
+        catch (OperationCanceledException)
+        {
+            tags.Add("error.type", "Canceled");
+            throw;
+        }
+        finally
+        {
+            Telemetry.RequestDuration.Record(Stopwatch.GetElapsedTime(start).TotalSeconds, tags);
         }
     }
 }

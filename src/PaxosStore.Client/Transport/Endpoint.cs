@@ -12,6 +12,8 @@ internal sealed class Endpoint(Uri address, HttpClient http) : IDisposable
         new GrpcChannelOptions { HttpClient = http, MaxReceiveMessageSize = null }
     );
 
+    private int _isFailing;
+
     internal Uri Address => address;
 
     internal KV.KVClient Kv => new(_channel);
@@ -29,4 +31,11 @@ internal sealed class Endpoint(Uri address, HttpClient http) : IDisposable
     internal Retry.RetryClient Retry => new(_channel);
 
     public void Dispose() => _channel.Dispose();
+
+    /// <summary>Records the result of an attempt, and returns whether it differs from the last one.</summary>
+    internal bool SetFailing(bool isFailing)
+    {
+        var value = isFailing ? 1 : 0;
+        return Volatile.Read(ref _isFailing) != value && Interlocked.Exchange(ref _isFailing, value) != value;
+    }
 }

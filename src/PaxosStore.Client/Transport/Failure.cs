@@ -14,7 +14,7 @@ internal sealed class Failure(RpcException cause, Uri address)
 
     private bool TimedOut => cause.StatusCode is StatusCode.Cancelled or StatusCode.DeadlineExceeded;
 
-    private string Reason =>
+    internal string Reason =>
         cause.Status.DebugException?.GetBaseException() switch
         {
             _ when TimedOut => "no reply in time",
@@ -63,6 +63,7 @@ internal sealed class Failure(RpcException cause, Uri address)
                 or "not capable"
                 or "not leader"
                 or "too many requests"
+                or "another membership change is in progress, try again shortly"
                 or "rpc not supported for learner";
 
     private bool WasNotSent =>
@@ -91,14 +92,14 @@ internal sealed class Failure(RpcException cause, Uri address)
         };
 
     /// <summary>Whether the attempt may have changed the store.</summary>
-    internal bool IsAmbiguous(bool isPaxosStore) =>
+    internal bool IsAmbiguous(bool writesKeysOnEtcd) =>
         Error switch
         {
             StoreError.Unavailable => !WasRejected && !WasNotSent,
-            StoreError.ServerError => true,
+            StoreError.ServerError => Text != "corrupt cluster",
 
             // etcd can apply the write that exceeds its quota and still report the error.
-            StoreError.NoSpace => !isPaxosStore,
+            StoreError.NoSpace => writesKeysOnEtcd,
             _ => false,
         };
 

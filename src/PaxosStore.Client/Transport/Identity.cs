@@ -7,22 +7,25 @@ namespace PaxosStore.Client.Transport;
 /// <summary>Caches the client's authentication token and client ID, which are valid on all members.</summary>
 internal sealed class Identity
 {
-    private readonly AuthenticateRequest? _login;
+    private readonly string? _user;
+    private readonly Func<CancellationToken, ValueTask<string>> _getPassword;
     private readonly SharedValue<string> _token = new();
     private readonly SharedValue<Registration> _registration = new();
     private volatile bool _isEtcd;
 
-    internal Identity(string? user, string? password)
+    internal Identity(PaxosStoreClientOptions options)
     {
-        if (string.IsNullOrEmpty(user) != string.IsNullOrEmpty(password))
+        var password = options.Password ?? "";
+        if (string.IsNullOrEmpty(options.User) == (password.Length > 0 || options.PasswordProvider is not null))
         {
-            throw new ArgumentException("Set both User and Password, or neither.");
+            throw new ArgumentException("Set both User and Password (or PasswordProvider), or neither.");
         }
 
-        _login = string.IsNullOrEmpty(user) ? null : new AuthenticateRequest { Name = user, Password = password };
+        _user = options.User;
+        _getPassword = options.PasswordProvider ?? (_ => ValueTask.FromResult(password));
     }
 
-    internal bool HasPassword => _login is not null;
+    internal bool HasPassword => !string.IsNullOrEmpty(_user);
 
     /// <summary>Whether the last attempt to sign in found authentication disabled.</summary>
     internal bool IsIgnored { get; private set; }
@@ -43,9 +46,11 @@ internal sealed class Identity
 
     private async Task<string?> SignInAsync(Endpoint member, CallOptions options)
     {
+        var password = await GetPasswordAsync(options.CancellationToken).ConfigureAwait(false);
         try
         {
-            var reply = await member.Auth.AuthenticateAsync(_login, options).ConfigureAwait(false);
+            var login = new AuthenticateRequest { Name = _user, Password = password };
+            var reply = await member.Auth.AuthenticateAsync(login, options).ConfigureAwait(false);
             IsIgnored = false;
             return reply.Token;
         }
@@ -53,6 +58,19 @@ internal sealed class Identity
         {
             IsIgnored = true;
             return "";
+        }
+    }
+
+    private async Task<string> GetPasswordAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await _getPassword(cancellationToken).AsTask().WaitAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception e) when (!cancellationToken.IsCancellationRequested)
+        {
+            // As a failed attempt, the error keeps the outcome of the request's earlier attempts.
+            throw new RpcException(new Status(StatusCode.Unauthenticated, $"PasswordProvider failed: {e.Message}"));
         }
     }
 

@@ -28,7 +28,8 @@ internal sealed class RetryingCall<T>(
     // The outcome across all attempts. Even if a retry is rejected, an earlier attempt may have been applied.
     private Outcome _outcome = Outcome.DidNotHappen;
 
-    private bool IsSafeToRetry => kind is CallKind.Read or CallKind.Idempotent || _registration is not null;
+    private bool IsSafeToRetry =>
+        kind is CallKind.Read or CallKind.Idempotent or CallKind.Grant || _registration is not null;
 
     public void Dispose() => _registration?.EndRequest(_sequenceNumber);
 
@@ -49,7 +50,9 @@ internal sealed class RetryingCall<T>(
             Failure failure;
             try
             {
-                return await AttemptAsync(member, deadline.Token).ConfigureAwait(false);
+                var reply = await AttemptAsync(member, deadline.Token).ConfigureAwait(false);
+                connection.OnServed(member);
+                return reply;
             }
             catch (RpcException e)
             {
@@ -59,6 +62,12 @@ internal sealed class RetryingCall<T>(
             if (failure.Error == StoreError.Unavailable)
             {
                 connection.FailOver(member);
+
+                // An attempt that its caller ended says nothing about the member.
+                if (!cancellationToken.IsCancellationRequested)
+                {
+                    connection.OnUnavailable(member, failure);
+                }
             }
 
             // The previous error is more useful if the deadline canceled this attempt, or if it came from a member
@@ -167,13 +176,13 @@ internal sealed class RetryingCall<T>(
 
     private void RecordOutcome(Failure failure)
     {
-        if (kind == CallKind.Read || !_wasSent)
+        if (kind is CallKind.Read or CallKind.Grant || !_wasSent)
         {
             return;
         }
 
         var isDeduplicated = _registration is not null;
-        if (failure.IsAmbiguous(isPaxosStore: isDeduplicated))
+        if (failure.IsAmbiguous(writesKeysOnEtcd: kind == CallKind.NumberedWrite && !isDeduplicated))
         {
             _outcome = Outcome.Unknown;
         }

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using Npgsql;
 
-namespace PaxosStore.Node.Tests.Storage;
+namespace PaxosStore.Testing;
 
 /// <summary>
 /// A PostgreSQL server in a temporary folder, reached through a socket there. Disposing stops and removes it.

@@ -1,0 +1,98 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using System.Diagnostics.Metrics;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Testing;
+
+namespace PaxosStore.Client.Tests;
+
+/// <summary>What callers and operators see while the store is unreachable.</summary>
+public class OutageTests
+{
+    // Far below the request timeout of these clients and the time to live of their leases.
+    private static readonly TimeSpan Promptly = TimeSpan.FromSeconds(10);
+    private static readonly LeaseOptions LongLease = new() { TimeToLive = Limit };
+
+    [Fact]
+    public async Task A_try_fails_in_time_and_does_not_report_contention()
+    {
+        using var link = new FaultyLink(FreeUrl());
+        var watch = Stopwatch.StartNew();
+        await Task.WhenAll(
+            FailsAsync(StoreError.Unavailable, link.Client.TryLockAsync("lock", TimeSpan.Zero)),
+            FailsAsync(StoreError.Unavailable, link.Client.TryLockAsync("lock", TimeSpan.FromMilliseconds(100)))
+        );
+        Assert.InRange(watch.Elapsed, TimeSpan.Zero, Promptly);
+    }
+
+    [Fact]
+    public async Task Waiters_tell_an_outage_from_a_timeout_and_leave_the_queue_afterwards()
+    {
+        await using var server = await StartStoreAsync();
+        using var link = new FaultyLink(server.Endpoint);
+        await using var held = await server.Client.LockAsync("lock");
+        using var cancel = new CancellationTokenSource();
+        var time = new ManualTime();
+        var canceled = link.Client.LockAsync("lock", LongLease, cancel.Token);
+        var expired = link.Client.LockAsync("lock", LongLease with { TimeProvider = time });
+        await server.Client.UntilCountAsync("lock/", 3);
+        var timed = link.Client.TryLockAsync("lock", TimeSpan.FromSeconds(1), LongLease);
+
+        link.Cut();
+        await cancel.CancelAsync();
+        time.Advance(Limit);
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => canceled.WaitAsync(Promptly));
+        await FailsAsync(StoreError.Unavailable, expired.WaitAsync(Promptly));
+        await FailsAsync(StoreError.Unavailable, timed.WaitAsync(Promptly));
+        link.Heal();
+        await server.Client.UntilCountAsync("lock/", 1).WaitAsync(Promptly);
+    }
+
+    [Fact]
+    public async Task An_outage_is_logged_once_and_measured()
+    {
+        await using var api = await ApiHost.StartAsync();
+        var measured = new ConcurrentQueue<string>();
+        using var listener = new MeterListener();
+        listener.InstrumentPublished = (instrument, _) =>
+        {
+            if (instrument.Meter.Name == PaxosStoreClient.MeterName)
+            {
+                listener.EnableMeasurementEvents(instrument);
+            }
+        };
+        listener.SetMeasurementEventCallback<long>((instrument, _, _, _) => measured.Enqueue(instrument.Name));
+        listener.SetMeasurementEventCallback<double>(
+            (instrument, _, tags, _) => measured.Enqueue($"{instrument.Name} {tags[^1].Value}")
+        );
+        listener.Start();
+        using var log = new LogCounter();
+        using var loggers = new LoggerFactory([log]);
+        using var link = new FaultyLink(
+            new PaxosStoreClientOptions
+            {
+                Endpoints = [api.Endpoint],
+                FailFast = true,
+                LoggerFactory = loggers,
+            }
+        );
+        var time = new ManualTime();
+        var lease = await link.Client.CreateLeaseAsync(LongLease with { TimeProvider = time });
+
+        link.Cut();
+        await FailsAsync(StoreError.Unavailable, link.Client.GetAsync("k"));
+        await FailsAsync(StoreError.Unavailable, link.Client.GetAsync("k"));
+        time.Advance(Limit);
+        await CanceledAsync(lease.Lost);
+
+        Assert.Collection(
+            log.Lines,
+            line => Assert.Contains("does not serve requests", line, StringComparison.Ordinal),
+            line => Assert.Contains("is lost", line, StringComparison.Ordinal)
+        );
+        Assert.Contains("db.client.operation.duration Unavailable", measured);
+        Assert.Contains("paxosstore.client.attempts.failed", measured);
+        Assert.Contains("paxosstore.client.leases.lost", measured);
+    }
+}
