@@ -28,6 +28,7 @@ public sealed class PaxosStoreClient : IPaxosStoreClient, IDisposable
         Members = new MemberClient(_connection);
         Maintenance = new MaintenanceClient(_connection);
         Auth = new AuthClient(_connection);
+        Apis = new ApiClient(_connection);
     }
 
     /// <summary>Lists and changes the cluster's members.</summary>
@@ -38,6 +39,9 @@ public sealed class PaxosStoreClient : IPaxosStoreClient, IDisposable
 
     /// <summary>Manages users and roles.</summary>
     public AuthClient Auth { get; }
+
+    /// <summary>Gets the settings that keep the etcd, Consul and ZooKeeper APIs apart.</summary>
+    public ApiClient Apis { get; }
 
     /// <inheritdoc/>
     public async Task<RangeResult> RangeAsync(RangeOperation operation, CancellationToken cancellationToken = default)

@@ -23,6 +23,7 @@ public static class CommandCodec
     // These reserved tags introduce the caller, which precedes the command. Unauthenticated commands have neither.
     private const byte ByUser = 32;
     private const byte ByNode = 33;
+    private const byte ByGuest = 100;
 
     /// <summary>Encodes a command for the log.</summary>
     /// <param name="clientId">Client session.</param>
@@ -52,6 +53,10 @@ public static class CommandCodec
         {
             writer.Byte(ByNode);
         }
+        else if (command.Caller is { GuestOf: { } api })
+        {
+            writer.Byte(ByGuest).Byte((byte)api);
+        }
         else if (command.Caller is { } caller)
         {
             writer.Byte(ByUser).Text(caller.User).Signed(caller.AuthRevision);
@@ -66,6 +71,12 @@ public static class CommandCodec
         if (reader.Skip(ByNode))
         {
             return CommandTable.ReadCommand(ref reader) with { Caller = Caller.Node };
+        }
+
+        if (reader.Skip(ByGuest))
+        {
+            var guest = Caller.Guest(reader.Enum<ClientApi>());
+            return CommandTable.ReadCommand(ref reader) with { Caller = guest };
         }
 
         if (!reader.Skip(ByUser))

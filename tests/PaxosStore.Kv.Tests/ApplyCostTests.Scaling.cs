@@ -26,7 +26,13 @@ public partial class ApplyCostTests
         ["lease expiry"] = Expiry(AddLease),
         ["keep alive"] = After(AddLease, n => new LeaseKeepAliveCommand(Many(n, _ => 1L))),
         ["sequence"] = (_, n) => new SequenceCommand(Many<KvCommand>(n, i => Registration($"s{i}"))),
-        ["delete tree"] = After(AddLease, new ConsulTxnCommand([new(ConsulVerb.DeleteTree, Bytes.Of("k"))])),
+        ["delete tree"] = After(
+            (machine, n) =>
+            {
+                machine.Run(new ConsulRootCommand(""));
+                AddLease(machine, n);
+            },
+            new ConsulTxnCommand([new(ConsulVerb.DeleteTree, Bytes.Of("k"))])),
         ["node with services"] = After(AddServices, Deregister),
         ["node with locks"] = After(AddLocks, Deregister),
         ["node in a txn"] = After(AddServices, new CatalogTxnCommand([new CatalogOp(ConsulVerb.Delete, 0, Node)])),
@@ -115,6 +121,8 @@ public partial class ApplyCostTests
         ["delete user"] = After(AddTokens, new UserDeleteCommand(Token(0).Token.User)),
         ["touch tokens"] = After(AddLogins, n => new TouchTokensCommand(Many(n, i => $"t{i}"))),
         ["disable auth"] = After(AddTokens, new AuthSwitchCommand(false)),
+        ["close an API"] = After(AddTokens, new ApiSwitchCommand(ClientApi.Consul, Close: true)),
+        ["move the root"] = After(AddTokens, new ConsulRootCommand("other/")),
         ["add role"] = After(AddTokens, new RoleAddCommand("other")),
         ["add user"] = After(AddTokens, new UserAddCommand("other", null)),
         ["grant role"] = After(AddTokens, new UserRoleCommand("root", "r", Grant: true)),

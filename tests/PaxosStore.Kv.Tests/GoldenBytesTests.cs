@@ -113,6 +113,8 @@ public class GoldenBytesTests
         ("3D06040203016B0000", new NumberedWriteCommand(3, 2, 1, new DeleteRangeOp(KeyRange.SingleKey(Bytes.Of("k"))))),
         ("0900000000000000000002", new AlarmCommand(false, 0, AlarmKind.Corrupt)),
         ("0A01", new AuthSwitchCommand(true)),
+        ("650201", new ApiSwitchCommand(ClientApi.ZooKeeper, Close: true)),
+        ("6602612F", new ConsulRootCommand("a/")),
         ("0B016E010168", new UserAddCommand("n", "h")),
         ("0B016E00", new UserAddCommand("n", null)),
         ("0C016E", new UserDeleteCommand("n")),
@@ -199,6 +201,7 @@ public class GoldenBytesTests
         ("2A0A0CD804", new ZnodeRenewCommand(Held, 300)),
         ("2B0A0C", new ZnodeCloseCommand(Held)),
         ("21040A", new LeaseRevokeCommand(5) { Caller = Caller.Node }),
+        ("6401040A", new LeaseRevokeCommand(5) { Caller = Caller.Guest(ClientApi.Consul) }),
         ("2003616E6E06040A", new LeaseRevokeCommand(5) { Caller = new Caller("ann", 3) }),
     ];
 

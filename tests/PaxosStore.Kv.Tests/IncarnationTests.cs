@@ -76,7 +76,7 @@ public class IncarnationTests
         Assert.Equal(Bytes.Digest(restored.View), Bytes.Digest(Bytes.Restore(Bytes.Snapshot(restored.View)).View));
         Assert.Equal(survive, restored.View.Lease(5) is not null);
         Assert.Equal(survive, restored.Get("etcd").Count == 1);
-        Assert.Equal(survive ? consul : 0, restored.Get("consul").Kvs[0].Lease);
+        Assert.Equal(survive ? consul : 0, restored.Get("consul/consul").Kvs[0].Lease);
         Assert.Equal(survive, new ZnodeTree(restored.View).Find("/e") is not null);
         Assert.NotNull(new ZnodeTree(restored.View).Find("/t"));
         restored.Run(new OpenClientSessionCommand());

@@ -132,7 +132,7 @@ public class ReadBackPropertyTests
     private static IEnumerable<string> BackupContent(KvView view)
     {
         yield return $"counters {view.Revision} {view.CompactRevision} {view.DataBytes} {view.AppliedSlot} {view.Term}";
-        yield return $"auth {view.Auth.Enabled} {view.Auth.Revision}";
+        yield return $"auth {view.Auth.Enabled} {view.Auth.Revision} {view.Auth.Apis}";
         foreach (var key in SnapshotVersions.Base(view).Concat(SnapshotVersions.Events(view)))
         {
             yield return $"key {key.ModRevision} {key.CreateRevision} {key.Version} {key.IsTombstone} {key.Lease} "

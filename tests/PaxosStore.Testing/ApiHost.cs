@@ -45,14 +45,16 @@ public sealed class ApiHost : IAsyncDisposable
     /// <param name="configure">Sets the options of the etcd API.</param>
     /// <param name="common">Sets the options that all APIs share. The default is the minimum bcrypt cost.</param>
     /// <param name="before">Called with every request before the API handles it.</param>
+    /// <param name="store">The store, which the host then owns. The default is an empty one.</param>
     public static async Task<ApiHost> StartAsync(
         Action<EtcdApiOptions>? configure = null,
         Action<CommonOptions>? common = null,
-        Action<HttpContext>? before = null
+        Action<HttpContext>? before = null,
+        InMemoryKvStore? store = null
     )
     {
         var port = FreePorts.One();
-        var store = new InMemoryKvStore();
+        store ??= new InMemoryKvStore();
         var log = new LogCounter();
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders().AddProvider(log).SetMinimumLevel(LogLevel.Warning);

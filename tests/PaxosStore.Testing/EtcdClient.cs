@@ -46,6 +46,7 @@ public sealed class EtcdClient : IDisposable
         Maintenance = new Maintenance.MaintenanceClient(invoker);
         Auth = new Auth.AuthClient(invoker);
         Health = new Health.HealthClient(invoker);
+        Apis = new Paxosstorepb.Apis.ApisClient(invoker);
         Retry = new Paxosstorepb.Retry.RetryClient(invoker);
     }
 
@@ -88,6 +89,9 @@ public sealed class EtcdClient : IDisposable
     /// service.
     /// </summary>
     public Paxosstorepb.Retry.RetryClient Retry { get; }
+
+    /// <summary>Gets the service for the settings that keep the APIs apart.</summary>
+    public Paxosstorepb.Apis.ApisClient Apis { get; }
 
     /// <inheritdoc/>
     public void Dispose()

@@ -15,10 +15,9 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     /// <summary>The ID of this node.</summary>
     public const ulong Self = 0x22;
 
-    private const ulong Client = 1;
-
     private readonly Lock _gate = new();
-    private readonly KvStateMachine _machine = new();
+    private readonly KvStateMachine _machine;
+    private readonly ulong _client;
     private readonly Stopwatch _elapsed = Stopwatch.StartNew();
     private readonly Timer _ticks;
     private long _slot;
@@ -26,7 +25,14 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
 
     /// <summary>Creates an empty store.</summary>
     public InMemoryKvStore()
+        : this(new KvStateMachine(), client: 1) { }
+
+    /// <summary>Creates a store that continues from a state. The client ID decides the incarnation.</summary>
+    public InMemoryKvStore(KvStateMachine machine, ulong client)
     {
+        _machine = machine;
+        _client = client;
+        _slot = machine.View.AppliedSlot;
         Apply(new OpenClientSessionCommand());
         _ticks = new Timer(_ => Tick(), null, TimeSpan.FromMilliseconds(100), TimeSpan.FromMilliseconds(100));
     }
@@ -39,6 +45,9 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
 
     /// <summary>If set, every write and linearizable read first waits for this task.</summary>
     public TaskCompletionSource? Stall { get; set; }
+
+    /// <summary>Completes when the first request waits for <see cref="Stall"/>.</summary>
+    public TaskCompletionSource Stalled { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Gets or sets a value indicating whether this node reports that it is a non-voting member.</summary>
     public bool IsNonVoting { get; set; }
@@ -108,7 +117,7 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     /// <inheritdoc/>
     public async ValueTask<KvView> ReadAsync(ReadConsistency consistency, CancellationToken cancellationToken)
     {
-        if (consistency == ReadConsistency.Linearizable)
+        if (consistency == ReadConsistency.Linearizable || IsReading)
         {
             await PassGateAsync(cancellationToken);
         }
@@ -130,6 +139,7 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     {
         if (Stall is { } stall)
         {
+            Stalled.TrySetResult();
             await stall.Task.WaitAsync(cancellation);
         }
 
@@ -144,7 +154,7 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
         lock (_gate)
         {
             var number = ++_request;
-            return ApplyBatch(CommandCodec.Encode(Client, number, number, command))[0].Result;
+            return ApplyBatch(CommandCodec.Encode(_client, number, number, command))[0].Result;
         }
     }
 

@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using PaxosStore.Kv.Auth;
 
 namespace PaxosStore.Api.Common;
 
@@ -27,6 +28,9 @@ public sealed class CommonOptions
 
     /// <summary>The maximum total memory of unauthenticated connections, in bytes.</summary>
     public long MaxUnauthenticatedBytes { get; set; } = 64 << 20;
+
+    /// <summary>The APIs that this member has ports for.</summary>
+    public IReadOnlyList<ClientApi> ServedApis { get; set; } = [ClientApi.Etcd];
 }
 
 /// <summary>The services that every API needs.</summary>
@@ -48,6 +52,7 @@ internal static class CommonServices
         services.Configure<SocketTransportOptions>(sockets => sockets.MaxReadBufferSize = 64 << 10);
         services.TryAddSingleton<Passwords>();
         services.TryAddSingleton<TokenRenewer>();
+        services.TryAddSingleton<StartupGate>();
         services.TryAddSingleton<GuardedStore>();
         services.TryAddSingleton<LeaderMonitor>();
         services.TryAddSingleton<StreamCancellation>();

@@ -38,7 +38,9 @@ internal sealed class CallInterceptor(
             throw EtcdErrors.NotForLearner(options.Value.IsAtLeast36);
         }
 
-        if (context.RequiresLeader() && store.Status.LeaderId == 0)
+        // Go's client copies this flag from a watch to its sign-in, and does not survive an error there.
+        var isEarlySignIn = request is AuthenticateRequest && !store.HasState;
+        if (context.RequiresLeader() && store.Status.LeaderId == 0 && !isEarlySignIn)
         {
             throw EtcdErrors.NoLeader;
         }

@@ -90,6 +90,7 @@ public static class EtcdApi
         AddService<MaintenanceService>(services, Maintenance.BindService);
         AddService<AuthService>(services, Auth.BindService);
         AddService<RetryService>(services, Paxosstorepb.Retry.BindService);
+        AddService<ApisService>(services, Paxosstorepb.Apis.BindService);
         AddService<HealthService>(services, Health.BindService);
         services.TryAddEnumerable(
             ServiceDescriptor.Singleton<IServiceMethodProvider<WatchService>, WatchService.Binding>()
@@ -160,6 +161,7 @@ public static class EtcdApi
         endpoints.MapGrpcService<BoundService<MaintenanceService>>();
         endpoints.MapGrpcService<BoundService<AuthService>>();
         endpoints.MapGrpcService<BoundService<RetryService>>();
+        endpoints.MapGrpcService<BoundService<ApisService>>();
         endpoints.MapGrpcService<BoundService<HealthService>>();
     }
 

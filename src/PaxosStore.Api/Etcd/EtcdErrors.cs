@@ -113,6 +113,14 @@ internal static class EtcdErrors
     internal static RpcException NoSpace => CreateError(StatusCode.ResourceExhausted, "mvcc: database space exceeded");
     internal static RpcException UnknownAlarm => CreateError(StatusCode.InvalidArgument, "unknown alarm");
     internal static RpcException TooManyRequests => CreateError(StatusCode.ResourceExhausted, "too many requests");
+    internal static RpcException BadConsulRoot =>
+        CreateError(
+            StatusCode.InvalidArgument,
+            $"the root must end with a slash and have at most {Kv.Auth.ApiSettings.MaxRootLength} characters"
+        );
+
+    internal static RpcException UnknownApi => CreateError(StatusCode.InvalidArgument, "the API is unknown");
+
     internal static RpcException NoLeader => CreateError(StatusCode.Unavailable, "no leader");
     internal static RpcException LeaderChanged => CreateError(StatusCode.Unavailable, "leader changed");
     internal static RpcException RequestTimedOut => CreateError(StatusCode.Unavailable, "request timed out");
@@ -235,6 +243,8 @@ internal static class EtcdErrors
             KvErrorCode.RoleNotGranted => RoleNotGranted,
             KvErrorCode.PermissionNotGranted => PermissionNotGranted,
             KvErrorCode.InvalidAuthManagement => InvalidAuthManagement,
+            KvErrorCode.LocksHeld => CreateError(StatusCode.FailedPrecondition, "Consul sessions hold locks"),
+            KvErrorCode.KeysAreShared => CreateError(StatusCode.FailedPrecondition, "the API shares etcd's keys"),
             KvErrorCode.Overloaded => TooManyRequests,
             KvErrorCode.NoLeader => NoLeader,
             KvErrorCode.Timeout => RequestTimedOut,

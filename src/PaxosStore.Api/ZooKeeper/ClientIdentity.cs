@@ -3,6 +3,7 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
+using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Api.ZooKeeper;
@@ -27,7 +28,7 @@ internal sealed class ClientIdentity
         }
 
         Add(new AclId("x509", JavaSubject.Format(certificate.SubjectName)));
-        Credentials = new Credentials(CertifiedUser: Credentials.GetUser(certificate));
+        Credentials = Credentials with { CertifiedUser = Credentials.GetUser(certificate) };
     }
 
     public ImmutableArray<AclId> Ids { get; private set; } = [];
@@ -35,7 +36,7 @@ internal sealed class ClientIdentity
     /// <summary>Gets the approximate size of <see cref="Ids"/> in bytes.</summary>
     public int Bytes { get; private set; }
 
-    public Credentials Credentials { get; private set; } = new();
+    public Credentials Credentials { get; private set; } = new() { Api = ClientApi.ZooKeeper };
 
     /// <summary>Returns the name of an identity. For a digest identity, omits the password hash.</summary>
     public static string NameOf(AclId id) => id.Scheme == "digest" ? id.Id.Split(':')[0] : id.Id;

@@ -141,7 +141,7 @@ internal sealed class Connection(
     }
 
     /// <summary>
-    /// Requires a valid user while authentication is enabled. If the user later becomes invalid, the connection closes
+    /// Requires a valid user while this API is closed. If the user later becomes invalid, the connection closes
     /// and its watches are removed.
     /// </summary>
     private async ValueTask AdmitAsync()

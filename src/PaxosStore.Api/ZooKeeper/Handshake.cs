@@ -20,6 +20,7 @@ namespace PaxosStore.Api.ZooKeeper;
 internal sealed class Handshake(
     IKvStore store,
     GuardedStore guarded,
+    StartupGate gate,
     RecentStatus status,
     StreamCancellation streams,
     Clients clients,
@@ -117,6 +118,9 @@ internal sealed class Handshake(
         CancellationTokenSource cancellation
     )
     {
+        // The client needs the rest of its session timeout to try the other members.
+        var timeoutMs = Math.Clamp(request.TimeoutMs, options.MinTimeoutMs, options.MaxTimeoutMs);
+        await gate.PassAsync(TimeSpan.FromMilliseconds(timeoutMs / 4), cancellation.Token);
         if (status.Value.LeaderId == 0 && status.Refresh().LeaderId == 0)
         {
             throw new KvException(KvErrorCode.NoLeader);

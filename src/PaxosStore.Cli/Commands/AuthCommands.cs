@@ -1,50 +1,108 @@
 using System.CommandLine;
 using PaxosStore.Cli.Parsing;
+using PaxosStore.Client;
+using PaxosStore.Client.Administration;
 
 namespace PaxosStore.Cli.Commands;
 
-/// <summary>Commands that switch authentication on and off.</summary>
+/// <summary>Commands that switch authentication on and off, for one API at a time.</summary>
 internal static class AuthCommands
 {
+    private static readonly Option<string> Api = new Option<string>("--api")
+    {
+        Description = "The API: etcd (the default), consul or zookeeper.",
+        HelpName = "API",
+    }.AcceptOnlyFromAmong([.. Enum.GetValues<StoreApi>().Select(NameOf)]);
+
     internal static Command Create() =>
         CtlCommand.Group(
             "auth",
             "Enable or disable authentication.",
-            CtlCommand.Online("status", "Show whether authentication is enabled.", StatusAsync, []),
+            CtlCommand.Online("status", "Show which APIs serve callers without credentials.", StatusAsync, []),
             CtlCommand.Online(
                 "enable",
-                "Require a user for every request.",
-                EnableAsync,
-                [],
-                "Run 'paxosctl user add root' first."
+                "Require credentials for every request of one API.",
+                session => SwitchAsync(session, enable: true),
+                [Api],
+                "Run 'paxosctl user add root' first. Start with the etcd API, because it administers the store."
             ),
-            CtlCommand.Online("disable", "Give every client full access. Users and roles remain.", DisableAsync, [])
+            CtlCommand.Online(
+                "disable",
+                "Serve callers without credentials. Users and roles remain.",
+                session => SwitchAsync(session, enable: false),
+                [Api],
+                "While the etcd API is open, so are the others. They close again with it."
+            )
         );
+
+    /// <summary>Returns the name that <c>--api</c> takes.</summary>
+    internal static string NameOf(StoreApi api) => api.ToString().ToLowerInvariant();
+
+    /// <summary>Reads the settings of the APIs. An etcd server has only its own.</summary>
+    internal static async Task<ApiStatus> ReadStatusAsync(PaxosStoreClient client, CancellationToken cancellation)
+    {
+        try
+        {
+            return await client.Apis.GetStatusAsync(cancellation);
+        }
+        catch (PaxosStoreException e) when (e.Error == StoreError.FailedPrecondition)
+        {
+            var isEnabled = await client.Auth.IsEnabledAsync(cancellation);
+            return new ApiStatus(Open: isEnabled ? [] : [StoreApi.Etcd], Served: [StoreApi.Etcd], ConsulRoot: "");
+        }
+    }
+
+    /// <summary>Says whom an API shuts out or lets in.</summary>
+    internal static string Describe(ApiStatus status, StoreApi api)
+    {
+        var access = (api, status.Open.Contains(api)) switch
+        {
+            (StoreApi.Etcd, true) => "open: every client has full access to the data of all APIs",
+            (StoreApi.Etcd, false) => "closed: clients need a user (--user, PAXOSCTL_USER or a client certificate)",
+            (StoreApi.Consul, true) when status.ConsulRoot.Length == 0 => "open: every client can use all keys and the catalog",
+            (StoreApi.Consul, true) => $"open: every client can use the catalog and the keys under {status.ConsulRoot}",
+            (StoreApi.Consul, false) => "closed: clients need an ACL token; DNS has the anonymous token's rights",
+            (_, true) => "open: every client can use the znodes that their ACLs allow",
+            (_, false) => "closed: clients need a user (digest, SASL or a client certificate)",
+        };
+        return $"{NameOf(api)} API: {access}" + (status.Served.Contains(api) ? "" : " (off on this member)");
+    }
 
     private static async Task<int> StatusAsync(Session session)
     {
         var client = session.Cluster.ConnectAnonymously(session.Cluster.Endpoints);
-        return Print(session, await client.Auth.IsEnabledAsync(session.Cancellation));
+        return Print(session, await ReadStatusAsync(client, session.Cancellation));
     }
 
-    private static async Task<int> EnableAsync(Session session)
+    private static async Task<int> SwitchAsync(Session session, bool enable)
     {
-        await session.Client.Auth.EnableAsync(session.Cancellation);
-        return Print(session, isEnabled: true);
+        var api = Enum.Parse<StoreApi>(session.Get(Api) ?? nameof(StoreApi.Etcd), ignoreCase: true);
+        if (api != StoreApi.Etcd)
+        {
+            return Print(session, await session.Client.Apis.SwitchAsync(api, enable, session.Cancellation));
+        }
+
+        // These requests also work with an etcd server.
+        var auth = session.Client.Auth;
+        await (enable ? auth.EnableAsync(session.Cancellation) : auth.DisableAsync(session.Cancellation));
+        return await StatusAsync(session);
     }
 
-    private static async Task<int> DisableAsync(Session session)
+    private static int Print(Session session, ApiStatus status)
     {
-        await session.Client.Auth.DisableAsync(session.Cancellation);
-        return Print(session, isEnabled: false);
-    }
-
-    private static int Print(Session session, bool isEnabled)
-    {
-        var text = isEnabled
-            ? "authentication is enabled: clients need a user (--user, PAXOSCTL_USER or a client certificate)"
-            : "authentication is disabled: every client has full access";
-        session.Output.Result(text, new { Enabled = isEnabled });
+        var isEnabled = !status.Open.Contains(StoreApi.Etcd);
+        string[] lines =
+        [
+            isEnabled ? "authentication is enabled" : "authentication is disabled",
+            .. Enum.GetValues<StoreApi>().Select(api => "  " + Describe(status, api)),
+            .. status
+                .Open.Intersect(isEnabled ? status.Served : [])
+                .Select(api => $"When its clients have credentials, run 'paxosctl auth enable --api {NameOf(api)}'."),
+        ];
+        session.Output.Result(
+            string.Join('\n', lines),
+            new { Enabled = isEnabled, Open = status.Open.Select(NameOf), Served = status.Served.Select(NameOf) }
+        );
         return Ctl.Success;
     }
 }

@@ -10,7 +10,7 @@ namespace PaxosStore.Cli.Doctor;
 /// <param name="Directory">The member list.</param>
 /// <param name="ReadFailure">The failure of a linearizable read, or null.</param>
 /// <param name="Status">The status of one member, which has the cluster's alarms.</param>
-/// <param name="IsAuthEnabled">Whether authentication is enabled.</param>
+/// <param name="Apis">Which APIs serve callers without credentials.</param>
 /// <param name="OwnCertificate">The client certificate of paxosctl, or null.</param>
 /// <param name="Now">The time of the observations.</param>
 internal sealed record ClusterFacts(
@@ -18,7 +18,7 @@ internal sealed record ClusterFacts(
     Attempt<MemberDirectory> Directory,
     PaxosStoreException? ReadFailure,
     Attempt<MemberStatus> Status,
-    Attempt<bool> IsAuthEnabled,
+    Attempt<ApiStatus> Apis,
     X509Certificate2? OwnCertificate,
     DateTimeOffset Now
 )

@@ -1,3 +1,4 @@
+using PaxosStore.Cli.Commands;
 using PaxosStore.Cli.Connections;
 using PaxosStore.Client.Administration;
 
@@ -27,7 +28,7 @@ internal sealed class Examination(Session session)
         var client = session.Cluster.Connect(answering);
         var read = client.Members.ListAsync(serializable: false, session.Cancellation).TryAsync();
         var status = client.Maintenance.GetStatusAsync(session.Cancellation).TryAsync();
-        var auth = session.Cluster.ConnectAnonymously(answering).Auth.IsEnabledAsync(session.Cancellation).TryAsync();
+        var auth = AuthCommands.ReadStatusAsync(session.Cluster.ConnectAnonymously(answering), session.Cancellation).TryAsync();
         members = await SampleAgainAsync(members);
         var usesTls = answering.Any(url => url.Scheme == Uri.UriSchemeHttps);
         return new ClusterFacts(

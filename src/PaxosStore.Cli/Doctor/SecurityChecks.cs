@@ -1,4 +1,6 @@
+using PaxosStore.Cli.Commands;
 using PaxosStore.Cli.Output;
+using PaxosStore.Client.Administration;
 
 namespace PaxosStore.Cli.Doctor;
 
@@ -71,17 +73,28 @@ internal static class SecurityChecks
     internal static IEnumerable<Finding> CheckAccess(ClusterFacts facts)
     {
         var findings = new List<Finding>();
-        if (facts.IsAuthEnabled.Failure is { } failure)
+        if (facts.Apis.Failure is { } failure)
         {
             findings.Add(Finding.Unknown("the state of authentication can't be read", failure));
         }
-        else if (!facts.IsAuthEnabled.Value)
+        else if (facts.Apis.Value!.Open.Contains(StoreApi.Etcd))
         {
             findings.Add(
                 Finding.Problem(
                     "authentication is disabled, so every client that can connect has full access",
                     "Run 'paxosctl user add root' and 'paxosctl auth enable'. If you trust every client, use "
                         + "--skip access."
+                )
+            );
+        }
+        else
+        {
+            findings.AddRange(
+                from api in facts.Apis.Value.Open.Intersect(facts.Apis.Value.Served)
+                let name = AuthCommands.NameOf(api)
+                select Finding.Problem(
+                    $"the {name} API gives its own data to every client that can connect",
+                    $"When its clients have credentials, run 'paxosctl auth enable --api {name}'."
                 )
             );
         }

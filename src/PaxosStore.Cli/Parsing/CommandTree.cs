@@ -61,6 +61,7 @@ internal static class CommandTree
             StorageCommands.CreateCompact(),
             StorageCommands.CreateDefrag(),
             HashCommand.Create(),
+            ConsulCommands.Create(),
             TreeCopy.Create(),
             LogCommands.Create(),
             RecoverCommand.Create(),

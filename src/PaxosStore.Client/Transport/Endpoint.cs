@@ -26,6 +26,8 @@ internal sealed class Endpoint(Uri address, HttpClient http) : IDisposable
 
     internal Auth.AuthClient Auth => new(_channel);
 
+    internal Apis.ApisClient Apis => new(_channel);
+
     internal Retry.RetryClient Retry => new(_channel);
 
     public void Dispose() => _channel.Dispose();

@@ -113,7 +113,9 @@ internal sealed class LockReader(
 
         var locked = catalog
             .Keys(default)
-            .Where(key => key.Session != 0 && state.Check(KeyRange.SingleKey(key.Key)) == KvErrorCode.None)
+            .Where(key => key.Session != 0)
+            .Select(key => key with { Key = state.View.Auth.Apis.UnderRoot(key.Key.Span) })
+            .Where(key => state.Check(KeyRange.SingleKey(key.Key)) == KvErrorCode.None)
             .ToList();
         var bySession = locked.ToLookup(key => key.Session, key => key.Key);
         var locks =

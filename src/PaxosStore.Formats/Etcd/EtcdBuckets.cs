@@ -33,6 +33,12 @@ internal static class EtcdBuckets
     public const string AuthEnabled = "authEnabled";
     public const string AuthRevision = "authRevision";
 
+    /// <summary>A PaxosStore-specific entry of <see cref="Auth"/> for API settings other than the default.</summary>
+    public const string ApiSettings = "paxosstoreApis";
+
+    /// <summary>A PaxosStore-specific entry of <see cref="Auth"/> for the incarnation that signed tokens name.</summary>
+    public const string Incarnation = "paxosstoreIncarnation";
+
     /// <summary>
     /// The size of a version key: revision, underscore and sub-revision. A tombstone has an extra marker byte.
     /// </summary>

@@ -52,7 +52,7 @@ public sealed class KvBackup : IStoreBackup
             .. others.Entries.Any() ? [others] : Array.Empty<BoltBucket>(),
             Small(EtcdBuckets.Meta, Meta(view)),
             Small(EtcdBuckets.Leases, view.Leases.Values.Select(Entry)),
-            Small(EtcdBuckets.Auth, Auth(view.Auth)),
+            Small(EtcdBuckets.Auth, Auth(view.Auth, view.Cluster.LastIncarnation)),
             Small(EtcdBuckets.Users, view.Auth.Users.Values.Select(Entry)),
             Small(EtcdBuckets.Roles, view.Auth.Roles.Values.Select(Entry)),
             .. EtcdBuckets.Empty.Select(name => Small(name, [])),
@@ -142,10 +142,19 @@ public sealed class KvBackup : IStoreBackup
         yield return new BoltEntry(Name(EtcdBuckets.FinishedCompaction), EtcdBuckets.Revision(view.CompactRevision, 0));
     }
 
-    private static IEnumerable<BoltEntry> Auth(AuthState auth)
+    private static IEnumerable<BoltEntry> Auth(AuthState auth, ulong incarnation)
     {
         yield return new BoltEntry(Name(EtcdBuckets.AuthEnabled), new byte[] { auth.Enabled ? (byte)1 : (byte)0 });
         yield return new BoltEntry(Name(EtcdBuckets.AuthRevision), EtcdBuckets.Number(auth.Revision));
+        if (auth.Apis != ApiSettings.Default)
+        {
+            yield return new BoltEntry(Name(EtcdBuckets.ApiSettings), ByteCodec.Encode(auth.Apis.WriteUnlessDefault));
+        }
+
+        if (auth.Enabled)
+        {
+            yield return new BoltEntry(Name(EtcdBuckets.Incarnation), EtcdBuckets.Number((long)incarnation));
+        }
     }
 
     private static BoltEntry Entry(KeyLease lease) =>

@@ -104,6 +104,7 @@ public sealed class KvBackupReader
             Slot = LogIndex,
             Term = (ulong)Number(EtcdBuckets.Meta, EtcdBuckets.Term),
             Auth = ReadAuth(),
+            Cluster = ClusterMetadata.Initial with { Incarnation = ReadIncarnation() },
         };
         foreach (var (id, ttl, ending) in ReadLeases())
         {
@@ -143,6 +144,7 @@ public sealed class KvBackupReader
     public void Verify()
     {
         ReadAuth();
+        ReadIncarnation();
         ReadLeases();
         ReadVersions(_ => { });
         Revision(EtcdBuckets.ScheduledCompaction);
@@ -279,15 +281,24 @@ public sealed class KvBackupReader
         };
     }
 
+    private ulong ReadIncarnation() =>
+        Find(EtcdBuckets.Auth, EtcdBuckets.Incarnation) switch
+        {
+            null or { IsEmpty: true } => ClusterMetadata.ForeignIncarnation,
+            { Length: sizeof(ulong) } number => BinaryPrimitives.ReadUInt64BigEndian(number.Span),
+            _ => throw new FormatException("its incarnation is not a number"),
+        };
+
     private AuthState ReadAuth()
     {
         var users = _file.Entries(EtcdBuckets.Users).Select(e => ReadUser(e.Value)).ToArray();
         var roles = _file.Entries(EtcdBuckets.Roles).Select(e => ReadRole(e.Value)).ToArray();
         var enabled = Find(EtcdBuckets.Auth, EtcdBuckets.AuthEnabled) is { Length: 1 } flag && flag.Span[0] == 1;
         var revision = Math.Max(1, Number(EtcdBuckets.Auth, EtcdBuckets.AuthRevision));
-        return !enabled && revision == 1 && users.Length + roles.Length == 0
-            ? AuthState.Initial
-            : AuthState.Restore(enabled, revision, users, roles, AuthTokens.None);
+        var apis = Find(EtcdBuckets.Auth, EtcdBuckets.ApiSettings) is { IsEmpty: false } settings
+            ? ByteCodec.Decode(settings, ApiSettings.Read)
+            : ApiSettings.Default;
+        return AuthState.Restore(enabled, apis, revision, users, roles, AuthTokens.None);
     }
 
     private static AuthUser ReadUser(ReadOnlyMemory<byte> value)

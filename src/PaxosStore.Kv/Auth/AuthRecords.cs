@@ -59,6 +59,22 @@ public sealed record AuthToken(string User, long TtlSeconds, TimeSpan Deadline);
 /// <summary>The effective permissions of a user: the union of the permissions of all its roles.</summary>
 internal sealed record Grants(RangeSet Read, RangeSet Write)
 {
+    // The permission keys of the catalog start with their AclResource. These ranges hold all but AclResource.Acl.
+    private static readonly KeyRange[] CatalogWithoutAcls =
+    [
+        new(new byte[] { 1 }, new byte[] { 7 }) { Space = KeySpace.Catalog },
+        new(new byte[] { 8 }, new byte[] { 9 }) { Space = KeySpace.Catalog },
+    ];
+
+    public static Grants None { get; } = new(RangeSet.Empty, RangeSet.Empty);
+
+    /// <summary>Returns the keys under Consul's root and the catalog. ACLs could create a root user.</summary>
+    public static Grants OfConsulGuest(ApiSettings apis)
+    {
+        var own = RangeSet.Of([KeyRange.Prefix(apis.UnderRoot([])), .. CatalogWithoutAcls]);
+        return new Grants(own, own);
+    }
+
     public static Grants Of(AuthUser user, ImmutableSortedDictionary<string, AuthRole> roles)
     {
         var permissions = user

@@ -39,11 +39,14 @@ public sealed class AuthState
     /// <summary>Caches each user's effective permissions. Any change to users or roles resets the cache.</summary>
     private readonly ConcurrentDictionary<string, Grants> _grants;
 
+    private Grants? _consulGuest;
+
     private readonly Lazy<UInt128> _hash;
     private readonly Lazy<long> _bytes;
 
     private AuthState(
         bool enabled,
+        ApiSettings apis,
         long revision,
         ImmutableSortedDictionary<string, AuthUser> users,
         ImmutableSortedDictionary<string, AuthRole> roles,
@@ -54,6 +57,7 @@ public sealed class AuthState
     )
     {
         Enabled = enabled;
+        Apis = apis;
         Revision = revision;
         Users = users;
         Roles = roles;
@@ -64,10 +68,13 @@ public sealed class AuthState
     }
 
     /// <summary>Gets the initial state, with authentication disabled and no users or roles.</summary>
-    public static AuthState Initial { get; } = new(enabled: false, 1, NoUsers, NoRoles, NoGrants(), AuthTokens.None);
+    public static AuthState Initial { get; } = new(enabled: false, ApiSettings.Default, 1, NoUsers, NoRoles, NoGrants(), AuthTokens.None);
 
-    /// <summary>Gets whether authentication is enabled.</summary>
+    /// <summary>Gets whether authentication is enabled. See <see cref="IsOpen"/> for its effect on each API.</summary>
     public bool Enabled { get; }
+
+    /// <summary>Gets the settings that keep the APIs apart.</summary>
+    public ApiSettings Apis { get; }
 
     /// <summary>Gets the auth revision, which increases with every change to users or roles.</summary>
     public long Revision { get; }
@@ -89,12 +96,22 @@ public sealed class AuthState
     /// <summary>Gets whether the auth state was never used, in which case snapshots and checksums omit it.</summary>
     internal bool IsUntouched =>
         ReferenceEquals(this, Initial)
-        || (Revision == 1 && !Enabled && Users.IsEmpty && Roles.IsEmpty && Tokens.Count == 0);
+        || (Revision == 1 && !Enabled && Apis == ApiSettings.Default && Users.IsEmpty && Roles.IsEmpty && Tokens.Count == 0);
 
     /// <summary>
     /// Gets this state's contribution to the view's checksum. Users and roles are rehashed after each change.
     /// </summary>
     internal UInt128 Sum => IsUntouched ? 0 : _hash.Value + Tokens.Sum;
+
+    /// <summary>
+    /// Returns whether an API serves callers without credentials. The etcd API reaches all keys and administers the
+    /// store, so no other API is closed while it is open. Without a root of its own, the Consul API reaches the same
+    /// keys, so it closes at the same time.
+    /// </summary>
+    public bool IsOpen(ClientApi api) =>
+        !Enabled
+        || (api == ClientApi.Consul && !Apis.ClosesConsul && Apis.ConsulRoot.Length > 0)
+        || (api == ClientApi.ZooKeeper && !Apis.ClosesZooKeeper);
 
     /// <summary>Returns a token, or null if it does not exist or has expired.</summary>
     public AuthToken? Token(string id, TimeSpan logTime) =>
@@ -123,6 +140,11 @@ public sealed class AuthState
         if (caller is not { } knownCaller)
         {
             return KvErrorCode.UserEmpty;
+        }
+
+        if (knownCaller.GuestOf is { } api)
+        {
+            return IsOpen(api) ? KvErrorCode.None : KvErrorCode.UserEmpty;
         }
 
         if (knownCaller.AuthRevision < Revision)
@@ -164,7 +186,14 @@ public sealed class AuthState
         IsRoot(caller) || GrantsOf(caller!.Value).Read.Overlaps(range);
 
     private Grants GrantsOf(Caller caller) =>
-        _grants.GetOrAdd(caller.User, static (name, state) => Grants.Of(state.Users[name], state.Roles), this);
+        caller.GuestOf switch
+        {
+            null => _grants.GetOrAdd(caller.User, static (name, state) => Grants.Of(state.Users[name], state.Roles), this),
+            ClientApi.Consul => _consulGuest ??= Grants.OfConsulGuest(Apis),
+
+            // Znodes have ACLs of their own.
+            _ => Grants.None,
+        };
 
     /// <summary>Checks that the caller may view a user. Users may always view themselves.</summary>
     public KvErrorCode CheckUserGet(Caller? caller, string user)
@@ -175,7 +204,7 @@ public sealed class AuthState
             return error;
         }
 
-        return caller?.User == user ? KvErrorCode.None : CheckAdmin(caller);
+        return caller is { GuestOf: null } known && known.User == user ? KvErrorCode.None : CheckAdmin(caller);
     }
 
     /// <summary>Checks that the caller may view a role. Users may always view their own roles.</summary>
@@ -187,15 +216,18 @@ public sealed class AuthState
             return error;
         }
 
-        return Users[caller!.Value.User].Roles.Contains(role) ? KvErrorCode.None : CheckAdmin(caller);
+        return HasRole(caller!.Value, role) ? KvErrorCode.None : CheckAdmin(caller);
     }
 
     /// <summary>Returns whether the caller has unrestricted access. Call <see cref="CheckUser"/> first.</summary>
-    internal bool IsRoot(Caller? caller) => !Enabled || caller is { IsNode: true } || Users[caller!.Value.User].IsRoot;
+    internal bool IsRoot(Caller? caller) => !Enabled || caller is { IsNode: true } || HasRole(caller!.Value, Root);
+
+    private bool HasRole(Caller caller, string role) => caller.GuestOf is null && Users[caller.User].Roles.Contains(role);
 
     /// <summary>Restores a state from its parts.</summary>
     internal static AuthState Restore(
         bool enabled,
+        ApiSettings apis,
         long revision,
         IEnumerable<AuthUser> users,
         IEnumerable<AuthRole> roles,
@@ -206,6 +238,7 @@ public sealed class AuthState
         var rolesByName = roles.Select(r => KeyValuePair.Create(r.Name, r));
         return new AuthState(
             enabled,
+            apis,
             revision,
             NoUsers.AddRange(byName),
             NoRoles.AddRange(rolesByName),
@@ -219,12 +252,15 @@ public sealed class AuthState
 
     /// <summary>Enables or disables authentication. Disabling it revokes all tokens.</summary>
     internal AuthState Switch(bool on) =>
-        new(on, on ? Revision : Revision + 1, Users, Roles, _grants, on ? Tokens : AuthTokens.None);
+        new(on, Apis, on ? Revision : Revision + 1, Users, Roles, _grants, on ? Tokens : AuthTokens.None);
 
     internal AuthState With(AuthTokens tokens) =>
         ReferenceEquals(tokens, Tokens)
             ? this
-            : new AuthState(Enabled, Revision, Users, Roles, _grants, tokens, _hash, _bytes);
+            : new AuthState(Enabled, Apis, Revision, Users, Roles, _grants, tokens, _hash, _bytes);
+
+    /// <summary>Keeps the revision, so that the signed tokens of other APIs stay valid.</summary>
+    internal AuthState With(ApiSettings apis) => new(Enabled, apis, Revision, Users, Roles, _grants, Tokens, bytes: _bytes);
 
     internal AuthState With(AuthUser user) => Changed(users: Users.SetItem(user.Name, user));
 
@@ -235,7 +271,7 @@ public sealed class AuthState
         ImmutableSortedDictionary<string, AuthUser>? users = null,
         ImmutableSortedDictionary<string, AuthRole>? roles = null,
         AuthTokens? tokens = null
-    ) => new(Enabled, Revision + 1, users ?? Users, roles ?? Roles, NoGrants(), tokens ?? Tokens);
+    ) => new(Enabled, Apis, Revision + 1, users ?? Users, roles ?? Roles, NoGrants(), tokens ?? Tokens);
 
     /// <summary>
     /// Compares ranges by key space, start and end. For equal starts, a single key sorts first and an unbounded range
@@ -295,6 +331,7 @@ public sealed class AuthState
             AuthRecord.Write(writer, role);
         }
 
+        Apis.WriteUnlessDefault(writer);
         return AuthHash.Compute(writer.Written);
     }
 

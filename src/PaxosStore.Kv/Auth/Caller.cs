@@ -16,6 +16,15 @@ public readonly record struct Caller(string User, long AuthRevision)
     /// </summary>
     public static Caller Node { get; } = new("", 0);
 
+    /// <summary>Gets the API that admitted the caller as a guest, or null for a user and for a node.</summary>
+    public ClientApi? GuestOf { get; private init; }
+
     /// <summary>Whether the caller is <see cref="Node"/>.</summary>
     public bool IsNode => string.IsNullOrEmpty(User);
+
+    /// <summary>
+    /// Returns the caller of an API that is open while authentication is enabled. A guest may use the data of its own
+    /// API and nothing else.
+    /// </summary>
+    public static Caller Guest(ClientApi api) => new($"guest of {api}", 0) { GuestOf = api };
 }

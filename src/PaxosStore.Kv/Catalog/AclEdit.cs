@@ -14,6 +14,7 @@ internal sealed class AclEdit
     private ImmutableSortedDictionary<string, AuthUser> _users;
     private ImmutableSortedDictionary<string, AuthRole> _roles;
     private AuthTokens _signedIn;
+    private string _root;
 
     /// <summary>
     /// Creates the built-in records if they are missing, and removes expired tokens. The APIs reject expired tokens
@@ -25,9 +26,10 @@ internal sealed class AclEdit
         _users = edit.State.Auth.Users;
         _roles = edit.State.Auth.Roles;
         _signedIn = edit.State.Auth.Tokens;
+        _root = edit.State.Auth.Apis.ConsulRoot;
         var now = edit.State.BatchUnixMs;
         Remove([.. Tokens.Where(token => token.HasExpired(now))]);
-        if (Policy(AclPolicy.Management.Id) is not null)
+        if (IsInUse(edit))
         {
             return;
         }
@@ -44,6 +46,10 @@ internal sealed class AclEdit
 
     private ImmutableArray<AclRule> Defaults =>
         Policies.FirstOrDefault(policy => policy.Name == AclPolicy.DefaultName)?.Rules ?? [];
+
+    /// <summary>Returns whether an ACL command has ever run.</summary>
+    public static bool IsInUse(CatalogEdit edit) =>
+        edit.Keys.Find(CatalogKeys.Of(CatalogKeys.Policies, AclPolicy.Management.Id)) is not null;
 
     public AclPolicy? Policy(string id) => _edit.Find(CatalogKeys.Of(CatalogKeys.Policies, id), AclPolicy.Read);
 
@@ -131,6 +137,17 @@ internal sealed class AclEdit
         static bool IsManagement(AclRole? role) => role?.Policies.Contains(AclPolicy.Management.Id) == true;
     }
 
+    /// <summary>Writes the roles of all tokens for another key root.</summary>
+    public void MoveRules(string root)
+    {
+        _root = root;
+        var defaults = Defaults;
+        foreach (var token in Tokens.Where(token => HasRole(token.User)).TakeWhile(_ => _edit.TryContinue()))
+        {
+            WriteRole(token, defaults);
+        }
+    }
+
     public void Put(AclToken token, ImmutableArray<string> roles)
     {
         _edit.Write(CatalogKeys.Of(CatalogKeys.Tokens, token.Accessor), token.Write);
@@ -198,7 +215,9 @@ internal sealed class AclEdit
         var rules = PoliciesOf(token)
             .SelectMany(id => Policy(id)?.Rules ?? [])
             .Concat(identities.SelectMany(identity => identity.Rules))
+            .Select(UnderRoot)
             .ToList();
+        defaults = [.. defaults.Select(UnderRoot)];
 
         // The size of the old role is credited, so the budget limits only the growth.
         var budget = _edit.State.Budget;
@@ -207,4 +226,7 @@ internal sealed class AclEdit
         budget.ChargeBytes(rules.Concat(defaults).Sum(rule => RuleBytes + rule.Name.Length));
         _roles = _roles.SetItem(token.User, new AuthRole(token.User, AclRule.Permissions(rules, defaults)));
     }
+
+    private AclRule UnderRoot(AclRule rule) =>
+        rule.Resource == AclResource.Key ? rule with { Name = _root + rule.Name } : rule;
 }

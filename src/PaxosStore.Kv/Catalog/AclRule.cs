@@ -11,7 +11,7 @@ namespace PaxosStore.Kv.Catalog;
 /// </summary>
 public enum AclResource : byte
 {
-    /// <summary>User keys.</summary>
+    /// <summary>User keys. A rule names them relative to the root of the Consul API.</summary>
     Key = 0,
 
     /// <summary>Services and their checks, by the name of the service.</summary>

@@ -33,7 +33,7 @@ public abstract record CatalogCommand : KvCommand
     internal sealed override KvErrorCode Check(in Authorizer caller, KvView view)
     {
         var error = Check(caller);
-        return error != KvErrorCode.None || MayRun(caller, new CatalogEdit(view.Reader, new WorkBudget()))
+        return error != KvErrorCode.None || MayRun(caller, new CatalogEdit(view))
             ? error
             : KvErrorCode.PermissionDenied;
     }

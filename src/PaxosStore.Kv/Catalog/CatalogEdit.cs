@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
@@ -31,16 +32,22 @@ internal sealed class CatalogEdit
     private bool _isIncomplete;
 
     public CatalogEdit(KvState state)
-        : this(state.Store.Reader, state.Budget) => _state = state;
+        : this(state.Store.Reader, state.Auth.Apis, state.Budget) => _state = state;
 
     /// <summary>Creates a read-only edit.</summary>
-    public CatalogEdit(MvccReader reader, WorkBudget budget)
+    public CatalogEdit(KvView view)
+        : this(view.Reader, view.Auth.Apis, new WorkBudget()) { }
+
+    private CatalogEdit(MvccReader reader, ApiSettings apis, WorkBudget budget)
     {
         _budget = budget;
+        Apis = apis;
         Keys = new Edit(reader, budget);
     }
 
     public Edit Keys { get; }
+
+    public ApiSettings Apis { get; }
 
     public KvState State => _state ?? throw new InvalidOperationException("A write must go through the log.");
 

@@ -29,7 +29,7 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
     public bool NeedsLog(KvView view, Caller? caller)
     {
         ArgumentNullException.ThrowIfNull(view);
-        var edit = new CatalogEdit(view.Reader, new WorkBudget());
+        var edit = new CatalogEdit(view);
         return Ops.Any(op => op.MayWrite(edit))
             && FindDenied(edit, new Authorizer(view.Auth, view.Leases, caller)).IsEmpty;
     }
@@ -45,7 +45,7 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
         }
 
         KvResult.Of(view.Check(caller, this)).OrThrow(view);
-        var edit = new CatalogEdit(view.Reader, new WorkBudget());
+        var edit = new CatalogEdit(view);
         var authorizer = new Authorizer(view.Auth, view.Leases, caller);
         return Ops.Any(op => op.MayWrite(edit))
             ? new CatalogTxnResult([], FindDenied(edit, authorizer))

@@ -181,13 +181,13 @@ public sealed class CatalogView(KvView view)
             .Max();
     }
 
-    /// <summary>Returns a user key as a Consul entry, or null.</summary>
+    /// <summary>Returns the entry of a key that is relative to the root, or null.</summary>
     public ConsulEntry? Key(ReadOnlyMemory<byte> key) =>
-        view.Find(KeyRange.InternalKey(KeySpace.User, key.Span)) is { } version ? Entry(version) : null;
+        view.Find(InternalKey(key)) is { } version ? Entry(version) : null;
 
-    /// <summary>All user keys that begin with <paramref name="prefix"/>.</summary>
+    /// <summary>All keys under the root that continue with <paramref name="prefix"/>.</summary>
     public IEnumerable<ConsulEntry> Keys(ReadOnlyMemory<byte> prefix) =>
-        view.Under(KeyRange.InternalKey(KeySpace.User, prefix.Span)).Select(Entry);
+        view.Under(InternalKey(prefix)).Select(Entry);
 
     /// <summary>Returns the revision of the last change to a topic. The value never decreases.</summary>
     public long LastChange(CatalogTopic topic)
@@ -204,12 +204,15 @@ public sealed class CatalogView(KvView view)
     private long LastChange(byte table) =>
         view.LastChange(KeyRange.Prefix(new[] { table }) with { Space = KeySpace.Catalog });
 
+    private byte[] InternalKey(ReadOnlyMemory<byte> key) =>
+        KeyRange.InternalKey(KeySpace.User, view.Auth.Apis.UnderRoot(key.Span));
+
     private ConsulEntry Entry(KeyVersion version)
     {
         var session =
             version.Lease != 0 && view.Find(CatalogKeys.Session(version.Lease)) is not null ? version.Lease : 0;
         return new ConsulEntry(
-            version.Name,
+            version.Name[view.Auth.Apis.RootBytes..],
             version.Value,
             version.Attributes?.Flags ?? 0,
             version.Attributes?.LockIndex ?? 0,
@@ -260,6 +263,9 @@ public readonly struct CatalogTopic
 
     /// <summary>Prepared queries.</summary>
     public static CatalogTopic Queries { get; } = new("queries");
+
+    /// <summary>Moves of the key root, which change the result of every query for keys.</summary>
+    public static CatalogTopic KeyRoot { get; } = new("root");
 
     /// <summary>A topic that never changes, for unsupported features.</summary>
     public static CatalogTopic Nothing { get; } = new("nothing");

@@ -51,7 +51,7 @@ public enum ConsulVerb : byte
 
 /// <summary>One operation of a <see cref="ConsulTxnCommand"/>.</summary>
 /// <param name="Verb">The operation type.</param>
-/// <param name="Key">The key or key prefix.</param>
+/// <param name="Key">The key or key prefix, relative to the root.</param>
 /// <param name="Value">The value to write.</param>
 /// <param name="Flags">An opaque client value that is stored with the key.</param>
 /// <param name="Index">The expected mod revision.</param>
@@ -67,8 +67,12 @@ public sealed record ConsulKvOp(
 {
     internal bool Reads => Verb is >= ConsulVerb.Get and <= ConsulVerb.CheckNotExists;
 
-    internal KeyRange Range =>
-        Verb is ConsulVerb.GetTree or ConsulVerb.DeleteTree ? KeyRange.Prefix(Key) : KeyRange.SingleKey(Key);
+    /// <summary>Returns the user keys that the operation refers to.</summary>
+    internal KeyRange RangeUnder(ApiSettings apis)
+    {
+        var key = apis.UnderRoot(Key.Span);
+        return Verb is ConsulVerb.GetTree or ConsulVerb.DeleteTree ? KeyRange.Prefix(key) : KeyRange.SingleKey(key);
+    }
 
     internal override long AddedBytes() => Verb <= ConsulVerb.Unlock ? new PutOp(Key, Value).AddedBytes() : 0;
 
@@ -90,7 +94,7 @@ public sealed record ConsulKvOp(
     /// <summary>A get is never denied. It omits the keys that the caller may not read.</summary>
     internal override bool IsDenied(CatalogEdit edit, in Authorizer caller) =>
         Verb is not (ConsulVerb.Get or ConsulVerb.GetOrEmpty or ConsulVerb.GetTree)
-        && caller.Check(Reads ? Access.Read : Access.Write, Range) != KvErrorCode.None;
+        && caller.Check(Reads ? Access.Read : Access.Write, RangeUnder(edit.Apis)) != KvErrorCode.None;
 
     internal override ConsulFailure? Run(
         CatalogEdit edit,
@@ -98,10 +102,11 @@ public sealed record ConsulKvOp(
         ImmutableArray<TxnEntry>.Builder entries
     )
     {
-        var key = KeyRange.InternalKey(KeySpace.User, Key.Span);
+        var range = RangeUnder(edit.Apis);
+        var key = KeyRange.InternalKey(KeySpace.User, range.Start.Span);
         if (Verb == ConsulVerb.GetTree)
         {
-            if (!caller.MayReadAny(Range))
+            if (!caller.MayReadAny(range))
             {
                 return null;
             }
@@ -117,7 +122,7 @@ public sealed record ConsulKvOp(
             return null;
         }
 
-        if (caller.Check(Reads ? Access.Read : Access.Write, Range) != KvErrorCode.None)
+        if (caller.Check(Reads ? Access.Read : Access.Write, range) != KvErrorCode.None)
         {
             return Verb is ConsulVerb.Get or ConsulVerb.GetOrEmpty ? null : Failure(ConsulError.PermissionDenied);
         }
@@ -230,7 +235,7 @@ public sealed record ConsulKvOp(
         var revisions = edit.Keys.Revisions(key);
         edit.ChargeReply(key.Length + (withValue ? content.Value.Length : 0));
         return new ConsulEntry(
-            Key: key.AsMemory(1),
+            Key: key.AsMemory(1 + edit.Apis.RootBytes),
             Value: withValue ? content.Value : (ReadOnlyMemory<byte>?)null,
             Flags: content.Attributes?.Flags ?? 0,
             LockIndex: content.Attributes?.LockIndex ?? 0,

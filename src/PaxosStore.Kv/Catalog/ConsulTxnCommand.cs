@@ -27,7 +27,7 @@ public sealed record ConsulTxnCommand(ImmutableArray<ConsulKvOp> Ops) : KvComman
 
     /// <summary>Denies a single write without permission, which would fail as a whole.</summary>
     internal override KvErrorCode Check(in Authorizer caller, KvView view) =>
-        Ops is [{ Reads: false } write] ? caller.Check(Access.Write, write.Range) : Check(caller);
+        Ops is [{ Reads: false } write] ? caller.Check(Access.Write, write.RangeUnder(view.Auth.Apis)) : Check(caller);
 
     internal override KvResult Apply(KvState state)
     {
@@ -57,7 +57,7 @@ public sealed record ConsulTxnResult(ImmutableArray<ConsulEntry> Entries, Immuta
 }
 
 /// <summary>A key-value entry of the Consul API.</summary>
-/// <param name="Key">The key.</param>
+/// <param name="Key">The key, relative to the root.</param>
 /// <param name="Value">The value; null where the operation does not return it.</param>
 /// <param name="Flags">The opaque client flags.</param>
 /// <param name="LockIndex">The number of times that the lock was acquired.</param>

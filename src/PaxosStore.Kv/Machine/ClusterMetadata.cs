@@ -40,6 +40,9 @@ public readonly record struct ClusterSettings(int FeatureLevel, long QuotaBytes,
 /// <summary>The incarnation and the replicated settings of a cluster, and whether its store is full.</summary>
 public sealed record ClusterMetadata
 {
+    /// <summary>Stands for the incarnation of an etcd cluster, which has none. Real incarnations are odd.</summary>
+    public const ulong ForeignIncarnation = 2;
+
     private static readonly MemberSettings Unpublished = new(FeatureLevel.Initial, FeatureLevel.Initial, 0, default);
 
     internal static ClusterMetadata Initial { get; } = new();
@@ -49,6 +52,12 @@ public sealed record ClusterMetadata
     /// is 0 until the first client session opens, which precedes every command.
     /// </summary>
     public ulong Incarnation { get; internal init; }
+
+    /// <summary>The incarnation that this store was moved from, whose signed tokens stay valid; or 0.</summary>
+    public ulong MovedFrom { get; internal init; }
+
+    /// <summary>The incarnation that a move of this store hands on.</summary>
+    internal ulong LastIncarnation => Incarnation != 0 ? Incarnation : MovedFrom;
 
     /// <summary>The settings in effect.</summary>
     public ClusterSettings Settings { get; internal init; } = new() { FeatureLevel = FeatureLevel.Initial };
@@ -62,7 +71,7 @@ public sealed record ClusterMetadata
 
     internal bool IsFull => RequiredFreeBytes > 0;
 
-    internal bool IsInitial => Incarnation == 0 && Settings == Initial.Settings && Published.IsEmpty && !IsFull;
+    internal bool IsInitial => LastIncarnation == 0 && Settings == Initial.Settings && Published.IsEmpty && !IsFull;
 
     /// <summary>Returns the highest feature level that all <paramref name="members"/> understand.</summary>
     public int SupportedLevel(IEnumerable<ulong> members) => CommonLevel(members, member => member.SupportedLevel);
@@ -113,6 +122,7 @@ public sealed record ClusterMetadata
         return new ClusterMetadata
         {
             Incarnation = incarnation,
+            MovedFrom = reader.Remaining > 0 ? reader.Fixed64() : 0,
             Settings = settings,
             RequiredFreeBytes = requiredFreeBytes,
             Published = published,
@@ -126,6 +136,11 @@ public sealed record ClusterMetadata
         foreach (var (id, member) in Published)
         {
             member.Write(writer.Fixed64(id));
+        }
+
+        if (MovedFrom != 0)
+        {
+            writer.Fixed64(MovedFrom);
         }
     }
 

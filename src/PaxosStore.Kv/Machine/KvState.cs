@@ -116,10 +116,11 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         }
 
         Store.Leases.Restart(LogTime);
+        var keepsSignedTokens = options.RevisionBump == 0 && Auth.Enabled;
         return new KvState(endLease)
         {
             Store = Store,
-            Cluster = Cluster.ForNewCluster(),
+            Cluster = Cluster.ForNewCluster() with { MovedFrom = keepsSignedTokens ? Cluster.LastIncarnation : 0 },
             Auth = Auth.With(AuthTokens.None),
             Term = Term,
             Slot = options.Slot ?? Slot,

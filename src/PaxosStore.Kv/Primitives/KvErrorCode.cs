@@ -153,6 +153,12 @@ public enum KvErrorCode
     /// <summary>There is no such session.</summary>
     SessionNotFound = 84,
 
+    /// <summary>The root of the Consul API cannot move while a session holds a lock.</summary>
+    LocksHeld = 85,
+
+    /// <summary>The API cannot be opened, because it reaches the keys of the etcd API.</summary>
+    KeysAreShared = 86,
+
     // Availability errors.
     /// <summary>A request queue is full. The request had no effect and can be retried later.</summary>
     Overloaded = 50,

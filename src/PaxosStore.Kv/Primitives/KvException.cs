@@ -78,6 +78,8 @@ public sealed class KvException : Exception
             KvErrorCode.QueryExists => "Another prepared query has the same name.",
             KvErrorCode.CheckCritical => "The check is critical.",
             KvErrorCode.SessionNotFound => "The session does not exist.",
+            KvErrorCode.LocksHeld => "Consul sessions hold locks.",
+            KvErrorCode.KeysAreShared => "The API shares the keys of the etcd API.",
             KvErrorCode.Overloaded => "The member is overloaded. Retry later.",
             KvErrorCode.NoLeader => "The cluster has no leader.",
             KvErrorCode.Timeout => "The request timed out.",

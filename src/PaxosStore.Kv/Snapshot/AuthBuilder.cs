@@ -7,6 +7,7 @@ namespace PaxosStore.Kv.Snapshot;
 internal sealed class AuthBuilder
 {
     private readonly bool _isEnabled;
+    private readonly ApiSettings _apis;
     private readonly long _revision;
     private readonly ulong _users;
     private readonly ulong _roles;
@@ -23,6 +24,7 @@ internal sealed class AuthBuilder
         _users = reader.Unsigned();
         _roles = reader.Unsigned();
         _tokenCount = reader.Unsigned();
+        _apis = reader.Remaining > 0 ? ApiSettings.Read(ref reader) : ApiSettings.Default;
     }
 
     /// <exception cref="FormatException">The record is damaged or out of order.</exception>
@@ -81,6 +83,6 @@ internal sealed class AuthBuilder
             throw new FormatException("the revision of users and roles is not positive");
         }
 
-        return AuthState.Restore(_isEnabled, _revision, _byName.Values, _rolesByName.Values, _tokens);
+        return AuthState.Restore(_isEnabled, _apis, _revision, _byName.Values, _rolesByName.Values, _tokens);
     }
 }

@@ -12,6 +12,7 @@ using PaxosStore.Api.Common;
 using PaxosStore.Api.Consul;
 using PaxosStore.Api.Etcd;
 using PaxosStore.Api.ZooKeeper;
+using PaxosStore.Kv.Auth;
 using PaxosStore.Node;
 using PaxosStore.Server.Logging;
 using PaxosStore.Server.Options;
@@ -47,6 +48,7 @@ internal static class ServerApp
         builder.Services.AddRouting();
         builder.Services.AddHostedService<MemoryReleaser>();
         builder.Services.AddPaxosNode(options.Node);
+        builder.Services.AddHostedService<AccessReporter>();
         builder.Services.Configure<CommonOptions>(common =>
         {
             common.LeaderLossGrace = options.Node.ElectionTimeout * ElectionsWithoutLeader;
@@ -54,6 +56,12 @@ internal static class ServerApp
             common.BcryptCost = options.Get(OptionTable.BcryptCost);
             common.AuthToken = options.Get(OptionTable.AuthToken);
             common.AuthTokenTtl = TimeSpan.FromSeconds(options.Get(OptionTable.AuthTokenTtl));
+            common.ServedApis =
+            [
+                ClientApi.Etcd,
+                .. options.ConsulUrls.Take(1).Select(_ => ClientApi.Consul),
+                .. options.ZooKeeperUrls.Take(1).Select(_ => ClientApi.ZooKeeper),
+            ];
         });
         builder.Services.AddEtcdApi(api =>
         {

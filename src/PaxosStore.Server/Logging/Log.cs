@@ -82,4 +82,19 @@ internal static partial class Log
 
     [LoggerMessage(15, LogLevel.Information, "not ready yet: still reading the journal waited-s={WaitedSeconds}")]
     internal static partial void Reading(this ILogger logger, long waitedSeconds);
+
+    [LoggerMessage(
+        30,
+        LogLevel.Information,
+        "access for callers without credentials shut-out-of={Closed} let-into={Open} consul-root={ConsulRoot}"
+    )]
+    internal static partial void Access(this ILogger logger, string closed, string open, string consulRoot);
+
+    [LoggerMessage(
+        31,
+        LogLevel.Warning,
+        "authentication is enabled, but one API still gives its own data to callers without credentials; close it "
+            + "with 'paxosctl auth enable --api {Api}'"
+    )]
+    internal static partial void ApiStillOpen(this ILogger logger, string api);
 }

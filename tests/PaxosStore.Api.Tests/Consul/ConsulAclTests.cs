@@ -251,6 +251,7 @@ public class ConsulAclTests
             new UserAddCommand("root", null),
             new UserRoleCommand("root", "root", Grant: true),
             new AuthSwitchCommand(true),
+            new ApiSwitchCommand(ClientApi.Consul, Close: true),
             new AclTokenCommand(AclTokenMode.Create, [], token),
             .. more,
         ];

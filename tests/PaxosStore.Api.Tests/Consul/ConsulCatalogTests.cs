@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Http.Json;
 using System.Text.Json.Nodes;
+using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
@@ -117,6 +118,7 @@ public class ConsulCatalogTests
                     new RoleAddCommand("root"),
                     new UserRoleCommand("root", "root", Grant: true),
                     new AuthSwitchCommand(Enable: true),
+ new ApiSwitchCommand(ClientApi.Consul, Close: true) { Caller = Caller.Node },
                 ]
         )
         {

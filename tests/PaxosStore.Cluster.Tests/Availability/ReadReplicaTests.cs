@@ -87,7 +87,7 @@ public sealed class ReadReplicaTests : IDisposable
 
         await PutToConsulAsync($"kv/{name}", "consul");
         Assert.Equal("consul", await _http.GetStringAsync($"kv/{name}?raw&consistent"));
-        Assert.Equal("consul", await GetAsync(cluster.Clients[0], name));
+        Assert.Equal("consul", await GetAsync(cluster.Clients[0], $"consul/{name}"));
         var session = await PutToConsulAsync("session/create", """{"TTL":"60s"}""");
         await PutToConsulAsync($"session/renew/{session.Split('"')[3]}", "");
         await PutToConsulAsync("agent/service/register", $$"""{"Name":"{{name}}","Address":"10.1.2.3"}""");

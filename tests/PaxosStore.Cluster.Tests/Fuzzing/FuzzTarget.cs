@@ -72,9 +72,7 @@ internal sealed partial record FuzzTarget(
         await DisarmAsync(client);
         await client.Auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = Password });
         await client.Auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" });
-        await client.Auth.AuthEnableAsync(new AuthEnableRequest());
-        var reply = await client.Auth.AuthenticateAsync(new AuthenticateRequest { Name = "root", Password = Password });
-        RootToken = reply.Token;
+        RootToken = await client.CloseAllApisAsync(Password);
     }
 
     /// <summary>Forces a snapshot of the current state. Returns a slot that the snapshot includes.</summary>

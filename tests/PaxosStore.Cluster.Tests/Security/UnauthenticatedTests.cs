@@ -17,8 +17,8 @@ public sealed class UnauthenticatedTests
 
     /// <summary>The member restarts without its peers, which prolongs the normally short startup phase.</summary>
     [Fact]
-    public Task A_restarted_member_answers_nothing_before_it_has_its_state() =>
-        AllApisCluster.RunAsync(3, ["--request-timeout=3s"], async node =>
+    public Task A_restarted_member_holds_requests_until_it_has_its_state() =>
+        AllApisCluster.RunAsync(3, ["--request-timeout=2s"], async node =>
         {
             await node.PutAsync("agent/service/register", """{"Name":"web"}""");
             await node.PutAsync("kv/secret", "value");
@@ -30,17 +30,24 @@ public sealed class UnauthenticatedTests
 
             node.Process.Start();
             Assert.Equal("imok", await Ensemble.RetryAsync(() => ZkClient.WordAsync(node.ZooKeeperPort, "ruok")));
-            var replies = await Task.WhenAll(
+            Task<HttpResponseMessage>[] anonymous = [
                 node.Consul.GetAsync("kv/secret?stale"),
                 node.Consul.GetAsync("health/service/web?stale"),
                 node.Consul.GetAsync("snapshot?stale"),
                 node.Etcd.PostAsync("/v3/kv/range", new StringContent("""{"key":"c2VjcmV0","serializable":true}""")),
                 node.Etcd.PostAsync("/v3/maintenance/snapshot", new StringContent("{}")),
-                node.Etcd.GetAsync("/health?serializable=true"),
-                node.Etcd.GetAsync("/readyz")
-            );
-            Assert.All(replies, reply => Assert.InRange((int)reply.StatusCode, 500, 503));
-            Assert.Equal(DnsServerFailure, await GetDnsCodeAsync(node.DnsPort));
+            ];
+            using var etcd = new EtcdClient(node.Process.ClientUrl);
+            var signIn = etcd.Auth.AuthenticateAsync(new() { Name = "root", Password = "secret" }, [new("hasleader", "true")]);
+            var probes = await Task.WhenAll(node.Etcd.GetAsync("/health?serializable=true"), node.Etcd.GetAsync("/readyz"));
+            Assert.All(probes, reply => Assert.InRange((int)reply.StatusCode, 500, 503));
+
+            // Each query is held for a second, so together they outlast the request timeout.
+            for (var i = 0; i < 3; i++)
+            {
+                Assert.Equal(DnsServerFailure, await GetDnsCodeAsync(node.DnsPort));
+            }
+
             Assert.Contains(
                 "not currently serving",
                 await ZkClient.WordAsync(node.ZooKeeperPort, "dump"),
@@ -49,9 +56,18 @@ public sealed class UnauthenticatedTests
             Assert.Equal(HttpStatusCode.OK, (await node.Etcd.GetAsync("/livez")).StatusCode);
             Assert.Equal(HttpStatusCode.OK, (await node.Etcd.GetAsync("/metrics")).StatusCode);
 
+            Assert.DoesNotContain(anonymous, reply => reply.IsCompleted);
+
             node.Cluster.Nodes[1].Start();
-            await node.Process.WaitReadyAsync(AllApisCluster.Timeout);
-            Assert.Equal(HttpStatusCode.Forbidden, (await node.Consul.GetAsync("kv/secret?stale")).StatusCode);
+            Assert.NotEmpty((await signIn).Token);
+            foreach (var reply in await Task.WhenAll(anonymous))
+            {
+                Assert.Matches("Permission denied|user name is empty", await reply.Content.ReadAsStringAsync());
+            }
+
+            await Poll.UntilAsync("the log says who is shut out", () =>
+                Task.FromResult(node.Process.LogSinceStart.Contains("shut-out-of=etcd,consul,zookeeper", StringComparison.Ordinal))
+            );
         });
 
     [SkippableFact]

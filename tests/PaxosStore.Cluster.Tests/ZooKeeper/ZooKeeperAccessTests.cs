@@ -71,7 +71,7 @@ public sealed class ZooKeeperAccessTests : IDisposable
         }
 
         await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" });
-        await auth.AuthEnableAsync(new AuthEnableRequest());
+        await cluster.Clients[0].CloseAllApisAsync("secret");
 
         using var certified = await ConnectAsync("ann, O=Acme");
         using var stranger = await ConnectAsync("bob");

@@ -92,6 +92,7 @@ internal sealed class CommandGenerator
     public KvCommand NextCommand(Type type)
     {
         var caller = OneIn(10) ? new Caller(NextName(), View.Auth.Revision) : Caller.Node;
+        caller = OneIn(20) ? Caller.Guest(Pick(Enum.GetValues<ClientApi>())) : caller;
         return (KvCommand)Next(type)! with { Caller = caller };
     }
 
@@ -164,6 +165,7 @@ internal sealed class CommandGenerator
             RoleRevokeCommand when View.Auth.Roles.Values.FirstOrDefault(r => !r.Permissions.IsEmpty) is { } role =>
                 new RoleRevokeCommand(role.Name, role.Permissions[0].Range),
             LeaseRevokeCommand when View.LeaseIds() is [var id, ..] => new LeaseRevokeCommand(id),
+            ConsulRootCommand => new ConsulRootCommand(Pick("", "a/")),
             RegisterClientCommand => new RegisterClientCommand(Pick(1, 2)),
             NumberedWriteCommand write => write with { ClientId = Pick(1, 2), Number = _random.Next(1, 20) },
             AuthenticateCommand signIn => signIn with { SeenRevision = View.Auth.Revision },

@@ -1,5 +1,6 @@
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Actors;
@@ -26,7 +27,7 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
     private ulong? _digest;
     private ulong _term;
 
-    public KvStateMachine Machine { get; private set; } = new();
+    public KvStateMachine Machine { get; private set; } = CreateMachine();
 
     /// <summary>Gets the results of the commands in the last slot.</summary>
     public IReadOnlyList<AppliedCommand> LastApplied { get; private set; } = [];
@@ -41,9 +42,13 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
     /// <summary>In a quarter of the runs a share holds only a few requests, so that batches defer the others.</summary>
     private long Share => plan.Seed % 4 == 3 ? 1 + (long)(plan.Seed / 4 % 40) : BatchBudget.DefaultShare;
 
+    /// <summary>Creates an empty state in which Consul's clients compete with etcd's for the same keys.</summary>
+    public static KvStateMachine CreateMachine() =>
+        new(new KvState(LeaseEndings.End) { Auth = AuthState.Initial.With(new ApiSettings(ConsulRoot: "")) });
+
     public void Reset()
     {
-        Machine = new KvStateMachine();
+        Machine = CreateMachine();
         _trigger = new SnapshotTrigger(plan.Extras.SnapshotEvery, 0, MinLogBytes);
         _writing = null;
         _written = null;

@@ -59,12 +59,12 @@ internal sealed class AllApisCluster : IAsyncDisposable
         return text;
     }
 
-    /// <summary>Adds the user <c>root</c> with the password <c>secret</c>, and enables authentication.</summary>
+    /// <summary>Adds the user <c>root</c> with the password <c>secret</c>, and closes all APIs.</summary>
     public async Task EnableAuthAsync()
     {
         await Grpc.Auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "secret" });
         await Grpc.Auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" });
-        await Grpc.Auth.AuthEnableAsync(new AuthEnableRequest());
+        await Grpc.CloseAllApisAsync("secret");
     }
 
     public ValueTask DisposeAsync()

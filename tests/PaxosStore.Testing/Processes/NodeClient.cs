@@ -14,6 +14,7 @@ internal sealed class NodeClient : IDisposable
 {
     private static readonly byte[] FromFirstKey = [0];
     private readonly GrpcChannel _channel;
+    private readonly Paxosstorepb.Apis.ApisClient _apis;
 
     public NodeClient(
         string name,
@@ -51,6 +52,7 @@ internal sealed class NodeClient : IDisposable
         var calls = token is null
             ? _channel.CreateCallInvoker()
             : _channel.Intercept(metadata => WithToken(metadata, token()));
+        _apis = new Paxosstorepb.Apis.ApisClient(calls);
         Kv = new KV.KVClient(calls);
         Watch = new Watch.WatchClient(calls);
         Lease = new Lease.LeaseClient(calls);
@@ -154,6 +156,17 @@ internal sealed class NodeClient : IDisposable
         }
 
         return metadata;
+    }
+
+    /// <summary>Enables authentication in all APIs. The user <c>root</c> must exist. Returns its token.</summary>
+    public async Task<string> CloseAllApisAsync(string rootPassword)
+    {
+        await Auth.AuthEnableAsync(new AuthEnableRequest());
+        var reply = await Auth.AuthenticateAsync(new AuthenticateRequest { Name = "root", Password = rootPassword });
+        Metadata root = [new("token", reply.Token)];
+        await _apis.SwitchAsync(new() { Api = Paxosstorepb.ApiName.Consul, Close = true }, root);
+        await _apis.SwitchAsync(new() { Api = Paxosstorepb.ApiName.Zookeeper, Close = true }, root);
+        return reply.Token;
     }
 
     public void Dispose() => _channel.Dispose();

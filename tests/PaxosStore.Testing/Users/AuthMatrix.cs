@@ -502,6 +502,13 @@ internal static class AuthMatrix
         yield return Row("/paxosstorepb.Retry/Register", "eio+++++", (c, m) =>
             c.Retry.RegisterAsync(new Paxosstorepb.RegisterRequest(), m)
         );
+        yield return Row("/paxosstorepb.Apis/Status", Everybody, (c, m) => c.Apis.StatusAsync(new(), m));
+        yield return Row("/paxosstorepb.Apis/Switch", RootWrites, (c, m) =>
+            c.Apis.SwitchAsync(new() { Api = Paxosstorepb.ApiName.Consul, Close = true }, m)
+        );
+        yield return Row("/paxosstorepb.Apis/SetConsulRoot", RootWrites, (c, m) =>
+            c.Apis.SetConsulRootAsync(new() { Root = "other/" }, m)
+        );
         yield return Row("/grpc.health.v1.Health/Check", Everybody, (c, m) =>
             c.Health.CheckAsync(new HealthCheckRequest(), m)
         );

@@ -41,6 +41,7 @@ internal enum AccessRule
 internal sealed class CallerStore(
     IKvStore store,
     GuardedStore guarded,
+    StartupGate gate,
     Func<Credentials> getCredentials,
     bool isLong,
     ConnectionAccount? connection,
@@ -52,6 +53,10 @@ internal sealed class CallerStore(
 
     // The ID of the token that the call signed in with, or null if it used no simple token.
     private string? _tokenId;
+
+    // The credentials and the auth revision with which the call last became a guest. A wrong password is then not
+    // hashed again for every operation.
+    private (Credentials Credentials, long Revision)? _guest;
 
     // Set if the call renewed leases while authentication was disabled. The call may keep renewing leases after
     // authentication is enabled, so that the client does not lose its locks. New calls must authenticate.
@@ -66,8 +71,7 @@ internal sealed class CallerStore(
     /// <exception cref="KvException">The caller may not send the request.</exception>
     internal async ValueTask AdmitAsync(AccessRule rule)
     {
-        // After a start, the request waits here until the member has loaded its state.
-        await store.ReadAsync(ReadConsistency.Serializable, disconnected);
+        await gate.PassAsync(StartupGate.MaxHold, disconnected);
         if (isLong)
         {
             await TrySignInAsync();
@@ -95,7 +99,8 @@ internal sealed class CallerStore(
     internal async ValueTask<KvResult> ExecuteAsync(KvCommand command, CancellationToken cancellation)
     {
         var renews = isLong && command is LeaseKeepAliveCommand;
-        var view = await store.ReadAsync(ReadConsistency.Serializable, cancellation);
+        await gate.PassAsync(StartupGate.MaxHold, cancellation);
+        var view = store.View;
         for (var attempt = 1; ; attempt++)
         {
             var caller = renews && _renewsWithoutAuth ? Caller.Node : await AuthorizeAsync(command, view, cancellation);
@@ -134,6 +139,7 @@ internal sealed class CallerStore(
     /// </exception>
     internal async ValueTask<CallerView> ReadAsync(ReadConsistency consistency, CancellationToken cancellation)
     {
+        await gate.PassAsync(StartupGate.MaxHold, cancellation);
         var view = await store.ReadAsync(consistency, cancellation);
         return await IdentifyAsync(view, isFresh: consistency == ReadConsistency.Linearizable, cancellation);
     }
@@ -203,7 +209,7 @@ internal sealed class CallerStore(
 
         // Another member may have granted the permission a moment ago.
         var latest = await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
-        if (latest.Auth.Revision != seen.View.Auth.Revision || !latest.Auth.Enabled)
+        if (latest.Auth.Revision != seen.View.Auth.Revision || latest.Auth.Apis != seen.View.Auth.Apis || !latest.Auth.Enabled)
         {
             seen = await IdentifyAsync(latest, isFresh: true, cancellation);
         }
@@ -241,7 +247,16 @@ internal sealed class CallerStore(
             return new CallerView(view, current);
         }
 
-        var callerView = await guarded.IdentifyAsync(view, getCredentials(), isFresh, cancellation);
+        var credentials = getCredentials();
+        var isOpen = view.Auth.IsOpen(credentials.Api);
+        if (isOpen && _guest == (credentials, view.Auth.Revision))
+        {
+            return new CallerView(view, Caller.Guest(credentials.Api));
+        }
+
+        var callerView = isOpen
+            ? await guarded.IdentifyOnOpenApiAsync(view, credentials, cancellation)
+            : await guarded.IdentifyAsync(view, credentials, isFresh, cancellation);
         if (callerView.Caller is not { } found || callerView.View.Auth.CheckUser(found) != KvErrorCode.None)
         {
             return callerView;
@@ -252,7 +267,11 @@ internal sealed class CallerStore(
             connection?.Release();
         }
 
-        if (isLong)
+        if (found.GuestOf is not null)
+        {
+            _guest = (credentials, view.Auth.Revision);
+        }
+        else if (isLong)
         {
             _user = found;
             _tokenId = callerView.TokenId;
@@ -268,8 +287,10 @@ internal sealed class CallerStore(
             // has already signed in may continue.
             KvErrorCode.AuthOldRevision => caller is not null
                 && (!guarded.SignsTokens || getCredentials().Token is null || _user is not null),
-            KvErrorCode.UserEmpty => caller is null
-                && (!getCredentials().IsNone || _renewsWithoutAuth || _user is not null),
+
+            // Authentication was enabled, or a guest's API was closed.
+            KvErrorCode.UserEmpty => caller is null or { GuestOf: not null }
+                && (getCredentials() is { IsNone: false } or { Api: not ClientApi.Etcd } || _renewsWithoutAuth || _user is not null),
             _ => false,
         };
 }

@@ -1,4 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
+using PaxosStore.Kv.Auth;
 
 namespace PaxosStore.Api.Common;
 
@@ -17,6 +18,9 @@ internal sealed record Credentials(string? Token = null, Login? Login = null, st
     /// It takes precedence over all other credentials.
     /// </summary>
     internal string? Secret { get; init; }
+
+    /// <summary>Gets the API that received the credentials. It decides whether the client needs any.</summary>
+    internal ClientApi Api { get; init; }
 
     internal bool IsNone => Token is null && Secret is null && Login is null && CertifiedUser is null;
 

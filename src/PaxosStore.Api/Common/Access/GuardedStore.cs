@@ -16,6 +16,9 @@ internal readonly record struct CallerView(KvView View, Caller? Caller)
     /// <summary>Gets the ID of the caller's simple token, or null if the caller used other credentials.</summary>
     internal string? TokenId { get; init; }
 
+    /// <summary>Gets whether the API is open, so that it enforces no permissions on its own data.</summary>
+    internal bool IsUnrestricted => !View.Auth.Enabled || Caller is { GuestOf: not null };
+
     /// <summary>Creates a view for the anonymous token. The caller is null if that token does not exist.</summary>
     internal static CallerView Anonymous(KvView view) =>
         new(
@@ -45,6 +48,7 @@ internal sealed class GuardedStore(
     IKvStore store,
     Passwords passwords,
     TokenRenewer renewer,
+    StartupGate gate,
     IOptions<CommonOptions> options,
     TimeProvider time
 )
@@ -72,7 +76,7 @@ internal sealed class GuardedStore(
         bool isLong,
         IFeatureCollection? connection,
         CancellationToken disconnected
-    ) => new(store, this, getCredentials, isLong, connection?.Get<ConnectionAccount>(), disconnected);
+    ) => new(store, this, gate, getCredentials, isLong, connection?.Get<ConnectionAccount>(), disconnected);
 
     /// <summary>
     /// Issues a token for a password. The state machine accepts a simple token only if users and roles have not changed
@@ -95,7 +99,8 @@ internal sealed class GuardedStore(
             var (user, revision) = await IdentifyByPasswordAsync(view, login, cancellation);
             if (_jwt is not null)
             {
-                return new IssuedToken(_jwt.Create(user, revision), view.Revision, view.Term);
+                var signed = _jwt.Create(user, revision, await GetIncarnationAsync(view, cancellation));
+                return new IssuedToken(signed, view.Revision, view.Term);
             }
 
             var token = Tokens.Generate(view.AppliedSlot);
@@ -147,7 +152,14 @@ internal sealed class GuardedStore(
 
         if (_jwt is not null)
         {
-            return new CallerView(view, await _jwt.ReadAsync(token) ?? throw new KvException(KvErrorCode.AuthFailed));
+            // Another member may have applied the store's first command a moment ago.
+            if (!isFresh && view.Cluster.Incarnation == 0)
+            {
+                view = await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
+            }
+
+            var signed = await _jwt.ReadAsync(token, view.Cluster);
+            return new CallerView(view, signed ?? throw new KvException(KvErrorCode.AuthFailed));
         }
 
         var id = Tokens.Id(token);
@@ -173,6 +185,33 @@ internal sealed class GuardedStore(
         };
     }
 
+    /// <summary>
+    /// Identifies the caller of an open API. Its clients may send credentials that were meant for another server, so
+    /// only those of an administrator count, and no error depends on them.
+    /// </summary>
+    internal async ValueTask<CallerView> IdentifyOnOpenApiAsync(
+        KvView view,
+        Credentials credentials,
+        CancellationToken cancellation
+    )
+    {
+        var guest = new CallerView(view, Caller.Guest(credentials.Api));
+        if (credentials.Login is { } login && view.Auth.Users.GetValueOrDefault(login.User) is not { IsRoot: true })
+        {
+            return guest;
+        }
+
+        try
+        {
+            var found = await IdentifyAsync(view, credentials, isFresh: true, cancellation);
+            return view.Auth.CheckAdmin(found.Caller) == KvErrorCode.None ? found : guest;
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.AuthFailed)
+        {
+            return guest;
+        }
+    }
+
     /// <summary>Returns the caller for a token and keeps the token alive. Returns null for an unknown token.</summary>
     internal Caller? ByToken(KvView view, string id)
     {
@@ -193,6 +232,17 @@ internal sealed class GuardedStore(
         {
             throw new KvException(error);
         }
+    }
+
+    /// <summary>Returns the incarnation. A restored store gets it with its first command, so this may send one.</summary>
+    private async ValueTask<ulong> GetIncarnationAsync(KvView view, CancellationToken cancellation)
+    {
+        if (view.Cluster.Incarnation == 0)
+        {
+            await store.ExecuteAsync(new TouchTokensCommand([]) { Caller = Caller.Node }, cancellation);
+        }
+
+        return store.View.Cluster.Incarnation;
     }
 
     private async ValueTask<CallerView> IdentifyBySecretAsync(

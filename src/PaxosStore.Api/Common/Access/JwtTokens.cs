@@ -3,18 +3,21 @@ using System.Security.Cryptography.X509Certificates;
 using Microsoft.IdentityModel.JsonWebTokens;
 using Microsoft.IdentityModel.Tokens;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Creates and validates JSON Web Tokens, which are not stored in the replicated state. A token contains the user name
-/// and the auth revision. It is valid until it expires or until any user or role changes.
+/// Creates and validates JSON Web Tokens, which are not stored in the replicated state. A token contains the user name,
+/// the auth revision and the store's incarnation. It is valid until it expires, until any user or role changes, or
+/// until the store is restored.
 /// </summary>
 internal sealed class JwtTokens
 {
     private const string UserClaim = "username";
     private const string RevisionClaim = "revision";
+    private const string IncarnationClaim = "incarnation";
     private static readonly TimeSpan DefaultTtl = TimeSpan.FromMinutes(5);
     private static readonly string[] Methods =
     [
@@ -125,20 +128,21 @@ internal sealed class JwtTokens
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.AuthFailed"/>: this member has only the public key.
     /// </exception>
-    internal string Create(string user, long revision) =>
+    internal string Create(string user, long revision, ulong incarnation) =>
         _handler.CreateToken(
             new SecurityTokenDescriptor
             {
-                Claims = new Dictionary<string, object> { [UserClaim] = user, [RevisionClaim] = revision },
+                Claims = new Dictionary<string, object> { [UserClaim] = user, [RevisionClaim] = revision, [IncarnationClaim] = $"{incarnation:x}" },
                 Expires = (_time.GetUtcNow() + _ttl).UtcDateTime,
                 SigningCredentials = _signingCredentials ?? throw new KvException(KvErrorCode.AuthFailed),
             }
         );
 
     /// <summary>
-    /// Returns the caller of a token, or null when the signature is invalid or the token has expired.
+    /// Returns the caller of a token, or null when the signature is invalid, the token has expired, or another store
+    /// issued it.
     /// </summary>
-    internal async ValueTask<Caller?> ReadAsync(string token)
+    internal async ValueTask<Caller?> ReadAsync(string token, ClusterMetadata cluster)
     {
         var result = await _handler.ValidateTokenAsync(token, _validationParameters);
         if (!result.IsValid || result.SecurityToken is not JsonWebToken read)
@@ -151,7 +155,18 @@ internal sealed class JwtTokens
             return null;
         }
 
-        return read.TryGetPayloadValue<long>(RevisionClaim, out var revision) ? new Caller(user, revision) : null;
+        return IsFor(cluster, read) && read.TryGetPayloadValue<long>(RevisionClaim, out var revision) ? new Caller(user, revision) : null;
+    }
+
+    private bool IsFor(ClusterMetadata cluster, JsonWebToken token)
+    {
+        if (token.TryGetPayloadValue<string>(IncarnationClaim, out var issuer))
+        {
+            return issuer != "0" && (issuer == $"{cluster.Incarnation:x}" || issuer == $"{cluster.MovedFrom:x}");
+        }
+
+        // etcd issued the token before a move, or the private key belongs to an external issuer.
+        return cluster.MovedFrom == ClusterMetadata.ForeignIncarnation || _signingCredentials is null;
     }
 
     /// <summary>Returns whether the two keys form a pair.</summary>

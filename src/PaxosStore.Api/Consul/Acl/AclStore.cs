@@ -8,7 +8,10 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Acl;
 
-/// <summary>Reads and writes ACL records. ACLs are enabled exactly while the store's authentication is.</summary>
+/// <summary>
+/// Reads and writes ACL records. While the Consul API is open, ACLs are disabled for all but the store's
+/// administrators, who can prepare tokens before they close it.
+/// </summary>
 internal sealed class AclStore(ConsulStore store)
 {
     internal static ConsulException NotFound() => ConsulException.Forbidden("ACL not found");
@@ -83,7 +86,7 @@ internal sealed class AclStore(ConsulStore store)
 
     private static void Demand(CallerView state, Access access)
     {
-        if (!state.View.Auth.Enabled)
+        if (state.IsUnrestricted)
         {
             throw new KvException(KvErrorCode.AuthNotEnabled);
         }

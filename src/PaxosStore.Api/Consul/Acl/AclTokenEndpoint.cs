@@ -1,5 +1,7 @@
 using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.Model;
+using PaxosStore.Api.Consul.State;
+using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.Machine;
@@ -11,7 +13,7 @@ namespace PaxosStore.Api.Consul.Acl;
 /// <c>/v1/acl/token</c>: long-lived tokens. The store keeps only the digest of a secret, so it can return the secret
 /// only when it creates the token.
 /// </summary>
-internal sealed class AclTokenEndpoint(AclStore acl, ConsulOptions options, TimeProvider time) : IConsulEndpoint
+internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOptions options, TimeProvider time) : IConsulEndpoint
 {
     public IEnumerable<ConsulRoute> Routes =>
         [
@@ -60,7 +62,8 @@ internal sealed class AclTokenEndpoint(AclStore acl, ConsulOptions options, Time
     /// </summary>
     private async Task BootstrapAsync(ConsulCall call)
     {
-        var (view, caller) = await acl.ReadAsync(call, Access.None);
+        var (view, caller) = await store.ReadAsync(call, ReadConsistency.Linearizable);
+        GuardedStore.ThrowIfError(view.Auth.Enabled ? KvErrorCode.None : KvErrorCode.AuthNotEnabled);
         var revision = new CatalogView(view).BootstrapRevision;
         if (revision > 0)
         {

@@ -4,12 +4,15 @@ using ARSoft.Tools.Net.Dns;
 using PaxosStore.Api.Consul.Queries;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Dns;
 
 /// <summary>Answers DNS queries from this member's own state, so it needs no quorum.</summary>
 internal sealed class DnsResponder(
     IKvStore store,
+    StartupGate gate,
     DnsRecursors recursors,
     QueryExecutor queries,
     ConsulOptions options,
@@ -18,6 +21,9 @@ internal sealed class DnsResponder(
 {
     private const int MaxAliasDepth = 3;
 
+    // Resolvers repeat a query after a few seconds.
+    private static readonly TimeSpan MaxHold = TimeSpan.FromSeconds(1);
+
     // Limits the lookups for one response. The client can resolve the remaining targets itself.
     private const int MaxResolvedTargets = 16;
 
@@ -25,7 +31,11 @@ internal sealed class DnsResponder(
     {
         var response = query.CreateResponseInstance();
         response.IsRecursionAllowed = recursors.IsEnabled;
-        if (!store.HasState)
+        try
+        {
+            await gate.PassAsync(MaxHold, CancellationToken.None);
+        }
+        catch (KvException)
         {
             // Resolvers try another server after SERVFAIL, and do not cache it as a missing name.
             response.ReturnCode = ReturnCode.ServerFailure;
@@ -33,7 +43,11 @@ internal sealed class DnsResponder(
         }
 
         var question = query.Questions[0];
-        var catalog = new ConsulCatalog(CallerView.Anonymous(store.View), store.Status.Members, options.Datacenter);
+        var view = store.View;
+        var anonymous = view.Auth.IsOpen(ClientApi.Consul)
+            ? new CallerView(view, Caller.Guest(ClientApi.Consul))
+            : CallerView.Anonymous(view);
+        var catalog = new ConsulCatalog(anonymous, store.Status.Members, options.Datacenter);
         var zone = new DnsZone(catalog, options, prepared => queries.Execute(catalog, prepared, client));
         if (zone.Contains(question.Name))
         {

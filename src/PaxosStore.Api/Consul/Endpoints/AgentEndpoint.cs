@@ -113,7 +113,7 @@ internal sealed class AgentEndpoint(ConsulStore store, ClientNodes nodes, Consul
     {
         var tags = new Dictionary<string, string>
         {
-            ["acls"] = store.View.Auth.Enabled ? "1" : "0",
+            ["acls"] = store.View.Auth.IsOpen(ClientApi.Consul) ? "0" : "1",
             ["build"] = ConsulApi.Version + ":",
             ["dc"] = options.Datacenter,
             ["id"] = node.Id,

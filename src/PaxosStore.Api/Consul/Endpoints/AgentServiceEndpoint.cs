@@ -3,7 +3,6 @@ using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv.Catalog;
-using PaxosStore.Kv.Watch;
 
 namespace PaxosStore.Api.Consul.Endpoints;
 
@@ -33,8 +32,8 @@ internal sealed class AgentServiceEndpoint(ConsulStore store, ClientNodes nodes)
         var service = Describe(node, call.Argument);
         if (call.Parameter("hash") == service.ContentHash)
         {
-            var watch = new WatchSpec(CatalogTopic.Instances(service.Service).Range, node.Catalog.Revision + 1);
-            if (await store.WaitForChangeAsync(call, watch, ConsulStore.GetWaitTime(call)))
+            var instances = CatalogTopic.Instances(service.Service).Range;
+            if (await store.WaitForChangeAsync(call, [instances], node.Catalog.Revision, ConsulStore.GetWaitTime(call)))
             {
                 service = Describe(await nodes.OpenAsync(call), call.Argument);
             }

@@ -14,8 +14,6 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
     public IEnumerable<ConsulRoute> Routes =>
         [new("GET", "/v1/kv/", GetAsync), new("PUT", "/v1/kv/", PutAsync), new("DELETE", "/v1/kv/", DeleteAsync)];
 
-    private static KeyRange AllKeys => KeyRange.Prefix(default);
-
     private Task GetAsync(ConsulCall call)
     {
         if (call.Has("keys") || call.Has("recurse"))
@@ -72,12 +70,23 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
 
     private static BlockingResult Get(ConsulCall call, CallerView state, byte[] key)
     {
-        var range = KeyRange.SingleKey(key);
+        var range = KeyRange.SingleKey(UnderRoot(state, key));
         GuardedStore.ThrowIfError(state.Check(range));
         var entry = new CatalogView(state.View).Key(key);
-        var index = entry?.ModRevision ?? state.View.LastChange(AllKeys);
-        return new BlockingResult(index, range, () => WriteEntryAsync(call, entry));
+        var index = entry?.ModRevision ?? LastChangeOfAnyKey(state);
+        return Result(state, index, range, () => WriteEntryAsync(call, entry));
     }
+
+    /// <summary>A move of the root counts as a change of every key.</summary>
+    private static BlockingResult Result(CallerView state, long index, KeyRange keys, Func<Task> writeAsync)
+    {
+        var moved = new CatalogView(state.View).LastChange(CatalogTopic.KeyRoot);
+        return new BlockingResult(Math.Max(index, moved), keys, writeAsync) { DependsOnRoot = true };
+    }
+
+    private static byte[] UnderRoot(CallerView state, ReadOnlySpan<byte> key) => state.View.Auth.Apis.UnderRoot(key);
+
+    private static long LastChangeOfAnyKey(CallerView state) => state.View.LastChange(KeyRange.Prefix(UnderRoot(state, [])));
 
     private static Task WriteEntryAsync(ConsulCall call, ConsulEntry? entry)
     {
@@ -99,14 +108,14 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
     private static BlockingResult List(ConsulCall call, CallerView state, byte[] prefix)
     {
         // If no key under the prefix was ever written, use the last change of any key as the index.
-        var range = KeyRange.Prefix(prefix);
+        var range = KeyRange.Prefix(UnderRoot(state, prefix));
         var lastChange = state.View.LastChange(range);
-        var index = lastChange > 0 ? lastChange : state.View.LastChange(AllKeys);
+        var index = lastChange > 0 ? lastChange : LastChangeOfAnyKey(state);
         var entries = new CatalogView(state.View)
             .Keys(prefix)
-            .Where(entry => state.Check(KeyRange.SingleKey(entry.Key)) == KvErrorCode.None)
+            .Where(entry => state.Check(KeyRange.SingleKey(UnderRoot(state, entry.Key.Span))) == KvErrorCode.None)
             .ToArray();
-        return new BlockingResult(index, range, () => WriteListAsync(call, entries, prefix.Length));
+        return Result(state, index, range, () => WriteListAsync(call, entries, prefix.Length));
     }
 
     private static Task WriteListAsync(ConsulCall call, ConsulEntry[] entries, int prefixLength)

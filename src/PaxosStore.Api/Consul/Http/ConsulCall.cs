@@ -9,6 +9,7 @@ using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Filtering;
 using PaxosStore.Api.Consul.Json;
 using PaxosStore.Api.Consul.Model;
+using PaxosStore.Kv.Auth;
 
 namespace PaxosStore.Api.Consul.Http;
 
@@ -74,7 +75,7 @@ internal sealed partial class ConsulCall
             "" or "anonymous" => new Credentials { Secret = "" },
             var secret when ConsulIds.IsUuid(secret) => new Credentials { Secret = secret },
             var token => new Credentials(token),
-        };
+        } with { Api = ClientApi.Consul };
 
     internal bool IsFromBrowser => BrowserPolicy.IsFromBrowser(_http.Request);
 

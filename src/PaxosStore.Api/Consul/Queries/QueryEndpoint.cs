@@ -25,7 +25,7 @@ internal sealed class QueryEndpoint(ConsulStore store, QueryExecutor executor, C
         // The ID of an unnamed query is its only protection, so only administrators can list it.
         var visible = catalog.Records.Queries.Where(query =>
             query.Record is { Name: "", IsTemplate: false }
-                ? catalog.CanManageAcls
+                ? catalog.CanListAllQueries
                 : catalog.CanRead(AclResource.Query, query.Record.Name)
         );
         return [.. visible.Select(query => QueryInfo.From(query).Redact())];

@@ -21,8 +21,8 @@ internal sealed class ConsulCatalog(CallerView state, IEnumerable<MemberInfo> me
     /// <summary>The stored records, without access control.</summary>
     internal CatalogView Records { get; } = new(state.View);
 
-    internal bool CanManageAcls =>
-        state.View.Auth.Check(state.Caller, Access.Write, AclRule.KeyOf(AclResource.Acl, "")) == KvErrorCode.None;
+    internal bool CanListAllQueries =>
+        state.IsUnrestricted || state.View.Auth.Check(state.Caller, Access.Write, AclRule.KeyOf(AclResource.Acl, "")) == KvErrorCode.None;
 
     internal long Revision => state.View.Revision;
 
@@ -54,7 +54,7 @@ internal sealed class ConsulCatalog(CallerView state, IEnumerable<MemberInfo> me
     /// <exception cref="KvException">The token has been deleted or has expired.</exception>
     internal ConsulCatalog ForToken(string digest, DateTimeOffset now)
     {
-        if (!state.View.Auth.Enabled)
+        if (state.View.Auth.IsOpen(ClientApi.Consul))
         {
             return this;
         }
@@ -69,7 +69,7 @@ internal sealed class ConsulCatalog(CallerView state, IEnumerable<MemberInfo> me
     }
 
     internal bool CanRead(AclResource resource, string name) =>
-        !state.View.Auth.Enabled || state.Check(AclRule.KeyOf(resource, name)) == KvErrorCode.None;
+        state.IsUnrestricted || state.Check(AclRule.KeyOf(resource, name)) == KvErrorCode.None;
 
     internal bool CanRead(Recorded<CatalogService> service) => CanRead(AclResource.Service, service.Record.Name);
 

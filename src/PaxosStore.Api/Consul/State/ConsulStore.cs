@@ -11,7 +11,11 @@ namespace PaxosStore.Api.Consul.State;
 /// <param name="Index">The revision of the result's last change. The client passes it to wait for the next one.</param>
 /// <param name="WatchedKeys">The keys that the result depends on.</param>
 /// <param name="WriteAsync">Writes the response body.</param>
-internal readonly record struct BlockingResult(long Index, KeyRange WatchedKeys, Func<Task> WriteAsync);
+internal readonly record struct BlockingResult(long Index, KeyRange WatchedKeys, Func<Task> WriteAsync)
+{
+    /// <summary>Gets whether the result also changes when the key root moves.</summary>
+    internal bool DependsOnRoot { get; init; }
+}
 
 /// <summary>Accesses the store for a request, with its credentials, consistency mode and blocking parameters.</summary>
 internal sealed class ConsulStore(
@@ -83,7 +87,8 @@ internal sealed class ConsulStore(
         {
             // An unchanged result is watched from the current revision, because the index may have been compacted.
             var lastSeen = (ulong)result.Index <= index ? state.View.Revision : (long)index;
-            var hasChanged = await WaitForChangeAsync(call, new WatchSpec(result.WatchedKeys, lastSeen + 1), wait);
+            KeyRange[] watched = result.DependsOnRoot ? [result.WatchedKeys, CatalogTopic.KeyRoot.Range] : [result.WatchedKeys];
+            var hasChanged = await WaitForChangeAsync(call, watched, lastSeen, wait);
             var isTooStale = ExceedsMaxStale(call);
             if (hasChanged || isTooStale)
             {
@@ -96,23 +101,33 @@ internal sealed class ConsulStore(
         await result.WriteAsync();
     }
 
-    /// <summary>Returns false if the time runs out before a watched key changes.</summary>
-    internal async ValueTask<bool> WaitForChangeAsync(ConsulCall call, WatchSpec watch, TimeSpan wait)
+    /// <summary>Returns false if the time runs out before a watched key changes after a revision.</summary>
+    internal async ValueTask<bool> WaitForChangeAsync(ConsulCall call, KeyRange[] watched, long after, TimeSpan wait)
     {
-        using var watcher = store.Watch(watch);
         using var end = streams.Begin(requiresLeader: false, call.Aborted);
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(end.Token);
         timeout.CancelAfter(wait);
+        var changes = Array.ConvertAll(watched, keys => WatchAsync(new WatchSpec(keys, after + 1), timeout.Token));
+        await Task.WhenAny(changes);
+        await timeout.CancelAsync();
+        var hasChanged = await Task.WhenAll(changes);
+        call.Aborted.ThrowIfCancellationRequested();
+        return hasChanged.Contains(true);
+    }
+
+    private async Task<bool> WatchAsync(WatchSpec watch, CancellationToken cancellation)
+    {
+        using var watcher = store.Watch(watch);
         try
         {
-            await watcher.ReadAsync(maxBytes: 1, timeout.Token);
+            await watcher.ReadAsync(maxBytes: 1, cancellation);
             return true;
         }
         catch (KvException e) when (e.Code == KvErrorCode.Compacted)
         {
             return true;
         }
-        catch (OperationCanceledException) when (!call.Aborted.IsCancellationRequested)
+        catch (OperationCanceledException)
         {
             return false;
         }

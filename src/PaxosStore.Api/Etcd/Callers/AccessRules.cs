@@ -68,6 +68,8 @@ internal static class AccessRules
                 "RoleRevokePermission"
             ),
             .. Service("paxosstorepb.Retry", AccessRule.ByContent, "Register"),
+            .. Service("paxosstorepb.Apis", AccessRule.Anyone, "Status"),
+            .. Service("paxosstorepb.Apis", AccessRule.Root, "Switch", "SetConsulRoot"),
             .. Service("v3lockpb.Lock", AccessRule.ByContent, "Lock", "Unlock"),
             .. Service(
                 "v3electionpb.Election",

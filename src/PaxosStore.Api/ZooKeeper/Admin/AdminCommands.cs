@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.ZooKeeper;
@@ -64,7 +65,7 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
     {
         try
         {
-            return command.IsPrivate && store.View.Auth.Enabled
+            return command.IsPrivate && !store.View.Auth.IsOpen(ClientApi.ZooKeeper)
                 ? Report.Failure(
                     $"{command.Word} is not executed because authentication is enabled and this command "
                         + "carries no credentials."

@@ -103,6 +103,7 @@ public sealed class AgentAccessTests : AgentTestBase
             new UserAddCommand("root", null),
             new UserRoleCommand("root", "root", Grant: true),
             new AuthSwitchCommand(true),
+            new ApiSwitchCommand(ClientApi.Consul, Close: true),
             new AclTokenCommand(AclTokenMode.Create, [], token),
         ];
         foreach (var command in commands)

@@ -15,6 +15,9 @@ public sealed class AuthMatrixTests
     [
         "/etcdserverpb.KV/RangeStream",
         "/paxosstorepb.Retry/Register",
+        "/paxosstorepb.Apis/Status",
+        "/paxosstorepb.Apis/Switch",
+        "/paxosstorepb.Apis/SetConsulRoot",
         "/grpc.health.v1.Health/Check",
         "/grpc.health.v1.Health/Watch",
     ];

@@ -5,8 +5,12 @@ using Etcdserverpb;
 using Grpc.Core;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Etcd;
+using PaxosStore.Formats.Etcd;
+using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
 using PaxosStore.Kv.Users;
 using PaxosStore.Testing;
 using static PaxosStore.Testing.Expect;
@@ -15,7 +19,18 @@ namespace PaxosStore.Api.Tests.Etcd.Auth;
 
 public sealed class JwtTests : IDisposable
 {
+    private const string InvalidToken = "Unauthenticated etcdserver: invalid auth token";
+
     private readonly string _folder = Directory.CreateTempSubdirectory("paxosstore-jwt-").FullName;
+
+    private static ClusterMetadata Cluster
+    {
+        get
+        {
+            using var store = new InMemoryKvStore();
+            return store.View.Cluster;
+        }
+    }
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
@@ -85,11 +100,11 @@ public sealed class JwtTests : IDisposable
         var claims = Encoding.UTF8.GetString(
             Convert.FromBase64String(parts[1].PadRight((parts[1].Length + 3) / 4 * 4, '='))
         );
-        var other = JwtTokens.Parse(Option("RS256", "other"), TimeProvider.System)!.Create("root", 3);
+        var other = JwtTokens.Parse(Option("RS256", "other"), TimeProvider.System)!.Create("root", 3, api.Store.View.Cluster.Incarnation);
         var publicKey = Path.Combine(_folder, "RS256.pub");
         var confused = JwtTokens
             .Parse($"jwt,sign-method=HS256,priv-key={publicKey}", TimeProvider.System)!
-            .Create("root", 3);
+            .Create("root", 3, api.Store.View.Cluster.Incarnation);
         string[] forged =
         [
             "x",
@@ -111,7 +126,7 @@ public sealed class JwtTests : IDisposable
     }
 
     /// <summary>
-    /// With the same signing keys, etcd and this API accept each other's tokens and reject the same invalid ones. For
+    /// After a move, etcd and this API accept each other's tokens and reject the same invalid ones. For
     /// key-value requests, both also reject tokens with a stale auth revision.
     /// </summary>
     [SkippableTheory]
@@ -125,18 +140,20 @@ public sealed class JwtTests : IDisposable
         var missing = RealEtcd.GetSkipReason();
         Skip.If(missing is not null, missing);
         var option = Option(method);
-        await using var api = await OpenAsync(option);
         await using var etcd = await RealEtcd.StartAsync("--auth-token", option, "--bcrypt-cost", "4");
         using var client = new EtcdClient(etcd.Endpoint);
         await PrepareAsync(client);
-        var ours = await SignInAsync(api.Client);
         var theirs = await SignInAsync(client);
+        await using var unrelated = await OpenAsync(option);
+        Assert.Equal(InvalidToken, await PutAsync(unrelated.Client, theirs));
+        await using var api = await RestoreAsync(client, theirs, option, bump: 0);
+        var ours = await SignInAsync(api.Client);
         Assert.Equal(("done", "done"), await ForBothAsync(theirs));
         Assert.Equal(("done", "done"), await ForBothAsync(ours));
         foreach (var wrong in new[] { "x", ours[..^4], ours.Replace('.', '-'), ours + "." })
         {
             Assert.Equal(
-                ("Unauthenticated etcdserver: invalid auth token", "Unauthenticated etcdserver: invalid auth token"),
+                (InvalidToken, InvalidToken),
                 await ForBothAsync(wrong)
             );
         }
@@ -155,6 +172,52 @@ public sealed class JwtTests : IDisposable
 
         async Task<(string Api, string Etcd)> ForBothAsync(string token) =>
             (await PutAsync(api.Client, token), await PutAsync(client, token));
+    }
+
+    [Theory]
+    [InlineData(0, "done")]
+    [InlineData(1_000, InvalidToken)]
+    public async Task A_token_survives_a_move_but_not_a_restore(long bump, string expected)
+    {
+        var option = Option("HS256");
+        await using var old = await OpenAsync(option);
+        var token = await SignInAsync(old.Client);
+
+        await using var restored = await RestoreAsync(old.Client, token, option, bump);
+
+        Assert.Equal(expected, await PutAsync(restored.Client, token));
+        Assert.Equal("done", await PutAsync(restored.Client, await SignInAsync(restored.Client)));
+    }
+
+    [Fact]
+    public async Task A_token_of_an_earlier_store_with_the_same_key_is_rejected()
+    {
+        var option = Option("HS256");
+        await using var earlier = await OpenAsync(option);
+        await using var later = await ApiHost.StartAsync(
+            common: o => o.AuthToken = option,
+            store: new InMemoryKvStore(new KvStateMachine(), client: 2)
+        );
+        await PrepareAsync(later.Client);
+
+        Assert.Equal(InvalidToken, await PutAsync(later.Client, await SignInAsync(earlier.Client)));
+    }
+
+    /// <summary>Restores a backup, and serves the state that a member then loads from its first snapshot.</summary>
+    private static async Task<ApiHost> RestoreAsync(EtcdClient source, string token, string option, long bump)
+    {
+        using var call = source.Maintenance.Snapshot(new SnapshotRequest(), new Metadata { { "token", token } });
+        var backup = (await call.ResponseStream.ReadAllAsync().ToListAsync()).SelectMany(part => part.Blob).ToArray();
+        var restored = new KvBackupReader((at, to) => backup.AsSpan((int)at, to.Length).CopyTo(to), backup.Length)
+            .Restore(new RestoreOptions(bump));
+        using var reader = new KvSnapshotReader();
+        foreach (var chunk in KvSnapshot.Write(restored.View, 4096))
+        {
+            reader.Add(chunk.Span);
+        }
+
+        var store = new InMemoryKvStore(reader.Complete(), client: 2);
+        return await ApiHost.StartAsync(common: o => o.AuthToken = option, store: store);
     }
 
     private static async Task<string> SignInAsync(EtcdClient client) =>
@@ -178,23 +241,23 @@ public sealed class JwtTests : IDisposable
     {
         var time = new ManualTime();
         var tokens = JwtTokens.Parse(Option("ES256") + ",ttl=10m", time)!;
-        var token = tokens.Create("ann", 7);
+        var token = tokens.Create("ann", 7, Cluster.Incarnation);
         time.Advance(TimeSpan.FromSeconds(599));
-        Assert.Equal(new Caller("ann", 7), await tokens.ReadAsync(token));
+        Assert.Equal(new Caller("ann", 7), await tokens.ReadAsync(token, Cluster));
         time.Advance(TimeSpan.FromSeconds(2));
-        Assert.Null(await tokens.ReadAsync(token));
+        Assert.Null(await tokens.ReadAsync(token, Cluster));
     }
 
     [Fact]
     public async Task A_member_with_only_the_public_key_can_verify_but_not_issue_tokens()
     {
-        var token = JwtTokens.Parse(Option("RS256"), TimeProvider.System)!.Create("ann", 7);
+        var token = JwtTokens.Parse(Option("RS256"), TimeProvider.System)!.Create("ann", 7, Cluster.Incarnation);
         var verifier = JwtTokens.Parse(
             $"jwt,sign-method=RS256,pub-key={Path.Combine(_folder, "RS256.pub")}",
             TimeProvider.System
         )!;
-        Assert.Equal(new Caller("ann", 7), await verifier.ReadAsync(token));
-        Assert.Equal(KvErrorCode.AuthFailed, Assert.Throws<KvException>(() => verifier.Create("ann", 7)).Code);
+        Assert.Equal(new Caller("ann", 7), await verifier.ReadAsync(token, Cluster));
+        Assert.Equal(KvErrorCode.AuthFailed, Assert.Throws<KvException>(() => verifier.Create("ann", 7, 1)).Code);
     }
 
     [Theory]
@@ -213,7 +276,7 @@ public sealed class JwtTests : IDisposable
 
         var tokens = JwtTokens.Parse(option, TimeProvider.System)!;
 
-        Assert.Equal(new Caller("ann", 7), await tokens.ReadAsync(tokens.Create("ann", 7)));
+        Assert.Equal(new Caller("ann", 7), await tokens.ReadAsync(tokens.Create("ann", 7, Cluster.Incarnation), Cluster));
     }
 
     [Theory]

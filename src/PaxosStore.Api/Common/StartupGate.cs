@@ -1,0 +1,42 @@
+using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>
+/// Holds requests until a forming or starting member has its state. Some clients treat an early error as final, for
+/// example when they sign in again to resume a watch. Each held request is a pending read of the store, which bounds
+/// their number, and the <see cref="UnauthenticatedBudget"/> bounds their memory.
+/// </summary>
+internal sealed class StartupGate(IKvStore store, TimeProvider time)
+{
+    /// <summary>How long a request waits, unless its protocol needs an earlier answer.</summary>
+    internal static readonly TimeSpan MaxHold = TimeSpan.FromMinutes(1);
+
+    /// <summary>Waits until the member has its state.</summary>
+    /// <exception cref="KvException">The limit has passed, too many requests wait, or the member stops.</exception>
+    internal ValueTask PassAsync(TimeSpan limit, CancellationToken cancellation) =>
+        store.HasState ? ValueTask.CompletedTask : HoldAsync(limit, cancellation);
+
+    private async ValueTask HoldAsync(TimeSpan limit, CancellationToken cancellation)
+    {
+        using var timeout = new CancellationTokenSource(limit, time);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellation);
+        while (!store.HasState)
+        {
+            try
+            {
+                end.Token.ThrowIfCancellationRequested();
+                await store.ReadAsync(ReadConsistency.Serializable, end.Token);
+            }
+            catch (KvException e) when (e.Code == KvErrorCode.Timeout)
+            {
+                // The store's request timeout is shorter than the limit.
+            }
+            catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
+            {
+                throw new KvException(KvErrorCode.NotReady);
+            }
+        }
+    }
+}

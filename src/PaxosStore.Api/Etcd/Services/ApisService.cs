@@ -1,0 +1,48 @@
+using Grpc.Core;
+using Microsoft.Extensions.Options;
+using PaxosStore.Api.Etcd.Callers;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Users;
+using Paxosstorepb;
+
+namespace PaxosStore.Api.Etcd.Services;
+
+/// <summary>Shows and changes the settings that keep the APIs apart. See <c>apis.proto</c>.</summary>
+internal sealed class ApisService(IKvStore store, IOptions<CommonOptions> options) : Apis.ApisBase
+{
+    /// <inheritdoc/>
+    public override async Task<ApisStatus> Status(ApisStatusRequest request, ServerCallContext context) =>
+        Describe(await store.ReadAsync(ReadConsistency.Linearizable, context.CancellationToken));
+
+    /// <inheritdoc/>
+    public override Task<ApisStatus> Switch(ApisSwitchRequest request, ServerCallContext context) =>
+        request.Api switch
+        {
+            ApiName.Etcd => RunAsync(new AuthSwitchCommand(request.Close), context),
+            ApiName.Consul or ApiName.Zookeeper => RunAsync(new ApiSwitchCommand((ClientApi)request.Api, request.Close), context),
+            _ => throw EtcdErrors.UnknownApi,
+        };
+
+    /// <inheritdoc/>
+    public override Task<ApisStatus> SetConsulRoot(ApisSetConsulRootRequest request, ServerCallContext context) =>
+        ApiSettings.IsValidRoot(request.Root)
+            ? RunAsync(new ConsulRootCommand(request.Root), context)
+            : throw EtcdErrors.BadConsulRoot;
+
+    private async Task<ApisStatus> RunAsync(KvCommand command, ServerCallContext context)
+    {
+        await context.Store().ExecuteAsync(command, context.CancellationToken);
+        return Describe(store.View);
+    }
+
+    private ApisStatus Describe(KvView view) =>
+        new()
+        {
+            Open = { Enum.GetValues<ClientApi>().Where(view.Auth.IsOpen).Select(api => (ApiName)api) },
+            Served = { options.Value.ServedApis.Select(api => (ApiName)api) },
+            ConsulRoot = view.Auth.Apis.ConsulRoot,
+        };
+}

@@ -1,0 +1,54 @@
+using System.CommandLine;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Client.Administration;
+
+namespace PaxosStore.Cli.Commands;
+
+/// <summary>Commands for the replicated settings of the Consul API.</summary>
+internal static class ConsulCommands
+{
+    private static readonly Option<string> Prefix = Symbols.Text(
+        "--set",
+        "PREFIX",
+        "Move the root to this prefix, which ends with a slash."
+    );
+    private static readonly Option<bool> AllKeys = Symbols.Switch("--all-keys", "Share all keys with the etcd API.");
+
+    internal static Command Create() =>
+        CtlCommand.Group(
+            "consul",
+            "Configure the Consul API.",
+            CtlCommand.Online(
+                "root",
+                "Show or move the prefix of the Consul API's keys.",
+                RootAsync,
+                [Prefix, AllKeys],
+                "Stored keys stay where they are. To take them along, stop Consul's clients, and run 'consul kv export' "
+                    + "before the move and 'consul kv import' after it. With --all-keys, 'paxosctl auth enable' also closes "
+                    + "the Consul API."
+            )
+        );
+
+    private static async Task<int> RootAsync(Session session)
+    {
+        var root = (session.Get(Prefix), session.Get(AllKeys)) switch
+        {
+            (not null, true) => throw new UsageException("--set and --all-keys exclude each other: specify one"),
+            (_, true) => "",
+            var (prefix, _) => prefix,
+        };
+        var before = await session.Client.Apis.GetStatusAsync(session.Cancellation);
+        var status = root is null ? before : await session.Client.Apis.SetConsulRootAsync(root, session.Cancellation);
+        var text = $"Consul's clients see {Describe(status)}";
+        if (status.ConsulRoot != before.ConsulRoot)
+        {
+            text += $"; before, they saw {Describe(before)}. No key has moved.";
+        }
+
+        session.Output.Result($"{text}\n{AuthCommands.Describe(status, StoreApi.Consul)}", new { Root = status.ConsulRoot });
+        return Ctl.Success;
+    }
+
+    private static string Describe(ApiStatus status) =>
+        status.ConsulRoot.Length == 0 ? "all keys" : $"the keys under {status.ConsulRoot}";
+}

@@ -1,0 +1,50 @@
+using System.Text;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Auth;
+
+/// <summary>A protocol that clients speak.</summary>
+public enum ClientApi : byte
+{
+    /// <summary>The etcd API, which also administers the store. The dashboard follows its rules.</summary>
+    Etcd = 0,
+
+    /// <summary>The Consul API, with DNS.</summary>
+    Consul = 1,
+
+    /// <summary>The ZooKeeper API.</summary>
+    ZooKeeper = 2,
+}
+
+/// <summary>The replicated settings that keep the APIs apart. <see cref="AuthState.IsOpen"/> evaluates them.</summary>
+/// <param name="ConsulRoot">The prefix of all keys of the Consul API. Empty for the whole key space.</param>
+/// <param name="ClosesConsul">Whether authentication also applies to the Consul API.</param>
+/// <param name="ClosesZooKeeper">Whether authentication also applies to the ZooKeeper API.</param>
+public sealed record ApiSettings(string ConsulRoot, bool ClosesConsul = false, bool ClosesZooKeeper = false)
+{
+    /// <summary>The maximum length of <see cref="ConsulRoot"/>, which is repeated in every key and rule.</summary>
+    public const int MaxRootLength = 128;
+
+    /// <summary>Gets the settings of a new store.</summary>
+    public static ApiSettings Default { get; } = new("consul/");
+
+    /// <summary>Gets the length of <see cref="ConsulRoot"/> in bytes.</summary>
+    internal int RootBytes => Encoding.UTF8.GetByteCount(ConsulRoot);
+
+    /// <summary>Returns whether a root is empty, or ends with a slash and so contains none of its siblings.</summary>
+    public static bool IsValidRoot(string root) => root is "" or ({ Length: <= MaxRootLength } and [.., '/']);
+
+    /// <summary>Returns the user key under which a key of the Consul API is stored.</summary>
+    public byte[] UnderRoot(ReadOnlySpan<byte> consulKey) => [.. Encoding.UTF8.GetBytes(ConsulRoot), .. consulKey];
+
+    internal static ApiSettings Read(ref ByteReader reader) => new(reader.Text(), reader.Flag(), reader.Flag());
+
+    /// <summary>Writes nothing for the default, so the settings must be the last field of their record.</summary>
+    internal void WriteUnlessDefault(ByteWriter writer)
+    {
+        if (this != Default)
+        {
+            writer.Text(ConsulRoot).Flag(ClosesConsul).Flag(ClosesZooKeeper);
+        }
+    }
+}

@@ -1,0 +1,58 @@
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Catalog;
+
+/// <summary>
+/// Sets the prefix of the Consul API's keys. Stored keys stay where they are, and ACL rules follow the root. Commands
+/// name keys relative to the root, so each uses the root at its own place in the log.
+/// </summary>
+/// <param name="Root">A root that <see cref="ApiSettings.IsValidRoot"/> accepts.</param>
+public sealed record ConsulRootCommand(string Root) : CatalogCommand
+{
+    internal const byte Tag = 102;
+
+    internal static ConsulRootCommand Read(ref ByteReader reader) => new(reader.Text());
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Text(Root);
+
+    internal override KvResult Change(CatalogEdit edit)
+    {
+        var auth = edit.State.Auth;
+        if (!ApiSettings.IsValidRoot(Root))
+        {
+            return new RefusedResult(KvErrorCode.InvalidAuthManagement);
+        }
+
+        if (Root == auth.Apis.ConsulRoot)
+        {
+            return new DoneResult();
+        }
+
+        // A second session could take the same lock under the new root.
+        if (edit.State.Store.Leases.Table.Values.Any(HoldsLock))
+        {
+            return new RefusedResult(KvErrorCode.LocksHeld);
+        }
+
+        var acl = AclEdit.IsInUse(edit) ? new AclEdit(edit) : null;
+        acl?.MoveRules(Root);
+        var error = edit.Validate(AddedBytes());
+        if (error != KvErrorCode.None)
+        {
+            return new RefusedResult(error);
+        }
+
+        // An API that was closed because it shared all keys must not open as a side effect.
+        var closes = auth.Apis.ClosesConsul || !auth.IsOpen(ClientApi.Consul);
+        edit.State.Auth = auth.With(auth.Apis with { ConsulRoot = Root, ClosesConsul = closes });
+        acl?.Commit();
+        edit.Mark(CatalogTopic.KeyRoot);
+        return new DoneResult();
+    }
+
+    private static bool HoldsLock(KeyLease lease) =>
+        lease.Ending == LeaseEnding.Catalog && lease.Keys.Any(key => key[0] == (byte)KeySpace.User);
+}

@@ -1,0 +1,56 @@
+using PaxosStore.Api.Common;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Testing;
+
+namespace PaxosStore.Api.Tests.Common;
+
+/// <summary>The bounds of a held request. UnauthenticatedTests holds requests of all APIs at a real member.</summary>
+public sealed class StartupGateTests : IDisposable
+{
+    private readonly InMemoryKvStore _store = new() { IsReading = true, Stall = new TaskCompletionSource() };
+    private readonly ManualTime _time = new();
+
+    public void Dispose() => _store.Dispose();
+
+    [Fact]
+    public async Task A_request_fails_without_effect_when_its_limit_has_passed()
+    {
+        var held = new StartupGate(_store, _time).PassAsync(StartupGate.MaxHold, default).AsTask();
+        _time.Advance(StartupGate.MaxHold - TimeSpan.FromSeconds(1));
+        Assert.False(held.IsCompleted);
+
+        _time.Advance(TimeSpan.FromSeconds(1));
+
+        var error = await Assert.ThrowsAsync<KvException>(() => held);
+        Assert.Equal((KvErrorCode.NotReady, KvOutcome.DidNotHappen), (error.Code, error.Outcome));
+    }
+
+    [Fact]
+    public async Task A_ZooKeeper_client_that_connects_early_gets_its_session()
+    {
+        _store.LeaderId = 0;
+        await using var host = await ZooKeeperHost.StartAsync(_store);
+        var connecting = ZkClient.ConnectAsync(host.Port);
+        await _store.Stalled.Task.WaitAsync(TimeSpan.FromSeconds(30));
+
+        _store.LeaderId = InMemoryKvStore.Self;
+        _store.IsReading = false;
+        _store.Stall!.SetResult();
+
+        using var client = await connecting;
+        await client.DoAsync(ZkRequest.Create("/a"));
+    }
+
+    [Fact]
+    public async Task A_request_is_not_held_when_the_queue_of_the_store_is_full()
+    {
+        _store.Stall = null;
+        _store.Fault = new KvException(KvErrorCode.Overloaded);
+
+        var error = await Assert.ThrowsAsync<KvException>(() =>
+            new StartupGate(_store, _time).PassAsync(StartupGate.MaxHold, default).AsTask()
+        );
+
+        Assert.Equal(KvErrorCode.Overloaded, error.Code);
+    }
+}
