@@ -293,10 +293,17 @@ public sealed class Acceptor
 
     /// <summary>
     /// Handles a message from another cluster, and returns whether this node must stop. A founder without data or a
-    /// vote may be a member of that cluster that lost its directory, so it never votes from now on.
+    /// vote may be a member of that cluster that lost its directory, so it never votes from now on. A sole
+    /// founder needs no peer to start voting, so it stays in that doubt until its first membership change.
     /// </summary>
-    public bool YieldsToOtherCluster(Message message) =>
-        message is Probe or Prepare or Accept or Confirm && Chosen == Slot.Zero && _admission.TryYield();
+    /// <param name="message">The message.</param>
+    /// <param name="wasFoundedEmpty">False for a restored or recovered cluster, whose predecessor may still run.</param>
+    public bool YieldsToOtherCluster(Message message, bool wasFoundedEmpty) =>
+        message is Probe or Prepare or Accept or Confirm
+        && (
+            (Chosen == Slot.Zero && _admission.TryYield())
+            || (wasFoundedEmpty && _log.LatestConfiguration is { Version: 0, Members.Length: 1 })
+        );
 
     /// <summary>
     /// Returns whether to drop a message because the disk is behind and the reply would have to wait for a journal

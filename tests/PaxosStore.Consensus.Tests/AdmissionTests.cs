@@ -326,7 +326,7 @@ public class AdmissionTests
         var founder = Founder(1);
         founder.Tick(TimeSpan.Zero);
 
-        Assert.True(founder.YieldsToOtherCluster(new Probe(1)));
+        Assert.True(founder.YieldsToOtherCluster(new Probe(1), wasFoundedEmpty: true));
         Assert.Empty(founder.Tick(TimeSpan.FromHours(1)).Records);
     }
 
@@ -337,8 +337,8 @@ public class AdmissionTests
         var backup = new LogBase(slot, default, [new EffectiveConfiguration(slot.Next, new Configuration([Self]))]);
         var restored = new Acceptor(Self, backup, new PaxosOptions(), incarnation: 10);
 
-        Assert.False(restored.YieldsToOtherCluster(new Probe(1)));
-        Assert.False(Founder(1, new AdmittedRecord()).YieldsToOtherCluster(new Probe(1)));
+        Assert.False(restored.YieldsToOtherCluster(new Probe(1), wasFoundedEmpty: false));
+        Assert.False(Founder(1, new AdmittedRecord()).YieldsToOtherCluster(new Probe(1), wasFoundedEmpty: true));
     }
 
     /// <summary>The delay lets the members of an existing cluster contact the node.</summary>

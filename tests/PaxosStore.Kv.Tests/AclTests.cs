@@ -174,7 +174,7 @@ public class AclTests
 
     private static Access Granted(KvView view, AclResource resource, string name) =>
         Array.Find([Access.ReadWrite, Access.Read, Access.Write], access =>
-            view.Auth.Check(new Caller(Token.User, view.Auth.Revision), access, AclRule.KeyOf(resource, name))
+            view.Auth.Check(new Caller(Token.User, view.Auth.Revision), access, AclRule.KeyOf(resource, resource == AclResource.Key ? "consul/" + name : name))
             == KvErrorCode.None
         );
 

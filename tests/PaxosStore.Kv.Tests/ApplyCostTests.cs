@@ -14,7 +14,7 @@ public partial class ApplyCostTests
 {
     private static readonly CatalogNode Node = new("n", "", "10.0.0.1", Texts.Empty, Texts.Empty, true);
     private static readonly CatalogDeregisterCommand Deregister = new("n", "", "");
-    private readonly StateMachineHarness _machine = new();
+    private readonly StateMachineHarness _machine = StateMachineHarness.WithSharedKeys();
 
     private CatalogView Catalog => new(_machine.View);
 

@@ -13,7 +13,7 @@ public class BatchBudgetTests
     private const int MiB = 1 << 20;
     private static readonly PutOp SmallPut = new(Bytes.Of("small"), default);
     private static readonly WriteCommand LargePut = new(new PutOp(Bytes.Of("large"), new byte[5 * MiB]));
-    private readonly StateMachineHarness _machine = new();
+    private readonly StateMachineHarness _machine = StateMachineHarness.WithSharedKeys();
 
     [Fact]
     public void Small_commands_that_copy_large_records_write_one_share_per_batch()

@@ -330,7 +330,7 @@ public class CatalogTests
     public void An_etcd_lease_is_not_treated_as_a_session()
     {
         _machine.Run(new LeaseGrantCommand(5, 100));
-        _machine.Put("a", "1", lease: 5);
+        _machine.Put("consul/a", "1", lease: 5);
         var result = (ConsulTxnResult)
             _machine.Run(
                 new ConsulTxnCommand([

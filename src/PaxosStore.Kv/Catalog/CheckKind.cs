@@ -31,6 +31,9 @@ public enum CheckKind
 
     /// <summary>Always critical, while a node or service is in maintenance mode.</summary>
     Maintenance,
+
+    /// <summary>A program that the node's agent runs. Only the agent's files name the program.</summary>
+    Script,
 }
 
 /// <summary>Converts a <see cref="CheckKind"/> to and from its stored name.</summary>

@@ -139,7 +139,8 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
 
     private void OnOtherCluster(PeerMessage m)
     {
-        if (_replica!.Acceptor.YieldsToOtherCluster(m.Message))
+        // A restore and a recovery give the cluster an ID that differs from the one of its flags.
+        if (_replica!.Acceptor.YieldsToOtherCluster(m.Message, wasFoundedEmpty: _node.ClusterId == _node.Settings.ClusterId))
         {
             _parent.Tell(NodeFailures.MemberOfOtherCluster(_node, m.ClusterId));
         }

@@ -18,8 +18,9 @@ internal static class NodeFailures
             $"cluster {cluster:x} has a member at this node's peer URL, so the node does not found a new cluster in "
                 + $"{node.Settings.DataDirectory}. If the member lost its directory, run 'paxosctl member replace "
                 + $"{node.Settings.Name}' and start the node on an empty directory with --initial-cluster-state "
-                + "existing. To found a cluster, stop the other one, and start all founders on empty directories "
-                + "with the same --initial-cluster and --initial-cluster-token"
+                + "existing. To keep this directory's store, stop the other cluster or remove this URL from it. "
+                + "Founders of one cluster need empty directories and the same --initial-cluster and "
+                + "--initial-cluster-token"
         );
 
     public static NodeFailure Removed(NodeContext node) =>

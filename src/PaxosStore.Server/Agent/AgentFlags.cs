@@ -68,6 +68,12 @@ internal static class AgentFlags
         "Directory with service and check definitions in .json and .hcl files. SIGHUP reloads it."
     );
 
+    private static readonly ConfigOption<bool> LocalScriptChecks = OptionKind.Switch(
+        Group,
+        "enable-local-script-checks",
+        "Run the script checks that the files in --config-dir define. Clients can never register one."
+    );
+
     private static readonly ConfigOption<string> TokenFile = OptionalPath(
         "token-file",
         "File with the agent's ACL token, which needs write access to the node."
@@ -113,6 +119,7 @@ internal static class AgentFlags
             DnsEndPoint = values.Get(DnsPort) == 0 ? null : new IPEndPoint(client, values.Get(DnsPort)),
             ServerDnsPort = values.Get(ServerDnsPort),
             ConfigDirectory = GetOptional(values, ConfigDirectory),
+            EnableLocalScriptChecks = values.Get(LocalScriptChecks),
             Token = GetOptional(values, TokenFile) is { } path ? ReadToken(path) : "",
             Tls = ReadTls(values),
         };

@@ -50,7 +50,7 @@ public sealed class SeparateApisTests : IAsyncLifetime, IDisposable
         Assert.Equal([EtcdKey, "consul/app/a"], await EtcdKeysAsync());
         Assert.Equal(["app/a"], (await Anonymous.OkAsync("GET kv/?recurse")).Column("Key"));
         Assert.Equal("""["app/"]""", (await Anonymous.OkAsync("GET kv/?keys&separator=/")).Body.Trim());
-        var tree = await Anonymous.OkAsync("""PUT txn [{"KV":{"Verb":"get-tree","Key":""}}]""");
+        var tree = await Anonymous.OkAsync("""PUT txn [{"KV":{"Verb":"get-tree","Key":"a"}}]""");
         Assert.Equal("app/a", (string?)Assert.Single(tree.Json["Results"]!.AsArray())!["KV"]!["Key"]);
 
         await Anonymous.OkAsync("DELETE kv/?recurse");
@@ -118,7 +118,7 @@ public sealed class SeparateApisTests : IAsyncLifetime, IDisposable
     public async Task Passwords_for_etcd_change_nothing_for_the_clients_of_Consul()
     {
         await Anonymous.OkAsync("""PUT agent/service/register {"Name":"web","Address":"10.1.2.3"}""");
-        await Anonymous.OkAsync($$"""PUT query {"Service":{"Service":"web"},"Token":"{{Secret}}"}""");
+        await Anonymous.OkAsync($$"""POST query {"Service":{"Service":"web"},"Token":"{{Secret}}"}""");
         await EnableAuthAsync();
 
         // Clients may still send credentials that were meant for another server.
@@ -139,7 +139,7 @@ public sealed class SeparateApisTests : IAsyncLifetime, IDisposable
             await client.OkAsync("GET agent/self");
             await client.OkAsync("GET operator/raft/configuration");
             await client.OkAsync("""PUT catalog/register {"Node":"x","Address":"10.0.0.1"}""");
-            await client.OkAsync("""PUT query {"Service":{"Service":"db"},"Session":"SESSION"}""".Replace("SESSION", $"{session}", StringComparison.Ordinal));
+            await client.OkAsync("""POST query {"Service":{"Service":"db"},"Session":"SESSION"}""".Replace("SESSION", $"{session}", StringComparison.Ordinal));
             await client.OkAsync("DELETE kv/?recurse");
             await client.OkAsync($"PUT session/destroy/{session}");
             var query = Assert.Single((await client.OkAsync("GET query")).Column("ID"));
@@ -216,7 +216,7 @@ public sealed class SeparateApisTests : IAsyncLifetime, IDisposable
 
         await CloseAsync(ApiName.Zookeeper);
 
-        Assert.Equal(ZkError.ConnectionLoss, (await anonymous.AskAsync(ZkRequest.GetData("/a"))).Error);
+        await Assert.ThrowsAnyAsync<IOException>(() => anonymous.AskAsync(ZkRequest.GetData("/a")));
         Assert.Equal("1", (await user.DoAsync(ZkRequest.GetData("/a"))).Data);
     }
 

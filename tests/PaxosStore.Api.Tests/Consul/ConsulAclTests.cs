@@ -165,7 +165,7 @@ public class ConsulAclTests
     {
         await using var host = await StartAsync(
             new RoleAddCommand("r"),
-            new RoleGrantCommand("r", new(Access.Write, KeyRange.Prefix("a"u8.ToArray())))
+            new RoleGrantCommand("r", new(Access.Write, KeyRange.Prefix("consul/a"u8.ToArray())))
         );
         await AskAsync(
             host.Address,

@@ -177,6 +177,7 @@ public class PermissionTests(Chromium chromium)
         await page.Link("Services").ClickAsync();
         await Expect(page.Locator(".service .label")).ToHaveTextAsync(["web"]);
         await page.Link("Keys").ClickAsync();
+        await page.SelectAsync("consul/");
         await page.SelectAsync("rotated");
         await page.Having(".tabs a", "History").ClickAsync();
         await Expect(page.Locator(".versions b")).ToHaveTextAsync(["Version 2"]);

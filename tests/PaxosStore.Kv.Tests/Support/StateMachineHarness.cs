@@ -1,4 +1,5 @@
 using System.Text;
+using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
@@ -40,6 +41,14 @@ internal sealed class StateMachineHarness
     public TimeSpan Time { get; set; }
 
     public long NextSlot => _slot + 1;
+
+    /// <summary>Creates a harness in which Consul's commands see all keys.</summary>
+    public static StateMachineHarness WithSharedKeys()
+    {
+        var machine = new StateMachineHarness();
+        machine.Run(new ConsulRootCommand(""));
+        return machine;
+    }
 
     /// <summary>Returns a copy that continues from the same slot and request number on another state machine.</summary>
     public StateMachineHarness On(KvStateMachine state) => new(this, state);

@@ -61,6 +61,28 @@ public sealed class IdentityScenarios
         Assert.False(fleet["b"].Failed.IsCompleted);
     }
 
+    [Fact]
+    public async Task A_sole_founder_that_already_serves_stops_when_its_former_cluster_returns()
+    {
+        await using var fleet = await Fleet.FormAsync("", "a");
+        await fleet.PutAsync("a", "k", "v");
+        await RecoverAsync(fleet, "a");
+        await fleet.JoinAsync("b", via: "a");
+        await fleet.EventuallyAsync("b votes", () =>
+            fleet["b"].Store.Status is { IsNonVoting: false, LacksVote: false }
+        );
+        await fleet.StopAsync("b");
+        await fleet.StopAsync("a");
+        fleet.Wipe("a");
+        fleet.Start("a", ["a"]);
+        await fleet.PutAsync("a", "k", "in the wrong store");
+
+        fleet.Start("b", ["a", "b"]);
+
+        Assert.Contains("does not found a new cluster", await fleet.FailureAsync("a"), StringComparison.Ordinal);
+        Assert.False(fleet["b"].Failed.IsCompleted);
+    }
+
     private static async Task RecoverAsync(Fleet fleet, string name)
     {
         await fleet.StopAsync(name);

@@ -21,6 +21,9 @@ public sealed record AgentOptions(string NodeName, IPAddress Address, IReadOnlyL
     /// <summary>The directory with service and check definitions, or null for none.</summary>
     public string? ConfigDirectory { get; init; }
 
+    /// <summary>Whether the files in <see cref="ConfigDirectory"/> may define script checks.</summary>
+    public bool EnableLocalScriptChecks { get; init; }
+
     /// <summary>The agent's ACL token. It needs write access to the node.</summary>
     public string Token { get; init; } = "";
 

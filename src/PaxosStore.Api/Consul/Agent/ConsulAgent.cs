@@ -21,7 +21,7 @@ public static class ConsulAgent
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentNullException.ThrowIfNull(options);
-        var files = DefinitionFiles.Read(options.ConfigDirectory);
+        var files = DefinitionFiles.Read(options.ConfigDirectory, options.EnableLocalScriptChecks);
         builder
             .WebHost.UseKestrelCore()
             .ConfigureKestrel(kestrel =>

@@ -10,7 +10,7 @@ namespace PaxosStore.Api.Consul.Agent;
 internal sealed record FileDefinition(string Source, string Route, byte[] Body, string? Token);
 
 /// <summary>The services and checks of a <c>consul.d</c> directory, validated by the servers' rules.</summary>
-internal sealed class DefinitionFiles
+internal sealed class DefinitionFiles(bool allowsScripts)
 {
     private const string AnyNode = "node";
 
@@ -23,12 +23,15 @@ internal sealed class DefinitionFiles
     /// <summary>The IDs of all checks, including those inside services.</summary>
     internal SortedSet<string> CheckIds { get; } = new(StringComparer.OrdinalIgnoreCase);
 
+    /// <summary>The script checks by ID.</summary>
+    internal Dictionary<string, ScriptCheck> Scripts { get; } = new(StringComparer.OrdinalIgnoreCase);
+
     internal List<string> IgnoredSettings { get; } = [];
 
     /// <exception cref="IOException">A file is unreadable or invalid.</exception>
-    internal static DefinitionFiles Read(string? directory)
+    internal static DefinitionFiles Read(string? directory, bool allowsScripts = false)
     {
-        var files = new DefinitionFiles();
+        var files = new DefinitionFiles(allowsScripts);
         var current = directory;
         try
         {
@@ -59,19 +62,19 @@ internal sealed class DefinitionFiles
     private void AddService(string path, JsonObject json)
     {
         var checks = Take(json, "check");
+        var scripts = checks.ConvertAll(TakeScript);
         json["checks"] = new JsonArray([.. checks]);
         var body = Encoding.UTF8.GetBytes(json.ToJsonString());
         var registration = RequestDecoder.Decode(body, ConsulJson.Contract<ServiceRegistration>(), "");
-        Array.ForEach(registration.Checks, RejectScript);
         var service = registration.ToRecord(AnyNode);
         if (!ServiceIds.Add(service.Id))
         {
             throw new FormatException($"service \"{service.Id}\" is defined twice: give each instance its own id");
         }
 
-        foreach (var check in registration.ToCheckRecords(service))
+        foreach (var (check, script) in registration.ToCheckRecords(service).Zip(scripts))
         {
-            AddCheckId(check.Id);
+            AddCheckId(check.Id, script);
         }
 
         Services.Add(new($"service \"{service.Id}\" in {path}", "/v1/agent/service/register", body, GetToken(json)));
@@ -79,33 +82,62 @@ internal sealed class DefinitionFiles
 
     private void AddCheck(string path, JsonObject json)
     {
+        var script = TakeScript(json);
         var body = Encoding.UTF8.GetBytes(json.ToJsonString());
         var registration = RequestDecoder.Decode(body, ConsulJson.Contract<CheckRegistration>(), "");
-        RejectScript(registration);
         if (registration.Name.Length == 0)
         {
             throw new FormatException("a check outside a service needs a name");
         }
 
         var id = registration.ToRecord(AnyNode, "Bad check status").Id;
-        AddCheckId(id);
+        AddCheckId(id, script);
         Checks.Add(new($"check \"{id}\" in {path}", "/v1/agent/check/register", body, GetToken(json)));
     }
 
-    private void AddCheckId(string id)
+    private void AddCheckId(string id, ScriptCheck? script)
     {
         if (ConsulNames.AreEqual(id, CatalogCheck.NodeAlive) || !CheckIds.Add(id))
         {
             throw new FormatException($"check ID \"{id}\" is in use: give each check its own id");
         }
+
+        if (script is not null)
+        {
+            Scripts.Add(id, script);
+        }
     }
 
-    private static void RejectScript(CheckRegistration check)
+    /// <summary>Replaces the command line of a script check with a marker, and returns the script or null.</summary>
+    private ScriptCheck? TakeScript(JsonObject json)
     {
-        if (check.IsScript)
+        var body = Encoding.UTF8.GetBytes(json.ToJsonString());
+        var check = RequestDecoder.Decode(body, ConsulJson.Contract<CheckRegistration>(), "");
+        if (!check.IsScript)
         {
-            throw new FormatException("the agent runs no script or Docker checks: let the script update a TTL check");
+            return null;
         }
+
+        var arguments = check.Args.Length > 0 ? check.Args : check.ScriptArgs;
+        var error = check switch
+        {
+            { DockerContainerID.Length: > 0 } => "the agent runs no Docker checks: call docker exec from a script check",
+            _ when !allowsScripts => "script checks are off: start the agent with --enable-local-script-checks",
+            { Kind: not CheckKind.None } => "a script check must have no other target",
+            _ when arguments[0].Length == 0 => "args must start with a program",
+            _ => null,
+        };
+        if (error is not null)
+        {
+            throw new FormatException(error);
+        }
+
+        var fields = json.Select(field => field.Key).Where(IsCommandLine).ToList();
+        fields.ForEach(field => json.Remove(field));
+        json[nameof(CheckDefinition.LocalScript)] = true;
+        return new ScriptCheck(arguments, check);
+
+        static bool IsCommandLine(string field) => field.ToLowerInvariant() is "args" or "scriptargs" or "script_args";
     }
 
     private static string? GetToken(JsonObject json)

@@ -32,6 +32,9 @@ internal sealed class FileRegistrar(
         _gate.Dispose();
     }
 
+    /// <summary>Returns the script that the files define for a check, or null.</summary>
+    internal ScriptCheck? FindScript(string checkId) => Volatile.Read(ref _files).Scripts.GetValueOrDefault(checkId);
+
     internal void RequestRegistration() => Volatile.Write(ref _isRegistrationRequested, true);
 
     internal void RequestReload() => Volatile.Write(ref _isReloadRequested, true);
@@ -46,7 +49,7 @@ internal sealed class FileRegistrar(
         {
             if (rereads)
             {
-                _files = DefinitionFiles.Read(options.ConfigDirectory);
+                _files = DefinitionFiles.Read(options.ConfigDirectory, options.EnableLocalScriptChecks);
                 _files.IgnoredSettings.ForEach(logger.SettingIgnored);
             }
 

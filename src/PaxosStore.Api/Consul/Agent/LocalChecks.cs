@@ -9,6 +9,7 @@ namespace PaxosStore.Api.Consul.Agent;
 /// <summary>Runs this host's checks and keeps their latest results. Only <see cref="SyncLoop"/> calls it.</summary>
 internal sealed class LocalChecks(
     CheckProbe probe,
+    FileRegistrar files,
     AgentOptions options,
     TimeProvider time,
     ILogger<LocalChecks> logger
@@ -85,16 +86,15 @@ internal sealed class LocalChecks(
             Status = stored.Status,
             Output = stored.Output,
         };
-
-        // A timer cannot wait longer than 49 days.
-        var interval = new TimeSpan(
-            Math.Clamp(definition.Interval.Ticks, MinInterval.Ticks, 49 * TimeSpan.TicksPerDay)
-        );
         while (true)
         {
+            // Any client can write to the catalog, so only the files decide what runs and how often.
+            var script = definition.LocalScript ? files.FindScript(stored.Id) : null;
             try
             {
-                var observed = await probe.RunAsync(definition, options.Address.ToString(), stopping);
+                var observed = definition.LocalScript
+                    ? await (script?.RunAsync(time, stopping) ?? Task.FromResult(ScriptCheck.Undefined))
+                    : await probe.RunAsync(definition, options.Address.ToString(), stopping);
                 if (evaluator.Evaluate(check, observed) is { Result: var result })
                 {
                     var output = result.Output[..Math.Min(result.Output.Length, AgentProtocol.MaxOutputLength)];
@@ -108,7 +108,9 @@ internal sealed class LocalChecks(
                 logger.CheckFailed(e, check.Id, check.Node);
             }
 
-            await Task.Delay(interval, time, stopping);
+            // A timer cannot wait longer than 49 days.
+            var interval = (script?.Definition ?? definition).Interval;
+            await Task.Delay(new TimeSpan(Math.Clamp(interval.Ticks, MinInterval.Ticks, 49 * TimeSpan.TicksPerDay)), time, stopping);
         }
     }
 

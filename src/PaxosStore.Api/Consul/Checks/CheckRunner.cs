@@ -147,7 +147,7 @@ internal sealed class CheckRunner(
     }
 
     private static bool IsProbed(CatalogView catalog, CatalogCheck check) =>
-        check.Kind is not (CheckKind.None or CheckKind.Ttl or CheckKind.Maintenance)
+        check.Kind is not (CheckKind.None or CheckKind.Ttl or CheckKind.Maintenance or CheckKind.Script)
         && !AgentLease.IsRunByAgent(catalog, check);
 
     private async Task ProbeAsync(ScheduledCheck scheduled, CancellationToken stopping)

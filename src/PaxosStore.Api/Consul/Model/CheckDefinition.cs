@@ -41,10 +41,14 @@ internal record CheckDefinition
     public long FailuresBeforeWarning { get; set; }
     public long FailuresBeforeCritical { get; set; }
 
+    /// <summary>Stands in for a script of an agent's files. The command line never leaves the agent's host.</summary>
+    public bool LocalScript { get; set; }
+
     /// <summary>The kind of the target, or <see cref="CheckKind.None"/> if there is no target.</summary>
     internal CheckKind Kind =>
         this switch
         {
+            { LocalScript: true } => CheckKind.Script,
             { GRPC.Length: > 0 } => CheckKind.Grpc,
             { HTTP.Length: > 0 } => CheckKind.Http,
             { TCP.Length: > 0 } => CheckKind.Tcp,

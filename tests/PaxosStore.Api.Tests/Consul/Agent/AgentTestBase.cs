@@ -33,7 +33,7 @@ public abstract class AgentTestBase : IAsyncLifetime
         Directory.Delete(Files, recursive: true);
     }
 
-    internal async Task<ConsulClient> StartAgentAsync(string token = "", Uri[]? servers = null)
+    internal async Task<ConsulClient> StartAgentAsync(string token = "", Uri[]? servers = null, bool runsScripts = false)
     {
         var options = new AgentOptions("app", IPAddress.Parse("127.0.1.1"), servers ?? [Host.Address])
         {
@@ -41,6 +41,7 @@ public abstract class AgentTestBase : IAsyncLifetime
             DnsEndPoint = new IPEndPoint(IPAddress.Loopback, FreePorts.One()),
             ServerDnsPort = Host.DnsEndPoint.Port,
             ConfigDirectory = Files,
+            EnableLocalScriptChecks = runsScripts,
             Token = token,
         };
         _agent = ConsulAgent.Build(WebApplication.CreateEmptyBuilder(new WebApplicationOptions()), options);

@@ -55,6 +55,7 @@ public sealed class AuthMatrixTests
                 "/etcdserverpb.Cluster/MemberList",
                 "/grpc.health.v1.Health/Check",
                 "/grpc.health.v1.Health/Watch",
+                "/paxosstorepb.Apis/Status",
             ],
             open
         );
