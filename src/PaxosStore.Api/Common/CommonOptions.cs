@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using PaxosStore.Kv.Auth;
 
 namespace PaxosStore.Api.Common;
 
@@ -26,6 +27,9 @@ public sealed class CommonOptions
     /// <summary>The idle time after which a simple token expires.</summary>
     public TimeSpan AuthTokenTtl { get; set; } = TimeSpan.FromSeconds(300);
 
+
+    /// <summary>The APIs that this member has ports for.</summary>
+    public IReadOnlyList<ClientApi> ServedApis { get; set; } = [ClientApi.Etcd];
 }
 
 /// <summary>The services that every API needs.</summary>
@@ -49,6 +53,7 @@ internal static class CommonServices
         services.Configure<SocketTransportOptions>(sockets => sockets.MaxReadBufferSize = 64 << 10);
         services.TryAddSingleton<Passwords>();
         services.TryAddSingleton<TokenRenewer>();
+        services.TryAddSingleton<StartupGate>();
         services.TryAddSingleton<GuardedStore>();
         services.TryAddSingleton<LeaderMonitor>();
         services.TryAddSingleton<StreamCancellation>();

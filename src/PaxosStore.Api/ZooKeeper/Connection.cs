@@ -152,7 +152,7 @@ RequestAccount account,
     }
 
     /// <summary>
-    /// Requires a valid user while authentication is enabled. If the user later becomes invalid, the connection closes
+    /// Requires a valid user while this API is closed. If the user later becomes invalid, the connection closes
     /// and its watches are removed.
     /// </summary>
     private async ValueTask AdmitAsync()

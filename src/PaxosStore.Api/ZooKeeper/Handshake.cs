@@ -20,6 +20,7 @@ namespace PaxosStore.Api.ZooKeeper;
 internal sealed class Handshake(
     IKvStore store,
     GuardedStore guarded,
+    StartupGate gate,
     RecentStatus status,
     StreamCancellation streams,
     Clients clients,
@@ -65,6 +66,7 @@ internal sealed class Handshake(
 
     private async Task HandleAsync(ConnectionContext connection)
     {
+        using var account = connection.Features.GetRequiredFeature<ConnectionAccount>().OpenRequest();
         using var cancellation = new CancellationTokenSource(ConnectTimeout, time);
         try
         {
@@ -73,15 +75,16 @@ internal sealed class Handshake(
             if (length <= MaxConnectBytes)
             {
                 await ConnectAsync(
-                    connection,
+connection,
+account,
                     ConnectRequest.Decode(await ReadAsync(connection.Transport.Input, (int)length, cancellation.Token)),
                     cancellation
                 );
             }
-            else if (commands.Word(Encoding.Latin1.GetString(first)) is { } answer)
-            {
-                await connection.Transport.Output.WriteAsync(Encoding.UTF8.GetBytes(answer), cancellation.Token);
-            }
+            else
+{
+await commands.AnswerAsync(Encoding.Latin1.GetString(first), connection.Transport.Output, account, cancellation.Token);
+}
         }
         catch (Exception e) when (e is KvException or FormatException or IOException or OperationCanceledException)
         {
@@ -113,10 +116,14 @@ internal sealed class Handshake(
 
     private async Task ConnectAsync(
         ConnectionContext connection,
-        ConnectRequest request,
+RequestAccount account,
+ConnectRequest request,
         CancellationTokenSource cancellation
     )
     {
+        // The client needs the rest of its session timeout to try the other members.
+        var timeoutMs = Math.Clamp(request.TimeoutMs, options.MinTimeoutMs, options.MaxTimeoutMs);
+        await gate.PassAsync(TimeSpan.FromMilliseconds(timeoutMs / 4), cancellation.Token);
         if (status.Value.LeaderId == 0 && status.Refresh().LeaderId == 0)
         {
             throw new KvException(KvErrorCode.NoLeader);
@@ -126,7 +133,6 @@ internal sealed class Handshake(
         await using var _ = outage.Token.Register(cancellation.Cancel);
 
         var lease = new SessionLease(store, options, time, cancellation);
-        using var account = connection.Features.GetRequiredFeature<ConnectionAccount>().OpenRequest();
         var output = new JuteWriter(account.ChargeReply);
         var password = request.SessionId == 0 ? RandomNumberGenerator.GetBytes(PasswordBytes) : request.Password;
         if (

@@ -14,9 +14,6 @@ internal sealed class ZnodeEdit
     // Counting a quota's subtree has a fixed cost. Nine counts exhaust the budget.
     private const long RecountUnits = (WorkBudget.MaxUnits / 9) + 1;
 
-    // A copied byte stays in the history, so it costs more than a byte that is only read.
-    private const int CopyFactor = 4;
-
     /// <summary>
     /// How long a container or an expired TTL node is kept after its last child is deleted. The delay lets client
     /// recipes reuse the znode.
@@ -158,12 +155,6 @@ internal sealed class ZnodeEdit
     /// <summary>Writes the record of a znode. A change that fires watches also restarts the znode's TTL.</summary>
     public void Put(string path, Znode node, ZnodeChange change)
     {
-        if (change == ZnodeChange.None)
-        {
-            // The new record copies data that the request does not contain.
-            _budget.ChargeBytes((long)CopyFactor * node.Length);
-        }
-
         _seen[path] = node;
         _steps.Add(() =>
         {

@@ -11,7 +11,11 @@ namespace PaxosStore.Api.Consul.State;
 /// <param name="Index">The revision of the result's last change. The client passes it to wait for the next one.</param>
 /// <param name="WatchedKeys">The keys that the result depends on.</param>
 /// <param name="WriteAsync">Writes the response body.</param>
-internal readonly record struct BlockingResult(long Index, KeyRange WatchedKeys, Func<Task> WriteAsync);
+internal readonly record struct BlockingResult(long Index, KeyRange WatchedKeys, Func<Task> WriteAsync)
+{
+    /// <summary>Gets whether the result also changes when the key root moves.</summary>
+    internal bool DependsOnRoot { get; init; }
+}
 
 /// <summary>Accesses the store for a request, with its credentials, consistency mode and blocking parameters.</summary>
 internal sealed class ConsulStore(
@@ -70,6 +74,41 @@ internal sealed class ConsulStore(
         var index = call.Number("index") ?? throw ConsulException.BadRequest("Invalid index");
         var wait = GetWaitTime(call);
         var consistency = GetConsistency(call);
+        if (index > 0 && !call.HasWaited)
+        {
+            var (watched, lastSeen) = await FindWatchAsync(call, index, consistency, query);
+            call.HasWaited = true;
+            await WaitForChangeAsync(call, watched, lastSeen, wait);
+        }
+
+        var modeAfterWait = ExceedsMaxStale(call) ? ReadConsistency.Linearizable : ReadConsistency.Serializable;
+        var result = query(await ReadAsync(call, call.HasWaited ? modeAfterWait : consistency));
+        SetQueryHeaders(call, result.Index, consistency);
+        await result.WriteAsync();
+    }
+
+    /// <summary>Returns false if the time runs out before a watched key changes after a revision.</summary>
+    internal async ValueTask<bool> WaitForChangeAsync(ConsulCall call, KeyRange[] watched, long after, TimeSpan wait)
+    {
+        using var end = streams.Begin(requiresLeader: false, call.Aborted);
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(end.Token);
+        timeout.CancelAfter(wait);
+        var changes = Array.ConvertAll(watched, keys => WatchAsync(new WatchSpec(keys, after + 1), timeout.Token));
+        await Task.WhenAny(changes);
+        await timeout.CancelAsync();
+        var hasChanged = await Task.WhenAll(changes);
+        call.Aborted.ThrowIfCancellationRequested();
+        return hasChanged.Contains(true);
+    }
+
+    /// <summary>Returns what a query waits for. It returns no result, which would keep its view during the wait.</summary>
+    private async ValueTask<(KeyRange[] Watched, long LastSeen)> FindWatchAsync(
+        ConsulCall call,
+        ulong index,
+        ReadConsistency consistency,
+        Func<CallerView, BlockingResult> query
+    )
+    {
         var state = await ReadAsync(call, consistency);
 
         // The client has seen a newer state on another server. Catch up, so that the returned index does not decrease.
@@ -78,41 +117,26 @@ internal sealed class ConsulStore(
             state = await ReadAsync(call, ReadConsistency.Linearizable);
         }
 
+        // An unchanged result is watched from the current revision, because the index may have been compacted.
         var result = query(state);
-        if (index > 0)
-        {
-            // An unchanged result is watched from the current revision, because the index may have been compacted.
-            var lastSeen = (ulong)result.Index <= index ? state.View.Revision : (long)index;
-            var hasChanged = await WaitForChangeAsync(call, new WatchSpec(result.WatchedKeys, lastSeen + 1), wait);
-            var isTooStale = ExceedsMaxStale(call);
-            if (hasChanged || isTooStale)
-            {
-                var mode = isTooStale ? ReadConsistency.Linearizable : ReadConsistency.Serializable;
-                result = query(await ReadAsync(call, mode));
-            }
-        }
-
-        SetQueryHeaders(call, result.Index, consistency);
-        await result.WriteAsync();
+        var lastSeen = (ulong)result.Index <= index ? state.View.Revision : (long)index;
+        call.Account?.EndRead();
+        return (result.DependsOnRoot ? [result.WatchedKeys, CatalogTopic.KeyRoot.Range] : [result.WatchedKeys], lastSeen);
     }
 
-    /// <summary>Returns false if the time runs out before a watched key changes.</summary>
-    internal async ValueTask<bool> WaitForChangeAsync(ConsulCall call, WatchSpec watch, TimeSpan wait)
+    private async Task<bool> WatchAsync(WatchSpec watch, CancellationToken cancellation)
     {
-        using var watcher = store.Watch(watch);
-        using var end = streams.Begin(requiresLeader: false, call.Aborted);
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(end.Token);
-        timeout.CancelAfter(wait);
+        using var watcher = store.Watch(watch with { FirstEventOnly = true });
         try
         {
-            await watcher.ReadAsync(maxBytes: 1, timeout.Token);
+            await watcher.ReadAsync(maxBytes: 1, cancellation);
             return true;
         }
         catch (KvException e) when (e.Code == KvErrorCode.Compacted)
         {
             return true;
         }
-        catch (OperationCanceledException) when (!call.Aborted.IsCancellationRequested)
+        catch (OperationCanceledException)
         {
             return false;
         }
