@@ -1,0 +1,195 @@
+using System.Diagnostics;
+using System.Net.Sockets;
+using System.Text.RegularExpressions;
+using Etcdserverpb;
+using Grpc.Core;
+using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
+using Xunit.Abstractions;
+
+namespace PaxosStore.Cluster.Tests.Pressure;
+
+/// <summary>
+/// Sends the most expensive form of every request from 50 connections to three nearly full members with 512 MB. CI
+/// runs a slice. <c>PAXOSSTORE_PRESSURE</c> is a regular expression that selects other attacks; <c>.</c> runs all.
+/// </summary>
+[Collection(ProcessCollection.Name)]
+[Trait("Suite", "Long")]
+public sealed class PressureTests(ITestOutputHelper output)
+{
+    private const long LimitMegabytes = 512;
+    private const int Connections = 50;
+    private const string Slice =
+        "^(grpc KV/Range|json KV/Range|grpc KV/Txn logged reads|grpc Watch/Watch many|consul GET /v1/health/service/"
+        + "|zookeeper SetAcl|transport unfinished znode request)$";
+
+    private static readonly TimeSpan RoundTime = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(60);
+
+    [Fact]
+    public async Task No_request_stops_a_member_or_starves_another_client()
+    {
+        var selection = new Regex(Environment.GetEnvironmentVariable("PAXOSSTORE_PRESSURE") ?? Slice);
+        Attack[] all = [.. EtcdAttacks.All, .. await ConsulAttacks.ListAsync(), .. ZooKeeperAttacks.All, .. TransportAttacks.All];
+        var attacks = Array.FindAll(all, attack => selection.IsMatch(attack.Name));
+        Assert.NotEmpty(attacks);
+
+        var extraPorts = Enumerable.Range(0, 3).Select(_ => new MemberPorts(0, FreePorts.One(), FreePorts.One(), FreePorts.One())).ToArray();
+        await using var cluster = await TestCluster.StartAsync(CreatePlan(extraPorts));
+        MemberPorts[] members = [.. extraPorts.Select((ports, i) => ports with { Etcd = cluster.Nodes[i].Ports.Client })];
+        await cluster.RunAsync(async () =>
+        {
+            var users = await AddUsersAsync(cluster.Clients[0]);
+            using var data = new PressureData(cluster.Clients[0], members[0], users.Root.Token!);
+            await data.FillAsync();
+            var status = await cluster.Clients[0].Maintenance.StatusAsync(new(), [new("token", users.Root.Token!)]);
+            Report($"{attacks.Length} of {all.Length} attacks; the store holds {status.DbSize >> 20} of {status.DbSizeQuota >> 20} MB");
+
+            var longestWait = TimeSpan.Zero;
+            foreach (var attack in attacks)
+            {
+                var wait = await RunAsync(attack, cluster, members, users, data);
+                longestWait = wait > longestWait ? wait : longestWait;
+            }
+
+            var peak = GetPeakMegabytes(cluster);
+            Assert.All(cluster.Nodes, node => Assert.DoesNotContain("OutOfMemory", node.LogSinceStart, StringComparison.Ordinal));
+            await RestartAsync(cluster);
+            await data.RepairAsync();
+            Report($"longest wait {longestWait.TotalSeconds:F1} s; peak {peak} MB, and {GetPeakMegabytes(cluster)} MB after a restart");
+            Assert.InRange(Math.Max(peak, GetPeakMegabytes(cluster)), 1, LimitMegabytes);
+            Assert.InRange(longestWait, TimeSpan.Zero, MaxWait);
+        });
+    }
+
+    /// <summary>The runtime derives this heap limit from a container's limit. Setting it needs no cgroup.</summary>
+    private static ClusterPlan CreatePlan(MemberPorts[] ports) =>
+        new("pressure", 3)
+        {
+            Target = Target.PaxosStore,
+            Wrapper = _ => ["env", $"DOTNET_GCHeapHardLimit={(LimitMegabytes << 20) / 4 * 3:x}"],
+            FlagsOf = i =>
+                [
+                    $"--consul-listen-urls=http://127.0.0.1:{ports[i].Consul}",
+                    $"--consul-dns-port={ports[i].Dns}",
+                    $"--zookeeper-listen-urls=tcp://127.0.0.1:{ports[i].ZooKeeper}",
+                ],
+        };
+
+    private static async Task<Users> AddUsersAsync(NodeClient client)
+    {
+        var auth = client.Auth;
+        string[] names = ["root", "mallory", "nobody", "bystander"];
+        foreach (var name in names)
+        {
+            await auth.UserAddAsync(new AuthUserAddRequest { Name = name, Password = Identity.Password });
+        }
+
+        await auth.RoleAddAsync(new AuthRoleAddRequest { Name = "own" });
+        var own = new Authpb.Permission
+        {
+            PermType = Authpb.Permission.Types.Type.Readwrite,
+            Key = PressureData.Text(Bystander.Prefix),
+            RangeEnd = PressureData.EndOf(Bystander.Prefix),
+        };
+        await auth.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest { Name = "own", Perm = own });
+        await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "bystander", Role = "own" });
+        await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" });
+        await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "mallory", Role = "root" });
+        await client.CloseAllApisAsync(Identity.Password);
+        var users = await Task.WhenAll(names.Select(SignInAsync));
+        return new Users(users[0], users[1], users[2], users[3]);
+
+        async Task<Identity> SignInAsync(string name) =>
+            new(name, (await auth.AuthenticateAsync(new() { Name = name, Password = Identity.Password })).Token);
+    }
+
+    /// <summary>Runs an attack without and with rights, and returns the longest wait of a well-behaved client.</summary>
+    private async Task<TimeSpan> RunAsync(Attack attack, TestCluster cluster, MemberPorts[] members, Users users, PressureData data)
+    {
+        var send = attack.Prepare();
+        using var bystander = new Bystander(cluster.Clients[1], members[1], users.Bystander);
+        await bystander.ConnectAsync();
+
+        // Most connections go to the bystander's member. The others make all members propose at once.
+        MemberPorts MemberOf(int connection) => members[connection % 10 < 8 ? 1 : connection % 2 * 2];
+        var withoutRights = RunRoundAsync(send, MemberOf, i => i % 4 < 2 ? users.Nobody : new Identity(null, null), churn: null);
+        var waitWithout = await bystander.RunAsync(withoutRights);
+        var withRights = attack.OnlyWithoutRights
+            ? Task.FromResult(0L)
+            : RunRoundAsync(send, MemberOf, _ => users.Mallory, attack.NeedsChurn ? data : null);
+        var waitWith = await bystander.RunAsync(withRights);
+        Report(
+            $"{attack.Name}: waits {waitWithout.TotalSeconds:F1} s without and {waitWith.TotalSeconds:F1} s with rights; "
+                + $"replies {await withoutRights >> 10} and {await withRights >> 10} KB; peak {GetPeakMegabytes(cluster)} MB"
+        );
+        if (attack.Writes)
+        {
+            await data.RepairAsync();
+        }
+
+        return waitWith > waitWithout ? waitWith : waitWithout;
+    }
+
+    /// <summary>Returns the bytes that the attackers have read. Every other one reads nothing.</summary>
+    private static async Task<long> RunRoundAsync(
+        Func<Attacker, Task> send,
+        Func<int, MemberPorts> memberOf,
+        Func<int, Identity> identityOf,
+        PressureData? churn
+    )
+    {
+        using var round = new CancellationTokenSource(RoundTime);
+        var attackers = Enumerable.Range(0, Connections).Select(i => new Attacker(memberOf(i), identityOf(i), i % 2 == 0, round.Token)).ToList();
+        var sending = Task.WhenAll(attackers.Select(attacker => Task.Run(() => AttackAsync(send, attacker))));
+        for (var i = 0; churn is not null && !round.IsCancellationRequested; i++)
+        {
+            await churn.OverwriteAsync(i, CancellationToken.None);
+        }
+
+        await sending;
+        attackers.ForEach(attacker => attacker.Dispose());
+        return attackers.Sum(attacker => attacker.RepliedBytes);
+    }
+
+    private static async Task AttackAsync(Func<Attacker, Task> send, Attacker attacker)
+    {
+        try
+        {
+            await send(attacker);
+            await send(attacker);
+        }
+        catch (Exception e) when (e is IOException or HttpRequestException or SocketException or OperationCanceledException)
+        {
+            // The member may close an attacker's connection, and the end of the round cuts off the rest.
+        }
+    }
+
+    private static async Task RestartAsync(TestCluster cluster)
+    {
+        foreach (var node in cluster.Nodes)
+        {
+            node.Kill();
+        }
+
+        foreach (var node in cluster.Nodes)
+        {
+            node.Start();
+        }
+
+        await Task.WhenAll(cluster.Nodes.Select(node => node.WaitReadyAsync(StartTimeout)));
+    }
+
+    private static long GetPeakMegabytes(TestCluster cluster) =>
+        cluster.Nodes.Max(node =>
+        {
+            Assert.True(node.IsRunning, $"{node.Name} has exited");
+            using var process = Process.GetProcessById(node.Pid);
+            return process.PeakWorkingSet64 >> 20;
+        });
+
+    private void Report(string line) => Measurements.Report(output, $"pressure: {line}");
+
+    private sealed record Users(Identity Root, Identity Mallory, Identity Nobody, Identity Bystander);
+}
