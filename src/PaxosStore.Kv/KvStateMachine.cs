@@ -80,7 +80,8 @@ public sealed class KvStateMachine
 
         var firstEvent = _store.History.End;
         var compactedBefore = _store.CompactedBytes;
-        _store.BeginBatch(batch.WallClockUnixMs, _pins.Floor());
+        _store.SetPins(_pins.GetRanges());
+        _store.BeginBatch(batch.WallClockUnixMs);
         _state.CommandInBatch = KvState.NoCommand;
         CompactAndExpire();
         _state.Sessions.Expire(_state.LogTime);
@@ -105,13 +106,18 @@ public sealed class KvStateMachine
     /// </summary>
     public bool TrimHistory()
     {
-        var floor = _pins.Floor();
-        if (_isTransferred || !_store.NeedsTrim(floor))
+        if (_isTransferred)
         {
             return false;
         }
 
-        _store.BeginBatch(_store.WallClockUnixMs, floor);
+        _store.SetPins(_pins.GetRanges());
+        if (!_store.NeedsTrim)
+        {
+            return false;
+        }
+
+        _store.BeginBatch(_store.WallClockUnixMs);
         Watches.Publish(_state.TakeView(), _store.History.End);
         return true;
     }
@@ -121,8 +127,10 @@ public sealed class KvStateMachine
     /// thread-safe. Pins are local and affect only memory use. The reader of a pin that <see cref="Memory"/> has
     /// cancelled gets <see cref="KvErrorCode.Compacted"/>.
     /// </summary>
-    /// <param name="isEssential">Whether the pin is for the member's own snapshot, which is cancelled last.</param>
-    public KvPin PinView(bool isEssential = false) => new(Memory, _pins, Watches, isEssential);
+    /// <param name="isOptional">
+    /// False for the member's own snapshot, which is never cancelled: the account reserves a second copy of the state.
+    /// </param>
+    public KvPin PinView(bool isOptional = true) => new(Memory, _pins, Watches, isOptional);
 
     /// <summary>
     /// Takes over the state of <paramref name="newer"/>, which must not be used afterwards. Call it only on the

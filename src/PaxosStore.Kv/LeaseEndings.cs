@@ -32,7 +32,7 @@ internal static class LeaseEndings
     /// </summary>
     public static void EndClientLeases(KvState state)
     {
-        state.Store.BeginBatch(state.Store.WallClockUnixMs, pinned: 0);
+        state.Store.BeginBatch(state.Store.WallClockUnixMs);
         state.CommandInBatch = KvState.NoCommand;
         foreach (var lease in state.Store.Leases.Table.Values.Where(BelongsToClient))
         {

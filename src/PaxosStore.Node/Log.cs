@@ -71,7 +71,7 @@ internal static partial class Log
     [LoggerMessage(
         91,
         LogLevel.Warning,
-        "cancelled a backup or snapshot, because clients and the old versions that backups keep need more than "
+        "cancelled a backup, because clients and the old versions that backups keep need more than "
             + "{MaxBytes} bytes of memory: save backups to a faster destination, or raise the memory limit"
     )]
     public static partial void PinCancelled(this ILogger log, long maxBytes);

@@ -251,18 +251,16 @@ public class AuthTests
             Assert.Equal(KvErrorCode.None, command.Change(ref auth, default));
         }
 
-        for (var i = 0; i <= AuthState.MaxTokens; i++)
+        var state = new KvState(LeaseEndings.End) { Auth = auth };
+        var maxTokens = state.Quota.CacheBytes / AuthState.TokenBytes;
+        for (var i = 0; i <= maxTokens; i++)
         {
-            Assert.Equal(
-                KvErrorCode.None,
-                new AuthenticateCommand("root", auth.Revision, $"t{i}", 300).Change(
-                    ref auth,
-                    TimeSpan.FromMilliseconds(i)
-                )
-            );
+            state.LogTime = TimeSpan.FromMilliseconds(i);
+            Assert.IsType<DoneResult>(state.Run(new AuthenticateCommand("root", auth.Revision, $"t{i}", 300)));
         }
 
-        Assert.Equal(AuthState.MaxTokens, auth.Tokens.Count);
+        auth = state.Auth;
+        Assert.Equal(maxTokens, auth.Tokens.Count);
         Assert.Null(auth.Token("t0", default));
         Assert.NotNull(auth.Token("t1", default));
     }

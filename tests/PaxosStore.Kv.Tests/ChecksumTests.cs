@@ -116,7 +116,7 @@ public class ChecksumTests
         }
 
         var versions =
-            2_000 * (64L + 8) + 4_000 * 64L + Enumerable.Range(0, 2_000).Sum(i => 2L * ("dead" + (i % 100)).Length);
+            2_000 * (200L + 8) + 4_000 * 200L + Enumerable.Range(0, 2_000).Sum(i => 2L * ("dead" + (i % 100)).Length);
         Assert.Equal(versions, machine.View.HistoryBytes);
         machine.Put("hot", "54321");
         machine.Run(new CompactCommand(machine.View.Revision));
@@ -125,9 +125,9 @@ public class ChecksumTests
             machine.Tick(0);
         }
 
-        Assert.Equal(72, machine.View.HistoryBytes);
+        Assert.Equal(208, machine.View.HistoryBytes);
         Assert.Equal(machine.View.DataBytes, machine.View.HistoryBytes);
-        Assert.Equal(72, Bytes.Restore(Bytes.Snapshot(machine.View)).View.HistoryBytes);
+        Assert.Equal(208, Bytes.Restore(Bytes.Snapshot(machine.View)).View.HistoryBytes);
     }
 
     [Fact]
@@ -135,7 +135,6 @@ public class ChecksumTests
     {
         var one = new StateMachineHarness();
         var other = new StateMachineHarness();
-        using var pin = other.State.PinView();
         foreach (var machine in new[] { one, other })
         {
             for (var i = 0; i < 30; i++)
@@ -144,6 +143,7 @@ public class ChecksumTests
             }
 
             machine.Delete("k1");
+            using var pin = machine == other ? machine.State.PinView() : null;
             machine.Run(new CompactCommand(10));
             for (var i = 0; i < 3; i++)
             {
@@ -212,9 +212,9 @@ public class ChecksumTests
         ];
         Assert.Equal(
             [
-                "D269BEF7FC27962F805FF35A50721242",
+                "FB4205FF4EBB1DBCBA919D4394C51C8B",
                 "F377DA3C",
-                "B22018294730A074E9F239FDAF653C23",
+                "71AA7559216B2B9110D199B58359B41F",
                 "2178B0A864E463C3214E959B856ED86D",
                 "88AFA114F91D9517E55B435B400DEC75",
             ],

@@ -104,7 +104,7 @@ public class GoldenBytesTests
         ("07", new OpenClientSessionCommand()),
         ("0901030000000000000001", new AlarmCommand(true, 3, AlarmKind.NoSpace)),
         (
-            "32030000000000000004020A0C0E",
+            "32030000000000000004020A0C0E00",
             new PublishSettingsCommand(3, new MemberSettings(2, 1, 5, new Retention(new TimeSpan(6), 7)))
         ),
         ("33010300000000000000", new ConfigureCommand([3])),

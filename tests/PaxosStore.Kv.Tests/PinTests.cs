@@ -85,6 +85,26 @@ public class PinTests
         Assert.Equal(busy.View.DataBytes, busy.View.HistoryBytes);
     }
 
+    [Fact]
+    public void A_pin_keeps_only_the_state_that_it_has_pinned_however_much_is_written_later()
+    {
+        var machine = new StateMachineHarness();
+        var value = new string('v', 10_000);
+        machine.Put("k", value);
+        machine.Put("k", value);
+        using var pin = machine.State.PinView(isOptional: false);
+        var expected = Bytes.Snapshot(pin.View);
+
+        for (var i = 0; i < 100; i++)
+        {
+            machine.Put("k", value);
+            machine.Run(new CompactCommand(machine.View.Revision));
+        }
+
+        Assert.InRange(machine.View.HistoryBytes, 0, 4 * value.Length);
+        Assert.Equal(expected, Bytes.Snapshot(pin.View));
+    }
+
     /// <summary>An idle store frees compacted memory without a new batch, and its state does not change.</summary>
     [Fact]
     public void Compacted_history_is_freed_between_batches()
@@ -127,6 +147,7 @@ public class PinTests
 
         var pin = machine.State.PinView();
         machine.Run(new CompactCommand(machine.View.Revision));
+        Assert.True(machine.State.TrimHistory());
         Assert.False(machine.State.TrimHistory());
         Assert.True(machine.View.HoldsCompacted);
         pin.Dispose();

@@ -126,21 +126,30 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void A_stalled_backup_fails_instead_of_holding_unbounded_history()
+    public void The_default_retention_keeps_the_history_within_an_eighth_of_the_quota()
     {
-        Configure(Automatic, quotaBytes: 32 << 20);
-        _machine.State.MaxPinnedBytes = 64 << 20;
-        var put = new WriteCommand(new PutOp(Bytes.Of("key"), new byte[4 << 20]));
-        _machine.Run(put);
-        using var backup = new KvBackup(_machine.State.PinView());
-        for (var i = 0; i < 40; i++)
+        Configure(Retention.Default, quotaBytes: 8 << 20);
+        var put = new WriteCommand(new PutOp(Bytes.Of("key"), new byte[100_000]));
+
+        for (var i = 0; i < 200; i++)
         {
-            _machine.Run(put);
+            Assert.IsType<WriteResult>(_machine.Run(put));
         }
 
-        Assert.InRange(_machine.View.HistoryBytes, 0, 40 << 20);
-        Assert.True(backup.Cancelled.IsCancellationRequested);
-        Assert.Throws<BackupCancelledException>(() => backup.Chunks().Count());
+        Assert.InRange(_machine.View.UsedBytes, 900_000, 1_300_000);
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void A_retention_that_one_member_sets_replaces_the_default_of_the_others(int hours)
+    {
+        var retention = new Retention(TimeSpan.FromHours(hours));
+        _machine.Run(new PublishSettingsCommand(1, new MemberSettings(1, 1, 0, Retention.Default)));
+        _machine.Run(new PublishSettingsCommand(2, new MemberSettings(1, 1, 0, retention)));
+
+        Assert.Equal(Retention.Default, _machine.View.Cluster.Combine([1]).Retention);
+        Assert.Equal(retention, _machine.View.Cluster.Combine([1, 2]).Retention);
     }
 
     [Fact]

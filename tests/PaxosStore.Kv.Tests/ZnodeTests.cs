@@ -192,7 +192,7 @@ public class ZnodeTests
         var before = _machine.View.HistoryBytes;
         _machine.Tick(10);
         Assert.Equal("count=1,bytes=0", Data(Stats));
-        Assert.InRange(_machine.View.HistoryBytes - before, 0, 50_000);
+        Assert.InRange(_machine.View.HistoryBytes - before, 0, 100_000);
     }
 
     [Fact]

@@ -27,7 +27,6 @@ public sealed class CommonOptions
     /// <summary>The idle time after which a simple token expires.</summary>
     public TimeSpan AuthTokenTtl { get; set; } = TimeSpan.FromSeconds(300);
 
-
     /// <summary>The APIs that this member has ports for.</summary>
     public IReadOnlyList<ClientApi> ServedApis { get; set; } = [ClientApi.Etcd];
 }

@@ -14,7 +14,13 @@ internal static partial class Log
             + "may use {MaxBytes} bytes of memory; make the client read its replies or ask for less, or raise the "
             + "memory limit"
     )]
-    internal static partial void ConnectionClosedForMemory(this ILogger logger, EndPoint? client, string user, long bytes, long maxBytes);
+    internal static partial void ConnectionClosedForMemory(
+        this ILogger logger,
+        EndPoint? client,
+        string user,
+        long bytes,
+        long maxBytes
+    );
 
     [LoggerMessage(
         EventId = 2030,
@@ -23,7 +29,13 @@ internal static partial class Log
             + "together may use {MaxBytes} bytes of memory; make the client ask for less at once, or raise the memory "
             + "limit"
     )]
-    internal static partial void RequestRefusedForMemory(this ILogger logger, EndPoint? client, string user, long bytes, long maxBytes);
+    internal static partial void RequestRefusedForMemory(
+        this ILogger logger,
+        EndPoint? client,
+        string user,
+        long bytes,
+        long maxBytes
+    );
 
     [LoggerMessage(
         EventId = 2031,

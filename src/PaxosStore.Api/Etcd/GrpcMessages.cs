@@ -33,7 +33,8 @@ internal static class GrpcMessages
     }
 
     /// <summary>Returns a writer that releases each reply when the client has taken it.</summary>
-    internal static IServerStreamWriter<T> Releasing<T>(IServerStreamWriter<T> writer) => new ReleasingWriter<T>(writer);
+    internal static IServerStreamWriter<T> Releasing<T>(IServerStreamWriter<T> writer) =>
+        new ReleasingWriter<T>(writer);
 
     private sealed class ReleasingWriter<T>(IServerStreamWriter<T> inner) : IServerStreamWriter<T>
     {

@@ -17,7 +17,7 @@ namespace PaxosStore.Api.ZooKeeper;
 internal sealed class Connection(
     IDuplexPipe transport,
     ConnectionAccount memory,
-RequestAccount account,
+    RequestAccount account,
     Client client,
     CallerStore store,
     Responder responder,
@@ -212,7 +212,12 @@ RequestAccount account,
             (responder, xid, request, revision),
             static (read, budget) =>
             {
-                read.responder.Answer(read.xid, read.request, new ZnodeTree(read.responder.View, read.revision), budget);
+                read.responder.Answer(
+                    read.xid,
+                    read.request,
+                    new ZnodeTree(read.responder.View, read.revision),
+                    budget
+                );
                 return true;
             },
             cancellation

@@ -75,16 +75,21 @@ internal sealed class Handshake(
             if (length <= MaxConnectBytes)
             {
                 await ConnectAsync(
-connection,
-account,
+                    connection,
+                    account,
                     ConnectRequest.Decode(await ReadAsync(connection.Transport.Input, (int)length, cancellation.Token)),
                     cancellation
                 );
             }
             else
-{
-await commands.AnswerAsync(Encoding.Latin1.GetString(first), connection.Transport.Output, account, cancellation.Token);
-}
+            {
+                await commands.AnswerAsync(
+                    Encoding.Latin1.GetString(first),
+                    connection.Transport.Output,
+                    account,
+                    cancellation.Token
+                );
+            }
         }
         catch (Exception e) when (e is KvException or FormatException or IOException or OperationCanceledException)
         {
@@ -116,8 +121,8 @@ await commands.AnswerAsync(Encoding.Latin1.GetString(first), connection.Transpor
 
     private async Task ConnectAsync(
         ConnectionContext connection,
-RequestAccount account,
-ConnectRequest request,
+        RequestAccount account,
+        ConnectRequest request,
         CancellationTokenSource cancellation
     )
     {
@@ -175,8 +180,8 @@ ConnectRequest request,
     private async Task ServeAsync(
         ConnectionContext connection,
         RequestAccount account,
-SessionLease lease,
-JuteWriter output,
+        SessionLease lease,
+        JuteWriter output,
         CancellationToken cancellation
     )
     {
@@ -199,9 +204,9 @@ JuteWriter output,
         {
             var caller = guarded.For(() => identity.Credentials, isLong: true, connection.Features, cancellation);
             await new Connection(
-connection.Transport,
-memory,
-account,
+                connection.Transport,
+                memory,
+                account,
                 client,
                 caller,
                 responder,

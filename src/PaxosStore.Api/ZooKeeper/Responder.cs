@@ -17,7 +17,7 @@ internal sealed class Responder(
     long sessionId,
     ClientIdentity identity,
     JuteWriter output,
-MemoryHolder memory
+    MemoryHolder memory
 ) : IDisposable
 {
     /// <summary>
@@ -154,8 +154,8 @@ MemoryHolder memory
             : entry;
 
     private JuteWriter Ephemerals(int xid, string prefix, IReadBudget budget)
-{
-var view = View.WithBudget(budget);
+    {
+        var view = View.WithBudget(budget);
         var paths = ZnodeSession
             .Ephemerals(view, sessionId)
             .Where(path => path.StartsWith(prefix, StringComparison.Ordinal));
@@ -187,7 +187,8 @@ var view = View.WithBudget(budget);
     /// </summary>
     private JuteWriter Restore(int xid, Request.SetWatches set, IReadBudget budget)
     {
-        var count = set.Data.Length + set.Exist.Length + set.Children.Length + set.Persistent.Length + set.Recursive.Length;
+        var count =
+            set.Data.Length + set.Exist.Length + set.Children.Length + set.Persistent.Length + set.Recursive.Length;
         budget.Charge(0, (long)count * IReadBudget.RecordBytes);
         var watcher = GetOrCreateWatcher();
         var all = new List<(string Path, WatchKinds Kind, ZnodeChange Missed)>();

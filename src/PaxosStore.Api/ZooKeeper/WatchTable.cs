@@ -224,11 +224,11 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
 
         // This step can fail, so it comes first.
         if (before == WatchKinds.None)
-{
-watcher.AddPath(path);
-}
+        {
+            watcher.AddPath(path);
+        }
 
-_recursive += (kinds.HasFlag(WatchKinds.Recursive) ? 1 : 0) - (before.HasFlag(WatchKinds.Recursive) ? 1 : 0);
+        _recursive += (kinds.HasFlag(WatchKinds.Recursive) ? 1 : 0) - (before.HasFlag(WatchKinds.Recursive) ? 1 : 0);
         if (!_byPath.TryGetValue(path, out var watchers))
         {
             _byPath.Add(path, watchers = []);

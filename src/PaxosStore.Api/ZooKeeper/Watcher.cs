@@ -117,5 +117,4 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity, MemoryHol
     }
 
     private static long GetSize(int overhead, string path) => overhead + (2L * path.Length);
-
 }

@@ -45,7 +45,10 @@ internal static class ConsulCommands
             text += $"; before, they saw {Describe(before)}. No key has moved.";
         }
 
-        session.Output.Result($"{text}\n{AuthCommands.Describe(status, StoreApi.Consul)}", new { Root = status.ConsulRoot });
+        session.Output.Result(
+            $"{text}\n{AuthCommands.Describe(status, StoreApi.Consul)}",
+            new { Root = status.ConsulRoot }
+        );
         return Ctl.Success;
     }
 

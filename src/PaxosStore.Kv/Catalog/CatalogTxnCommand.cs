@@ -102,8 +102,8 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
         }
 
         return edit.AllowsResult(entries.Count)
- ? new CatalogTxnResult(entries.ToImmutable(), [])
- : new RefusedResult(KvErrorCode.TooCostly);
+            ? new CatalogTxnResult(entries.ToImmutable(), [])
+            : new RefusedResult(KvErrorCode.TooCostly);
     }
 }
 

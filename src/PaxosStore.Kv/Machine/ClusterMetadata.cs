@@ -89,8 +89,7 @@ public sealed record ClusterMetadata
             {
                 combined = combined with { QuotaBytes = member.QuotaBytes, QuotaMember = id };
             }
-
-            }
+        }
 
         var published = members.Where(Published.ContainsKey).Select(id => Published[id].Retention);
         return combined with { Retention = Retention.Combine(published) };

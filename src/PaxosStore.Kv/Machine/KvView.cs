@@ -35,7 +35,7 @@ public sealed class KvView
         WallClockUnixMs = store.WallClockUnixMs;
         DataBytes = store.DataBytes;
         HistoryBytes = store.HistoryBytes;
-        HoldsCompacted = store.NeedsTrim(long.MaxValue);
+        HoldsCompacted = store.HoldsCompacted;
         Sessions = state.Sessions.Freeze();
         RetryClients = state.RetryClients.ById;
         Term = state.Term;
@@ -114,14 +114,13 @@ public sealed class KvView
     /// <inheritdoc cref="KvState.Alarms"/>
     internal ImmutableSortedSet<AlarmInfo> RaisedAlarms { get; }
 
-
     internal MvccReader Reader => _reader;
 
     internal KeyNode? Root => _reader.Root;
 
     internal TrimMark Trim => _reader.Trim;
 
-    internal HistoryView History { get; }
+    internal HistoryView History { get; private set; }
 
     internal ImmutableSortedDictionary<ulong, ClientSession> Sessions { get; }
 
@@ -134,6 +133,15 @@ public sealed class KvView
     {
         var view = (KvView)MemberwiseClone();
         view._reader = _reader with { Budget = budget };
+        return view;
+    }
+
+    /// <summary>Returns the same state with its own list of events and its own trim mark, for a pin.</summary>
+    internal KvView WithOwnHistory()
+    {
+        var view = (KvView)MemberwiseClone();
+        view.History = History.Copy();
+        view._reader = _reader with { Trim = new TrimMark { Through = CompactRevision } };
         return view;
     }
 
@@ -177,7 +185,8 @@ public sealed class KvView
 
         var attached = withKeys ? lease.Keys : KeyLeases.NoKeys;
         _reader.ChargeRecords(attached.Count);
-        var keys = attached.Where(key => key[0] == (byte)KeySpace.User)
+        var keys = attached
+            .Where(key => key[0] == (byte)KeySpace.User)
             .Select(key => (ReadOnlyMemory<byte>)key.AsMemory(1));
         var remaining = (lease.Deadline - (logTime ?? LogTime)).Ticks / TimeSpan.TicksPerSecond;
         return new LeaseInfo(id, lease.TtlSeconds, remaining, [.. keys]);

@@ -38,7 +38,8 @@ public readonly record struct Retention(TimeSpan Age = default, long Revisions =
             : new Retention(set.Max(member => member.Age), set.Max(member => member.Revisions));
     }
 
-    internal static Retention Read(ref ByteReader reader) => new(new TimeSpan(reader.Signed()), reader.Signed()) { IsDefault = reader.Flag() };
+    internal static Retention Read(ref ByteReader reader) =>
+        new(new TimeSpan(reader.Signed()), reader.Signed()) { IsDefault = reader.Flag() };
 
     internal void Write(ByteWriter writer) => writer.Signed(Age.Ticks).Signed(Revisions).Flag(IsDefault);
 }

@@ -8,7 +8,6 @@ namespace PaxosStore.Kv.Machine;
 /// </summary>
 internal sealed class RetryClients
 {
-
     private const int MaxExpiriesPerBatch = 1_000;
     private static readonly TimeSpan IdleTime = TimeSpan.FromHours(1);
 

@@ -1,17 +1,16 @@
 namespace PaxosStore.Kv.Memory;
 
 /// <summary>
-/// Divides the memory of one member. The quota bounds the replicated state. All that the state leaves belongs to the
+/// Divides the memory of one member. After a fixed working set, a quarter is for the replicated state, which the quota
+/// bounds. A quarter is for its second copy, which exists during a snapshot or an install. Three eighths are for the
 /// <see cref="MemoryHolder"/>s: connections with their requests, replies and watches, and backups. When they need more,
-/// the account cancels some of them. It is local to the member and thread-safe, and never affects a command's result.
+/// the account cancels some of them. The last eighth stays free, because the runtime collects a full heap constantly.
+/// <para>The account is thread-safe and local to the member, and never affects a command's result.</para>
 /// </summary>
 public sealed class MemoryAccount
 {
     // The runtime, the log in memory, and the young generation of the heap.
     private const long WorkingBytes = 64 << 20;
-
-    // The state exists twice while the member installs a snapshot, and nearly twice after a delete of all keys.
-    private const int StateCopies = 2;
 
     // Holders below this size count as equal, so that one request does not make a connection the largest.
     private const long SmallHolderBytes = 256 << 10;
@@ -29,25 +28,22 @@ public sealed class MemoryAccount
     /// <summary>Gets or sets the limit of the heap in bytes. By default there is none.</summary>
     public long LimitBytes { get; set; } = long.MaxValue;
 
-    /// <summary>The largest quota that fits into <see cref="LimitBytes"/> and leaves as much to the holders.</summary>
-    public long MaxQuotaBytes => UsableBytes / (2 * StateCopies);
+    /// <summary>The largest quota that fits into <see cref="LimitBytes"/>.</summary>
+    public long MaxQuotaBytes => UsableBytes / 4;
 
-    /// <summary>The bytes that all holders together may use beside the present state.</summary>
-    public long CapacityBytes => Math.Max(UsableBytes - (StateCopies * ReservedStateBytes), UsableBytes / 4);
+    /// <summary>The bytes that all holders together may use.</summary>
+    public long CapacityBytes => UsableBytes / 8 * 3;
 
     /// <summary>The bytes that the holders use, with the discarded history that they keep in memory.</summary>
     public long HeldBytes => Volatile.Read(ref _chargedBytes) + Volatile.Read(ref _retainedBytes);
 
-    /// <summary>The number of holders that the account has cancelled.</summary>
-    public long Cancellations { get; private set; }
-
     /// <summary>The size of all versions that the state has discarded. A holder of an old view retains them.</summary>
     internal long DiscardedBytes => Volatile.Read(ref _discardedBytes);
 
-    private long UsableBytes => Math.Max(LimitBytes - WorkingBytes, LimitBytes / 4);
+    /// <summary>The size of the data and its readable history.</summary>
+    internal long StateBytes => Volatile.Read(ref _stateBytes);
 
-    // A member with little data may still receive a snapshot of a full store.
-    private long ReservedStateBytes => Math.Max(Volatile.Read(ref _stateBytes), MaxQuotaBytes / 2);
+    private long UsableBytes => Math.Max(LimitBytes - WorkingBytes, LimitBytes / 4);
 
     /// <summary>Records the state after a batch. Only the apply thread calls it.</summary>
     /// <param name="stateBytes">The size of the data and its readable history.</param>
@@ -106,7 +102,6 @@ public sealed class MemoryAccount
                 }
             }
 
-            Cancellations += cancelled.Count;
             fits = HeldBytes <= CapacityBytes;
         }
 
@@ -114,9 +109,12 @@ public sealed class MemoryAccount
         return fits;
     }
 
-    /// <summary>All old views share the discarded history, so only the oldest one counts.</summary>
-    private void UpdateRetained() =>
-        Volatile.Write(ref _retainedBytes, _holders.Select(holder => holder.RetainedBytes).DefaultIfEmpty().Max());
+    /// <summary>Old views share the discarded history, so together they keep no more than was discarded.</summary>
+    private void UpdateRetained()
+    {
+        var discardedBytes = _holders.Select(holder => holder.DiscardedBytes).DefaultIfEmpty().Max();
+        Volatile.Write(ref _retainedBytes, Math.Min(discardedBytes, _holders.Sum(holder => holder.RetainedBytes)));
+    }
 
     /// <summary>
     /// Returns the holders in the order of cancellation: large ones that make no progress, then those of the owner that
@@ -134,10 +132,11 @@ public sealed class MemoryAccount
         return
         [
             .. sizes
-                .OrderBy(entry => entry.Holder.IsEssential)
-                .ThenByDescending(entry => entry.Bytes > SmallHolderBytes && entry.Holder.IsStalled)
+                .OrderByDescending(entry => entry.Bytes > SmallHolderBytes && entry.Holder.IsStalled)
                 .ThenByDescending(entry => bytesByOwner[entry.Owner])
-                .ThenByDescending(entry => Math.Max(entry.Bytes * (entry.Holder == requester ? 2 : 1), SmallHolderBytes))
+                .ThenByDescending(entry =>
+                    Math.Max(entry.Bytes * (entry.Holder == requester ? 2 : 1), SmallHolderBytes)
+                )
                 .ThenByDescending(entry => entry.Holder.IdleTime)
                 .Select(entry => entry.Holder),
         ];

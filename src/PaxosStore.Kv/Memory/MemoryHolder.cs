@@ -9,6 +9,7 @@ public abstract class MemoryHolder(MemoryAccount account) : IDisposable
 
     private readonly Lock _gate = new();
     private long _retainsFrom = RetainsNothing;
+    private long _retainedStateBytes;
     private bool _isClosed;
 
     /// <summary>The account that this holder is charged to.</summary>
@@ -20,11 +21,11 @@ public abstract class MemoryHolder(MemoryAccount account) : IDisposable
     /// <summary>The user that the memory counts for. All holders without a user share the empty name.</summary>
     public string Owner { get; protected set; } = "";
 
-    /// <summary>The size of the discarded history that this holder keeps in memory.</summary>
-    public long RetainedBytes => Math.Max(0, Account.DiscardedBytes - Volatile.Read(ref _retainsFrom));
+    /// <summary>The size of the discarded history that this holder may keep in memory.</summary>
+    public long RetainedBytes => Math.Min(DiscardedBytes, _retainedStateBytes);
 
-    /// <summary>Whether the member itself needs the holder, which is then cancelled last.</summary>
-    protected internal virtual bool IsEssential => false;
+    /// <summary>The size of all that was discarded since the holder took its view.</summary>
+    internal long DiscardedBytes => Math.Max(0, Account.DiscardedBytes - Volatile.Read(ref _retainsFrom));
 
     /// <summary>Whether the holder waits for a client that does not read.</summary>
     protected internal virtual bool IsStalled => false;
@@ -85,9 +86,12 @@ public abstract class MemoryHolder(MemoryAccount account) : IDisposable
     /// <summary>Runs after the holder has left the account.</summary>
     protected virtual void OnDisposed() { }
 
-    /// <summary>Sets whether the holder keeps the present state, so that all history discarded from now on counts.</summary>
-    protected void RetainState(bool retains) =>
+    /// <summary>Sets whether the holder keeps a view of the present state, which then outlives its compaction.</summary>
+    protected void RetainState(bool retains)
+    {
+        _retainedStateBytes = Account.StateBytes;
         Volatile.Write(ref _retainsFrom, retains ? Account.DiscardedBytes : RetainsNothing);
+    }
 
     private bool TryAdd(long bytes)
     {

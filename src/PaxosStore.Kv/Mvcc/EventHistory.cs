@@ -125,6 +125,14 @@ internal readonly struct HistoryView(KeyVersion?[][] chunks, long firstChunk, lo
     public KeyVersion? this[long position] =>
         Volatile.Read(ref chunks[(position >> ChunkBits) - firstChunk][position & SlotMask]);
 
+    /// <summary>Returns a copy that trimming does not change.</summary>
+    public HistoryView Copy()
+    {
+        var count = (int)(((end + SlotMask) >> ChunkBits) - firstChunk);
+        var copies = Array.ConvertAll(chunks[..count], chunk => (KeyVersion?[])chunk.Clone());
+        return new HistoryView(copies, firstChunk, end);
+    }
+
     /// <summary>Returns the position of the first retained event at or after <paramref name="revision"/>.</summary>
     public long Seek(long revision)
     {

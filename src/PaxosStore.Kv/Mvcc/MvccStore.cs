@@ -12,6 +12,7 @@ internal sealed class MvccStore
     private const int MinTrimPerBatch = 512;
     private const int WrittenBytesPerUnit = 16;
 
+    private readonly PinnedVersions _pinned = new();
     private long _writing;
     private long _trimmingFrom;
 
@@ -60,18 +61,22 @@ internal sealed class MvccStore
     /// <summary>Gets a reader for the current state. A request must get the reader before its first write.</summary>
     public MvccReader Reader => new(Root, Revision, CompactRevision, Trim);
 
-    /// <summary>
-    /// Starts a batch. Frees some memory of compacted history, but none at or above <paramref name="pinned"/>.
-    /// </summary>
-    public void BeginBatch(long wallClockUnixMs, long pinned)
+    /// <summary>Whether compacted versions are still in memory.</summary>
+    public bool HoldsCompacted => History.NeedsUnlink(CompactRevision) || !_pinned.IsEmpty;
+
+    /// <summary>Whether <see cref="BeginBatch"/> can free compacted history.</summary>
+    public bool NeedsTrim => History.NeedsUnlink(CompactRevision) || _pinned.HasReleased;
+
+    /// <summary>Sets the revisions that pinned views read. Call it before each <see cref="BeginBatch"/>.</summary>
+    public void SetPins(ImmutableArray<PinnedRange> ranges) => _pinned.SetRanges(ranges);
+
+    /// <summary>Starts a batch, and frees some memory of compacted history.</summary>
+    public void BeginBatch(long wallClockUnixMs)
     {
         Edit++;
         WallClockUnixMs = Math.Max(WallClockUnixMs, wallClockUnixMs);
-        TrimSlice(Math.Min(CompactRevision, pinned));
+        TrimSlice(CompactRevision);
     }
-
-    /// <summary>Whether there is compacted history below <paramref name="pinned"/> to trim.</summary>
-    public bool NeedsTrim(long pinned) => History.NeedsUnlink(Math.Min(CompactRevision, pinned));
 
     /// <summary>Returns the live version for an internal key, or null.</summary>
     public KeyVersion? Find(byte[] key) => KeyTree.Find(Root, key) is { IsTombstone: false } live ? live : null;
@@ -359,9 +364,14 @@ internal sealed class MvccStore
             Trim.Through = through;
         }
 
-        for (var i = 0L; i < slice && History.NextToUnlink(through) is { } version; i++)
+        for (var i = 0L; i < slice && (History.NextToUnlink(through) ?? _pinned.TakeReleased()) is { } version; i++)
         {
-            // Versions older than the predecessor were unlinked in an earlier step.
+            if (_pinned.TryKeep(version))
+            {
+                continue;
+            }
+
+            // Each version frees only its predecessor, which has its own turn for the older ones.
             HistoryBytes -= version.Previous?.HeldBytes ?? 0;
             version.Previous = null;
             if (!version.IsTombstone || !ReferenceEquals(KeyTree.Find(Root, version.Key), version))

@@ -42,7 +42,9 @@ public sealed record AuthenticateCommand(string User, long SeenRevision, string 
             return KvErrorCode.AuthFailed;
         }
 
-        auth = auth.With(auth.Tokens.Set(TokenId, new AuthToken(user.Name, TtlSeconds, KeyLeases.After(now, TtlSeconds))));
+        auth = auth.With(
+            auth.Tokens.Set(TokenId, new AuthToken(user.Name, TtlSeconds, KeyLeases.After(now, TtlSeconds)))
+        );
         return KvErrorCode.None;
     }
 }

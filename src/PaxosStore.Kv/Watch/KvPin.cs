@@ -1,25 +1,29 @@
+using System.Collections.Immutable;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
+using PaxosStore.Kv.Mvcc;
 
 namespace PaxosStore.Kv.Watch;
 
 /// <summary>
-/// Keeps a view's history in memory. Dispose it promptly, because it prevents later compactions from freeing memory.
+/// Keeps a view and its history readable. Dispose it promptly, because it keeps them in memory after a compaction.
 /// </summary>
 public sealed class KvPin : MemoryHolder
 {
     private readonly ViewPins _pins;
     private readonly CancellationTokenSource _cancellation = new();
 
-    internal KvPin(MemoryAccount account, ViewPins pins, WatchHub hub, bool isEssential)
+    internal KvPin(MemoryAccount account, ViewPins pins, WatchHub hub, bool isOptional)
         : base(account)
     {
         _pins = pins;
-        IsEssential = isEssential;
         Owner = "(backups)";
-        RetainState(true);
         View = pins.Add(this, hub);
-        Open();
+        if (isOptional)
+        {
+            RetainState(true);
+            Open();
+        }
     }
 
     /// <summary>The pinned view.</summary>
@@ -28,67 +32,70 @@ public sealed class KvPin : MemoryHolder
     /// <summary>Signals that the member needed the memory and the pin has lost its history. Its user must stop.</summary>
     public CancellationToken Cancelled => _cancellation.Token;
 
-    /// <inheritdoc/>
-    protected internal override bool IsEssential { get; }
-
     /// <summary>Runs the user's callbacks on another thread, so that they cannot delay or fail a batch.</summary>
     protected internal override void OnCancelled()
     {
         _ = _cancellation.CancelAsync();
-        _pins.Remove(this, isCancelled: true);
+        _pins.RecordCancellation();
+        OnDisposed();
     }
 
     /// <inheritdoc/>
-    protected override void OnDisposed() => _pins.Remove(this, isCancelled: false);
+    protected override void OnDisposed()
+    {
+        View.Trim.Through = long.MaxValue;
+        _pins.Remove(this);
+    }
 }
 
-/// <summary>The pins of one state machine. They limit how far its history may be trimmed.</summary>
+/// <summary>The pins of one state machine. They tell which versions trimming must leave linked.</summary>
 internal sealed class ViewPins
 {
     private readonly Lock _gate = new();
-    private readonly Dictionary<KvPin, long> _compactRevisions = [];
+    private readonly Dictionary<KvPin, PinnedRange> _ranges = [];
+    private long _cancellations;
 
     /// <summary>The number of pins that were cancelled.</summary>
-    public long Cancellations { get; private set; }
+    public long Cancellations => Volatile.Read(ref _cancellations);
 
     /// <summary>
-    /// Reads the view and adds the pin atomically with respect to <see cref="Floor"/>. A concurrent trim therefore
-    /// either sees the pin or uses a view that is no newer than the pinned view.
+    /// Copies the view and adds the pin atomically with respect to <see cref="GetRanges"/>. A concurrent trim therefore
+    /// either sees the pin, or stops at the compact revision of the pinned view.
     /// </summary>
     public KvView Add(KvPin pin, WatchHub hub)
     {
         lock (_gate)
         {
-            var view = hub.View;
-            _compactRevisions.Add(pin, view.CompactRevision);
+            var view = hub.View.WithOwnHistory();
+            _ranges.Add(pin, new PinnedRange(view.CompactRevision, view.Revision));
             return view;
         }
     }
 
-    public void Remove(KvPin pin, bool isCancelled)
+    public void Remove(KvPin pin)
     {
         lock (_gate)
         {
-            _compactRevisions.Remove(pin);
-            Cancellations += isCancelled ? 1 : 0;
+            _ranges.Remove(pin);
         }
     }
+
+    public void RecordCancellation() => Interlocked.Increment(ref _cancellations);
 
     /// <summary>Drops the pins of a replaced state. Nothing trims that state, so their views stay complete.</summary>
     public void Clear()
     {
         lock (_gate)
         {
-            _compactRevisions.Clear();
+            _ranges.Clear();
         }
     }
 
-    /// <summary>Returns the oldest revision that a pin requires.</summary>
-    public long Floor()
+    public ImmutableArray<PinnedRange> GetRanges()
     {
         lock (_gate)
         {
-            return _compactRevisions.Count == 0 ? long.MaxValue : _compactRevisions.Values.Min();
+            return _ranges.Count == 0 ? [] : [.. _ranges.Values];
         }
     }
 }

@@ -236,7 +236,7 @@ internal sealed class KvWatcher : IKvWatcher
 
             var kvEvent = ToEvent(version, view.CompactRevision);
             var eventBytes =
- EventOverhead
+                EventOverhead
                 + kvEvent.Kv.Key.Length
                 + kvEvent.Kv.Value.Length
                 + (kvEvent.Previous is { } previous ? previous.Key.Length + previous.Value.Length : 0);

@@ -111,7 +111,6 @@ internal sealed class ZnodeEdit
         return node;
     }
 
-
     /// <summary>Adds a znode whose parent exists.</summary>
     public Znode Create(string path, Znode node)
     {
@@ -133,13 +132,7 @@ internal sealed class ZnodeEdit
     public Znode SetData(string path, ReadOnlyMemory<byte>? data)
     {
         var before = Find(path)!;
-        var node = before with
-        {
-            Data = data,
-            Version = before.Version + 1,
-            Mzxid = Zxid,
-            Mtime = _wallClockUnixMs,
-        };
+        var node = before with { Data = data, Version = before.Version + 1, Mzxid = Zxid, Mtime = _wallClockUnixMs };
         Put(path, node, ZnodeChange.Data);
         ZnodeQuota.Charge(this, path, 0, node.Length - before.Length);
         return node;

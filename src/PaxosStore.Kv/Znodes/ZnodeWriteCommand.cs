@@ -75,7 +75,11 @@ public sealed record ZnodeWriteCommand(
     {
         ArgumentNullException.ThrowIfNull(view);
         return Session.IsHeld(view) && Stage(new ZnodeEdit(view, Caller)) is { Error: not ZnodeError.None } failure
-            ? failure with { Revision = view.Revision, Term = view.Term }
+            ? failure with
+            {
+                Revision = view.Revision,
+                Term = view.Term,
+            }
             : null;
     }
 

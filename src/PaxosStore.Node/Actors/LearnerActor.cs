@@ -196,7 +196,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     {
         _needsSnapshot = false;
         _snapshotTrigger.OnSnapshotStarted();
-        _snapshots.Tell(new TakeSnapshot(_state.PinView(isEssential: true), Learner.Base));
+        _snapshots.Tell(new TakeSnapshot(_state.PinView(isOptional: false), Learner.Base));
     }
 
     private void Apply(ChosenValue chosen)

@@ -355,11 +355,11 @@ internal sealed class RequestTracker
             for (var bytes = 0; bytes < BatchBytes && _unsentWrites.TryDequeue(out var write); )
             {
                 if (write.Command is not { } command || write.Completion.Task.IsCompleted)
-{
-continue;
-}
+                {
+                    continue;
+                }
 
-if (write.Number == 0 && !TryAssignNumber(write, command, _lastNumber + 1))
+                if (write.Number == 0 && !TryAssignNumber(write, command, _lastNumber + 1))
                 {
                     write.Completion.TrySetException(new KvException(KvErrorCode.RequestTooLarge));
                     continue;

@@ -83,8 +83,12 @@ internal sealed record ServerOptions
         {
             Node = node with
             {
-                Retention = values.Has(OptionTable.AutoCompactionRetention) ? Compaction(
-values.Get(OptionTable.AutoCompactionMode), values.Get(OptionTable.AutoCompactionRetention)) : Retention.Default,
+                Retention = values.Has(OptionTable.AutoCompactionRetention)
+                    ? Compaction(
+                        values.Get(OptionTable.AutoCompactionMode),
+                        values.Get(OptionTable.AutoCompactionRetention)
+                    )
+                    : Retention.Default,
             },
             Values = values,
             ClientTls = ClientTlsOptions.Read(values),

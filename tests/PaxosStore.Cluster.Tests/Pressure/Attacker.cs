@@ -1,6 +1,9 @@
+using System.Buffers.Binary;
+using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Net.Sockets;
+using PaxosStore.Kv.Znodes;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Cluster.Tests.Pressure;
@@ -24,6 +27,9 @@ internal sealed class Attacker(MemberPorts member, Identity identity, bool reads
 
     /// <summary>Gets the bytes of all replies that the connection has read.</summary>
     public long RepliedBytes => Volatile.Read(ref _repliedBytes);
+
+    /// <summary>Gets the status of each reply, which shows whether the request has reached its handler.</summary>
+    public ConcurrentQueue<string> Outcomes { get; } = new();
 
     private HttpClient Http =>
         _http ??= new HttpClient(
@@ -67,8 +73,12 @@ internal sealed class Attacker(MemberPorts member, Identity identity, bool reads
         var sending = client.SendBytesAsync(zooKeeperFrames);
         for (var i = 0; readsReplies && i < replies; i++)
         {
-            var frame = await client.ReceiveFrameAsync().WaitAsync(roundEnd);
-            _repliedBytes += frame?.Length ?? throw new EndOfStreamException();
+            var frame = await client.ReceiveFrameAsync().WaitAsync(roundEnd) ?? throw new EndOfStreamException();
+            _repliedBytes += frame.Length;
+            if (i == 0)
+            {
+                Outcomes.Enqueue($"{(ZnodeError)BinaryPrimitives.ReadInt32BigEndian(frame.AsSpan(12))}");
+            }
         }
 
         await sending.WaitAsync(roundEnd);
@@ -107,6 +117,11 @@ internal sealed class Attacker(MemberPorts member, Identity identity, bool reads
         }
 
         var response = Keep(await Http.SendAsync(Keep(request), HttpCompletionOption.ResponseHeadersRead, roundEnd));
+        Outcomes.Enqueue(
+            response.Headers.TryGetValues("grpc-status", out var code)
+                ? $"{Enum.Parse<Grpc.Core.StatusCode>(code.First())}"
+                : $"{(int)response.StatusCode}"
+        );
         await DrainAsync(await response.Content.ReadAsStreamAsync(roundEnd));
     }
 

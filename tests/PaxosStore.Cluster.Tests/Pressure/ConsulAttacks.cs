@@ -62,7 +62,11 @@ internal static class ConsulAttacks
             ("PUT", "/v1/txn") =>
             [
                 new("", () => Enumerable.Repeat(KeyOp("get-tree", ""), 128), " reads"),
-                new("", () => Enumerable.Repeat(KeyOp("get-tree", "tiny/0"), 9).Prepend(KeyOp("set", "junk")), " logged"),
+                new(
+                    "",
+                    () => Enumerable.Repeat(KeyOp("get-tree", "tiny/0"), 9).Prepend(KeyOp("set", "junk")),
+                    " logged"
+                ),
                 new("", () => Enumerable.Repeat(new { }, 170_000), " empty fields"),
             ],
             ("PUT", "/v1/catalog/register") => [new("", () => Registration("junk", services: "junk", tags: 100_000))],
@@ -70,7 +74,10 @@ internal static class ConsulAttacks
             ("PUT", "/v1/agent/service/register") => [new("", () => new { Name = "junk", Tags = Tags(100_000) })],
             ("PUT", "/v1/session/create") => [new("", () => new { Name = new string('j', 100_000), TTL = "10s" })],
             ("PUT", "/v1/acl/policy") => [new("", () => new { Name = "junk", Rules = ManyRules() })],
-            ("POST", "/v1/query") => [new("", () => new { Name = "junk", Service = new { Service = "web", Tags = Tags(100_000) } })],
+            ("POST", "/v1/query") =>
+            [
+                new("", () => new { Name = "junk", Service = new { Service = "web", Tags = Tags(100_000) } }),
+            ],
             ("GET", "/v1/query/") => [new("all/execute?pretty")],
             ("GET", _) when path.Contains("health/state", StringComparison.Ordinal) => [new("any?pretty&" + Filter)],
             ("GET", _) => [new(GetArgument(path) + "?pretty")],
@@ -88,12 +95,19 @@ internal static class ConsulAttacks
     private static object KeyOp(string verb, string key) => new { KV = new { Verb = verb, Key = key } };
 
     private static object Registration(string node, string services, int tags) =>
-        new { Node = node, Address = "127.0.0.9", Service = new { Service = services, Tags = Tags(tags) } };
+        new
+        {
+            Node = node,
+            Address = "127.0.0.9",
+            Service = new { Service = services, Tags = Tags(tags) },
+        };
 
     private static IEnumerable<string> Tags(int count) => Enumerable.Repeat("t", count);
 
     private static string ManyRules() =>
-        new StringBuilder().AppendJoin('\n', Enumerable.Range(0, 10_000).Select(i => $"key \"{i}\" {{ policy = \"read\" }}")).ToString();
+        new StringBuilder()
+            .AppendJoin('\n', Enumerable.Range(0, 10_000).Select(i => $"key \"{i}\" {{ policy = \"read\" }}"))
+            .ToString();
 
     private sealed record Form(string Suffix, Func<object>? Body = null, string Name = "");
 }

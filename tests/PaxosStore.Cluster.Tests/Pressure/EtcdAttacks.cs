@@ -69,7 +69,9 @@ internal static class EtcdAttacks
         {
             yield return new Attack($"json {name}", () =>
             {
-                var body = Encoding.UTF8.GetBytes(string.Concat(build().Take(5_000).Select(Json.Format)));
+                var body = Encoding.UTF8.GetBytes(
+                    string.Concat(build().Take(5_000).Select(message => Json.Format(message)))
+                );
                 return attacker => attacker.SendAsync("POST", attacker.Member.Etcd, $"/v3/{path}", body);
             });
         }
@@ -80,16 +82,29 @@ internal static class EtcdAttacks
         {
             "KV/Range" => [("", () => [Everything]), (" sorted", () => [Sorted()])],
             "KV/RangeStream" => [("", () => [Everything])],
-            "KV/Put" => [("", () => [new PutRequest { Key = Text(Junk), Value = Bytes(1_500_000), PrevKv = true }])],
-            "KV/DeleteRange" =>
-            [
-                ("", () => [new DeleteRangeRequest { Key = Text(Tiny), RangeEnd = EndOf(Tiny), PrevKv = true }]),
-            ],
+            "KV/Put" => [("", () => [
+                        new PutRequest
+                        {
+                            Key = Text(Junk),
+                            Value = Bytes(1_500_000),
+                            PrevKv = true,
+                        },
+                    ])],
+            "KV/DeleteRange" => [("", () => [
+                        new DeleteRangeRequest
+                        {
+                            Key = Text(Tiny),
+                            RangeEnd = EndOf(Tiny),
+                            PrevKv = true,
+                        },
+                    ])],
             "KV/Txn" =>
             [
                 (" reads", () => [Txn(Enumerable.Repeat(new RequestOp { RequestRange = TinyKeys }, 128))]),
                 (" logged reads", () => [Txn([PutJunk(), new RequestOp { RequestRange = Limited(99_000) }])]),
-                (" logged sorts", () => [Txn([PutJunk(), .. Enumerable.Repeat(new RequestOp { RequestRange = Sorted() }, 4)])]),
+                (" logged sorts", () =>
+                    [Txn([PutJunk(), .. Enumerable.Repeat(new RequestOp { RequestRange = Sorted() }, 4)])]
+                ),
                 (" empty fields", () => [new TxnRequest { Compare = { Enumerable.Repeat(new Compare(), 700_000) } }]),
             ],
             "Watch/Watch" =>
@@ -99,11 +114,20 @@ internal static class EtcdAttacks
             ],
             "Lease/LeaseGrant" => [("", () => [new LeaseGrantRequest { TTL = 2 }])],
             "Lease/LeaseRevoke" => [("", () => [new LeaseRevokeRequest { ID = LargeLease }])],
-            "Lease/LeaseKeepAlive" => [("", () => Enumerable.Repeat(new LeaseKeepAliveRequest { ID = LargeLease }, 20_000))],
+            "Lease/LeaseKeepAlive" =>
+            [
+                ("", () => Enumerable.Repeat(new LeaseKeepAliveRequest { ID = LargeLease }, 20_000)),
+            ],
             "Lease/LeaseTimeToLive" => [("", () => [new LeaseTimeToLiveRequest { ID = LargeLease, Keys = true }])],
             "Lock/Lock" => [("", () => [new V3Lockpb.LockRequest { Name = TinyQueue, Lease = LargeLease }])],
-            "Election/Campaign" => [("", () => [new V3Electionpb.CampaignRequest { Name = TinyQueue, Lease = LargeLease }])],
-            "Election/Leader" or "Election/Observe" => [("", () => [new V3Electionpb.LeaderRequest { Name = TinyQueue }])],
+            "Election/Campaign" =>
+            [
+                ("", () => [new V3Electionpb.CampaignRequest { Name = TinyQueue, Lease = LargeLease }]),
+            ],
+            "Election/Leader" or "Election/Observe" =>
+            [
+                ("", () => [new V3Electionpb.LeaderRequest { Name = TinyQueue }]),
+            ],
             "Auth/Authenticate" => [("", () => [new AuthenticateRequest { Name = "root", Password = "wrong" }])],
             "Auth/UserAdd" => [("", () => [new AuthUserAddRequest { Name = new('u', 30_000), Password = "p" }])],
             _ => [("", () => [Inflate(method.InputType)])],

@@ -83,7 +83,15 @@ internal sealed class PressureData(NodeClient etcd, MemberPorts ports, string to
             await SendAsync(HttpMethod.Put, $"session/destroy/{session.GetProperty("ID")}", new { });
         }
 
-        var count = await etcd.Kv.RangeAsync(new() { Key = Text(Tiny), RangeEnd = EndOf(Tiny), CountOnly = true }, _root);
+        var count = await etcd.Kv.RangeAsync(
+            new()
+            {
+                Key = Text(Tiny),
+                RangeEnd = EndOf(Tiny),
+                CountOnly = true,
+            },
+            _root
+        );
         if (count.Count < TinyKeys)
         {
             await PutTinyKeysAsync();
@@ -124,12 +132,26 @@ internal sealed class PressureData(NodeClient etcd, MemberPorts ports, string to
     private async Task RegisterServicesAsync()
     {
         var checks = Enumerable.Range(0, 50).Select(i => new { Name = $"{i}", Status = "passing" });
-        await SendAsync(HttpMethod.Put, "catalog/register", new { Node = CrowdedNode, Address = "127.0.0.8", Checks = checks });
+        await SendAsync(
+            HttpMethod.Put,
+            "catalog/register",
+            new
+            {
+                Node = CrowdedNode,
+                Address = "127.0.0.8",
+                Checks = checks,
+            }
+        );
         foreach (var ids in Enumerable.Range(0, 2_000).Chunk(100))
         {
             var ops = ids.Select(id => new
             {
-                Service = new { Verb = "set", Node = CrowdedNode, Service = new { ID = $"{id}", Service = "web" } },
+                Service = new
+                {
+                    Verb = "set",
+                    Node = CrowdedNode,
+                    Service = new { ID = $"{id}", Service = "web" },
+                },
             });
             await SendAsync(HttpMethod.Put, "txn", ops);
         }
@@ -137,7 +159,10 @@ internal sealed class PressureData(NodeClient etcd, MemberPorts ports, string to
 
     private async Task SendAsync(HttpMethod method, string path, object body)
     {
-        using var request = new HttpRequestMessage(method, path) { Content = new StringContent(JsonSerializer.Serialize(body)) };
+        using var request = new HttpRequestMessage(method, path)
+        {
+            Content = new StringContent(JsonSerializer.Serialize(body)),
+        };
         using var reply = await _consul.SendAsync(request);
         Assert.True(reply.IsSuccessStatusCode, $"{path}: {await reply.Content.ReadAsStringAsync()}");
     }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Net.Sockets;
 using System.Text.RegularExpressions;
 using Etcdserverpb;
@@ -31,20 +30,34 @@ public sealed class PressureTests(ITestOutputHelper output)
     public async Task No_request_stops_a_member_or_starves_another_client()
     {
         var selection = new Regex(Environment.GetEnvironmentVariable("PAXOSSTORE_PRESSURE") ?? Slice);
-        Attack[] all = [.. EtcdAttacks.All, .. await ConsulAttacks.ListAsync(), .. ZooKeeperAttacks.All, .. TransportAttacks.All];
+        Attack[] all =
+        [
+            .. EtcdAttacks.All,
+            .. await ConsulAttacks.ListAsync(),
+            .. ZooKeeperAttacks.All,
+            .. TransportAttacks.All,
+        ];
         var attacks = Array.FindAll(all, attack => selection.IsMatch(attack.Name));
         Assert.NotEmpty(attacks);
 
-        var extraPorts = Enumerable.Range(0, 3).Select(_ => new MemberPorts(0, FreePorts.One(), FreePorts.One(), FreePorts.One())).ToArray();
+        var extraPorts = Enumerable
+            .Range(0, 3)
+            .Select(_ => new MemberPorts(0, FreePorts.One(), FreePorts.One(), FreePorts.One()))
+            .ToArray();
         await using var cluster = await TestCluster.StartAsync(CreatePlan(extraPorts));
-        MemberPorts[] members = [.. extraPorts.Select((ports, i) => ports with { Etcd = cluster.Nodes[i].Ports.Client })];
+        MemberPorts[] members =
+        [
+            .. extraPorts.Select((ports, i) => ports with { Etcd = cluster.Nodes[i].Ports.Client }),
+        ];
         await cluster.RunAsync(async () =>
         {
             var users = await AddUsersAsync(cluster.Clients[0]);
             using var data = new PressureData(cluster.Clients[0], members[0], users.Root.Token!);
             await data.FillAsync();
             var status = await cluster.Clients[0].Maintenance.StatusAsync(new(), [new("token", users.Root.Token!)]);
-            Report($"{attacks.Length} of {all.Length} attacks; the store holds {status.DbSize >> 20} of {status.DbSizeQuota >> 20} MB");
+            Report(
+                $"{attacks.Length} of {all.Length} attacks; the store holds {status.DbSize >> 20} of {status.DbSizeQuota >> 20} MB"
+            );
 
             var longestWait = TimeSpan.Zero;
             foreach (var attack in attacks)
@@ -54,10 +67,14 @@ public sealed class PressureTests(ITestOutputHelper output)
             }
 
             var peak = GetPeakMegabytes(cluster);
-            Assert.All(cluster.Nodes, node => Assert.DoesNotContain("OutOfMemory", node.LogSinceStart, StringComparison.Ordinal));
+            Assert.All(cluster.Nodes, node =>
+                Assert.DoesNotContain("OutOfMemory", node.LogSinceStart, StringComparison.Ordinal)
+            );
             await RestartAsync(cluster);
             await data.RepairAsync();
-            Report($"longest wait {longestWait.TotalSeconds:F1} s; peak {peak} MB, and {GetPeakMegabytes(cluster)} MB after a restart");
+            Report(
+                $"longest wait {longestWait.TotalSeconds:F1} s; peak {peak} MB, and {GetPeakMegabytes(cluster)} MB after a restart"
+            );
             Assert.InRange(Math.Max(peak, GetPeakMegabytes(cluster)), 1, LimitMegabytes);
             Assert.InRange(longestWait, TimeSpan.Zero, MaxWait);
         });
@@ -106,7 +123,13 @@ public sealed class PressureTests(ITestOutputHelper output)
     }
 
     /// <summary>Runs an attack without and with rights, and returns the longest wait of a well-behaved client.</summary>
-    private async Task<TimeSpan> RunAsync(Attack attack, TestCluster cluster, MemberPorts[] members, Users users, PressureData data)
+    private async Task<TimeSpan> RunAsync(
+        Attack attack,
+        TestCluster cluster,
+        MemberPorts[] members,
+        Users users,
+        PressureData data
+    )
     {
         var send = attack.Prepare();
         using var bystander = new Bystander(cluster.Clients[1], members[1], users.Bystander);
@@ -114,15 +137,20 @@ public sealed class PressureTests(ITestOutputHelper output)
 
         // Most connections go to the bystander's member. The others make all members propose at once.
         MemberPorts MemberOf(int connection) => members[connection % 10 < 8 ? 1 : connection % 2 * 2];
-        var withoutRights = RunRoundAsync(send, MemberOf, i => i % 4 < 2 ? users.Nobody : new Identity(null, null), churn: null);
+        var withoutRights = RunRoundAsync(
+            send,
+            MemberOf,
+            i => i % 4 < 2 ? users.Nobody : new Identity(null, null),
+            churn: null
+        );
         var waitWithout = await bystander.RunAsync(withoutRights);
         var withRights = attack.OnlyWithoutRights
-            ? Task.FromResult(0L)
+            ? Task.FromResult("not sent")
             : RunRoundAsync(send, MemberOf, _ => users.Mallory, attack.NeedsChurn ? data : null);
         var waitWith = await bystander.RunAsync(withRights);
         Report(
-            $"{attack.Name}: waits {waitWithout.TotalSeconds:F1} s without and {waitWith.TotalSeconds:F1} s with rights; "
-                + $"replies {await withoutRights >> 10} and {await withRights >> 10} KB; peak {GetPeakMegabytes(cluster)} MB"
+            $"{attack.Name} | without rights: {await withoutRights}, wait {waitWithout.TotalSeconds:F1} s "
+                + $"| with rights: {await withRights}, wait {waitWith.TotalSeconds:F1} s | {GetPeakMegabytes(cluster)} MB"
         );
         if (attack.Writes)
         {
@@ -132,8 +160,8 @@ public sealed class PressureTests(ITestOutputHelper output)
         return waitWith > waitWithout ? waitWith : waitWithout;
     }
 
-    /// <summary>Returns the bytes that the attackers have read. Every other one reads nothing.</summary>
-    private static async Task<long> RunRoundAsync(
+    /// <summary>Returns what became of the requests. Every other attacker reads nothing.</summary>
+    private static async Task<string> RunRoundAsync(
         Func<Attacker, Task> send,
         Func<int, MemberPorts> memberOf,
         Func<int, Identity> identityOf,
@@ -141,7 +169,10 @@ public sealed class PressureTests(ITestOutputHelper output)
     )
     {
         using var round = new CancellationTokenSource(RoundTime);
-        var attackers = Enumerable.Range(0, Connections).Select(i => new Attacker(memberOf(i), identityOf(i), i % 2 == 0, round.Token)).ToList();
+        var attackers = Enumerable
+            .Range(0, Connections)
+            .Select(i => new Attacker(memberOf(i), identityOf(i), i % 2 == 0, round.Token))
+            .ToList();
         var sending = Task.WhenAll(attackers.Select(attacker => Task.Run(() => AttackAsync(send, attacker))));
         for (var i = 0; churn is not null && !round.IsCancellationRequested; i++)
         {
@@ -150,7 +181,9 @@ public sealed class PressureTests(ITestOutputHelper output)
 
         await sending;
         attackers.ForEach(attacker => attacker.Dispose());
-        return attackers.Sum(attacker => attacker.RepliedBytes);
+        var outcomes = attackers.SelectMany(attacker => attacker.Outcomes).CountBy(outcome => outcome);
+        return string.Concat(outcomes.Select(count => $"{count.Value}×{count.Key} "))
+            + $"{attackers.Sum(attacker => attacker.RepliedBytes) >> 20} MB";
     }
 
     private static async Task AttackAsync(Func<Attacker, Task> send, Attacker attacker)
@@ -160,9 +193,10 @@ public sealed class PressureTests(ITestOutputHelper output)
             await send(attacker);
             await send(attacker);
         }
-        catch (Exception e) when (e is IOException or HttpRequestException or SocketException or OperationCanceledException)
+        catch (Exception e)
+            when (e is IOException or HttpRequestException or SocketException or OperationCanceledException)
         {
-            // The member may close an attacker's connection, and the end of the round cuts off the rest.
+            attacker.Outcomes.Enqueue(attacker.RoundEnd.IsCancellationRequested ? "unfinished" : "closed");
         }
     }
 
@@ -181,12 +215,15 @@ public sealed class PressureTests(ITestOutputHelper output)
         await Task.WhenAll(cluster.Nodes.Select(node => node.WaitReadyAsync(StartTimeout)));
     }
 
+    /// <summary>Leaves out the mapped program files, which a container's limit would only page out.</summary>
     private static long GetPeakMegabytes(TestCluster cluster) =>
         cluster.Nodes.Max(node =>
         {
             Assert.True(node.IsRunning, $"{node.Name} has exited");
-            using var process = Process.GetProcessById(node.Pid);
-            return process.PeakWorkingSet64 >> 20;
+            var status = File.ReadAllText($"/proc/{node.Pid}/status");
+            return (ReadKilobytes("VmHWM") - ReadKilobytes("RssFile")) >> 10;
+
+            long ReadKilobytes(string name) => long.Parse(Regex.Match(status, name + @":\s+(\d+)").Groups[1].Value);
         });
 
     private void Report(string line) => Measurements.Report(output, $"pressure: {line}");

@@ -12,7 +12,11 @@ internal static class TransportAttacks
         [
             Unfinished("json body", ports => ports.Etcd, () => Http("POST /v3/kv/put", 3_000_000)),
             Unfinished("consul body", ports => ports.Consul, () => Http("PUT /v1/kv/junk", 500_000)),
-            Unfinished("headers", ports => ports.Etcd, () => Ascii($"GET /version HTTP/1.1\r\nHost: a\r\nA: {new string('a', 900_000)}")),
+            Unfinished(
+                "headers",
+                ports => ports.Etcd,
+                () => Ascii($"GET /version HTTP/1.1\r\nHost: a\r\nA: {new string('a', 900_000)}")
+            ),
             new("transport unfinished znode request", () =>
             {
                 var frame = new byte[15 << 20];
@@ -22,7 +26,9 @@ internal static class TransportAttacks
             }),
             new("transport many streams", () =>
             {
-                var watch = EtcdAttacks.Frame(new WatchRequest { CreateRequest = new() { Key = PressureData.Text("a") } });
+                var watch = EtcdAttacks.Frame(
+                    new WatchRequest { CreateRequest = new() { Key = PressureData.Text("a") } }
+                );
                 return attacker => Repeat(500, () => attacker.CallAsync("etcdserverpb.Watch/Watch", watch));
             }),
             new("transport many connections", () =>
@@ -37,10 +43,13 @@ internal static class TransportAttacks
             return attacker => Repeat(8, () => attacker.SendBytesAsync(port(attacker.Member), bytes));
         });
 
-    private static Task Repeat(int count, Func<Task> send) => Task.WhenAll(Enumerable.Range(0, count).Select(_ => send()));
+    private static Task Repeat(int count, Func<Task> send) =>
+        Task.WhenAll(Enumerable.Range(0, count).Select(_ => send()));
 
     private static byte[] Http(string request, int bytes) =>
-        Ascii($"{request} HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: {bytes + 100}\r\n\r\n{{\"key\":\"{new string('A', bytes)}");
+        Ascii(
+            $"{request} HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: {bytes + 100}\r\n\r\n{{\"key\":\"{new string('A', bytes)}"
+        );
 
     private static byte[] Ascii(string text) => Encoding.ASCII.GetBytes(text);
 }

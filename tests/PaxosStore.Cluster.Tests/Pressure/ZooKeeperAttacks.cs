@@ -38,7 +38,9 @@ internal static class ZooKeeperAttacks
             OpCode.Restore => Pipeline(LargeZnodes, i => new(op, [LargeZnode(i), .. Enumerable.Repeat<object>(0, 17)])),
             OpCode.Check => Pipeline(1_000, i => ZkRequest.Check(LargeZnode(i), -1)),
             OpCode.Multi => Pipeline(1, _ => ZkRequest.Multi(Many(20_000, _ => ZkRequest.SetData(WideZnode, "")))),
-            OpCode.MultiRead => Pipeline(4, _ => ZkRequest.MultiRead(Many(1_000, _ => ZkRequest.GetChildren(WideZnode)))),
+            OpCode.MultiRead => Pipeline(4, _ =>
+                ZkRequest.MultiRead(Many(1_000, _ => ZkRequest.GetChildren(WideZnode)))
+            ),
             OpCode.GetData => Pipeline(1_000, i => ZkRequest.GetData(LargeZnode(i), watch: true)),
             OpCode.GetChildren or OpCode.GetChildren2 => Pipeline(1_000, _ => new(op, WideZnode, true)),
             OpCode.Exists => Pipeline(20_000, i => ZkRequest.Exists($"/{i}", watch: true)),

@@ -106,9 +106,9 @@ internal sealed class CallerStore(
             var caller = renews && _renewsWithoutAuth ? Caller.Node : await AuthorizeAsync(command, view, cancellation);
             RequestAccount.Current?.OnWrite();
             try
-{
-var result = await store.ExecuteAsync(
-caller is null ? command : command with { Caller = caller },
+            {
+                var result = await store.ExecuteAsync(
+                    caller is null ? command : command with { Caller = caller },
                     cancellation
                 );
 
@@ -219,7 +219,11 @@ caller is null ? command : command with { Caller = caller },
 
         // Another member may have granted the permission a moment ago.
         var latest = await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
-        if (latest.Auth.Revision != seen.View.Auth.Revision || latest.Auth.Apis != seen.View.Auth.Apis || !latest.Auth.Enabled)
+        if (
+            latest.Auth.Revision != seen.View.Auth.Revision
+            || latest.Auth.Apis != seen.View.Auth.Apis
+            || !latest.Auth.Enabled
+        )
         {
             seen = await IdentifyAsync(latest, isFresh: true, cancellation);
         }
@@ -300,7 +304,11 @@ caller is null ? command : command with { Caller = caller },
 
             // Authentication was enabled, or a guest's API was closed.
             KvErrorCode.UserEmpty => caller is null or { GuestOf: not null }
-                && (getCredentials() is { IsNone: false } or { Api: not ClientApi.Etcd } || _renewsWithoutAuth || _user is not null),
+                && (
+                    getCredentials() is { IsNone: false } or { Api: not ClientApi.Etcd }
+                    || _renewsWithoutAuth
+                    || _user is not null
+                ),
             _ => false,
         };
 }

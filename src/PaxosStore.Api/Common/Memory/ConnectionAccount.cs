@@ -92,7 +92,10 @@ internal sealed class ConnectionAccount : MemoryHolder
     public void OnReaderIdle()
     {
         _usedAt = _accounts.Time.GetTimestamp();
-        if (Interlocked.Decrement(ref _busyReaders) == 0 && Interlocked.Exchange(ref _unreadBytes, 0) is > 0 and var read)
+        if (
+            Interlocked.Decrement(ref _busyReaders) == 0
+            && Interlocked.Exchange(ref _unreadBytes, 0) is > 0 and var read
+        )
         {
             Release(read);
         }

@@ -14,7 +14,7 @@ namespace PaxosStore.Api.Common;
 /// <remarks>One task may charge input while another one reads and replies.</remarks>
 internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueue largeReads) : IReadBudget, IDisposable
 {
-    private const long SmallReadBytes = 2 << 20;
+    private const long SmallReadBytes = 4 << 20;
 
     // Most requests stay below this size in each part, and never touch the shared account for it.
     private const long UnchargedBytes = 4 << 10;
@@ -169,17 +169,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
             return;
         }
 
-        _work += allocatedBytes + scannedBytes;
-        _workSinceYield += allocatedBytes + scannedBytes;
-        if (_work > SmallReadBytes)
-        {
-            _disconnected.ThrowIfCancellationRequested();
-            if (_mode == ReadMode.Small && !_hasWritten)
-            {
-                throw new LargeReadException();
-            }
-        }
-
+        CountWork(allocatedBytes + scannedBytes);
         Grow(ref _read, allocatedBytes);
     }
 
@@ -188,7 +178,16 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
 
     /// <summary>Charges more bytes of a reply.</summary>
     /// <exception cref="KvException">The member has no memory for them.</exception>
-    public void ChargeReply(long bytes) => Grow(ref _reply, bytes);
+    public void ChargeReply(long bytes)
+    {
+        // A reply can repeat records, so it can be far larger than its read.
+        if (_mode != ReadMode.None)
+        {
+            CountWork(bytes);
+        }
+
+        Grow(ref _reply, bytes);
+    }
 
     /// <summary>Reports that the reply now waits for the client.</summary>
     public void BeginSending()
@@ -224,6 +223,22 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
         _work = 0;
         _hasWritten = false;
         _disconnected = disconnected;
+    }
+
+    private void CountWork(long bytes)
+    {
+        _work += bytes;
+        _workSinceYield += bytes;
+        if (_work <= SmallReadBytes)
+        {
+            return;
+        }
+
+        _disconnected.ThrowIfCancellationRequested();
+        if (_mode == ReadMode.Small && !_hasWritten)
+        {
+            throw new LargeReadException();
+        }
     }
 
     private void Grow(ref Part part, long bytes)

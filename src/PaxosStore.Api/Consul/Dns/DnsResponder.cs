@@ -15,7 +15,7 @@ internal sealed class DnsResponder(
     StartupGate gate,
     DnsRecursors recursors,
     QueryExecutor queries,
-ClientAccounts accounts,
+    ClientAccounts accounts,
     ConsulOptions options,
     TimeProvider time
 ) : IDnsResponder

@@ -86,7 +86,8 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
 
     private static byte[] UnderRoot(CallerView state, ReadOnlySpan<byte> key) => state.View.Auth.Apis.UnderRoot(key);
 
-    private static long LastChangeOfAnyKey(CallerView state) => state.View.LastChange(KeyRange.Prefix(UnderRoot(state, [])));
+    private static long LastChangeOfAnyKey(CallerView state) =>
+        state.View.LastChange(KeyRange.Prefix(UnderRoot(state, [])));
 
     private static Task WriteEntryAsync(ConsulCall call, ConsulEntry? entry)
     {
@@ -114,9 +115,13 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
         return Result(state, index, range, () => WriteListAsync(call, ReadEntries(), prefix.Length));
 
         ConsulEntry[] ReadEntries() =>
-            [.. new CatalogView(state.View)
-            .Keys(prefix)
-            .Where(entry => state.Check(KeyRange.SingleKey(UnderRoot(state, entry.Key.Span))) == KvErrorCode.None)];
+            [
+                .. new CatalogView(state.View)
+                    .Keys(prefix)
+                    .Where(entry =>
+                        state.Check(KeyRange.SingleKey(UnderRoot(state, entry.Key.Span))) == KvErrorCode.None
+                    ),
+            ];
     }
 
     private static Task WriteListAsync(ConsulCall call, ConsulEntry[] entries, int prefixLength)

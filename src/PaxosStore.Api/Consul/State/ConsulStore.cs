@@ -121,7 +121,10 @@ internal sealed class ConsulStore(
         var result = query(state);
         var lastSeen = (ulong)result.Index <= index ? state.View.Revision : (long)index;
         call.Account?.EndRead();
-        return (result.DependsOnRoot ? [result.WatchedKeys, CatalogTopic.KeyRoot.Range] : [result.WatchedKeys], lastSeen);
+        return (
+            result.DependsOnRoot ? [result.WatchedKeys, CatalogTopic.KeyRoot.Range] : [result.WatchedKeys],
+            lastSeen
+        );
     }
 
     private async Task<bool> WatchAsync(WatchSpec watch, CancellationToken cancellation)

@@ -56,10 +56,10 @@ internal sealed class GatewayExchange(
             throw GatewayErrors.TooLarge(e.Bytes, maxMessageBytes);
         }
         catch (KvException e)
-{
-throw EtcdErrors.FromStore(e);
-}
-catch (IOException e)
+        {
+            throw EtcdErrors.FromStore(e);
+        }
+        catch (IOException e)
         {
             // The body is truncated or is invalid HTTP. The connection cannot be reused, because the start of the next
             // request is unknown.

@@ -36,8 +36,12 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions o
         Flag("etcd_server_is_learner", "Whether this member is a non-voting member.", status => status.IsNonVoting);
         Flag("paxosstore_disk_full", "Whether a full disk stops writes.", status => status.DiskProblem is not null);
         meter.Gauge("paxosstore_storage_size_bytes", "Size of journal and snapshots.", () => store.Status.StorageBytes);
-        meter.Gauge("paxosstore_client_memory_bytes", "Memory of connections and backups.", () => store.Memory.HeldBytes);
-        meter.Gauge("paxosstore_client_memory_limit_bytes", "Memory that they may use.", () => store.Memory.CapacityBytes);
+        meter.Gauge("paxosstore_client_memory_bytes", "Memory of connections and backups.", () =>
+            store.Memory.HeldBytes
+        );
+        meter.Gauge("paxosstore_client_memory_limit_bytes", "Memory that they may use.", () =>
+            store.Memory.CapacityBytes
+        );
 
         Peers("etcd_network_known_peers", "The other members.", _ => true);
         Peers("etcd_network_active_peers", "Whether a member answers pings.", member => !member.IsUnreachable);

@@ -82,7 +82,9 @@ internal sealed class BoundService<TService>(
         private TRequest Parse<TRequest>(Marshaller<TRequest> marshaller, DeserializationContext context)
         {
             metrics.BytesReceived.Add(context.PayloadLength);
-            GrpcMessages.ChargeRequest(context, static () => ((IMessage)Activator.CreateInstance<TRequest>()!).Descriptor);
+            GrpcMessages.ChargeRequest(context, static () =>
+                ((IMessage)Activator.CreateInstance<TRequest>()!).Descriptor
+            );
             try
             {
                 return marshaller.ContextualDeserializer(context);

@@ -115,8 +115,8 @@ internal sealed class MaintenanceService(
     /// Returns a hash of the whole replicated state. It is equal on members that have applied the same slots.
     /// </summary>
     public override async Task<HashResponse> Hash(HashRequest request, ServerCallContext context)
-{
-await RequestAccount.BeginFullScanAsync(context.CancellationToken);
+    {
+        await RequestAccount.BeginFullScanAsync(context.CancellationToken);
         var (view, digest) = ScanLatestView(view => view.ComputeDigest());
         return new HashResponse { Header = headers.At(view), Hash = BinaryPrimitives.ReadUInt32LittleEndian(digest) };
     }
@@ -126,16 +126,16 @@ await RequestAccount.BeginFullScanAsync(context.CancellationToken);
     /// revision.
     /// </summary>
     public override async Task<HashKVResponse> HashKV(HashKVRequest request, ServerCallContext context)
-{
-await RequestAccount.BeginFullScanAsync(context.CancellationToken);
+    {
+        await RequestAccount.BeginFullScanAsync(context.CancellationToken);
         var (view, hash) = ScanLatestView(view => view.HashKv(request.Revision));
         return new HashKVResponse
-            {
-                Header = headers.At(view),
-                Hash = hash.Hash,
-                CompactRevision = hash.CompactRevision,
-                HashRevision = hash.HashRevision,
-};
+        {
+            Header = headers.At(view),
+            Hash = hash.Hash,
+            CompactRevision = hash.CompactRevision,
+            HashRevision = hash.HashRevision,
+        };
     }
 
     /// <summary>Streams a backup of this member's state.</summary>

@@ -55,7 +55,11 @@ internal sealed class WatchService(
         var sink = new FrameSink(writer, flush, FlushBytes, account);
         try
         {
-            await new WatchStream(store, context.Store(), headers, options.Value, sink, account).RunAsync(reader, time, end);
+            await new WatchStream(store, context.Store(), headers, options.Value, sink, account).RunAsync(
+                reader,
+                time,
+                end
+            );
         }
         catch (OperationCanceledException) when (end.Reason() is null)
         {

@@ -7,7 +7,12 @@ namespace PaxosStore.Api.Etcd.Watching;
 /// Buffers the frames of a watch stream, so that many watchers share one flush. It is the stream's only writer. A slow
 /// client delays the flush, which applies backpressure.
 /// </summary>
-internal sealed class FrameSink(IServerStreamWriter<WatchFrame> writer, StreamFlush flush, int flushBytes, RequestAccount? account)
+internal sealed class FrameSink(
+    IServerStreamWriter<WatchFrame> writer,
+    StreamFlush flush,
+    int flushBytes,
+    RequestAccount? account
+)
 {
     private static readonly WriteOptions Buffered = new(WriteFlags.BufferHint);
 

@@ -24,7 +24,7 @@ internal sealed class WatchStream(
     ReplyHeaders headers,
     EtcdApiOptions options,
     FrameSink sink,
- RequestAccount? account
+    RequestAccount? account
 )
 {
     // The account covers only a few decoded requests of a stream.
@@ -156,7 +156,14 @@ internal sealed class WatchStream(
 
     private async ValueTask CreateAsync(WatchCreateRequest request, CancellationToken cancellation)
     {
-        if ((await caller.AuthorizeWatchAsync(GetRange(request), cancellation) ?? Validate(request) ?? Charge(request)) is { } reason)
+        if (
+            (
+                await caller.AuthorizeWatchAsync(GetRange(request), cancellation)
+                ?? Validate(request)
+                ?? Charge(request)
+            ) is
+            { } reason
+        )
         {
             await sink.WriteAsync(
                 CreateFrame(-1, store.View.Revision) with
@@ -263,7 +270,9 @@ internal sealed class WatchStream(
         var before = watcher.DeliveredThrough;
         try
         {
-            batch = account is null ? watcher.Read(budget: null) : await account.ReadAsync(watcher, static (watcher, budget) => watcher.Read(budget), cancellation);
+            batch = account is null
+                ? watcher.Read(budget: null)
+                : await account.ReadAsync(watcher, static (watcher, budget) => watcher.Read(budget), cancellation);
         }
         catch (KvException e) when (e.Code == KvErrorCode.Compacted)
         {
@@ -283,9 +292,9 @@ internal sealed class WatchStream(
         {
             var refusal = batch.Auth is { } auth ? await watcher.CheckAsync(auth, caller) : KvErrorCode.None;
             if (refusal != KvErrorCode.None)
-{
-account?.EndRead();
-await RefuseAsync(watcher, refusal, cancellation);
+            {
+                account?.EndRead();
+                await RefuseAsync(watcher, refusal, cancellation);
                 return -1;
             }
 

@@ -37,7 +37,12 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
     ];
 
     /// <summary>Responds to a four-letter word, unless the word is unknown.</summary>
-    public async Task AnswerAsync(string word, PipeWriter output, RequestAccount account, CancellationToken cancellation)
+    public async Task AnswerAsync(
+        string word,
+        PipeWriter output,
+        RequestAccount account,
+        CancellationToken cancellation
+    )
     {
         if (Array.Find(_commands, command => command.Word == word) is { } found)
         {
@@ -56,17 +61,19 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
         {
             http.Response.ContentType = "text/html";
             await http.Response.WriteAsync(
-string.Concat(
+                string.Concat(
                     _commands.Select(command => $"<a href=\"/commands/{command.Name}\">{command.Name}</a><br/>\n")
-)
-);
-return;
+                )
+            );
+            return;
         }
 
         var found = Array.Find(_commands, command => command.Name == name || command.Word == name);
         var account = RequestAccount.Current;
-var report = found is null ? Report.Failure($"Unknown command: {name}") : await RunAsync(found, account, http.RequestAborted);
-var fields = report.Fields;
+        var report = found is null
+            ? Report.Failure($"Unknown command: {name}")
+            : await RunAsync(found, account, http.RequestAborted);
+        var fields = report.Fields;
         fields["command"] = found?.Name ?? name;
         fields.TryAdd("error", null);
         http.Response.ContentType = "application/json";

@@ -1,0 +1,113 @@
+using PaxosStore.Formats.Etcd;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Memory;
+
+namespace PaxosStore.Kv.Tests;
+
+/// <summary>Tests which holder gives way when the clients of a member need more memory than it has.</summary>
+public sealed class MemoryAccountTests
+{
+    private const long MiB = 1 << 20;
+
+    private readonly StateMachineHarness _machine = new();
+
+    public MemoryAccountTests() => Account.LimitBytes = 384 * MiB;
+
+    private MemoryAccount Account => _machine.State.Memory;
+
+    [Fact]
+    public void A_small_request_cancels_the_largest_holder()
+    {
+        using var medium = Open(40 * MiB);
+        using var large = Open(Account.CapacityBytes - (40 * MiB));
+
+        using var small = Open(1 * MiB);
+
+        Assert.Equal((false, true), (medium.IsCancelled, large.IsCancelled));
+        Assert.Equal(41 * MiB, Account.HeldBytes);
+        Assert.False(large.TryCharge(1));
+    }
+
+    [Fact]
+    public void A_request_as_large_as_the_others_is_refused_unless_they_have_stalled()
+    {
+        using var first = Open(50 * MiB);
+        using var second = Open(50 * MiB);
+        using var third = Open(0);
+
+        Assert.False(third.TryCharge(50 * MiB));
+        Assert.Equal(100 * MiB, Account.HeldBytes);
+
+        second.Stall();
+        Assert.True(third.TryCharge(50 * MiB));
+        Assert.Equal((false, true), (first.IsCancelled, second.IsCancelled));
+    }
+
+    [Fact]
+    public void Many_small_connections_of_one_user_do_not_displace_a_large_one_of_another()
+    {
+        using var watches = Open(30 * MiB, "kubernetes");
+
+        var flood = Enumerable.Range(0, 10_000).Select(_ => Open(32 << 10, "mallory")).ToList();
+
+        Assert.True(watches.TryCharge(10 * MiB));
+        Assert.False(watches.IsCancelled);
+        Assert.InRange(Account.HeldBytes, 0, Account.CapacityBytes);
+        flood.ForEach(holder => holder.Dispose());
+        Assert.Equal(40 * MiB, Account.HeldBytes);
+    }
+
+    [Fact]
+    public void Stalled_backups_are_cancelled_before_their_old_versions_exceed_the_account()
+    {
+        var backups = new List<KvBackup>();
+        using var snapshot = _machine.State.PinView(isOptional: false);
+        for (var generation = 0; generation < 6; generation++)
+        {
+            for (var i = 0; i < 10; i++)
+            {
+                _machine.Run(new WriteCommand(new PutOp(Bytes.Of($"{i}"), new byte[4 * MiB])));
+                _machine.Run(new CompactCommand(_machine.View.Revision));
+            }
+
+            backups.Add(new KvBackup(_machine.State.PinView()));
+        }
+
+        Assert.InRange(Account.HeldBytes, 0, Account.CapacityBytes);
+        Assert.Throws<BackupCancelledException>(() => backups[0].Chunks().Count());
+        Assert.Equal(backups[^1].Length, backups[^1].Chunks().Sum(chunk => (long)chunk.Length));
+        Assert.False(snapshot.Cancelled.IsCancellationRequested);
+        backups.ForEach(backup => backup.Dispose());
+    }
+
+    private Holder Open(long bytes, string owner = "")
+    {
+        var holder = new Holder(Account, owner);
+        Assert.True(holder.TryCharge(bytes));
+        return holder;
+    }
+
+    private sealed class Holder : MemoryHolder
+    {
+        private readonly int _number = Interlocked.Increment(ref _opened);
+        private static int _opened;
+        private bool _isStalled;
+
+        public Holder(MemoryAccount account, string owner)
+            : base(account)
+        {
+            Owner = owner;
+            Open();
+        }
+
+        public bool IsCancelled { get; private set; }
+
+        protected internal override bool IsStalled => _isStalled;
+
+        protected internal override TimeSpan IdleTime => new(_opened - _number);
+
+        public void Stall() => _isStalled = true;
+
+        protected internal override void OnCancelled() => IsCancelled = true;
+    }
+}
