@@ -1,5 +1,6 @@
 using System.Net;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
@@ -12,15 +13,21 @@ using PaxosStore.Node;
 namespace PaxosStore.Embedded;
 
 /// <summary>
-/// Holds the member's access checks and its optional client port in a separate container, so that their options and
-/// filters never reach the host's web server or logging.
+/// Serves the member's etcd API in memory and on its optional client port. It has a separate container, so that its
+/// options and filters never reach the host's web server or logging.
 /// </summary>
-internal static class ApiApplication
+internal sealed class ApiApplication : IAsyncDisposable
 {
     private static readonly TimeSpan ShutdownTimeout = TimeSpan.FromSeconds(3);
 
-    internal static WebApplication Build(PaxosNode node, NodeSettings settings, ILoggerFactory hostLoggers)
+    private readonly InMemoryListener _http1;
+    private readonly InMemoryListener _http2;
+    private readonly WebApplication _app;
+
+    internal ApiApplication(PaxosNode node, NodeSettings settings, string? user, ILoggerFactory hostLoggers)
     {
+        _http1 = new InMemoryListener(user);
+        _http2 = new InMemoryListener(user);
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.Logging.SetMinimumLevel(LogLevel.Warning).AddProvider(new HostLoggerProvider(hostLoggers));
         builder.Services.AddSingleton<IHostLifetime>(new NoOpHostLifetime());
@@ -29,21 +36,45 @@ internal static class ApiApplication
         builder.Services.AddSingleton(node.Admin);
         builder.Services.AddRouting();
         builder.Services.AddEtcdApi();
+        builder.Services.AddSingleton<IConnectionListenerFactory>(new InMemoryListener.Factory());
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Configure(kestrel, settings));
-        return builder.Build();
+        _app = builder.Build();
+
+        // The API does not wait for the host's start, because the host may load its configuration from it.
+        Started = Task.Run(StartAsync);
     }
 
-    internal static Task ListenAsync(WebApplication api, CancellationToken cancellationToken)
+    internal Task Started { get; }
+
+    public async ValueTask DisposeAsync()
     {
-        api.UseBrowserPolicy(hosts: []);
-        api.MapEtcdApi();
-        return api.StartAsync(cancellationToken);
+        // The caller that awaited Started has reported its failure.
+        await Started.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await using (_app)
+        {
+            await _app.StopAsync();
+        }
     }
 
-    private static void Configure(KestrelServerOptions kestrel, NodeSettings settings)
+    internal async ValueTask<Stream> ConnectAsync(Version httpVersion, CancellationToken cancellationToken)
+    {
+        await Started.WaitAsync(cancellationToken);
+        return await (httpVersion.Major == 1 ? _http1 : _http2).ConnectAsync(cancellationToken);
+    }
+
+    private Task StartAsync()
+    {
+        _app.UseBrowserPolicy(hosts: []);
+        _app.MapEtcdApi();
+        return _app.StartAsync();
+    }
+
+    private void Configure(KestrelServerOptions kestrel, NodeSettings settings)
     {
         kestrel.SetServerLimits();
         kestrel.ConfigureForEtcd();
+        kestrel.Listen(_http1, listen => listen.Protocols = HttpProtocols.Http1);
+        kestrel.Listen(_http2, listen => listen.Protocols = HttpProtocols.Http2);
         foreach (var url in settings.ListenClientUrls)
         {
             var address = url.Host == "localhost" ? IPAddress.Loopback : IPAddress.Parse(url.DnsSafeHost);

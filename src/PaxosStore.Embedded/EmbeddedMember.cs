@@ -1,9 +1,6 @@
 using System.Diagnostics.Metrics;
-using Microsoft.AspNetCore.Builder;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Client;
-using PaxosStore.Embedded.InProcess;
 using PaxosStore.Node;
 
 namespace PaxosStore.Embedded;
@@ -12,19 +9,33 @@ namespace PaxosStore.Embedded;
 public sealed class EmbeddedMember : IAsyncDisposable, IDisposable
 {
     private readonly PaxosNode _node;
-    private readonly WebApplication _api;
-    private readonly InProcessClient _client;
-    private readonly bool _hasClientPort;
+    private readonly ApiApplication _api;
     private readonly Lazy<Task> _stop;
 
     internal EmbeddedMember(EmbeddedOptions options, ILoggerFactory loggers, IMeterFactory? meters)
     {
-        var settings = MemberSettings.From(options);
-        _hasClientPort = settings.ListenClientUrls.Count > 0;
-        _node = PaxosNode.Start(settings, loggers.CreateLogger("PaxosStore.Node"), meters);
-        _api = ApiApplication.Build(_node, settings, loggers);
-        _client = ActivatorUtilities.CreateInstance<InProcessClient>(_api.Services, options);
-        _stop = new Lazy<Task>(() => Task.Run(StopAsync));
+        var values = MemberSettings.Read(options);
+        NodeSettings settings;
+        try
+        {
+            settings = MemberSettings.From(values, options);
+            _node = PaxosNode.Start(
+                settings,
+                new HostOptionNames.Logger(loggers.CreateLogger("PaxosStore.Node")),
+                meters
+            );
+        }
+        catch (NodeStartupException e)
+        {
+            throw new NodeStartupException(HostOptionNames.Translate(e.Message));
+        }
+
+        Failed = TranslateAsync(_node.Failed);
+        _api = new ApiApplication(_node, settings, options.User, loggers);
+        _stop = new Lazy<Task>(() => Task.Run(StopCoreAsync));
+
+        static async Task<string> TranslateAsync(Task<string> reason) =>
+            HostOptionNames.Translate(await reason.ConfigureAwait(false));
     }
 
     /// <summary>
@@ -33,9 +44,10 @@ public sealed class EmbeddedMember : IAsyncDisposable, IDisposable
     public Task Ready => _node.Ready;
 
     /// <summary>Completes, with the reason, when the member has failed, for example on a disk error.</summary>
-    public Task<string> Failed => _node.Failed;
+    public Task<string> Failed { get; }
 
-    internal IPaxosStoreClient Client => _client;
+    /// <summary>Completes when the member accepts connections. Fails if its client port is taken.</summary>
+    internal Task Listening => _api.Started;
 
     /// <summary>Hands over leadership, stops the member and releases its directory. The host calls this.</summary>
     public ValueTask DisposeAsync() => new(_stop.Value);
@@ -43,15 +55,42 @@ public sealed class EmbeddedMember : IAsyncDisposable, IDisposable
     /// <inheritdoc cref="DisposeAsync"/>
     public void Dispose() => _stop.Value.GetAwaiter().GetResult();
 
-    internal Task OpenClientPortAsync(CancellationToken cancellationToken) =>
-        _hasClientPort ? ApiApplication.ListenAsync(_api, cancellationToken) : Task.CompletedTask;
+    /// <summary>Creates a client that reaches members of this process in memory.</summary>
+    /// <param name="members">The members. The list may replace one that was restarted.</param>
+    /// <param name="loggers">Receives the client's log.</param>
+    internal static PaxosStoreClient CreateClient(IReadOnlyList<EmbeddedMember> members, ILoggerFactory loggers) =>
+        new(
+            new PaxosStoreClientOptions
+            {
+                // The port is the member's number.
+                Endpoints = [.. Enumerable.Range(1, members.Count).Select(number => $"http://embedded:{number}")],
+                LoggerFactory = loggers,
+                ConfigureHandler = handler =>
+                {
+                    handler.KeepAlivePingDelay = Timeout.InfiniteTimeSpan;
+                    handler.ConnectCallback = (context, cancellationToken) =>
+                        members[context.DnsEndPoint.Port - 1].ConnectAsync(context, cancellationToken);
+                },
+            }
+        );
 
-    private async Task StopAsync()
+    private ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellationToken)
+    {
+        if (Failed.IsCompleted || _stop.IsValueCreated)
+        {
+            throw new IOException(
+                Failed.IsCompleted ? $"the member has failed: {Failed.Result}" : "the member stopped"
+            );
+        }
+
+        return _api.ConnectAsync(context.InitialRequestMessage.Version, cancellationToken);
+    }
+
+    private async Task StopCoreAsync()
     {
         await using (_node)
-        await using (_api)
         {
-            await _api.StopAsync();
+            await _api.DisposeAsync();
         }
     }
 }

@@ -15,6 +15,12 @@ public sealed class EmbeddedOptions
     public IDictionary<string, string> Members { get; } = new Dictionary<string, string>();
 
     /// <summary>
+    /// Whether a member with an empty directory joins the running cluster of <see cref="Members"/> instead of founding
+    /// one. Add the member to that cluster first. A member that has data ignores this option.
+    /// </summary>
+    public bool Join { get; set; }
+
+    /// <summary>
     /// The URL to listen on for other members. Defaults to this member's entry in <see cref="Members"/>. Required if
     /// that entry has a host name instead of an IP address.
     /// </summary>

@@ -10,8 +10,8 @@ namespace PaxosStore.Embedded;
 public static class EmbeddedServiceCollectionExtensions
 {
     /// <summary>
-    /// Runs a member inside the host. Registers <see cref="EmbeddedMember"/>, and an <see cref="IPaxosStoreClient"/>
-    /// that reaches the member in process.
+    /// Runs a member inside the host. Registers <see cref="EmbeddedMember"/>, and a <see cref="PaxosStoreClient"/>
+    /// that reaches the member in memory, also as <see cref="IPaxosStoreClient"/>.
     /// </summary>
     /// <param name="services">The host's services.</param>
     /// <param name="configure">Overrides the options from the configuration section <c>PaxosStore</c>.</param>
@@ -31,7 +31,13 @@ public static class EmbeddedServiceCollectionExtensions
                 provider.GetRequiredService<ILoggerFactory>(),
                 provider.GetService<IMeterFactory>()
             ));
-            services.AddSingleton(provider => provider.GetRequiredService<EmbeddedMember>().Client);
+            services.AddSingleton(provider =>
+                EmbeddedMember.CreateClient(
+                    [provider.GetRequiredService<EmbeddedMember>()],
+                    provider.GetRequiredService<ILoggerFactory>()
+                )
+            );
+            services.AddSingleton<IPaxosStoreClient>(provider => provider.GetRequiredService<PaxosStoreClient>());
             services.AddHostedService<MemberService>();
         }
 

@@ -8,7 +8,7 @@ namespace PaxosStore.Embedded;
 internal static class MemberSettings
 {
     /// <exception cref="NodeStartupException">An option is invalid.</exception>
-    internal static NodeSettings From(EmbeddedOptions options)
+    internal static OptionValues Read(EmbeddedOptions options)
     {
         if (options.HistoryRetention < TimeSpan.Zero)
         {
@@ -32,11 +32,26 @@ internal static class MemberSettings
         Read(NodeOptions.InitialCluster, members, nameof(options.Members));
         Read(NodeOptions.ListenPeerUrls, options.ListenPeerUrl ?? peerUrl, nameof(options.ListenPeerUrl));
         Read(NodeOptions.AdvertisePeerUrls, peerUrl, nameof(options.Members));
+        Read(NodeOptions.State, options.Join ? "existing" : null, nameof(options.Join));
         foreach (var (name, text) in options.Settings)
         {
             Read(FindOption(name), text, $"Settings:{name}");
         }
 
+        return values;
+
+        void Read(ConfigOption option, string? text, string source)
+        {
+            if (!string.IsNullOrEmpty(text))
+            {
+                values.Read(option, text, source);
+            }
+        }
+    }
+
+    /// <exception cref="NodeStartupException">The options contradict each other.</exception>
+    internal static NodeSettings From(OptionValues values, EmbeddedOptions options)
+    {
         var settings = NodeSettings.From(values) with { Retention = new Retention(options.HistoryRetention) };
         if (settings.ListenClientUrls.Any(NodeSettings.IsTls))
         {
@@ -52,14 +67,6 @@ internal static class MemberSettings
                 ListenClientUrls = [],
                 AdvertiseClientUrls = [],
             };
-
-        void Read(ConfigOption option, string? text, string source)
-        {
-            if (!string.IsNullOrEmpty(text))
-            {
-                values.Read(option, text, source);
-            }
-        }
     }
 
     private static ConfigOption FindOption(string name)

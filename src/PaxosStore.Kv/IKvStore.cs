@@ -119,11 +119,19 @@ public sealed record StoreStatus(
     /// </summary>
     public TimeSpan TimeSinceLeaderContact { get; init; }
 
-    /// <summary>Describes a full disk that keeps this member from applying writes; null if there is none.</summary>
+    /// <summary>Whether the database of this member's journal refuses writes.</summary>
+    public bool IsDatabaseDown { get; init; }
+
+    /// <summary>Describes the storage problem that keeps this member from writing; null if there is none.</summary>
     public string? DiskProblem
     {
         get
         {
+            if (IsDatabaseDown)
+            {
+                return "the database of this member is down; see the log";
+            }
+
             if (Members.Any(member => member.Id == MemberId && member.IsDiskFull))
             {
                 return "the disk of this member is full";

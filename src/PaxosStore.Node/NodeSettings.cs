@@ -37,7 +37,10 @@ public static class NodeDefaults
 /// <summary>A database that stores the journal through Akka.Persistence.Sql.</summary>
 /// <param name="Provider"><c>PostgreSQL.15</c> or <c>SQLite.MS</c>.</param>
 /// <param name="Connection">The connection string; may hold a password.</param>
-public sealed record SqlStorage(string Provider, string Connection);
+public sealed record SqlStorage(string Provider, string Connection)
+{
+    internal bool IsPostgres => Provider == "PostgreSQL.15";
+}
 
 /// <summary>The validated settings of a node.</summary>
 public sealed record NodeSettings

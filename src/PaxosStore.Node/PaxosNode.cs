@@ -14,6 +14,7 @@ using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Maintenance;
 using PaxosStore.Node.Messages;
 using PaxosStore.Node.Startup;
+using PaxosStore.Node.Storage;
 using PaxosStore.Node.Tls;
 using PaxosStore.Node.Transport;
 using PaxosStore.Node.Wire;
@@ -64,6 +65,10 @@ public sealed class PaxosNode : IAsyncDisposable
         _backups = _settings.Backups is { } backups
             ? new BackupScheduler(backups, _context, _store, _progress, log).RunAsync(Ready, _stopping.Token)
             : Task.CompletedTask;
+        if (_settings.Sql is { IsPostgres: true } sql)
+        {
+            _ = DatabaseMonitor.RunAsync(sql, _context.Health, log, _stopping.Token);
+        }
     }
 
     /// <summary>The node's ActorSystem.</summary>

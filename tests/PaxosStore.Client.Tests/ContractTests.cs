@@ -1,6 +1,8 @@
+using PaxosStore.Testing.Processes;
+
 namespace PaxosStore.Client.Tests;
 
-/// <summary>Tests the behavior that all implementations of <see cref="IPaxosStoreClient"/> share.</summary>
+/// <summary>Tests the behavior that the client has on a server, an embedded member and etcd.</summary>
 public abstract class ContractTests : IAsyncLifetime
 {
     private readonly List<PaxosStoreClient> _clients = [];
@@ -124,6 +126,16 @@ public abstract class ContractTests : IAsyncLifetime
             store.PutAsync("k", "v", new CancellationToken(canceled: true))
         );
         Assert.Empty(await store.ListAsync(KeyRange.All).ToListAsync());
+    }
+
+    [SkippableFact]
+    public async Task The_limits_and_the_overlap_rule_are_the_same_everywhere()
+    {
+        var store = await StartAsync();
+        await store.CommitAsync(Transaction.Of(Operation.Delete(KeyRange.All), Operation.Put("a", "v")));
+        await store.PutAsync("large", new byte[1_500_000]);
+        await FailsAsync(StoreError.InvalidRequest, store.PutAsync("large", new byte[1_572_860]));
+        Assert.Equal(1_500_000, (await store.GetAsync("large"))!.Value.Length);
     }
 
     [SkippableFact]
@@ -306,16 +318,17 @@ public abstract class ContractTests : IAsyncLifetime
         return _clients[1];
     }
 
-    public sealed class OverGrpc : ContractTests
+    [Trait("Suite", "Long")]
+    public sealed class OnServer : ContractTests
     {
         protected override async Task<IPaxosStoreClient> StartAsync()
         {
-            var server = await StartStoreAsync();
-            return Attach(server, server.Endpoint);
+            var server = await TestCluster.StartAsync("client-contract", size: 1);
+            return Attach(server, server.Nodes[0].ClientUrl);
         }
     }
 
-    public sealed class InProcess : ContractTests
+    public sealed class OnEmbeddedMember : ContractTests
     {
         protected override async Task<IPaxosStoreClient> StartAsync()
         {

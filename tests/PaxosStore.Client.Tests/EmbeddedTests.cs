@@ -4,7 +4,9 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using PaxosStore.Embedded;
+using PaxosStore.Extensions;
 using PaxosStore.Testing;
+using static System.StringComparison;
 
 namespace PaxosStore.Client.Tests;
 
@@ -21,48 +23,132 @@ public sealed class EmbeddedTests : IDisposable
 
     [Fact]
     [Trait("Suite", "Long")]
-    public async Task Three_hosts_form_a_store_and_a_removed_member_stops_its_host()
+    public async Task Members_are_added_replaced_and_removed_without_a_client_port()
     {
-        var endpoint = FreeUrl();
-        string[] members =
-        [
-            $"Members:a={FreeUrl()}",
-            $"Members:b={FreeUrl()}",
-            $"Members:c={FreeUrl()}",
-            "Settings:request-timeout=60s",
-        ];
-        using var a = Configure("a", [.. members, $"ListenClientUrl={endpoint}"]).Build();
-        using var b = Configure("b", members).Build();
-        using var c = Configure("c", members).Build();
-        IHost[] hosts = [a, b, c];
-        foreach (var host in hosts)
+        var peers = "abcd".ToDictionary(name => $"{name}", _ => FreeUrl());
+        string[] all = [.. peers.Select(peer => $"Members:{peer.Key}={peer.Value}")];
+        using var a = await StartAsync("a", all[..3]);
+        using var b = await StartAsync("b", all[..3]);
+        using var c = await StartAsync("c", all[..3]);
+        await Task.WhenAll(Member(a).Ready, Member(b).Ready, Member(c).Ready).WaitAsync(Limit);
+        await Store(c).PutAsync("k", "v");
+
+        await ChangeAsync(() => Store(a).Members.AddAsync(peers["d"]));
+        using var d = await StartAsync("d", [.. all, "Join=true"]);
+        await Member(d).Ready.WaitAsync(Limit);
+        Assert.Equal("v", await Store(d).GetStringAsync("k"));
+
+        await c.StopAsync();
+        Directory.Delete(Path.Combine(_directory.FullName, "c"), recursive: true);
+        using (var refused = await StartAsync("c", [.. all, "Join=true"]))
         {
-            await host.StartAsync();
+            Assert.Contains("another data directory", await Member(refused).Failed.WaitAsync(Limit), Ordinal);
         }
 
-        await Task.WhenAll(hosts.Select(host => host.Services.GetRequiredService<EmbeddedMember>().Ready))
-            .WaitAsync(Limit);
-        await Store(c).PutAsync("k", "v");
-        using var admin = new PaxosStoreClient(endpoint);
-        var removed = (await admin.Members.ListAsync()).Single(member => member.Name == "c");
-        Assert.Empty(removed.ClientUrls);
+        await RemoveAsync("c");
+        await ChangeAsync(() => Store(a).Members.AddAsync(peers["c"]));
+        using var replacement = await StartAsync("c", [.. all, "Join=true"]);
+        await Member(replacement).Ready.WaitAsync(Limit);
+        Assert.Equal("v", await Store(replacement).GetStringAsync("k"));
 
-        // The leader refuses a removal until it has heard from the remaining members.
-        await UntilAsync(async () =>
+        await RemoveAsync("d");
+        await CanceledAsync(d.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
+        var reason = await Member(d).Failed;
+        Assert.Matches("was removed.*Join=true.*PaxosStoreClient.Members", reason);
+        Assert.Contains(_log.Lines, line => line.Contains(reason, Ordinal));
+        Assert.DoesNotContain(_log.Lines, line => line.Contains(nameof(ObjectDisposedException), Ordinal));
+
+        async Task RemoveAsync(string name)
         {
-            await Task.WhenAny(admin.Members.RemoveAsync(removed.Id));
-            return (await admin.Members.ListAsync()).Count == 2;
-        });
+            var member = (await Store(a).Members.ListAsync()).Single(member => member.Name == name);
+            Assert.Empty(member.ClientUrls);
+            await ChangeAsync(() => Store(a).Members.RemoveAsync(member.Id));
+        }
 
-        await CanceledAsync(c.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
-        Assert.Contains(
-            "removed",
-            await c.Services.GetRequiredService<EmbeddedMember>().Failed,
-            StringComparison.Ordinal
-        );
-        Assert.Contains(_log.Lines, line => line.Contains("member has failed", StringComparison.Ordinal));
-        await Assert.ThrowsAsync<ObjectDisposedException>(() => Store(c).GetAsync("k"));
-        Assert.Equal("v", await Store(b).GetStringAsync("k"));
+        // The leader refuses a change until it has heard from the other members.
+        static Task ChangeAsync(Func<Task> change) =>
+            UntilAsync(async () =>
+                await Record.ExceptionAsync(change) is not PaxosStoreException { Error: StoreError.FailedPrecondition }
+            );
+    }
+
+    [Fact]
+    public async Task A_backup_from_the_hosts_client_restores_another_host()
+    {
+        using (var host = await StartAsync("a", $"ListenPeerUrl={FreeUrl()}"))
+        {
+            await Store(host).PutAsync("k", "v");
+            var restored = _directory.CreateSubdirectory("b").FullName;
+            await using var backup = File.Create(Path.Combine(restored, "restore.snapshot"));
+            await Store(host).Maintenance.SaveSnapshotAsync(backup);
+
+            // 'paxosctl snapshot restore' leaves these two files.
+            await File.WriteAllTextAsync(Path.Combine(restored, "restore.json"), """{ "revisionBump": 0 }""");
+            Assert.Contains("etcd_", await Store(host).Maintenance.GetMetricsAsync(), Ordinal);
+        }
+
+        using var second = await StartAsync("b", $"ListenPeerUrl={FreeUrl()}");
+        Assert.Equal("v", await Store(second).GetStringAsync("k"));
+    }
+
+    [Fact]
+    public async Task The_member_feeds_the_configuration_before_hosted_services_are_created()
+    {
+        var peer = $"ListenPeerUrl={FreeUrl()}";
+        using (var first = await StartAsync("a", peer))
+        {
+            await Store(first).PutAsync("shop/Color", "red");
+        }
+
+        var builder = Configure("a", peer);
+        string? seen = null;
+        builder.Services.AddHostedService(services =>
+        {
+            seen = builder.Configuration["Color"];
+            return ActivatorUtilities.CreateInstance<LifecycleRecorder>(services);
+        });
+        builder.AddPaxosStoreConfiguration("shop");
+        using var host = builder.Build();
+        await host.StartAsync();
+
+        Assert.Equal("red", seen);
+        await Store(host).PutAsync("shop/Color", "blue");
+        await UntilAsync(() => builder.Configuration["Color"] == "blue");
+    }
+
+    [Fact]
+    public async Task A_refusal_names_the_hosts_options_and_keeps_paths_and_commands()
+    {
+        var directory = _directory.CreateSubdirectory("data-dir");
+        await File.WriteAllTextAsync(Path.Combine(directory.FullName, "identity"), "damaged");
+        using var host = Configure("a", $"DataDirectory={directory}").Build();
+
+        var error = await Assert.ThrowsAnyAsync<Exception>(() => host.StartAsync());
+
+        Assert.Contains("empty directory with Join=true", error.Message, Ordinal);
+        Assert.Contains($"(paxosctl recover --data-dir {directory})", error.Message, Ordinal);
+        Assert.StartsWith($"{directory} holds", error.Message, Ordinal);
+    }
+
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task A_temporary_store_of_three_serves_while_a_majority_runs()
+    {
+        await using var store = await TemporaryStore.StartAsync(members: 3, options =>
+        {
+            options.ListenPeerUrl = FreeUrl();
+            options.ListenClientUrl = FreeUrl();
+        });
+        await using var held = await store.Client.LockAsync("lock", new LeaseOptions { TimeToLive = Limit });
+
+        await store.StopMemberAsync(0);
+        await held.ProclaimAsync("two members");
+        await store.StopMemberAsync(1);
+        await FailsAsync(StoreError.Unavailable, store.Client.TryLockAsync("other", TimeSpan.Zero));
+        await store.RestartMemberAsync(0);
+
+        using var restarted = new PaxosStoreClient(store.Endpoints[0]);
+        Assert.Equal("two members", await restarted.GetStringAsync(held.Key));
     }
 
     [Fact]
@@ -103,6 +189,7 @@ public sealed class EmbeddedTests : IDisposable
     [InlineData("Membres:a=http://127.0.0.1:1", "Membres")]
     [InlineData("Members:b=http://127.0.0.1:1", "no entry for 'a'")]
     [InlineData("Members:a=http://node1:1", "ListenPeerUrl")]
+    [InlineData("Settings:backup-keep=3", "set Settings:backup-dir")]
     [InlineData("Settings:qouta=1", "quota-backend-bytes")]
     [InlineData("Settings:ELECTION_TIMEOUT=soon", "soon")]
     [InlineData("ListenClientUrl=https://127.0.0.1:1", "TLS")]
@@ -110,7 +197,7 @@ public sealed class EmbeddedTests : IDisposable
     {
         using var host = Configure("a", option).Build();
         var error = await Assert.ThrowsAnyAsync<Exception>(() => host.StartAsync());
-        Assert.Contains(hint, error.Message, StringComparison.Ordinal);
+        Assert.Contains(hint, error.Message, Ordinal);
         Assert.Empty(_directory.GetFileSystemInfos());
     }
 
@@ -126,7 +213,16 @@ public sealed class EmbeddedTests : IDisposable
         Assert.False(Directory.Exists(directory));
     }
 
-    private static IPaxosStoreClient Store(IHost host) => host.Services.GetRequiredService<IPaxosStoreClient>();
+    private static PaxosStoreClient Store(IHost host) => host.Services.GetRequiredService<PaxosStoreClient>();
+
+    private static EmbeddedMember Member(IHost host) => host.Services.GetRequiredService<EmbeddedMember>();
+
+    private async Task<IHost> StartAsync(string name, params string[] options)
+    {
+        var host = Configure(name, options).Build();
+        await host.StartAsync();
+        return host;
+    }
 
     private HostApplicationBuilder Configure(string name, params string[] options)
     {

@@ -59,17 +59,17 @@ public sealed class PostgresServer : IAsyncLifetime
         await StartAsync();
     }
 
-    /// <summary>Ends the server as a crash does, without a checkpoint, and starts it again.</summary>
-    public async Task RestartAsync()
+    /// <summary>Ends the server as a crash does, without a checkpoint.</summary>
+    public async Task CrashAsync()
     {
         await RunAsync("kill", "-QUIT", _process!.Id.ToString());
         await _process.WaitForExitAsync();
-        _process.Dispose();
-        await StartAsync();
     }
 
-    private async Task StartAsync()
+    /// <summary>Starts the server and waits until it answers.</summary>
+    public async Task StartAsync()
     {
+        _process?.Dispose();
         _process = Start([
             .. AsUser,
             Path.Combine(Programs, "postgres"),
@@ -135,26 +135,6 @@ public sealed class PostgresServer : IAsyncLifetime
         command.CommandText = sql;
 #pragma warning restore CA2100
         await command.ExecuteNonQueryAsync();
-    }
-
-    /// <summary>Changes a setting and waits until the server has applied it.</summary>
-    public async Task ReloadAsync(string setting, string value)
-    {
-        await ExecuteAsync("postgres", "SELECT pg_reload_conf()");
-        while (await ShowAsync(setting) != value)
-        {
-            await Task.Delay(20);
-        }
-    }
-
-    private async Task<string> ShowAsync(string setting)
-    {
-        await using var connection = new NpgsqlConnection(Connection("postgres") + ";Pooling=false");
-        await connection.OpenAsync();
-        await using var command = connection.CreateCommand();
-        command.CommandText = "SELECT current_setting(@setting)";
-        command.Parameters.AddWithValue("setting", setting);
-        return (string)(await command.ExecuteScalarAsync())!;
     }
 
     private string Connection(string database) => $"Host={_folder};Database={database};Username=postgres";

@@ -15,7 +15,8 @@ internal sealed record NodeFailure(string Reason);
 
 /// <summary>
 /// Drives the acceptor of a <see cref="Replica"/> and writes its journal. A failed or rejected write stops the node,
-/// because the content of the disk is then unknown. A full disk only delays the write.
+/// because the content of the disk is then unknown. A full disk, or a database that is known to be down, only
+/// delays the write.
 /// </summary>
 internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
 {
@@ -204,7 +205,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
             _log.DiskFullChanged(isFull);
         }
 
-        if (isFull || _unwritten is not { } batch)
+        if (isFull || _node.Health.IsDatabaseDown || _unwritten is not { } batch)
         {
             return;
         }

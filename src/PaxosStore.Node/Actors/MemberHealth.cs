@@ -4,12 +4,20 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
 
-/// <summary>This node's view of the members' health. Only health checks use it; quorums never do.</summary>
+/// <summary>This node's view of the members' health. Quorums never use it.</summary>
 internal sealed class MemberHealth
 {
     private readonly ConcurrentDictionary<NodeId, bool> _unreachable = new();
     private readonly ConcurrentDictionary<NodeId, bool> _diskFull = new();
     private readonly ConcurrentDictionary<NodeId, (MemberReport Report, TimeSpan At)> _reports = new();
+    private volatile bool _isDatabaseDown;
+
+    /// <summary>Whether the database of this node's journal refuses writes.</summary>
+    public bool IsDatabaseDown
+    {
+        get => _isDatabaseDown;
+        set => _isDatabaseDown = value;
+    }
 
     public bool IsUnreachable(NodeId member) => _unreachable.GetValueOrDefault(member);
 

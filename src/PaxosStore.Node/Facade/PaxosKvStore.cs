@@ -94,6 +94,7 @@ internal sealed class PaxosKvStore : IKvStore
             )
             {
                 IsReplica = configuration.Find(_node.Self)?.Kind == MemberKind.ReadReplica,
+                IsDatabaseDown = _node.Health.IsDatabaseDown,
                 StuckSlot = _progress.Watchdog.FindStuckSlot(_node.Elapsed),
                 TimeSinceLeaderContact = isLeader ? TimeSpan.Zero : _node.Elapsed - contactAt,
             };

@@ -1,4 +1,5 @@
 using Akka.Actor;
+using Akka.Event;
 using Akka.Persistence;
 using PaxosStore.Consensus;
 
@@ -12,8 +13,35 @@ internal static class JournalReader
     public static Task<JournalContents> ReadAsync(ActorSystem system, NodeIdentity owner)
     {
         var result = new TaskCompletionSource<JournalContents>(TaskCreationOptions.RunContinuationsAsynchronously);
+        system.EventStream.Subscribe(
+            system.ActorOf(Props.Create(() => new JournalErrorListener(result))),
+            typeof(Error)
+        );
         system.ActorOf(Props.Create(() => new JournalReaderActor(owner.PersistenceId, result)));
         return result.Task;
+    }
+
+    public static NodeStartupException Unreadable(string cause) =>
+        new($"the journal can't be read ({cause}): check the disk or the database, then start the node again");
+}
+
+/// <summary>
+/// Fails a read with the database's own error. A journal that can't create its tables only logs the error and restarts,
+/// so its reader would see nothing but a timeout.
+/// </summary>
+internal sealed class JournalErrorListener(TaskCompletionSource<JournalContents> result) : UntypedActor
+{
+    // Members that create the tables at the same time fail a few times before they succeed.
+    private const int MaxErrors = 10;
+
+    private int _errors;
+
+    protected override void OnReceive(object message)
+    {
+        if (message is Error { Cause: { } cause } && ++_errors == MaxErrors)
+        {
+            result.TrySetException(JournalReader.Unreadable(cause.GetBaseException().Message));
+        }
     }
 }
 
@@ -62,10 +90,5 @@ internal sealed class JournalReaderActor(string persistenceId, TaskCompletionSou
 
     private void Complete() => result.TrySetResult(JournalContents.From(_writes) with { Damage = _damage });
 
-    private void Fail(string cause) =>
-        result.TrySetException(
-            new NodeStartupException(
-                $"the journal can't be read ({cause}): check the disk or the database, then start the node again"
-            )
-        );
+    private void Fail(string cause) => result.TrySetException(JournalReader.Unreadable(cause));
 }

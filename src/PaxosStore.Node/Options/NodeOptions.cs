@@ -137,7 +137,8 @@ public static class NodeOptions
         "Token that distinguishes clusters with the same addresses. Use the same value on every node."
     );
 
-    internal static readonly ConfigOption<ClusterState> State = Choice(
+    /// <summary>Whether a node without a journal founds a cluster or joins one.</summary>
+    public static readonly ConfigOption<ClusterState> State = Choice(
         Cluster,
         "initial-cluster-state",
         "STATE",

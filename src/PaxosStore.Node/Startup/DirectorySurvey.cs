@@ -120,6 +120,17 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             return new JournalContents();
         }
 
+        if (
+            settings.Sql.IsPostgres
+            && DatabaseMonitor.FindErrorAsync(settings.Sql).GetAwaiter().GetResult() is { } error
+        )
+        {
+            throw new NodeStartupException(
+                $"the journal's database can't be used ({error}): check the database and --storage-connection, then "
+                    + "start the node again"
+            );
+        }
+
         // The node's ActorSystem depends on the startup decision, so read the database with a temporary one.
         using var system = AkkaConfig.StartLocal(settings, settings.Sql);
         return JournalReader.ReadAsync(system, identity.Node).GetAwaiter().GetResult();

@@ -32,4 +32,14 @@ internal static partial class Log
             + "start with the same --initial-cluster, token and backup"
     )]
     public static partial void OtherCluster(this ILogger log, ulong member, ulong other, ulong own);
+
+    [LoggerMessage(
+        88,
+        LogLevel.Error,
+        "the journal's database can't be used ({Reason}): this member does not vote until the database is back"
+    )]
+    public static partial void DatabaseDown(this ILogger log, string reason);
+
+    [LoggerMessage(89, LogLevel.Information, "the journal's database is back")]
+    public static partial void DatabaseUp(this ILogger log);
 }

@@ -1,8 +1,9 @@
-using Akka.Configuration;
 using Microsoft.Extensions.Logging.Abstractions;
+using Npgsql;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Startup;
 
 namespace PaxosStore.Node.Tests.Storage;
 
@@ -99,22 +100,68 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
 
     [SkippableFact]
     [Trait("Suite", "Long")]
-    public async Task A_restart_of_the_database_stops_the_node_and_its_next_start_has_every_acknowledged_write()
+    public async Task An_idle_node_reports_a_crash_of_the_database_and_continues_after_it()
     {
-        var settings = Settings(await DatabaseAsync("PostgreSQL.15"));
+        // Until its peer starts, the node writes only its first record, so the crash interrupts no write.
+        var sql = await DatabaseAsync("PostgreSQL.15");
+        var (first, second) = (Settings(sql), Settings(sql));
+        var members = new Dictionary<string, Uri> { ["a"] = first.ListenPeerUrl, ["b"] = second.ListenPeerUrl };
+        using var log = new LogCounter();
+        await using var node = PaxosNode.Start(Member(first, "a"), log);
+        var identity = Path.Combine(_path, "a", DataDirectory.IdentityName);
+        await UntilAsync(() => File.Exists(identity) && IdentityFile.Decode(File.ReadAllText(identity))!.HasJournal);
+
+        await server.CrashAsync();
+        try
+        {
+            await UntilAsync(() =>
+                node.Store.Status.DiskProblem?.Contains("database", StringComparison.Ordinal) == true
+            );
+            Assert.Contains(log.Lines, line => line.Contains("database can't be used", StringComparison.Ordinal));
+        }
+        finally
+        {
+            await server.StartAsync();
+        }
+
+        await UntilAsync(() => node.Store.Status.DiskProblem is null);
+        await using var peer = PaxosNode.Start(Member(second, "b"), NullLogger.Instance);
+        await node.Ready.WaitAsync(MaxWait);
+        await node.Store.ExecuteAsync(Commands.Put("after", "1"), CancellationToken.None);
+
+        NodeSettings Member(NodeSettings settings, string name) =>
+            settings with
+            {
+                Name = name,
+                DataDirectory = Path.Combine(_path, name),
+                InitialCluster = members,
+            };
+    }
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task A_failed_write_stops_the_node_and_its_next_start_has_every_acknowledged_write()
+    {
+        var sql = await DatabaseAsync("PostgreSQL.15");
+        var database = new NpgsqlConnectionStringBuilder(sql.Connection).Database!;
+        var settings = Settings(sql);
         await using (var node = PaxosNode.Start(settings, NullLogger.Instance))
         {
             await node.Ready.WaitAsync(MaxWait);
             await node.Store.ExecuteAsync(Commands.Put("before", "1"), CancellationToken.None);
 
-            await server.RestartAsync();
+            await server.ExecuteAsync(database, "ALTER SCHEMA public RENAME TO hidden");
 
             var write = node.Store.ExecuteAsync(Commands.Put("after", "2"), CancellationToken.None).AsTask();
             var reason = await node.Failed.WaitAsync(MaxWait);
-            Assert.Contains("the database, then start the node again", reason, StringComparison.Ordinal);
+            Assert.Matches("does not exist(.|\n)*the database, then start the node again", reason);
             await Assert.ThrowsAsync<KvException>(() => write);
         }
 
+        await server.ExecuteAsync(database, "ALTER SCHEMA hidden RENAME TO public");
+        await server.CrashAsync();
+        await server.StartAsync();
+        NpgsqlConnection.ClearAllPools();
         await using var restarted = PaxosNode.Start(settings, NullLogger.Instance);
         await restarted.Ready.WaitAsync(MaxWait);
         Assert.Equal("1", Commands.Text(restarted.Store.View.Range(Commands.Range("before"))));
@@ -142,20 +189,44 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
         Assert.Contains(step, error.Message, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public void An_unreachable_database_stops_the_node_without_revealing_the_password()
+    [Theory]
+    [InlineData("Host=127.0.0.1;Port=1;Database=x;Username=x;Password=canary", "refused")]
+    [InlineData("Host=db;Password=x;canary=y", "connection string is invalid")]
+    public void An_unusable_database_is_named_without_revealing_the_password(string connection, string cause)
     {
-        var settings = Settings(new SqlStorage("PostgreSQL.15", "Host=/nowhere;Database=x;Username=x;Password=canary"));
-        var impatient = ConfigurationFactory.ParseString(
-            "akka { loglevel = OFF, persistence.journal.sql.recovery-event-timeout = 3s }"
-        );
-        var reason = Assert
-            .Throws<NodeStartupException>(() =>
-                PaxosNode.Start(settings with { AkkaOverrides = impatient }, NullLogger.Instance)
-            )
-            .Message;
-        Assert.Contains("check the disk or the database", reason, StringComparison.Ordinal);
+        var settings = Settings(new SqlStorage("PostgreSQL.15", connection));
+        var reason = Assert.Throws<NodeStartupException>(() => PaxosNode.Start(settings, NullLogger.Instance)).Message;
+        Assert.Contains(cause, reason, StringComparison.Ordinal);
         Assert.DoesNotContain("canary", reason + settings, StringComparison.Ordinal);
+    }
+
+    [SkippableFact]
+    public async Task A_missing_privilege_is_named()
+    {
+        var sql = await DatabaseAsync("PostgreSQL.15");
+        await server.ExecuteAsync("postgres", "CREATE ROLE guest LOGIN");
+        var settings = Settings(sql with { Connection = sql.Connection + ";Username=guest" });
+        var error = Assert.Throws<NodeStartupException>(() => PaxosNode.Start(settings, NullLogger.Instance));
+        Assert.Contains("permission denied", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_file_that_is_no_database_is_named()
+    {
+        var file = Path.Combine(_path, "any.db");
+        File.WriteAllText(file, new string('x', 1000));
+        var settings = Settings(new SqlStorage("SQLite.MS", $"Data Source={file}"));
+        var error = Assert.Throws<NodeStartupException>(() => PaxosNode.Start(settings, NullLogger.Instance));
+        Assert.Contains("file is not a database", error.Message, StringComparison.Ordinal);
+    }
+
+    private static async Task UntilAsync(Func<bool> condition)
+    {
+        using var limit = new CancellationTokenSource(MaxWait);
+        while (!condition())
+        {
+            await Task.Delay(20, limit.Token);
+        }
     }
 
     private static byte[] Bytes(string text) => System.Text.Encoding.UTF8.GetBytes(text);

@@ -109,14 +109,14 @@ internal static class CallClient
     }
 
     /// <summary>
-    /// Returns the user name from the client certificate. Returns null for JSON gateway calls, because the certificate
-    /// may belong to a proxy.
+    /// Returns the user name from the client certificate or from the connection. The JSON gateway ignores a
+    /// certificate, because it may belong to a proxy.
     /// </summary>
     private static string? GetCertifiedUser(ServerCallContext context) =>
         context.AuthContext.IsPeerAuthenticated
         && context.GetHttpContext().Connection.ClientCertificate is { } certificate
             ? Credentials.GetUser(certificate)
-            : null;
+            : context.Http().Features.Get<ConnectionUser>()?.Name;
 
     /// <summary>
     /// Returns the first of comma-separated header values, as etcd does. Some clients, such as python-etcd3, send the

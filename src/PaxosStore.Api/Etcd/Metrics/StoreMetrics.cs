@@ -34,7 +34,9 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions o
             status.LeaderId == status.MemberId
         );
         Flag("etcd_server_is_learner", "Whether this member is a non-voting member.", status => status.IsNonVoting);
-        Flag("paxosstore_disk_full", "Whether a full disk stops writes.", status => status.DiskProblem is not null);
+        Flag("paxosstore_disk_full", "Whether a full disk stops writes.", status =>
+            status is { DiskProblem: not null, IsDatabaseDown: false }
+        );
         meter.Gauge("paxosstore_storage_size_bytes", "Size of journal and snapshots.", () => store.Status.StorageBytes);
 
         Peers("etcd_network_known_peers", "The other members.", _ => true);
