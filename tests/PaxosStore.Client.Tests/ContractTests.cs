@@ -3,22 +3,29 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Client.Tests;
 
 /// <summary>Tests the behavior that the client has on a server, an embedded member and etcd.</summary>
-public abstract class ContractTests : IAsyncLifetime
+public abstract class ContractTests(ContractTests.SharedStore shared) : IAsyncLifetime
 {
     private readonly List<PaxosStoreClient> _clients = [];
-    private IAsyncDisposable? _server;
 
     private PaxosStoreClient Root => _clients[0];
 
     public Task InitializeAsync() => Task.CompletedTask;
 
+    /// <summary>Leaves the shared store empty and open for the next test.</summary>
     public async Task DisposeAsync()
     {
-        _clients.ForEach(client => client.Dispose());
-        if (_server is not null)
+        if (_clients.Count == 0)
         {
-            await _server.DisposeAsync();
+            return;
         }
+
+        await Root.DeleteAsync(KeyRange.All);
+        if (await Root.Auth.IsEnabledAsync())
+        {
+            await Root.Auth.DisableAsync();
+        }
+
+        _clients.ForEach(client => client.Dispose());
     }
 
     [SkippableFact]
@@ -121,7 +128,7 @@ public abstract class ContractTests : IAsyncLifetime
         await FailsAsync(StoreError.InvalidRequest, store.GrantLeaseAsync(TimeSpan.MaxValue));
         await FailsAsync(StoreError.InvalidRequest, store.WatchAsync(new KeyRange("b", "a")).FirstAsync().AsTask());
         await FailsAsync(StoreError.LeaseNotFound, store.PutAsync(Operation.Put("k", "v", leaseId: 5)));
-        await FailsAsync(StoreError.FutureRevision, store.RangeAsync(new RangeOperation("k") { Revision = 99 }));
+        await FailsAsync(StoreError.FutureRevision, store.RangeAsync(new RangeOperation("k") { Revision = 999_999 }));
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
             store.PutAsync("k", "v", new CancellationToken(canceled: true))
         );
@@ -295,7 +302,7 @@ public abstract class ContractTests : IAsyncLifetime
         await store.PutAsync("other", "v");
         await Root.EnableUsersAsync();
 
-        await store.PutAsync("app/k", "v");
+        var put = await store.PutAsync("app/k", "v");
         await using var held = await store.LockAsync("app/lock");
         Assert.True(await store.RenewLeaseAsync(held.Lease.Id));
         await FailsAsync(StoreError.PermissionDenied, store.PutAsync("other", "v"));
@@ -304,47 +311,59 @@ public abstract class ContractTests : IAsyncLifetime
 
         // This invalidates the user's tokens.
         await Root.Auth.ChangePasswordAsync("app", "secret");
-        await store.WatchAsync("app/k", fromRevision: 1).FirstAsync();
+        await store.WatchAsync("app/k", put.Revision).FirstAsync();
         Assert.Equal("v", await store.GetStringAsync("app/k"));
     }
 
-    /// <summary>Starts an empty store and returns a client of the user "app".</summary>
-    protected abstract Task<IPaxosStoreClient> StartAsync();
+    /// <summary>Starts an empty store. If it has no client of its own, the tests connect to its endpoint.</summary>
+    protected abstract Task<RunningStore> StartServerAsync();
 
-    private PaxosStoreClient Attach(IAsyncDisposable server, string endpoint)
+    /// <summary>Returns a client of the user "app" for an empty store.</summary>
+    private async Task<IPaxosStoreClient> StartAsync()
     {
-        _server = server;
-        _clients.AddRange(SignIn(endpoint, "root"), SignIn(endpoint, "app"));
-        return _clients[1];
+        var store = shared.Store ??= await StartServerAsync();
+        _clients.AddRange(SignIn(store.Endpoint, "root"), SignIn(store.Endpoint, "app"));
+        return store.Client ?? _clients[1];
+    }
+
+    public sealed record RunningStore(IAsyncDisposable Server, string Endpoint, PaxosStoreClient? Client = null);
+
+    /// <summary>The store of a test class. The first test starts it, because a fixture cannot skip.</summary>
+    public sealed class SharedStore : IAsyncLifetime
+    {
+        internal RunningStore? Store { get; set; }
+
+        public Task InitializeAsync() => Task.CompletedTask;
+
+        public Task DisposeAsync() => Store?.Server.DisposeAsync().AsTask() ?? Task.CompletedTask;
     }
 
     [Trait("Suite", "Long")]
-    public sealed class OnServer : ContractTests
+    public sealed class OnServer(SharedStore shared) : ContractTests(shared), IClassFixture<SharedStore>
     {
-        protected override async Task<IPaxosStoreClient> StartAsync()
+        protected override async Task<RunningStore> StartServerAsync()
         {
             var server = await TestCluster.StartAsync("client-contract", size: 1);
-            return Attach(server, server.Nodes[0].ClientUrl);
+            return new RunningStore(server, server.Nodes[0].ClientUrl);
         }
     }
 
-    public sealed class OnEmbeddedMember : ContractTests
+    public sealed class OnEmbeddedMember(SharedStore shared) : ContractTests(shared), IClassFixture<SharedStore>
     {
-        protected override async Task<IPaxosStoreClient> StartAsync()
+        protected override async Task<RunningStore> StartServerAsync()
         {
             var server = await StartStoreAsync(options => options.User = "app");
-            Attach(server, server.Endpoint);
-            return server.Client;
+            return new RunningStore(server, server.Endpoint, server.Client);
         }
     }
 
     [Trait("Suite", "Long")]
-    public sealed class OnEtcd : ContractTests
+    public sealed class OnEtcd(SharedStore shared) : ContractTests(shared), IClassFixture<SharedStore>
     {
-        protected override async Task<IPaxosStoreClient> StartAsync()
+        protected override async Task<RunningStore> StartServerAsync()
         {
             var server = await StartEtcdAsync();
-            return Attach(server, server.Endpoint);
+            return new RunningStore(server, server.Endpoint);
         }
     }
 }

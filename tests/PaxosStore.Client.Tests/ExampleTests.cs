@@ -95,7 +95,8 @@ public partial class ExampleTests
         }
     }
 
-    [GeneratedRegex(@"```csharp\s+(.*?)```", RegexOptions.Singleline)]
+    // SampleTests checks the blocks that quote a sample.
+    [GeneratedRegex(@"(?<!-->\s*)```csharp\s+(.*?)```", RegexOptions.Singleline)]
     private static partial Regex CodeBlock();
 
     [GeneratedRegex(@"// prints: ([^\r\n]*)")]

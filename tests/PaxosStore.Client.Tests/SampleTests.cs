@@ -1,0 +1,77 @@
+using System.Runtime.InteropServices;
+using System.Text.RegularExpressions;
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.Client.Tests;
+
+public partial class SampleTests
+{
+    private static readonly string Configuration = new DirectoryInfo(AppContext.BaseDirectory).Parent!.Name;
+
+    /// <summary>Covers the guides of all samples. Only the indentation may differ.</summary>
+    [Fact]
+    public void The_guides_quote_the_samples()
+    {
+        var pages = Directory.GetFiles(InRepository("docs/dotnet"), "*.md").Append(InRepository("README.md"));
+        var quotes = pages.SelectMany(page => Quote().Matches(File.ReadAllText(page))).ToList();
+
+        Assert.NotEmpty(quotes);
+        Assert.All(quotes, quote =>
+        {
+            Assert.True(quote.Groups["code"].Success, $"No code block follows {quote.Value}");
+            var source = File.ReadAllText(InRepository(quote.Groups["file"].Value));
+            Assert.Contains(Unindent(quote.Groups["code"].Value), Unindent(source), StringComparison.Ordinal);
+        });
+    }
+
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task The_client_sample_prints_what_its_README_says()
+    {
+        var run = await Programs.RunAsync(
+            "dotnet",
+            ["run", "--project", InRepository("samples/Client"), "--configuration", Configuration, "--no-build"],
+            timeout: Limit
+        );
+
+        Assert.True(run.ExitCode == 0, $"{run}");
+        var readme = await File.ReadAllTextAsync(InRepository("samples/README.md"));
+        Assert.Contains(Normalize($"```text\n{run.Output}```"), Normalize(readme), StringComparison.Ordinal);
+
+        // The tokens depend on whether the rival entered the queue before its timeout.
+        static string Normalize(string text) => Token().Replace(text.ReplaceLineEndings("\n"), "token");
+    }
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task A_natively_compiled_program_uses_the_client_of_a_host()
+    {
+        Skip.IfNot(RuntimeInformation.IsOSPlatform(OSPlatform.Linux), "The test links with gcc on Linux.");
+        Programs.Require("gcc");
+        var project = InRepository("tests/PaxosStore.Client.NativeProbe");
+        var output = Path.Combine(project, "bin", "native");
+        var publish = await Programs.RunAsync(
+            "dotnet",
+            ["publish", project, "-c", Configuration, "--no-build", "--disable-build-servers", "--output", output],
+            timeout: TimeSpan.FromMinutes(10)
+        );
+        Assert.True(publish.ExitCode == 0, $"{publish}");
+        Assert.Empty(Directory.GetFiles(output, "*.dll"));
+
+        await using var server = await StartStoreAsync();
+        var run = await Programs.RunAsync(Path.Combine(output, "PaxosStore.Client.NativeProbe"), [server.Endpoint]);
+
+        Assert.Equal(new ProgramResult(0, "Order { Id = 7 } {\"Id\":7}\n", ""), run);
+    }
+
+    private static string InRepository(string path) => Path.Combine(Repository.Root, path);
+
+    private static string Unindent(string code) =>
+        string.Join('\n', code.Trim().Split('\n').Select(line => line.Trim()));
+
+    [GeneratedRegex(@"<!-- from (?<file>\S+) -->(\s*```\w+(?<code>.*?)```)?", RegexOptions.Singleline)]
+    private static partial Regex Quote();
+
+    [GeneratedRegex(@"token \d+")]
+    private static partial Regex Token();
+}
