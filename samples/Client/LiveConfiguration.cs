@@ -34,7 +34,7 @@ internal static class LiveConfiguration
     }
 
     // The keys of one transaction change together, so no reader sees the new host with the old port.
-    private static Task<TransactionResult> SetMailServerAsync(IPaxosStoreClient store, string host, string port) =>
+    private static Task<TransactionResult> SetMailServerAsync(PaxosStoreClient store, string host, string port) =>
         store.CommitAsync(
             Transaction.Of(
                 Operation.Put("sample/settings/Mail/Host", host),

@@ -27,7 +27,7 @@ internal static class Locks
         Console.WriteLine($"The first holder writes: {await BillAsync(store, first)}");
     }
 
-    private static async Task<bool> BillAsync(IPaxosStoreClient store, StoreLock held)
+    private static async Task<bool> BillAsync(PaxosStoreClient store, StoreLock held)
     {
         var bill = Transaction.If(held.StillHeld).Then(Operation.Put("sample/billed", "yes"));
         var result = await store.CommitAsync(bill);

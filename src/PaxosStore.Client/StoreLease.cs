@@ -248,6 +248,7 @@ public sealed class StoreLease : IAsyncDisposable
     private Task End(Exception? loss)
     {
         // The callbacks run on the thread pool, so they may dispose the lease and do not run under the lock.
+        Task callbacks;
         lock (_gate)
         {
             if (_ended.IsCancellationRequested)
@@ -256,17 +257,23 @@ public sealed class StoreLease : IAsyncDisposable
             }
 
             _expiry.Dispose();
-            Telemetry.HeldLeases.Add(-1);
+            Failure = loss;
             if (loss is not null)
             {
-                Failure = loss;
-                Telemetry.LostLeases.Add(1);
-                _logger.LeaseLost(Id, loss.Message);
                 _ = _lost.CancelAsync();
             }
 
-            return _ended.CancelAsync();
+            callbacks = _ended.CancelAsync();
         }
+
+        Telemetry.HeldLeases.Add(-1);
+        if (loss is not null)
+        {
+            Telemetry.LostLeases.Add(1);
+            _logger.LeaseLost(Id, loss.Message);
+        }
+
+        return callbacks;
     }
 
     private TimeSpan TimeUntil(double fraction)

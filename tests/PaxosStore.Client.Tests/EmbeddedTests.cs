@@ -32,6 +32,7 @@ public sealed class EmbeddedTests : IDisposable
         using var c = await StartAsync("c", all[..3]);
         await Task.WhenAll(Member(a).Ready, Member(b).Ready, Member(c).Ready).WaitAsync(Limit);
         await Store(c).PutAsync("k", "v");
+        using var stranger = await StartAsync("e", [.. all[..2], $"Members:e={FreeUrl()}"]);
 
         await ChangeAsync(() => Store(a).Members.AddAsync(peers["d"]));
         using var d = await StartAsync("d", [.. all, "Join=true"]);
@@ -57,6 +58,9 @@ public sealed class EmbeddedTests : IDisposable
         Assert.Matches("was removed.*Join=true.*PaxosStoreClient.Members", reason);
         Assert.Contains(_log.Lines, line => line.Contains(reason, Ordinal));
         Assert.DoesNotContain(_log.Lines, line => line.Contains(nameof(ObjectDisposedException), Ordinal));
+
+        // Nobody has added this member, so it needs advice.
+        await UntilAsync(() => _log.Lines.Any(line => line.Contains("To join a running cluster instead", Ordinal)));
 
         async Task RemoveAsync(string name)
         {

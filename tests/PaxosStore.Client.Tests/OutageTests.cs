@@ -84,7 +84,7 @@ public class OutageTests
         await FailsAsync(StoreError.Unavailable, link.Client.GetAsync("k"));
         await FailsAsync(StoreError.Unavailable, link.Client.GetAsync("k"));
         time.Advance(Limit);
-        await CanceledAsync(lease.Lost);
+        await UntilAsync(() => lease.Lost.IsCancellationRequested && log.Lines.Length >= 2);
 
         Assert.Collection(
             log.Lines,
