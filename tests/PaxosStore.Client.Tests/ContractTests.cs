@@ -6,6 +6,7 @@ namespace PaxosStore.Client.Tests;
 public abstract class ContractTests(ContractTests.SharedStore shared) : IAsyncLifetime
 {
     private readonly List<PaxosStoreClient> _clients = [];
+    private bool _hasUsers;
 
     private PaxosStoreClient Root => _clients[0];
 
@@ -20,7 +21,7 @@ public abstract class ContractTests(ContractTests.SharedStore shared) : IAsyncLi
         }
 
         await Root.DeleteAsync(KeyRange.All);
-        if (await Root.Auth.IsEnabledAsync())
+        if (_hasUsers)
         {
             await Root.Auth.DisableAsync();
         }
@@ -301,6 +302,7 @@ public abstract class ContractTests(ContractTests.SharedStore shared) : IAsyncLi
         var store = await StartAsync();
         await store.PutAsync("other", "v");
         await Root.EnableUsersAsync();
+        _hasUsers = true;
 
         var put = await store.PutAsync("app/k", "v");
         await using var held = await store.LockAsync("app/lock");
