@@ -20,7 +20,7 @@ HCL
 }
 
 initialize() {
-  on a vault operator init -key-shares 1 -key-threshold 1 -format json >keys.json &&
+  on "$1" vault operator init -key-shares 1 -key-threshold 1 -format json >keys.json &&
     VAULT_TOKEN=$(jq -r .root_token keys.json)
 }
 
@@ -50,7 +50,7 @@ run_scenario() {
   start_agents a b
   check "Vault starts on a" start_vault a
   check "Vault starts on b" start_vault b
-  check "a initializes the storage" initialize
+  check "a initializes the storage" initialize a
   check "a unseals" unseal a
   check "a registers as active" eventually prints a passing_nodes b vault active
   check "b unseals" unseal b

@@ -3,6 +3,9 @@
 members=(m1 m2 m3)
 killed_member=
 
+# A scenario may replace these.
+member_flags=()
+
 # member_urls PORT
 member_urls() {
   echo "http://${address[m1]}:$1,http://${address[m2]}:$1,http://${address[m3]}:$1"
@@ -16,7 +19,7 @@ start_store() {
   for member in "${members[@]}"; do
     start member "$member" dotnet "$PAXOSSTORE_SERVER_DLL" --name "$member" --data-dir "$member.data" \
       --listen-client-urls "http://${address[$member]}:2379" --listen-peer-urls "http://${address[$member]}:2380" \
-      --initial-cluster "$cluster" --consul --auto-compaction-retention 0
+      --initial-cluster "$cluster" --consul --auto-compaction-retention 0 "${member_flags[@]}"
   done
   check "three members are ready" eventually http a --fail-early 'm[1-3]:2379/readyz'
 }

@@ -7,6 +7,7 @@ using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Users;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 using Paxosstorepb;
 using static PaxosStore.Testing.Expect;
 
@@ -56,6 +57,28 @@ public sealed class SeparateApisTests : IAsyncLifetime, IDisposable
         await Anonymous.OkAsync("DELETE kv/?recurse");
 
         Assert.Equal([EtcdKey], await EtcdKeysAsync());
+    }
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task A_real_Consul_imports_the_export()
+    {
+        Skip.IfNot(RealConsul.GetSkipReason() is null, RealConsul.GetSkipReason());
+        await using var real = await RealConsul.StartAsync();
+        await Anonymous.OkAsync("PUT kv/app/a?flags=7 1");
+
+        var export = await ConsulKvAsync(_consul.Address, "export", "");
+        await ConsulKvAsync(real.Address, "import", export);
+
+        Assert.Contains("app/a", export, StringComparison.Ordinal);
+        Assert.Equal(export, await ConsulKvAsync(real.Address, "export", ""));
+
+        static async Task<string> ConsulKvAsync(Uri address, string verb, string argument)
+        {
+            var result = await Programs.RunAsync("consul", ["kv", verb, $"-http-addr={address.Authority}", argument]);
+            Assert.True(result.ExitCode == 0, result.ToString());
+            return result.Output;
+        }
     }
 
     [Fact]

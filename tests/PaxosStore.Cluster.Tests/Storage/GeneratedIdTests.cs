@@ -1,0 +1,102 @@
+using System.Net;
+using System.Text.Json.Nodes;
+using Grpc.Core;
+using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.Cluster.Tests.Storage;
+
+/// <summary>A restored or newly founded store honors no earlier lease or session, and repeats no generated ID.</summary>
+[Collection(ProcessCollection.Name)]
+[Trait("Suite", "Long")]
+public sealed class GeneratedIdTests
+{
+    [Fact]
+    public Task No_API_repeats_an_ID_after_a_restore_or_a_new_founding() =>
+        AllApisCluster.RunAsync(1, ["--bcrypt-cost=4"], async node =>
+        {
+            var backup = node.Process.DataDirectory + ".backup";
+            var first = await IssueAsync(node);
+            await PaxosctlAsync("snapshot", "save", backup, "--endpoints", node.Process.ClientUrl);
+            List<Issued> all = [first];
+
+            // The same requests follow the same starting point twice: the backup, and then an empty directory.
+            foreach (var restores in (bool[])[true, true, false])
+            {
+                node.Process.Kill();
+                Directory.Delete(node.Process.DataDirectory, recursive: true);
+                if (restores)
+                {
+                    await PaxosctlAsync("snapshot", "restore", backup, "--data-dir", node.Process.DataDirectory);
+                }
+
+                await node.Cluster.StartAllAsync();
+                var issued = await IssueAsync(node);
+                await AssertInvalidAsync(node, first);
+                await AssertInvalidAsync(node, all[^1]);
+                all.Add(issued);
+            }
+
+            Assert.Distinct(all.SelectMany(issued => issued.All));
+        });
+
+    private static async Task AssertInvalidAsync(AllApisCluster node, Issued old)
+    {
+        Assert.Equal(-1, (await node.Grpc.Lease.LeaseTimeToLiveAsync(new() { ID = old.Lease })).TTL);
+        using var renewal = await node.Consul.PutAsync($"session/renew/{old.ConsulSession}", null);
+        Assert.Equal(HttpStatusCode.NotFound, renewal.StatusCode);
+        using var zooKeeper = await ZkClient.ConnectAsync(node.ZooKeeperPort, resume: old.ZooKeeper);
+        Assert.Equal(0, zooKeeper.Session.Id);
+    }
+
+    private static async Task<Issued> IssueAsync(AllApisCluster node)
+    {
+        var lease = await node.Grpc.Lease.LeaseGrantAsync(new() { TTL = 600 });
+        var session = Field(await node.PutAsync("session/create"), "ID");
+        using var zooKeeper = await ZkClient.ConnectAsync(node.ZooKeeperPort);
+        using var query = await node.Consul.PostAsync("query", new StringContent("""{"Service":{"Service":"a"}}"""));
+        using var etcd = new EtcdClient(node.Process.ClientUrl);
+        var member = await etcd.Cluster.MemberAddAsync(new() { PeerURLs = { "http://127.0.0.1:1" }, IsLearner = true });
+        await etcd.Cluster.MemberRemoveAsync(new() { ID = member.Member.ID });
+        string[] others =
+        [
+            Field(await query.Content.ReadAsStringAsync(), "ID"),
+            Field(await node.PutAsync("event/fire/deploy"), "ID"),
+            $"{member.Member.ID}",
+            $"{(await etcd.Retry.RegisterAsync(new())).ClientId}",
+            .. await IssueCredentialsAsync(node),
+        ];
+        return new Issued(lease.ID, session, zooKeeper.Session, others);
+    }
+
+    /// <summary>Returns the IDs that need authentication, and disables it again.</summary>
+    private static async Task<string[]> IssueCredentialsAsync(AllApisCluster node)
+    {
+        await node.EnableAuthAsync();
+        var login = (await node.Grpc.Auth.AuthenticateAsync(new() { Name = "root", Password = "secret" })).Token;
+        var policy = Field(await node.PutAsync($"acl/policy?token={login}", """{"Name":"p"}"""), "ID");
+        var role = Field(await node.PutAsync($"acl/role?token={login}", """{"Name":"r"}"""), "ID");
+        var token = await node.PutAsync($"acl/token?token={login}", "{}");
+        foreach (var path in (string[])[$"policy/{policy}", $"role/{role}"])
+        {
+            (await node.Consul.DeleteAsync($"acl/{path}?token={login}")).EnsureSuccessStatusCode();
+        }
+
+        await node.Grpc.Auth.AuthDisableAsync(new(), new Metadata { { "token", login } });
+        await node.Grpc.Auth.UserDeleteAsync(new() { Name = "root" });
+        return [login, policy, role, Field(token, "AccessorID"), Field(token, "SecretID")];
+    }
+
+    private static string Field(string json, string name) => (string)JsonNode.Parse(json)![name]!;
+
+    private static async Task PaxosctlAsync(params string[] arguments)
+    {
+        var result = await Programs.RunAsync("dotnet", [Target.ControlAssembly(), .. arguments]);
+        Assert.True(result.ExitCode == 0, result.ToString());
+    }
+
+    private sealed record Issued(long Lease, string ConsulSession, ZkSession ZooKeeper, string[] Others)
+    {
+        public string[] All => [$"{Lease}", ConsulSession, $"{ZooKeeper.Id}", Convert.ToHexString(ZooKeeper.Password), .. Others];
+    }
+}
