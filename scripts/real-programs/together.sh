@@ -69,7 +69,8 @@ real_consul_imports_the_export() {
 deleting_all_keys_leaves_patroni_alone() {
   local leader=(etcd --user root:secret get /service/demo/leader --write-out json) before
   before=$("${leader[@]}" | jq -e '.kvs[0].create_revision') && on b consul kv delete -recurse / &&
-    prints '[]' on b consul kv export vault/logical/ && [ "$("${leader[@]}" | jq '.kvs[0].create_revision')" = "$before" ]
+    prints '[]' on b consul kv export vault/logical/ &&
+    [ "$("${leader[@]}" | jq '.kvs[0].create_revision')" = "$before" ]
 }
 
 run_scenario() {

@@ -297,7 +297,7 @@ public sealed class Acceptor
     /// founder needs no peer to start voting, so it stays in that doubt until its first membership change.
     /// </summary>
     /// <param name="message">The message.</param>
-    /// <param name="wasFoundedEmpty">False for a restored or recovered cluster, whose predecessor may still run.</param>
+    /// <param name="wasFoundedEmpty">False after a restore or a recovery, when the old cluster may still run.</param>
     public bool YieldsToOtherCluster(Message message, bool wasFoundedEmpty) =>
         message is Probe or Prepare or Accept or Confirm
         && (

@@ -117,14 +117,21 @@ public sealed class UserTests : IAsyncLifetime
     public async Task Auth_closes_one_API_at_a_time_and_says_which_are_still_open()
     {
         await using var api = await ApiHost.StartAsync(common: o => o.ServedApis = Enum.GetValues<ClientApi>());
-        (await Run.Async(api, "auth", "enable", "--api=consul")).AssertFailure(Ctl.Failure, "'paxosctl auth enable' first");
+        (await Run.Async(api, "auth", "enable", "--api=consul")).AssertFailure(
+            Ctl.Failure,
+            "'paxosctl auth enable' first"
+        );
         (await Run.PipeAsync("one\n"u8.ToArray(), api, "user", "add", "root")).AssertSuccess();
 
         var first = (await Run.Async(api, "auth", "enable")).AssertSuccess().Output;
         var second = (await Run.Async(api, "auth", "enable", "--api=consul", "--user=root:one")).AssertSuccess().Output;
 
         Assert.Contains("etcd API: closed", first, StringComparison.Ordinal);
-        Assert.Contains("consul API: open: every client can use the catalog and the keys under consul/", first, StringComparison.Ordinal);
+        Assert.Contains(
+            "consul API: open: every client can use the catalog and the keys under consul/",
+            first,
+            StringComparison.Ordinal
+        );
         Assert.Contains("consul API: closed", second, StringComparison.Ordinal);
         Assert.Contains("run 'paxosctl auth enable --api zookeeper'", second, StringComparison.Ordinal);
         (await Run.Async(api, "auth", "disable", "--api=consul")).AssertFailure(Ctl.Failure, "specify a user");
@@ -135,10 +142,17 @@ public sealed class UserTests : IAsyncLifetime
     {
         await using var api = await ApiHost.StartAsync();
         (await Run.Async(api, "consul", "root", "--set=app")).AssertFailure(Ctl.Failure, "must end with a slash");
-        (await Run.Async(api, "consul", "root", "--set=app/", "--all-keys")).AssertFailure(Ctl.Usage, "exclude each other");
+        (await Run.Async(api, "consul", "root", "--set=app/", "--all-keys")).AssertFailure(
+            Ctl.Usage,
+            "exclude each other"
+        );
 
         Assert.Equal("Consul's clients see the keys under consul/", (await Run.Async(api, "consul", "root")).Lines[0]);
-        Assert.StartsWith("Consul's clients see all keys; before", (await Run.Async(api, "consul", "root", "--all-keys")).Output, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "Consul's clients see all keys; before",
+            (await Run.Async(api, "consul", "root", "--all-keys")).Output,
+            StringComparison.Ordinal
+        );
         Assert.Equal("", api.Store.View.Auth.Apis.ConsulRoot);
     }
 

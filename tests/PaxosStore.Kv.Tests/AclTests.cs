@@ -174,8 +174,11 @@ public class AclTests
 
     private static Access Granted(KvView view, AclResource resource, string name) =>
         Array.Find([Access.ReadWrite, Access.Read, Access.Write], access =>
-            view.Auth.Check(new Caller(Token.User, view.Auth.Revision), access, AclRule.KeyOf(resource, resource == AclResource.Key ? "consul/" + name : name))
-            == KvErrorCode.None
+            view.Auth.Check(
+                new Caller(Token.User, view.Auth.Revision),
+                access,
+                AclRule.KeyOf(resource, resource == AclResource.Key ? "consul/" + name : name)
+            ) == KvErrorCode.None
         );
 
     private void Run(params KvCommand[] commands) =>

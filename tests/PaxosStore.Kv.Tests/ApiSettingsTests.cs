@@ -26,7 +26,10 @@ public class ApiSettingsTests
 
         var expected = new ApiSettings("schlüssel/", ClosesZooKeeper: withAuth);
         Assert.Equal(expected, Bytes.Restore(Bytes.Snapshot(_machine.View)).View.Auth.Apis);
-        Assert.Equal(expected, BackupTests.Read(BackupTests.Write(_machine.State), new RestoreOptions()).View.Auth.Apis);
+        Assert.Equal(
+            expected,
+            BackupTests.Read(BackupTests.Write(_machine.State), new RestoreOptions()).View.Auth.Apis
+        );
     }
 
     [Fact]
@@ -68,7 +71,11 @@ public class ApiSettingsTests
     }
 
     private void EnableAuth() =>
-        Run(new UserAddCommand("root", null), new UserRoleCommand("root", "root", Grant: true), new AuthSwitchCommand(true));
+        Run(
+            new UserAddCommand("root", null),
+            new UserRoleCommand("root", "root", Grant: true),
+            new AuthSwitchCommand(true)
+        );
 
     private void Run(params KvCommand[] commands) =>
         Assert.All(commands, command => Assert.IsType<DoneResult>(_machine.Run(command with { Caller = Caller.Node })));

@@ -32,7 +32,8 @@ public partial class ApplyCostTests
                 machine.Run(new ConsulRootCommand(""));
                 AddLease(machine, n);
             },
-            new ConsulTxnCommand([new(ConsulVerb.DeleteTree, Bytes.Of("k"))])),
+            new ConsulTxnCommand([new(ConsulVerb.DeleteTree, Bytes.Of("k"))])
+        ),
         ["node with services"] = After(AddServices, Deregister),
         ["node with locks"] = After(AddLocks, Deregister),
         ["node in a txn"] = After(AddServices, new CatalogTxnCommand([new CatalogOp(ConsulVerb.Delete, 0, Node)])),

@@ -13,7 +13,7 @@ public class BatchBudgetTests
     private const int MiB = 1 << 20;
     private static readonly PutOp SmallPut = new(Bytes.Of("small"), default);
     private static readonly WriteCommand LargePut = new(new PutOp(Bytes.Of("large"), new byte[5 * MiB]));
-    private readonly StateMachineHarness _machine = StateMachineHarness.WithSharedKeys();
+    private readonly StateMachineHarness _machine = new();
 
     [Fact]
     public void Small_commands_that_copy_large_records_write_one_share_per_batch()
@@ -40,6 +40,7 @@ public class BatchBudgetTests
     [Fact]
     public void Scans_spend_the_share_even_if_they_return_and_write_nothing()
     {
+        _machine.Run(new ConsulRootCommand(""));
         var puts = Enumerable.Range(0, 30_000).Select(i => new PutOp(Bytes.Of($"k{i}"), default));
         _machine.Run(new WriteCommand(new TxnOp([], [.. puts], [])));
         var filtered = new RangeOp(Bytes.AllKeys) { MaxModRevision = 1 };
@@ -125,6 +126,7 @@ public class BatchBudgetTests
     [Fact]
     public void A_read_only_Consul_transaction_has_a_budget()
     {
+        _machine.Run(new ConsulRootCommand(""));
         _machine.Run(LargePut);
         var trees = new CatalogTxnCommand([.. Enumerable.Repeat(new ConsulKvOp(ConsulVerb.GetTree, default), 128)]);
 

@@ -59,7 +59,8 @@ internal static class AuthCommands
         {
             (StoreApi.Etcd, true) => "open: every client has full access to the data of all APIs",
             (StoreApi.Etcd, false) => "closed: clients need a user (--user, PAXOSCTL_USER or a client certificate)",
-            (StoreApi.Consul, true) when status.ConsulRoot.Length == 0 => "open: every client can use all keys and the catalog",
+            (StoreApi.Consul, true) when status.ConsulRoot.Length == 0 =>
+                "open: every client can use all keys and the catalog",
             (StoreApi.Consul, true) => $"open: every client can use the catalog and the keys under {status.ConsulRoot}",
             (StoreApi.Consul, false) => "closed: clients need an ACL token; DNS has the anonymous token's rights",
             (_, true) => "open: every client can use the znodes that their ACLs allow",
@@ -101,7 +102,12 @@ internal static class AuthCommands
         ];
         session.Output.Result(
             string.Join('\n', lines),
-            new { Enabled = isEnabled, Open = status.Open.Select(NameOf), Served = status.Served.Select(NameOf) }
+            new
+            {
+                Enabled = isEnabled,
+                Open = status.Open.Select(NameOf),
+                Served = status.Served.Select(NameOf),
+            }
         );
         return Ctl.Success;
     }

@@ -23,9 +23,9 @@ internal static class ConsulCommands
                 "Show or move the prefix of the Consul API's keys.",
                 RootAsync,
                 [Prefix, AllKeys],
-                "Stored keys stay where they are. To take them along, stop Consul's clients, and run 'consul kv export' "
-                    + "before the move and 'consul kv import' after it. With --all-keys, 'paxosctl auth enable' also closes "
-                    + "the Consul API."
+                "Stored keys stay where they are. To take them along, stop Consul's clients, and run "
+                    + "'consul kv export' before the move and 'consul kv import' after it. With --all-keys, "
+                    + "'paxosctl auth enable' also closes the Consul API."
             )
         );
 
@@ -45,7 +45,10 @@ internal static class ConsulCommands
             text += $"; before, they saw {Describe(before)}. No key has moved.";
         }
 
-        session.Output.Result($"{text}\n{AuthCommands.Describe(status, StoreApi.Consul)}", new { Root = status.ConsulRoot });
+        session.Output.Result(
+            $"{text}\n{AuthCommands.Describe(status, StoreApi.Consul)}",
+            new { Root = status.ConsulRoot }
+        );
         return Ctl.Success;
     }
 

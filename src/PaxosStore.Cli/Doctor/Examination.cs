@@ -28,7 +28,9 @@ internal sealed class Examination(Session session)
         var client = session.Cluster.Connect(answering);
         var read = client.Members.ListAsync(serializable: false, session.Cancellation).TryAsync();
         var status = client.Maintenance.GetStatusAsync(session.Cancellation).TryAsync();
-        var auth = AuthCommands.ReadStatusAsync(session.Cluster.ConnectAnonymously(answering), session.Cancellation).TryAsync();
+        var auth = AuthCommands
+            .ReadStatusAsync(session.Cluster.ConnectAnonymously(answering), session.Cancellation)
+            .TryAsync();
         members = await SampleAgainAsync(members);
         var usesTls = answering.Any(url => url.Scheme == Uri.UriSchemeHttps);
         return new ClusterFacts(

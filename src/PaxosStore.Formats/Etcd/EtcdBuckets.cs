@@ -36,7 +36,7 @@ internal static class EtcdBuckets
     /// <summary>A PaxosStore-specific entry of <see cref="Auth"/> for API settings other than the default.</summary>
     public const string ApiSettings = "paxosstoreApis";
 
-    /// <summary>A PaxosStore-specific entry of <see cref="Auth"/> for the incarnation that signed tokens name.</summary>
+    /// <summary>A PaxosStore-specific entry of <see cref="Auth"/> for the issuer of signed tokens.</summary>
     public const string Incarnation = "paxosstoreIncarnation";
 
     /// <summary>

@@ -68,7 +68,8 @@ public sealed class AuthState
     }
 
     /// <summary>Gets the initial state, with authentication disabled and no users or roles.</summary>
-    public static AuthState Initial { get; } = new(enabled: false, ApiSettings.Default, 1, NoUsers, NoRoles, NoGrants(), AuthTokens.None);
+    public static AuthState Initial { get; } =
+        new(enabled: false, ApiSettings.Default, 1, NoUsers, NoRoles, NoGrants(), AuthTokens.None);
 
     /// <summary>Gets whether authentication is enabled. See <see cref="IsOpen"/> for its effect on each API.</summary>
     public bool Enabled { get; }
@@ -96,7 +97,14 @@ public sealed class AuthState
     /// <summary>Gets whether the auth state was never used, in which case snapshots and checksums omit it.</summary>
     internal bool IsUntouched =>
         ReferenceEquals(this, Initial)
-        || (Revision == 1 && !Enabled && Apis == ApiSettings.Default && Users.IsEmpty && Roles.IsEmpty && Tokens.Count == 0);
+        || (
+            Revision == 1
+            && !Enabled
+            && Apis == ApiSettings.Default
+            && Users.IsEmpty
+            && Roles.IsEmpty
+            && Tokens.Count == 0
+        );
 
     /// <summary>
     /// Gets this state's contribution to the view's checksum. Users and roles are rehashed after each change.
@@ -188,7 +196,11 @@ public sealed class AuthState
     private Grants GrantsOf(Caller caller) =>
         caller.GuestOf switch
         {
-            null => _grants.GetOrAdd(caller.User, static (name, state) => Grants.Of(state.Users[name], state.Roles), this),
+            null => _grants.GetOrAdd(
+                caller.User,
+                static (name, state) => Grants.Of(state.Users[name], state.Roles),
+                this
+            ),
             ClientApi.Consul => _consulGuest ??= Grants.OfConsulGuest(Apis),
 
             // Znodes have ACLs of their own.
@@ -222,7 +234,8 @@ public sealed class AuthState
     /// <summary>Returns whether the caller has unrestricted access. Call <see cref="CheckUser"/> first.</summary>
     internal bool IsRoot(Caller? caller) => !Enabled || caller is { IsNode: true } || HasRole(caller!.Value, Root);
 
-    private bool HasRole(Caller caller, string role) => caller.GuestOf is null && Users[caller.User].Roles.Contains(role);
+    private bool HasRole(Caller caller, string role) =>
+        caller.GuestOf is null && Users[caller.User].Roles.Contains(role);
 
     /// <summary>Restores a state from its parts.</summary>
     internal static AuthState Restore(
@@ -260,7 +273,8 @@ public sealed class AuthState
             : new AuthState(Enabled, Apis, Revision, Users, Roles, _grants, tokens, _hash, _bytes);
 
     /// <summary>Keeps the revision, so that the signed tokens of other APIs stay valid.</summary>
-    internal AuthState With(ApiSettings apis) => new(Enabled, apis, Revision, Users, Roles, _grants, Tokens, bytes: _bytes);
+    internal AuthState With(ApiSettings apis) =>
+        new(Enabled, apis, Revision, Users, Roles, _grants, Tokens, bytes: _bytes);
 
     internal AuthState With(AuthUser user) => Changed(users: Users.SetItem(user.Name, user));
 

@@ -186,8 +186,7 @@ public sealed class CatalogView(KvView view)
         view.Find(InternalKey(key)) is { } version ? Entry(version) : null;
 
     /// <summary>All keys under the root that continue with <paramref name="prefix"/>.</summary>
-    public IEnumerable<ConsulEntry> Keys(ReadOnlyMemory<byte> prefix) =>
-        view.Under(InternalKey(prefix)).Select(Entry);
+    public IEnumerable<ConsulEntry> Keys(ReadOnlyMemory<byte> prefix) => view.Under(InternalKey(prefix)).Select(Entry);
 
     /// <summary>Returns the revision of the last change to a topic. The value never decreases.</summary>
     public long LastChange(CatalogTopic topic)

@@ -140,7 +140,12 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
     private void OnOtherCluster(PeerMessage m)
     {
         // A restore and a recovery give the cluster an ID that differs from the one of its flags.
-        if (_replica!.Acceptor.YieldsToOtherCluster(m.Message, wasFoundedEmpty: _node.ClusterId == _node.Settings.ClusterId))
+        if (
+            _replica!.Acceptor.YieldsToOtherCluster(
+                m.Message,
+                wasFoundedEmpty: _node.ClusterId == _node.Settings.ClusterId
+            )
+        )
         {
             _parent.Tell(NodeFailures.MemberOfOtherCluster(_node, m.ClusterId));
         }

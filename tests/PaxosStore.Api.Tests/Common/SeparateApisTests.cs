@@ -162,7 +162,13 @@ public sealed class SeparateApisTests : IAsyncLifetime, IDisposable
             await client.OkAsync("GET agent/self");
             await client.OkAsync("GET operator/raft/configuration");
             await client.OkAsync("""PUT catalog/register {"Node":"x","Address":"10.0.0.1"}""");
-            await client.OkAsync("""POST query {"Service":{"Service":"db"},"Session":"SESSION"}""".Replace("SESSION", $"{session}", StringComparison.Ordinal));
+            await client.OkAsync(
+                """POST query {"Service":{"Service":"db"},"Session":"SESSION"}""".Replace(
+                    "SESSION",
+                    $"{session}",
+                    StringComparison.Ordinal
+                )
+            );
             await client.OkAsync("DELETE kv/?recurse");
             await client.OkAsync($"PUT session/destroy/{session}");
             var query = Assert.Single((await client.OkAsync("GET query")).Column("ID"));
@@ -266,9 +272,11 @@ public sealed class SeparateApisTests : IAsyncLifetime, IDisposable
         _root.Add("token", (await _etcd.Auth.AuthenticateAsync(new() { Name = "root", Password = "secret" })).Token);
     }
 
-    private async Task CloseAsync(ApiName api) => await _etcd.Apis.SwitchAsync(new() { Api = api, Close = true }, _root);
+    private async Task CloseAsync(ApiName api) =>
+        await _etcd.Apis.SwitchAsync(new() { Api = api, Close = true }, _root);
 
-    private async Task<ApisStatus> MoveRootAsync(string root) => await _etcd.Apis.SetConsulRootAsync(new() { Root = root }, _root);
+    private async Task<ApisStatus> MoveRootAsync(string root) =>
+        await _etcd.Apis.SetConsulRootAsync(new() { Root = root }, _root);
 
     private async Task<string[]> EtcdKeysAsync()
     {

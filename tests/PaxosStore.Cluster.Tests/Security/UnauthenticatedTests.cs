@@ -30,7 +30,8 @@ public sealed class UnauthenticatedTests
 
             node.Process.Start();
             Assert.Equal("imok", await Ensemble.RetryAsync(() => ZkClient.WordAsync(node.ZooKeeperPort, "ruok")));
-            Task<HttpResponseMessage>[] anonymous = [
+            Task<HttpResponseMessage>[] anonymous =
+            [
                 node.Consul.GetAsync("kv/secret?stale"),
                 node.Consul.GetAsync("health/service/web?stale"),
                 node.Consul.GetAsync("snapshot?stale"),
@@ -38,8 +39,14 @@ public sealed class UnauthenticatedTests
                 node.Etcd.PostAsync("/v3/maintenance/snapshot", new StringContent("{}")),
             ];
             using var etcd = new EtcdClient(node.Process.ClientUrl);
-            var signIn = etcd.Auth.AuthenticateAsync(new() { Name = "root", Password = "secret" }, [new("hasleader", "true")]);
-            var probes = await Task.WhenAll(node.Etcd.GetAsync("/health?serializable=true"), node.Etcd.GetAsync("/readyz"));
+            var signIn = etcd.Auth.AuthenticateAsync(
+                new() { Name = "root", Password = "secret" },
+                [new("hasleader", "true")]
+            );
+            var probes = await Task.WhenAll(
+                node.Etcd.GetAsync("/health?serializable=true"),
+                node.Etcd.GetAsync("/readyz")
+            );
             Assert.All(probes, reply => Assert.InRange((int)reply.StatusCode, 500, 503));
 
             // Each query is held for a second, so together they outlast the request timeout.
@@ -66,7 +73,9 @@ public sealed class UnauthenticatedTests
             }
 
             await Poll.UntilAsync("the log says who is shut out", () =>
-                Task.FromResult(node.Process.LogSinceStart.Contains("shut-out-of=etcd,consul,zookeeper", StringComparison.Ordinal))
+                Task.FromResult(
+                    node.Process.LogSinceStart.Contains("shut-out-of=etcd,consul,zookeeper", StringComparison.Ordinal)
+                )
             );
         });
 

@@ -6,7 +6,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Storage;
 
-/// <summary>A restored or newly founded store honors no earlier lease or session, and repeats no generated ID.</summary>
+/// <summary>A restored or new store honors no earlier lease or session, and repeats no generated ID.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class GeneratedIdTests
@@ -97,6 +97,7 @@ public sealed class GeneratedIdTests
 
     private sealed record Issued(long Lease, string ConsulSession, ZkSession ZooKeeper, string[] Others)
     {
-        public string[] All => [$"{Lease}", ConsulSession, $"{ZooKeeper.Id}", Convert.ToHexString(ZooKeeper.Password), .. Others];
+        public string[] All =>
+            [$"{Lease}", ConsulSession, $"{ZooKeeper.Id}", Convert.ToHexString(ZooKeeper.Password), .. Others];
     }
 }

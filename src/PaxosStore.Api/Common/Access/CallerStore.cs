@@ -209,7 +209,11 @@ internal sealed class CallerStore(
 
         // Another member may have granted the permission a moment ago.
         var latest = await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
-        if (latest.Auth.Revision != seen.View.Auth.Revision || latest.Auth.Apis != seen.View.Auth.Apis || !latest.Auth.Enabled)
+        if (
+            latest.Auth.Revision != seen.View.Auth.Revision
+            || latest.Auth.Apis != seen.View.Auth.Apis
+            || !latest.Auth.Enabled
+        )
         {
             seen = await IdentifyAsync(latest, isFresh: true, cancellation);
         }
@@ -290,7 +294,11 @@ internal sealed class CallerStore(
 
             // Authentication was enabled, or a guest's API was closed.
             KvErrorCode.UserEmpty => caller is null or { GuestOf: not null }
-                && (getCredentials() is { IsNone: false } or { Api: not ClientApi.Etcd } || _renewsWithoutAuth || _user is not null),
+                && (
+                    getCredentials() is { IsNone: false } or { Api: not ClientApi.Etcd }
+                    || _renewsWithoutAuth
+                    || _user is not null
+                ),
             _ => false,
         };
 }

@@ -234,7 +234,7 @@ internal sealed class GuardedStore(
         }
     }
 
-    /// <summary>Returns the incarnation. A restored store gets it with its first command, so this may send one.</summary>
+    /// <summary>Returns the incarnation. A restored store has none until it applies a command.</summary>
     private async ValueTask<ulong> GetIncarnationAsync(KvView view, CancellationToken cancellation)
     {
         if (view.Cluster.Incarnation == 0)

@@ -132,7 +132,12 @@ internal sealed class JwtTokens
         _handler.CreateToken(
             new SecurityTokenDescriptor
             {
-                Claims = new Dictionary<string, object> { [UserClaim] = user, [RevisionClaim] = revision, [IncarnationClaim] = $"{incarnation:x}" },
+                Claims = new Dictionary<string, object>
+                {
+                    [UserClaim] = user,
+                    [RevisionClaim] = revision,
+                    [IncarnationClaim] = $"{incarnation:x}",
+                },
                 Expires = (_time.GetUtcNow() + _ttl).UtcDateTime,
                 SigningCredentials = _signingCredentials ?? throw new KvException(KvErrorCode.AuthFailed),
             }
@@ -155,7 +160,9 @@ internal sealed class JwtTokens
             return null;
         }
 
-        return IsFor(cluster, read) && read.TryGetPayloadValue<long>(RevisionClaim, out var revision) ? new Caller(user, revision) : null;
+        return IsFor(cluster, read) && read.TryGetPayloadValue<long>(RevisionClaim, out var revision)
+            ? new Caller(user, revision)
+            : null;
     }
 
     private bool IsFor(ClusterMetadata cluster, JsonWebToken token)

@@ -13,7 +13,8 @@ namespace PaxosStore.Api.Consul.Acl;
 /// <c>/v1/acl/token</c>: long-lived tokens. The store keeps only the digest of a secret, so it can return the secret
 /// only when it creates the token.
 /// </summary>
-internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOptions options, TimeProvider time) : IConsulEndpoint
+internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOptions options, TimeProvider time)
+    : IConsulEndpoint
 {
     public IEnumerable<ConsulRoute> Routes =>
         [

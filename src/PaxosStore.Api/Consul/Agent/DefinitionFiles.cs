@@ -121,7 +121,8 @@ internal sealed class DefinitionFiles(bool allowsScripts)
         var arguments = check.Args.Length > 0 ? check.Args : check.ScriptArgs;
         var error = check switch
         {
-            { DockerContainerID.Length: > 0 } => "the agent runs no Docker checks: call docker exec from a script check",
+            { DockerContainerID.Length: > 0 } =>
+                "the agent runs no Docker checks: call docker exec from a script check",
             _ when !allowsScripts => "script checks are off: start the agent with --enable-local-script-checks",
             { Kind: not CheckKind.None } => "a script check must have no other target",
             _ when arguments[0].Length == 0 => "args must start with a program",

@@ -110,7 +110,11 @@ internal sealed class LocalChecks(
 
             // A timer cannot wait longer than 49 days.
             var interval = (script?.Definition ?? definition).Interval;
-            await Task.Delay(new TimeSpan(Math.Clamp(interval.Ticks, MinInterval.Ticks, 49 * TimeSpan.TicksPerDay)), time, stopping);
+            await Task.Delay(
+                new TimeSpan(Math.Clamp(interval.Ticks, MinInterval.Ticks, 49 * TimeSpan.TicksPerDay)),
+                time,
+                stopping
+            );
         }
     }
 

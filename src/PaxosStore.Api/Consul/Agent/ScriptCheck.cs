@@ -51,7 +51,10 @@ internal sealed partial class ScriptCheck(string[] arguments, CheckDefinition de
 
     private async Task<ProbeResult> WaitAsync(Process process, TimeProvider time, CancellationToken stopping)
     {
-        var limit = definition.Timeout > TimeSpan.Zero ? new TimeSpan(Math.Min(definition.Timeout.Ticks, MaxTimeout.Ticks)) : DefaultTimeout;
+        var limit =
+            definition.Timeout > TimeSpan.Zero
+                ? new TimeSpan(Math.Min(definition.Timeout.Ticks, MaxTimeout.Ticks))
+                : DefaultTimeout;
         using var timeout = new CancellationTokenSource(limit, time);
         using var end = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stopping);
         using var standardOutput = process.StandardOutput;

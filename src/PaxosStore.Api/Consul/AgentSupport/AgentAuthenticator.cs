@@ -44,7 +44,11 @@ internal sealed class AgentAuthenticator(GuardedStore guarded)
 
     private async ValueTask<CatalogView> AuthorizeAsync(ConsulCall call, string node)
     {
-        var credentials = new Credentials { Api = ClientApi.Consul, Secret = call.Headers[AgentProtocol.TokenHeader].ToString() };
+        var credentials = new Credentials
+        {
+            Api = ClientApi.Consul,
+            Secret = call.Headers[AgentProtocol.TokenHeader].ToString(),
+        };
         try
         {
             var store = guarded.For(() => credentials, isLong: false, call.Features, call.Aborted);

@@ -29,6 +29,12 @@ internal static class AgentLease
 
     /// <summary>Whether the node's agent runs a check. Alias checks read the catalog and stay on the servers.</summary>
     internal static bool IsRunByAgent(CatalogView catalog, CatalogCheck check) =>
-        check.Kind is CheckKind.Http or CheckKind.Tcp or CheckKind.Udp or CheckKind.H2ping or CheckKind.Grpc or CheckKind.Script
+        check.Kind
+            is CheckKind.Http
+                or CheckKind.Tcp
+                or CheckKind.Udp
+                or CheckKind.H2ping
+                or CheckKind.Grpc
+                or CheckKind.Script
         && Find(catalog, check.Node) is not null;
 }

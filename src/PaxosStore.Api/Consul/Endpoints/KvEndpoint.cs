@@ -86,7 +86,8 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
 
     private static byte[] UnderRoot(CallerView state, ReadOnlySpan<byte> key) => state.View.Auth.Apis.UnderRoot(key);
 
-    private static long LastChangeOfAnyKey(CallerView state) => state.View.LastChange(KeyRange.Prefix(UnderRoot(state, [])));
+    private static long LastChangeOfAnyKey(CallerView state) =>
+        state.View.LastChange(KeyRange.Prefix(UnderRoot(state, [])));
 
     private static Task WriteEntryAsync(ConsulCall call, ConsulEntry? entry)
     {

@@ -75,7 +75,10 @@ internal sealed partial class ConsulCall
             "" or "anonymous" => new Credentials { Secret = "" },
             var secret when ConsulIds.IsUuid(secret) => new Credentials { Secret = secret },
             var token => new Credentials(token),
-        } with { Api = ClientApi.Consul };
+        } with
+        {
+            Api = ClientApi.Consul,
+        };
 
     internal bool IsFromBrowser => BrowserPolicy.IsFromBrowser(_http.Request);
 

@@ -22,7 +22,8 @@ internal sealed class ConsulCatalog(CallerView state, IEnumerable<MemberInfo> me
     internal CatalogView Records { get; } = new(state.View);
 
     internal bool CanListAllQueries =>
-        state.IsUnrestricted || state.View.Auth.Check(state.Caller, Access.Write, AclRule.KeyOf(AclResource.Acl, "")) == KvErrorCode.None;
+        state.IsUnrestricted
+        || state.View.Auth.Check(state.Caller, Access.Write, AclRule.KeyOf(AclResource.Acl, "")) == KvErrorCode.None;
 
     internal long Revision => state.View.Revision;
 

@@ -87,7 +87,9 @@ internal sealed class ConsulStore(
         {
             // An unchanged result is watched from the current revision, because the index may have been compacted.
             var lastSeen = (ulong)result.Index <= index ? state.View.Revision : (long)index;
-            KeyRange[] watched = result.DependsOnRoot ? [result.WatchedKeys, CatalogTopic.KeyRoot.Range] : [result.WatchedKeys];
+            KeyRange[] watched = result.DependsOnRoot
+                ? [result.WatchedKeys, CatalogTopic.KeyRoot.Range]
+                : [result.WatchedKeys];
             var hasChanged = await WaitForChangeAsync(call, watched, lastSeen, wait);
             var isTooStale = ExceedsMaxStale(call);
             if (hasChanged || isTooStale)

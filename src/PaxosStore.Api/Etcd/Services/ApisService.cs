@@ -22,7 +22,10 @@ internal sealed class ApisService(IKvStore store, IOptions<CommonOptions> option
         request.Api switch
         {
             ApiName.Etcd => RunAsync(new AuthSwitchCommand(request.Close), context),
-            ApiName.Consul or ApiName.Zookeeper => RunAsync(new ApiSwitchCommand((ClientApi)request.Api, request.Close), context),
+            ApiName.Consul or ApiName.Zookeeper => RunAsync(
+                new ApiSwitchCommand((ClientApi)request.Api, request.Close),
+                context
+            ),
             _ => throw EtcdErrors.UnknownApi,
         };
 

@@ -33,7 +33,11 @@ public abstract class AgentTestBase : IAsyncLifetime
         Directory.Delete(Files, recursive: true);
     }
 
-    internal async Task<ConsulClient> StartAgentAsync(string token = "", Uri[]? servers = null, bool runsScripts = false)
+    internal async Task<ConsulClient> StartAgentAsync(
+        string token = "",
+        Uri[]? servers = null,
+        bool runsScripts = false
+    )
     {
         var options = new AgentOptions("app", IPAddress.Parse("127.0.1.1"), servers ?? [Host.Address])
         {

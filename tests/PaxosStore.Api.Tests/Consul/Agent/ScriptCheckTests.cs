@@ -17,7 +17,11 @@ public sealed class ScriptCheckTests : AgentTestBase
     [InlineData("cat; exit 2", CheckStatus.Critical, "exit status 2")]
     [InlineData("kill -9 $$", CheckStatus.Critical, "exit status 137")]
     [InlineData("seq 100000", CheckStatus.Passing, "Captured 7 of 588895 bytes\n...\n100000\n")]
-    public async Task The_exit_code_is_the_status_and_the_end_of_the_output_is_kept(string script, CheckStatus status, string output)
+    public async Task The_exit_code_is_the_status_and_the_end_of_the_output_is_kept(
+        string script,
+        CheckStatus status,
+        string output
+    )
     {
         var check = new ScriptCheck(["sh", "-c", script], new CheckDefinition { OutputMaxSize = 7 });
 
@@ -29,7 +33,8 @@ public sealed class ScriptCheckTests : AgentTestBase
     {
         var time = new ManualTime();
         var ids = Path.Combine(Files, "ids");
-        var script = $"(sleep 600 & echo $! > {ids}.new); sleep 600 & echo $! $$ >> {ids}.new; mv {ids}.new {ids}; wait";
+        var script =
+            $"(sleep 600 & echo $! > {ids}.new); sleep 600 & echo $! $$ >> {ids}.new; mv {ids}.new {ids}; wait";
         var running = new ScriptCheck(["sh", "-c", script], CheckDefinition.Empty).RunAsync(time, default);
         await Poll.UntilAsync("the script has started its children", () => Task.FromResult(File.Exists(ids)));
         var processes = (await File.ReadAllTextAsync(ids)).Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries);
@@ -60,19 +65,25 @@ public sealed class ScriptCheckTests : AgentTestBase
         );
         var agent = await StartAgentAsync(runsScripts: true);
 
-        await agent.FailsAsync($$"""PUT agent/check/register {"Name":"a","Args":["touch","{{planted}}"],"Interval":"1s"}""", 500, "Scripts are disabled");
+        await agent.FailsAsync(
+            $$"""PUT agent/check/register {"Name":"a","Args":["touch","{{planted}}"],"Interval":"1s"}""",
+            500,
+            "Scripts are disabled"
+        );
         await agent.OkAsync("""PUT agent/check/register {"Name":"b","LocalScript":true,"Interval":"1s"}""");
         await Server.OkAsync(
             $$$"""
-            PUT catalog/register {"Node":"app","SkipNodeUpdate":true,
-            "Check":{"Name":"c","Definition":{"ScriptArgs":["touch","{{{planted}}}"],"LocalScript":true,"Interval":"1s"} } }
+            PUT catalog/register {"Node":"app","SkipNodeUpdate":true,"Check":{"Name":"c",
+            "Definition":{"ScriptArgs":["touch","{{{planted}}}"],"LocalScript":true,"Interval":"1s"} } }
             """
         );
 
         await UntilAsync(Server, "health/node/app", "PRIMARY");
         await UntilAsync(Server, "health/node/app", "define no script");
         Assert.Equal(["ttl", "script"], (await Server.OkAsync("GET health/checks/db")).Column("Type"));
-        Assert.DoesNotContain(new CatalogView(Host.Store.View).Checks, check => check.Record.Definition.Contains("primary", StringComparison.Ordinal));
+        Assert.DoesNotContain(new CatalogView(Host.Store.View).Checks, check =>
+            check.Record.Definition.Contains("primary", StringComparison.Ordinal)
+        );
         Assert.False(File.Exists(planted));
     }
 }

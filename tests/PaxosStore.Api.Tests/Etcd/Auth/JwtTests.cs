@@ -100,7 +100,9 @@ public sealed class JwtTests : IDisposable
         var claims = Encoding.UTF8.GetString(
             Convert.FromBase64String(parts[1].PadRight((parts[1].Length + 3) / 4 * 4, '='))
         );
-        var other = JwtTokens.Parse(Option("RS256", "other"), TimeProvider.System)!.Create("root", 3, api.Store.View.Cluster.Incarnation);
+        var other = JwtTokens
+            .Parse(Option("RS256", "other"), TimeProvider.System)!
+            .Create("root", 3, api.Store.View.Cluster.Incarnation);
         var publicKey = Path.Combine(_folder, "RS256.pub");
         var confused = JwtTokens
             .Parse($"jwt,sign-method=HS256,priv-key={publicKey}", TimeProvider.System)!
@@ -152,10 +154,7 @@ public sealed class JwtTests : IDisposable
         Assert.Equal(("done", "done"), await ForBothAsync(ours));
         foreach (var wrong in new[] { "x", ours[..^4], ours.Replace('.', '-'), ours + "." })
         {
-            Assert.Equal(
-                (InvalidToken, InvalidToken),
-                await ForBothAsync(wrong)
-            );
+            Assert.Equal((InvalidToken, InvalidToken), await ForBothAsync(wrong));
         }
 
         foreach (var candidate in new[] { client, api.Client })
@@ -208,8 +207,10 @@ public sealed class JwtTests : IDisposable
     {
         using var call = source.Maintenance.Snapshot(new SnapshotRequest(), new Metadata { { "token", token } });
         var backup = (await call.ResponseStream.ReadAllAsync().ToListAsync()).SelectMany(part => part.Blob).ToArray();
-        var restored = new KvBackupReader((at, to) => backup.AsSpan((int)at, to.Length).CopyTo(to), backup.Length)
-            .Restore(new RestoreOptions(bump));
+        var restored = new KvBackupReader(
+            (at, to) => backup.AsSpan((int)at, to.Length).CopyTo(to),
+            backup.Length
+        ).Restore(new RestoreOptions(bump));
         using var reader = new KvSnapshotReader();
         foreach (var chunk in KvSnapshot.Write(restored.View, 4096))
         {
@@ -276,7 +277,10 @@ public sealed class JwtTests : IDisposable
 
         var tokens = JwtTokens.Parse(option, TimeProvider.System)!;
 
-        Assert.Equal(new Caller("ann", 7), await tokens.ReadAsync(tokens.Create("ann", 7, Cluster.Incarnation), Cluster));
+        Assert.Equal(
+            new Caller("ann", 7),
+            await tokens.ReadAsync(tokens.Create("ann", 7, Cluster.Incarnation), Cluster)
+        );
     }
 
     [Theory]
