@@ -338,8 +338,12 @@ public class AdmissionTests
         var restored = new Acceptor(Self, backup, new PaxosOptions(), incarnation: 10);
 
         Assert.False(restored.YieldsToOtherCluster(new Probe(1), wasFoundedEmpty: false));
-        Assert.False(Founder(1, new AdmittedRecord()).YieldsToOtherCluster(new Probe(1), wasFoundedEmpty: true));
+        Assert.False(Founder(3, new AdmittedRecord()).YieldsToOtherCluster(new Probe(1), wasFoundedEmpty: true));
     }
+
+    [Fact]
+    public void A_sole_founder_yields_to_another_cluster_even_after_it_has_voted() =>
+        Assert.True(Founder(1, new AdmittedRecord()).YieldsToOtherCluster(new Probe(1), wasFoundedEmpty: true));
 
     /// <summary>The delay lets the members of an existing cluster contact the node.</summary>
     [Theory]
