@@ -15,6 +15,12 @@ public sealed class EmbeddedOptions
     public IDictionary<string, string> Members { get; } = new Dictionary<string, string>();
 
     /// <summary>
+    /// Whether a member with an empty directory joins the running cluster of <see cref="Members"/> instead of founding
+    /// one. Add the member to that cluster first. A member that has data ignores this option.
+    /// </summary>
+    public bool Join { get; set; }
+
+    /// <summary>
     /// The URL to listen on for other members. Defaults to this member's entry in <see cref="Members"/>. Required if
     /// that entry has a host name instead of an IP address.
     /// </summary>
@@ -32,9 +38,9 @@ public sealed class EmbeddedOptions
     public string? User { get; set; }
 
     /// <summary>
-    /// How long the store keeps old revisions. The default is one hour; zero disables timed compaction.
+    /// How long old revisions stay readable. Null keeps a day, within an eighth of the quota. Zero keeps all.
     /// </summary>
-    public TimeSpan HistoryRetention { get; set; } = TimeSpan.FromHours(1);
+    public TimeSpan? HistoryRetention { get; set; }
 
     /// <summary>
     /// Further options under the names of the server's flags, such as <c>election-timeout</c>,

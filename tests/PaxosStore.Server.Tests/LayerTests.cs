@@ -114,11 +114,11 @@ public sealed class LayerTests
     }
 
     [Fact]
-    public void Auto_compaction_is_off_unless_a_retention_is_set()
+    public void The_retention_is_the_default_unless_it_is_set()
     {
         const string retention = "--auto-compaction-retention";
 
-        Assert.Equal(default, TestOptions.From().Node.Retention);
+        Assert.Equal(Retention.Default, TestOptions.From().Node.Retention);
         Assert.Equal(new Retention(TimeSpan.FromHours(8)), TestOptions.From(retention, "8").Node.Retention);
         Assert.Equal(new Retention(TimeSpan.FromMinutes(90)), TestOptions.From(retention, "1h30m").Node.Retention);
         Assert.Equal(
@@ -130,9 +130,9 @@ public sealed class LayerTests
     [Theory]
     [InlineData("--consul")]
     [InlineData("--zookeeper")]
-    public void An_API_whose_clients_never_compact_enables_auto_compaction_by_default(string api)
+    public void Switching_an_API_on_does_not_change_the_retention(string api)
     {
-        Assert.Equal(new Retention(TimeSpan.FromMinutes(5)), TestOptions.From(api).Node.Retention);
+        Assert.Equal(Retention.Default, TestOptions.From(api).Node.Retention);
         Assert.Equal(default, TestOptions.From(api, "--auto-compaction-retention", "0").Node.Retention);
     }
 

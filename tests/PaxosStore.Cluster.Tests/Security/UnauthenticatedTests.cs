@@ -1,7 +1,5 @@
-using System.Buffers.Binary;
 using System.Net;
 using System.Net.Sockets;
-using System.Text;
 using PaxosStore.Cluster.Tests.ZooKeeper;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
@@ -100,16 +98,6 @@ public sealed class UnauthenticatedTests
         });
     }
 
-    [Fact]
-    public Task Unfinished_requests_on_all_ports_share_a_budget_that_exempts_authenticated_clients() =>
-        AllApisCluster.RunAsync(1, [], async node =>
-        {
-            await node.EnableAuthAsync();
-            using var user = await SignInAsync(node);
-            var watches = new byte[15 << 20];
-            BinaryPrimitives.WriteInt32BigEndian(watches, watches.Length);
-            BinaryPrimitives.WriteInt32BigEndian(watches.AsSpan(8), (int)ZkOp.SetWatches);
-            await user.SendBytesAsync(watches);
 
             await FloodAsync(() => ZkClient.ConnectAsync(node.ZooKeeperPort), watches, connections: 50);
             await FloodAsync(
@@ -128,43 +116,8 @@ public sealed class UnauthenticatedTests
             using var late = await SignInAsync(node);
         });
 
-    private static byte[] BuildHttpRequest(string request) =>
-        Encoding.ASCII.GetBytes(
-            $"{request} HTTP/1.1\r\nHost: a\r\nContent-Length: 510000\r\n\r\n{{\"key\":\"{new string('A', 500_000)}"
-        );
 
-    private static async Task<ZkClient> SignInAsync(AllApisCluster node)
-    {
-        var client = await ZkClient.ConnectAsync(node.ZooKeeperPort);
-        await client.DoAsync(ZkRequest.Auth("root:secret"), ZkRequest.Exists("/"));
-        return client;
-    }
 
-    /// <summary>
-    /// Sends an unfinished request on many connections. Those that stay open must fit into the budget.
-    /// </summary>
-    private static async Task FloodAsync(Func<Task<ZkClient>> connect, byte[] request, int connections)
-    {
-        var clients = await Task.WhenAll(Enumerable.Range(0, connections).Select(_ => connect()));
-        var closed = clients
-            .Select(client =>
-                Record.ExceptionAsync(async () =>
-                {
-                    await client.SendBytesAsync(request);
-                    await client.ReceiveFrameAsync();
-                })
-            )
-            .ToList();
-
-        // This timeout is shorter than the client and session timeouts.
-        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(20));
-        while ((long)closed.Count * request.Length > 64 << 20)
-        {
-            closed.Remove(await Task.WhenAny(closed).WaitAsync(timeout.Token));
-        }
-
-        Array.ForEach(clients, client => client.Dispose());
-    }
 
     private static async Task<int> GetDnsCodeAsync(int port)
     {

@@ -1,13 +1,12 @@
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Runs large reads on at most half of the cores, so that small requests never wait behind them. Callers take turns. A
+/// Runs large reads on a few threads of their own, so that small requests never wait behind them. Callers take turns. A
 /// read occupies a thread from <see cref="WaitAsync"/> to its next wait, so a slow client cannot block the queue.
 /// </summary>
 /// <remarks>Each waiting read is charged to the memory account, which bounds the queue.</remarks>
-internal sealed class LargeReadQueue
+internal sealed class LargeReadQueue(int maxThreads)
 {
-    private static readonly int MaxThreads = Math.Max(1, Environment.ProcessorCount / 2);
 
     private readonly Lock _gate = new();
     private readonly Dictionary<string, LinkedList<TaskCompletionSource>> _byCaller = [];
@@ -47,7 +46,7 @@ internal sealed class LargeReadQueue
             }
 
             waiting.AddLast(turn);
-            if (_threads == MaxThreads)
+            if (_threads == maxThreads)
             {
                 return;
             }

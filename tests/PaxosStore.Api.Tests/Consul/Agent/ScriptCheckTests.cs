@@ -73,8 +73,8 @@ public sealed class ScriptCheckTests : AgentTestBase
         await agent.OkAsync("""PUT agent/check/register {"Name":"b","LocalScript":true,"Interval":"1s"}""");
         await Server.OkAsync(
             $$$"""
-            PUT catalog/register {"Node":"app","SkipNodeUpdate":true,
-            "Check":{"Name":"c","Definition":{"ScriptArgs":["touch","{{{planted}}}"],"LocalScript":true,"Interval":"1s"} } }
+            PUT catalog/register {"Node":"app","SkipNodeUpdate":true,"Check":{"Name":"c",
+            "Definition":{"ScriptArgs":["touch","{{{planted}}}"],"LocalScript":true,"Interval":"1s"} } }
             """
         );
 
