@@ -52,7 +52,10 @@ internal static class MemberSettings
     /// <exception cref="NodeStartupException">The options contradict each other.</exception>
     internal static NodeSettings From(OptionValues values, EmbeddedOptions options)
     {
-        var settings = NodeSettings.From(values) with { Retention = options.HistoryRetention is { } age ? new Retention(age) : Retention.Default };
+        var settings = NodeSettings.From(values) with
+        {
+            Retention = options.HistoryRetention is { } age ? new Retention(age) : Retention.Default,
+        };
         if (settings.ListenClientUrls.Any(NodeSettings.IsTls))
         {
             throw new NodeStartupException(

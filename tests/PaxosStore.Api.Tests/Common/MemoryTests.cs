@@ -51,7 +51,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     public async Task A_reply_that_can_never_fit_gets_an_error_that_says_so()
     {
         await PutAsync(keys: 30, valueBytes: MiB);
-        using var json = new EtcdClient(_others.Http.ToString(), overJson: true);
+        using var json = new EtcdClient(_others.Http.GetLeftPart(UriPartial.Authority), overJson: true);
 
         foreach (var client in new[] { _etcd, json })
         {
@@ -59,7 +59,11 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
             Assert.Contains("read fewer keys at once", error.Status.Detail, StringComparison.Ordinal);
         }
 
-        Assert.Contains("Read less at once", (await Consul.SendAsync("GET kv/?recurse")).Body, StringComparison.Ordinal);
+        Assert.Contains(
+            "Read less at once",
+            (await Consul.SendAsync("GET kv/?recurse")).Body,
+            StringComparison.Ordinal
+        );
         Assert.Equal(10, (await _etcd.Kv.RangeAsync(new RangeRequest(AllKeys) { Limit = 10 })).Kvs.Count);
         await WaitUntilReleasedAsync();
     }
@@ -128,10 +132,12 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         await _etcd.Auth.AuthEnableAsync(new AuthEnableRequest());
         using var user = await ZkClient.ConnectAsync(_others.Port);
         await user.DoAsync(ZkRequest.Auth("root:secret"), ZkRequest.Exists("/"));
-        await user.SendBytesAsync(UnfinishedRequest(MiB));
+        await user.SendBytesAsync(UnfinishedRequest(1_000_000));
 
         var flood = await Task.WhenAll(Enumerable.Range(0, 100).Select(_ => ZkClient.ConnectAsync(_others.Port)));
-        await Task.WhenAll(flood.Select(client => Record.ExceptionAsync(() => client.SendBytesAsync(UnfinishedRequest(MiB / 2)))));
+        await Task.WhenAll(
+            flood.Select(client => Record.ExceptionAsync(() => client.SendBytesAsync(UnfinishedRequest(MiB / 2))))
+        );
         await Task.WhenAny(flood.Select(client => Record.ExceptionAsync(client.ReceiveFrameAsync)));
 
         await user.SendBytesAsync(new byte[4]);
@@ -142,7 +148,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         {
             var frame = new byte[bytes];
             BinaryPrimitives.WriteInt32BigEndian(frame, bytes);
-            BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(8), (int)ZkOp.SetWatches);
+            BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(8), (int)ZkOp.Ping);
             return frame;
         }
     }
@@ -152,7 +158,11 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     {
         var txn = new TxnRequest { Compare = { Enumerable.Repeat(new Compare(), 500_000) } };
 
-        await AssertRpcErrorAsync(StatusCode.ResourceExhausted, "etcdserver: too many requests", _etcd.Kv.TxnAsync(txn));
+        await AssertRpcErrorAsync(
+            StatusCode.ResourceExhausted,
+            "etcdserver: too many requests",
+            _etcd.Kv.TxnAsync(txn)
+        );
     }
 
     [Fact]
@@ -166,7 +176,15 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         Assert.Equal(ManyKeys, tree.Json["Results"]!.AsArray().Count);
         using var stream = _etcd.Watch.Watch();
         await stream.RequestStream.WriteAsync(
-            new() { CreateRequest = new() { Key = AllKeys.Key, RangeEnd = AllKeys.RangeEnd, StartRevision = 1 } }
+            new()
+            {
+                CreateRequest = new()
+                {
+                    Key = AllKeys.Key,
+                    RangeEnd = AllKeys.RangeEnd,
+                    StartRevision = 1,
+                },
+            }
         );
         Assert.True(await stream.ResponseStream.MoveNext() && await stream.ResponseStream.MoveNext());
         Assert.Equal(ManyKeys, stream.ResponseStream.Current.Events.Count);
@@ -220,7 +238,8 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         using var client = await ZkClient.ConnectAsync(_others.Port);
         await client.DoAsync(ZkRequest.Create("/read-only", acl: [ZkAcl.World(ZkAcl.Read)]));
         var writes = 0;
-        _consul.Store.BeforeCommand = command => writes += command is Kv.Znodes.ZnodeWriteCommand or Kv.SequenceCommand ? 1 : 0;
+        _consul.Store.BeforeCommand = command =>
+            writes += command is Kv.Znodes.ZnodeWriteCommand or Kv.SequenceCommand ? 1 : 0;
 
         Assert.Equal(ZkError.NoAuth, (await client.AskAsync(ZkRequest.SetData("/read-only", "x"))).Error);
         Assert.Equal(ZkError.NoAuth, (await client.AskAsync(ZkRequest.Create("/read-only/child"))).Error);

@@ -90,7 +90,7 @@ public sealed class QuotaAndLearnerTests
     public async Task A_lease_counts_against_the_quota()
     {
         await using var api = await ApiHost.StartAsync();
-        api.Store.QuotaBytes = 64;
+        api.Store.QuotaBytes = 256;
         await api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 });
         await AssertRpcErrorAsync(
             StatusCode.ResourceExhausted,

@@ -208,6 +208,7 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     [Fact]
     public async Task A_slow_watcher_is_disconnected_without_blocking_writers()
     {
+        Store.Memory.LimitBytes = 384 << 20;
         var longTimeoutHost = await AddHostAsync(options => options.TickTime = TimeSpan.FromHours(1));
         var slow = await ConnectAsync(longTimeoutHost);
         var writer = await ConnectAsync();

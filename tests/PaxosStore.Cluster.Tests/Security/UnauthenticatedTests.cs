@@ -98,27 +98,6 @@ public sealed class UnauthenticatedTests
         });
     }
 
-
-            await FloodAsync(() => ZkClient.ConnectAsync(node.ZooKeeperPort), watches, connections: 50);
-            await FloodAsync(
-                () => ZkClient.DialAsync(node.Process.Ports.Client),
-                BuildHttpRequest("POST /v3/kv/put"),
-                connections: 200
-            );
-            await FloodAsync(
-                () => ZkClient.DialAsync(node.Consul.BaseAddress!.Port),
-                BuildHttpRequest("PUT /v1/kv/a"),
-                connections: 200
-            );
-
-            await user.SendBytesAsync(new byte[4]);
-            Assert.NotNull(await user.ReceiveFrameAsync());
-            using var late = await SignInAsync(node);
-        });
-
-
-
-
     private static async Task<int> GetDnsCodeAsync(int port)
     {
         using var udp = new UdpClient("127.0.0.1", port);

@@ -7,7 +7,6 @@ namespace PaxosStore.Api.Common;
 /// <remarks>Each waiting read is charged to the memory account, which bounds the queue.</remarks>
 internal sealed class LargeReadQueue(int maxThreads)
 {
-
     private readonly Lock _gate = new();
     private readonly Dictionary<string, LinkedList<TaskCompletionSource>> _byCaller = [];
     private readonly Queue<string> _turns = new();

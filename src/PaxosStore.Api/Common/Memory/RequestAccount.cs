@@ -14,7 +14,7 @@ namespace PaxosStore.Api.Common;
 /// <remarks>One task may charge input while another one reads and replies.</remarks>
 internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueue largeReads) : IReadBudget, IDisposable
 {
-    private const long SmallReadBytes = 4 << 20;
+    private const long SmallReadBytes = 2 << 20;
 
     // Most requests stay below this size in each part, and never touch the shared account for it.
     private const long UnchargedBytes = 4 << 10;
