@@ -10,12 +10,15 @@ install_program() {
   install_from_sid patroni '4.1.*'
 }
 
+# start_patroni HOST [USER PASSWORD]
 start_patroni() {
   cat >"$1.yaml" <<YAML
 scope: demo
 name: $1
 etcd3:
   hosts: m1:2379,m2:2379,m3:2379
+  ${2:+username: $2}
+  ${3:+password: $3}
 restapi:
   listen: ${address[$1]}:8008
   connect_address: ${address[$1]}:8008

@@ -75,11 +75,10 @@ deleting_all_keys_leaves_patroni_alone() {
 
 run_scenario() {
   export PYTHONPATH=$tools/patroni/usr/lib/python3/dist-packages VAULT_ADDR=http://127.0.0.1:8200 VAULT_TOKEN=
-  export PATRONI_ETCD3_USERNAME=patroni PATRONI_ETCD3_PASSWORD=secret
   PATH=$tools/patroni/usr/bin:$tools/vault/bin:$postgres_bin:$PATH
   { patroni --version && vault version && consul version | sed -n 1p; } | note
 
-  start_patroni a
+  start_patroni a patroni secret
   start_kazoo
   start_agents b
   check "Vault starts on b" start_vault b

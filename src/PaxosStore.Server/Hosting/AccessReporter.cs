@@ -13,7 +13,7 @@ internal sealed class AccessReporter(
     IKvStore store,
     IOptions<CommonOptions> options,
     TimeProvider time,
-    ILogger<AccessReporter> logger
+    ILoggerFactory loggers
 ) : BackgroundService
 {
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(1);
@@ -37,6 +37,7 @@ internal sealed class AccessReporter(
     private void Report(AuthState auth)
     {
         var apis = options.Value.ServedApis.ToLookup(auth.IsOpen, api => api.ToString().ToLowerInvariant());
+        var logger = loggers.CreateLogger("PaxosStore.Server");
         var root = LineFormatter.Quote(auth.Apis.ConsulRoot);
         logger.Access(closed: Join(apis[false]), open: Join(apis[true]), root);
         foreach (var api in auth.Enabled ? apis[true] : [])

@@ -90,6 +90,9 @@ public sealed class BlackboxRun
         try
         {
             await cluster.StartAllAsync();
+
+            // The clients of both APIs compete for the same keys.
+            await cluster.Clients[0].ShareAllKeysAsync();
             if (_plan.Has("auth"))
             {
                 await AdminFaults.AddRootAsync(cluster);

@@ -158,6 +158,9 @@ internal sealed class NodeClient : IDisposable
         return metadata;
     }
 
+    /// <summary>Makes the whole key space the root of the Consul API.</summary>
+    public async Task ShareAllKeysAsync() => await _apis.SetConsulRootAsync(new() { Root = "" });
+
     /// <summary>Enables authentication in all APIs. The user <c>root</c> must exist. Returns its token.</summary>
     public async Task<string> CloseAllApisAsync(string rootPassword)
     {
