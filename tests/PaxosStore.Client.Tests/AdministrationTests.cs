@@ -38,7 +38,7 @@ public class AdministrationTests
     }
 
     [Fact]
-    public async Task The_quota_holds_in_process_and_over_grpc()
+    public async Task The_quota_holds_in_memory_and_over_the_network()
     {
         await using var server = await StartStoreAsync(options => options.Settings["quota-backend-bytes"] = "100000");
         using var client = new PaxosStoreClient(server.Endpoint);
@@ -76,13 +76,13 @@ public class AdministrationTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_watch_ends_when_its_permission_is_revoked(bool inProcess)
+    public async Task A_watch_ends_when_its_permission_is_revoked(bool inMemory)
     {
         await using var server = await StartStoreAsync(options => options.User = "app");
         using var root = SignIn(server.Endpoint, "root");
         using var app = SignIn(server.Endpoint, "app");
         await root.EnableUsersAsync();
-        var store = inProcess ? server.Client : app;
+        var store = inMemory ? server.Client : app;
         await using var watch = store.WatchAsync(new WatchRequest("app/k")).GetAsyncEnumerator();
         await watch.NextAsync();
 

@@ -141,7 +141,13 @@ public abstract class DistributedLockTests
         private readonly PaxosStoreClient _unreachable = new(FreeUrl());
         private TemporaryStore? _store;
 
-        public async Task InitializeAsync() => _store = await StartStoreAsync();
+        public async Task InitializeAsync()
+        {
+            _store = await StartStoreAsync();
+
+            // A process compiles much code for its first lock, which can outlast a try on a busy machine.
+            await using var first = await _store.Client.LockAsync("first");
+        }
 
         public async Task DisposeAsync() => await _store!.DisposeAsync();
 

@@ -34,18 +34,21 @@ public sealed class EmbeddedTests : IDisposable
         await Store(c).PutAsync("k", "v");
         using var stranger = await StartAsync("e", [.. all[..2], $"Members:e={FreeUrl()}"]);
 
-        await ChangeAsync(() => Store(a).Members.AddAsync(peers["d"]));
+        await ChangeAsync(() => Store(a).Members.AddReplicaAsync(peers["d"]));
         using var d = await StartAsync("d", [.. all, "Join=true"]);
         await Member(d).Ready.WaitAsync(Limit);
         Assert.Equal("v", await Store(d).GetStringAsync("k"));
+        await Store(d).PutAsync("through the replica", "v");
 
         await c.StopAsync();
-        Directory.Delete(Path.Combine(_directory.FullName, "c"), recursive: true);
-        using (var refused = await StartAsync("c", [.. all, "Join=true"]))
+        var lostDisk = Path.Combine(_directory.FullName, "c");
+        Directory.Delete(lostDisk, recursive: true);
+        using (var refused = await StartAsync("c", all[..3]))
         {
-            Assert.Contains("another data directory", await Member(refused).Failed.WaitAsync(Limit), Ordinal);
+            Assert.Matches("has voted before.*with Join=true", await Member(refused).Failed.WaitAsync(Limit));
         }
 
+        Directory.Delete(lostDisk, recursive: true);
         await RemoveAsync("c");
         await ChangeAsync(() => Store(a).Members.AddAsync(peers["c"]));
         using var replacement = await StartAsync("c", [.. all, "Join=true"]);

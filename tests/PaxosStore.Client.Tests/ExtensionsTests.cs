@@ -118,7 +118,7 @@ public class ExtensionsTests
         builder.Services.AddPaxosStoreClient();
         using var host = builder.Build();
         var store = host.Services.GetRequiredService<IPaxosStoreClient>();
-        await using var held = await store.LockAsync("app/lock");
+        await using var held = await store.LockAsync("app/lock", new LeaseOptions { TimeToLive = Limit });
 
         await root.Auth.ChangePasswordAsync("app", "new");
         await root.PutAsync(held.Key, "wakes the holder", held.Lease);

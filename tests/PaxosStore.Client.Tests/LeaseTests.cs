@@ -35,14 +35,14 @@ public class LeaseTests
         Assert.True(lease.Lost.IsCancellationRequested);
     }
 
-    [Fact]
-    public async Task A_lease_survives_an_outage_but_not_its_revocation()
+    [Theory]
+    [InlineData(StoreError.Unavailable)]
+    [InlineData(StoreError.Unauthenticated)]
+    public async Task A_lease_survives_a_passing_error_but_not_its_revocation(StoreError error)
     {
         await using var lease = await CreateAsync(_time);
         Advance(30);
-        (await _store.NextRenewalAsync()).SetException(
-            new PaxosStoreException(StoreError.Unavailable, Outcome.Unknown, "down")
-        );
+        (await _store.NextRenewalAsync()).SetException(new PaxosStoreException(error, Outcome.Unknown, "down"));
         var retry = await _store.NextRenewalAsync();
         Assert.True(lease.IsHeld);
         retry.SetResult(false);
