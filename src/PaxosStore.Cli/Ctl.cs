@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Client;
 
@@ -69,7 +70,7 @@ public static class Ctl
         {
             session.Output.Result(
                 $"paxosctl {CommandTree.ProgramVersion}",
-                new { Version = CommandTree.ProgramVersion }
+                new JsonObject { ["version"] = CommandTree.ProgramVersion }
             );
             return Success;
         }

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Diagnostics.Metrics;
 using Etcdserverpb;
 using Grpc.AspNetCore.Server;
@@ -98,7 +99,9 @@ public static class EtcdApi
         return services;
     }
 
-    private static void AddService<TService>(IServiceCollection services, Action<ServiceBinderBase, TService> bind)
+    private static void AddService<
+        [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TService
+    >(IServiceCollection services, Action<ServiceBinderBase, TService> bind)
         where TService : class
     {
         services.TryAddSingleton<TService>();

@@ -47,17 +47,17 @@ internal static class AlarmCommands
         return Ctl.Success;
     }
 
-    private static async Task<Row[]> DescribeAsync(Session session, IEnumerable<Alarm> alarms)
+    private static async Task<AlarmRow[]> DescribeAsync(Session session, IEnumerable<Alarm> alarms)
     {
         var directory = await MemberDirectory.ReadLocalAsync(session, session.Cluster.Endpoints);
         return
         [
-            .. alarms.Select(alarm => new Row(
+            .. alarms.Select(alarm => new AlarmRow(
                 alarm.MemberId == 0 ? "all" : directory.GetName(alarm.MemberId),
                 alarm.Kind.ToString().ToUpperInvariant()
             )),
         ];
     }
 
-    private sealed record Row(string Member, string Alarm);
+    internal sealed record AlarmRow(string Member, string Alarm);
 }

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Client;
 using PaxosStore.Client.Administration;
@@ -102,11 +103,11 @@ internal static class AuthCommands
         ];
         session.Output.Result(
             string.Join('\n', lines),
-            new
+            new JsonObject
             {
-                Enabled = isEnabled,
-                Open = status.Open.Select(NameOf),
-                Served = status.Served.Select(NameOf),
+                ["enabled"] = isEnabled,
+                ["open"] = new JsonArray([.. status.Open.Select(NameOf)]),
+                ["served"] = new JsonArray([.. status.Served.Select(NameOf)]),
             }
         );
         return Ctl.Success;

@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Formats;
 
@@ -40,7 +41,7 @@ internal static class AuthOffCommand
 
             To undo this before the node has started, delete {marker}.
             """,
-            new { Marker = marker }
+            new JsonObject { ["marker"] = marker }
         );
         return Task.FromResult(Ctl.Success);
     }

@@ -100,7 +100,7 @@ internal static class ChangeCommands
 
         if (session.Output.IsJson)
         {
-            session.Output.Json(history.Events.Select(EntryJson.From));
+            session.Output.Json(history.Events.Select(EntryJson.From).ToArray());
         }
         else if (history.Events.Count == 0)
         {

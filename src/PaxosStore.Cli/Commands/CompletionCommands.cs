@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using PaxosStore.Cli.Parsing;
 
 namespace PaxosStore.Cli.Commands;
@@ -65,7 +66,7 @@ internal static class CompletionCommands
     private static Task<int> PrintScript(Session session)
     {
         var shell = session.Get(Shell);
-        session.Output.Result(Scripts[shell], new { Shell = shell, Script = Scripts[shell] });
+        session.Output.Result(Scripts[shell], new JsonObject { ["shell"] = shell, ["script"] = Scripts[shell] });
         return Task.FromResult(Ctl.Success);
     }
 

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Client.Administration;
 
@@ -47,7 +48,7 @@ internal static class ConsulCommands
 
         session.Output.Result(
             $"{text}\n{AuthCommands.Describe(status, StoreApi.Consul)}",
-            new { Root = status.ConsulRoot }
+            new JsonObject { ["root"] = status.ConsulRoot }
         );
         return Ctl.Success;
     }

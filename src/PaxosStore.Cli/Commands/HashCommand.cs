@@ -60,14 +60,14 @@ internal static class HashCommand
         return rows.All(row => row.Error is null) ? Ctl.Success : Ctl.Failure;
     }
 
-    private static async Task<Row> HashAsync(
+    private static async Task<HashRow> HashAsync(
         Session session,
         MemberProbe probe,
         MemberDirectory directory,
         long revision
     )
     {
-        var row = new Row(probe.Endpoint.Authority, null, revision, null, null, probe.Failure?.Reason);
+        var row = new HashRow(probe.Endpoint.Authority, null, revision, null, null, probe.Failure?.Reason);
         if (probe.Status is null)
         {
             return row;
@@ -85,5 +85,12 @@ internal static class HashCommand
         }
     }
 
-    private sealed record Row(string Endpoint, string? Name, long Revision, long? Compacted, uint? Hash, string? Error);
+    internal sealed record HashRow(
+        string Endpoint,
+        string? Name,
+        long Revision,
+        long? Compacted,
+        uint? Hash,
+        string? Error
+    );
 }

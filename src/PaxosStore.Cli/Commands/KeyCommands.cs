@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Client;
@@ -98,7 +99,7 @@ internal static class KeyCommands
         var result = await session.Client.RangeAsync(request, session.Cancellation);
         if (request.CountOnly)
         {
-            session.Output.Result($"{result.Count}", new { result.Count });
+            session.Output.Result($"{result.Count}", new JsonObject { ["count"] = result.Count });
         }
         else if (result.Entries is not [var entry])
         {
@@ -182,7 +183,10 @@ internal static class KeyCommands
         var revision = session.Get(IfRevision) is { } expected
             ? await PutIfAsync(session, put, expected)
             : (await session.Client.PutAsync(put, session.Cancellation)).Revision;
-        session.Output.Result($"wrote {key} at revision {revision}", new { Key = key, Revision = revision });
+        session.Output.Result(
+            $"wrote {key} at revision {revision}",
+            new JsonObject { ["key"] = key, ["revision"] = revision }
+        );
         return Ctl.Success;
     }
 
@@ -233,7 +237,7 @@ internal static class KeyCommands
         var result = await session.Client.DeleteAsync(range, session.Cancellation);
         session.Output.Result(
             $"deleted {Format.Count(result.Deleted, "key")}",
-            new { result.Deleted, result.Revision }
+            new JsonObject { ["deleted"] = result.Deleted, ["revision"] = result.Revision }
         );
         return Ctl.Success;
     }

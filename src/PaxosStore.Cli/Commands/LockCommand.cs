@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.ComponentModel;
 using System.Diagnostics;
 using System.Runtime.InteropServices;
+using System.Text.Json.Nodes;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Client;
 
@@ -50,7 +51,7 @@ internal static class LockCommand
 
         session.Output.Result(
             $"holding {held.Key} with fencing token {held.FencingToken}",
-            new { held.Key, held.FencingToken }
+            new JsonObject { ["key"] = held.Key, ["fencing_token"] = held.FencingToken }
         );
         using var end = CancellationTokenSource.CreateLinkedTokenSource(held.Lost, session.Cancellation);
         await Task.Delay(Timeout.Infinite, end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

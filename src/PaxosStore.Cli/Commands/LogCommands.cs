@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Snapshots;
@@ -41,13 +42,12 @@ internal static class LogCommands
     {
         var log = Read(session);
         var rows = log
-            .Entries.Select(entry => new
-            {
+            .Entries.Select(entry => new LogRow(
                 entry.Slot,
-                Status = entry.Slot <= log.ChosenSlot ? "chosen" : "voted",
-                Bytes = entry.Commands.Sum(command => (long)command.Length),
-                Commands = entry.Describe(),
-            })
+                entry.Slot <= log.ChosenSlot ? "chosen" : "voted",
+                entry.Commands.Sum(command => (long)command.Length),
+                entry.Describe()
+            ))
             .ToArray();
         session.Output.Table(
             rows,
@@ -112,7 +112,7 @@ internal static class LogCommands
 
         session.Output.Result(
             $"{file}: saved the state at slot {log.LastSlot}; restore it with 'paxosctl snapshot restore'",
-            new { File = file, Slot = log.LastSlot }
+            new JsonObject { ["file"] = file, ["slot"] = log.LastSlot }
         );
         return Ctl.Success;
     }
@@ -145,4 +145,6 @@ internal static class LogCommands
             throw new CtlException($"{e.Message}: use the paxosctl of the version that wrote the directory");
         }
     }
+
+    internal sealed record LogRow(long Slot, string Status, long Bytes, string Commands);
 }

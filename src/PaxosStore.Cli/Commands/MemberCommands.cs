@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Client.Administration;
@@ -59,16 +60,15 @@ internal static class MemberCommands
     {
         var directory = await MemberDirectory.ReadAsync(session);
         var rows = directory
-            .Members.Select(member => new
-            {
-                Id = $"{member.Id:x}",
+            .Members.Select(member => new MemberRow(
+                $"{member.Id:x}",
                 member.Name,
                 member.PeerUrls,
                 member.ClientUrls,
-                Votes = member.IsVoting,
-                Replica = member.IsReplica,
-                Started = member.Name.Length > 0,
-            })
+                Votes: member.IsVoting,
+                Replica: member.IsReplica,
+                Started: member.Name.Length > 0
+            ))
             .ToArray();
         session.Output.Table(
             rows,
@@ -106,11 +106,11 @@ internal static class MemberCommands
             : start.NextStep;
         session.Output.Result(
             $"added member {added.Id:x} at {url}; {start.Role}\n\n{start.Instructions}\n\n{promotion}",
-            new
+            new JsonObject
             {
-                Id = $"{added.Id:x}",
-                PeerUrl = url,
-                StartCommand = start.Words,
+                ["id"] = $"{added.Id:x}",
+                ["peer_url"] = url,
+                ["start_command"] = new JsonArray([.. start.Words]),
             }
         );
         return Ctl.Success;
@@ -147,7 +147,17 @@ internal static class MemberCommands
         var id = directory.Resolve(session.Get(Member));
         await change(session.Client.Members, id);
         var name = directory.GetName(id);
-        session.Output.Result(describe(name), new { Id = $"{id:x}", Name = name });
+        session.Output.Result(describe(name), new JsonObject { ["id"] = $"{id:x}", ["name"] = name });
         return Ctl.Success;
     }
+
+    internal sealed record MemberRow(
+        string Id,
+        string Name,
+        IReadOnlyList<string> PeerUrls,
+        IReadOnlyList<string> ClientUrls,
+        bool Votes,
+        bool Replica,
+        bool Started
+    );
 }

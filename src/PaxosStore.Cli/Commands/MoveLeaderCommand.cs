@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Client;
@@ -23,16 +24,18 @@ internal static class MoveLeaderCommand
 
         var directory = await MemberDirectory.ReadAsync(session);
         var target = directory.Resolve(session.Get(MemberCommands.Member));
-        var result = new { From = directory.GetName(leader), To = directory.GetName(target) };
+        var from = directory.GetName(leader);
+        var to = directory.GetName(target);
+        var result = new JsonObject { ["from"] = from, ["to"] = to };
         if (leader == target)
         {
-            session.Output.Result($"{result.To} is already the leader", result);
+            session.Output.Result($"{to} is already the leader", result);
             return Ctl.Success;
         }
 
         var client = leader == probe.Status.MemberId ? probe.Client : Connect(session, directory, leader);
         await client.Maintenance.MoveLeaderAsync(target, session.Cancellation);
-        session.Output.Result($"leadership moved from {result.From} to {result.To}", result);
+        session.Output.Result($"leadership moved from {from} to {to}", result);
         return Ctl.Success;
     }
 

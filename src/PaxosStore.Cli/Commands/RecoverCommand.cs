@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Formats;
 
@@ -52,7 +53,7 @@ internal static class RecoverCommand
 
         var marker = Path.Combine(directory, "recover.json");
         Durable.WriteFile(marker, """{"version":1}""");
-        session.Output.Result(FormatNextSteps(directory), new { Marker = marker });
+        session.Output.Result(FormatNextSteps(directory), new JsonObject { ["marker"] = marker });
         return Ctl.Success;
     }
 

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Diagnostics;
+using System.Text.Json.Nodes;
 using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
@@ -92,13 +93,13 @@ internal static class ReplaceCommand
         steps.Add($"{verb} the new member {added.Id:x} at {peerUrl}; {start.Role}");
         session.Output.Result(
             $"{string.Join('\n', steps)}\n\n{start.Instructions}\n\n{EmptyDirectoryNote}\n\n{start.NextStep}",
-            new
+            new JsonObject
             {
-                Name = name,
-                RemovedId = old?.Id.ToString("x"),
-                Id = $"{added.Id:x}",
-                PeerUrl = peerUrl,
-                StartCommand = start.Words,
+                ["name"] = name,
+                ["removed_id"] = old?.Id.ToString("x"),
+                ["id"] = $"{added.Id:x}",
+                ["peer_url"] = peerUrl,
+                ["start_command"] = new JsonArray([.. start.Words]),
             }
         );
         return Ctl.Success;

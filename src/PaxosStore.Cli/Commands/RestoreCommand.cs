@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Snapshots;
@@ -98,12 +99,12 @@ internal static class RestoreCommand
         var token = $"restored-{sha256[..12]}";
         session.Output.Result(
             $"{summary}\n\n{StartInstructions(session, directory, members, token)}",
-            new
+            new JsonObject
             {
-                DataDir = directory,
-                view.Revision,
-                RevisionBump = bump,
-                InitialClusterToken = token,
+                ["data_dir"] = directory,
+                ["revision"] = view.Revision,
+                ["revision_bump"] = bump,
+                ["initial_cluster_token"] = token,
             }
         );
         return Ctl.Success;

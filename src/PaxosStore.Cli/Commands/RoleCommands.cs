@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Client;
@@ -40,18 +41,18 @@ internal static class RoleCommands
 
     private static async Task<int> ListAsync(Session session)
     {
-        var rows = new List<Row>();
+        var rows = new List<PermissionRow>();
         foreach (var role in await session.Client.Auth.ListRolesAsync(session.Cancellation))
         {
             var permissions = await session.Client.Auth.GetPermissionsAsync(role, session.Cancellation);
             rows.AddRange(
                 permissions
-                    .Select(permission => new Row(
+                    .Select(permission => new PermissionRow(
                         role,
                         permission.Access.ToString().ToLowerInvariant(),
                         Describe(permission.Range)
                     ))
-                    .DefaultIfEmpty(new Row(role, null, null))
+                    .DefaultIfEmpty(new PermissionRow(role, null, null))
             );
         }
 
@@ -68,7 +69,7 @@ internal static class RoleCommands
     {
         var role = session.Get(Role);
         await session.Client.Auth.AddRoleAsync(role, session.Cancellation);
-        session.Output.Result($"added the role {role}", new { Role = role });
+        session.Output.Result($"added the role {role}", new JsonObject { ["role"] = role });
         return Ctl.Success;
     }
 
@@ -76,14 +77,14 @@ internal static class RoleCommands
     {
         var role = session.Get(Role);
         await session.Client.Auth.DeleteRoleAsync(role, session.Cancellation);
-        session.Output.Result($"deleted the role {role}", new { Role = role });
+        session.Output.Result($"deleted the role {role}", new JsonObject { ["role"] = role });
         return Ctl.Success;
     }
 
     private static async Task<int> GrantAsync(Session session)
     {
         var range = KeySelection.GetRange(session);
-        var row = new Row(session.Get(Role), session.Get(Access), Describe(range));
+        var row = new PermissionRow(session.Get(Role), session.Get(Access), Describe(range));
         var access = Enum.Parse<KeyAccess>(row.Access!, ignoreCase: true);
         await session.Client.Auth.GrantPermissionAsync(row.Role, range, access, session.Cancellation);
         session.Output.Result($"the role {row.Role} has {row.Access} access to {row.Keys}", row);
@@ -93,7 +94,7 @@ internal static class RoleCommands
     private static async Task<int> RevokeAsync(Session session)
     {
         var range = KeySelection.GetRange(session);
-        var row = new Row(session.Get(Role), null, Describe(range));
+        var row = new PermissionRow(session.Get(Role), null, Describe(range));
         await session.Client.Auth.RevokePermissionAsync(row.Role, range, session.Cancellation);
         session.Output.Result($"revoked the permission of {row.Role} for {row.Keys}", row);
         return Ctl.Success;
@@ -111,5 +112,5 @@ internal static class RoleCommands
         };
     }
 
-    private sealed record Row(string Role, string? Access, string? Keys);
+    internal sealed record PermissionRow(string Role, string? Access, string? Keys);
 }

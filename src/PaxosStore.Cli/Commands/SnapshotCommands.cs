@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
@@ -68,12 +69,12 @@ internal static class SnapshotCommands
             Durable.Rename(part, file);
             session.Output.Result(
                 $"{file}: revision {revision}, {Format.Size(size)}, from {member}",
-                new
+                new JsonObject
                 {
-                    File = file,
-                    Revision = revision,
-                    Size = size,
-                    Member = member,
+                    ["file"] = file,
+                    ["revision"] = revision,
+                    ["size"] = size,
+                    ["member"] = member,
                 }
             );
             return Ctl.Success;
@@ -96,18 +97,17 @@ internal static class SnapshotCommands
     {
         using var snapshot = SnapshotFile.Open(session.Get(Backup));
         var view = snapshot.Load();
-        var summary = new
-        {
-            WrittenBy = snapshot.Use(reader => reader.EtcdMembers) > 0 ? "etcd" : "PaxosStore",
-            view.Revision,
-            Compacted = view.CompactRevision,
-            Keys = view.Range(AllKeys).Count,
-            Leases = view.LeaseIds().Count,
-            Users = view.Auth.Users.Count,
-            LogIndex = view.AppliedSlot,
-            Size = snapshot.Bytes,
-            Hash = snapshot.HasHash ? "OK" : "none",
-        };
+        var summary = new BackupRow(
+            WrittenBy: snapshot.Use(reader => reader.EtcdMembers) > 0 ? "etcd" : "PaxosStore",
+            Revision: view.Revision,
+            Compacted: view.CompactRevision,
+            Keys: view.Range(AllKeys).Count,
+            Leases: view.LeaseIds().Count,
+            Users: view.Auth.Users.Count,
+            LogIndex: view.AppliedSlot,
+            Size: snapshot.Bytes,
+            Hash: snapshot.HasHash ? "OK" : "none"
+        );
         if (session.Output.IsJson)
         {
             session.Output.Json(summary);
@@ -128,6 +128,18 @@ internal static class SnapshotCommands
         );
         return Task.FromResult(Ctl.Success);
     }
+
+    internal sealed record BackupRow(
+        string WrittenBy,
+        long Revision,
+        long Compacted,
+        long Keys,
+        int Leases,
+        int Users,
+        long LogIndex,
+        long Size,
+        string Hash
+    );
 
     private sealed class ProgressLine(Action<string> report) : IProgress<SnapshotProgress>
     {

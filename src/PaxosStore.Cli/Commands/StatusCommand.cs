@@ -46,12 +46,15 @@ internal static class StatusCommand
         return rows.All(row => row.Errors.Count == 0) ? Ctl.Success : Ctl.Failure;
     }
 
-    private static async Task<Row> CreateRowAsync(Session session, MemberProbe probe, MemberDirectory directory)
+    private static async Task<StatusRow> CreateRowAsync(Session session, MemberProbe probe, MemberDirectory directory)
     {
         if (probe.Status is not { } status)
         {
             var member = directory.Members.FirstOrDefault(m => MemberDirectory.GetEndpoint(m) == probe.Endpoint);
-            return new Row(probe.Endpoint.Authority, "unreachable", [probe.Failure!.Reason]) { Name = member?.Name };
+            return new StatusRow(probe.Endpoint.Authority, "unreachable", [probe.Failure!.Reason])
+            {
+                Name = member?.Name,
+            };
         }
 
         // The status has the version of the etcd API. Only the metrics have that of PaxosStore.
@@ -63,7 +66,7 @@ internal static class StatusCommand
             _ when status.LeaderId == status.MemberId => "leader",
             _ => "voter",
         };
-        return new Row(
+        return new StatusRow(
             probe.Endpoint.Authority,
             role,
             [.. status.Errors.Select(error => NameMembers(error, directory))]
@@ -95,7 +98,7 @@ internal static class StatusCommand
             )
             .Trim();
 
-    private sealed record Row(string Endpoint, string Role, IReadOnlyList<string> Errors)
+    internal sealed record StatusRow(string Endpoint, string Role, IReadOnlyList<string> Errors)
     {
         public string? Id { get; init; }
 

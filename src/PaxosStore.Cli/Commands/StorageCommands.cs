@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Client;
@@ -31,19 +32,19 @@ internal static class StorageCommands
     {
         var revision = session.Get(Revision);
         await session.Client.Maintenance.CompactAsync(revision, session.Cancellation);
-        session.Output.Result($"compacted revision {revision}", new { Compacted = revision });
+        session.Output.Result($"compacted revision {revision}", new JsonObject { ["compacted"] = revision });
         return Ctl.Success;
     }
 
     private static async Task<int> DefragAsync(Session session)
     {
-        var rows = new List<Row>();
+        var rows = new List<DefragRow>();
 
         // Defragment sequentially, so that only one member's disk is busy at a time.
         foreach (var probe in await MemberProbe.SendToAllAsync(session))
         {
             var failure = probe.Failure ?? await TryDefragAsync(session, probe.Endpoint);
-            var row = new Row(
+            var row = new DefragRow(
                 probe.Endpoint.Authority,
                 failure is null ? null : Hints.Explain(failure, session.Cluster)
             );
@@ -60,7 +61,7 @@ internal static class StorageCommands
 
         if (session.Output.IsJson)
         {
-            session.Output.Json(rows);
+            session.Output.Json(rows.ToArray());
         }
 
         return rows.TrueForAll(row => row.Error is null) ? Ctl.Success : Ctl.Failure;
@@ -79,5 +80,5 @@ internal static class StorageCommands
         }
     }
 
-    private sealed record Row(string Endpoint, string? Error);
+    internal sealed record DefragRow(string Endpoint, string? Error);
 }

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using PaxosStore.Cli.Parsing;
 
 namespace PaxosStore.Cli.Commands;
@@ -41,10 +42,10 @@ internal static class UserCommands
 
     private static async Task<int> ListAsync(Session session)
     {
-        var rows = new List<Row>();
+        var rows = new List<UserRow>();
         foreach (var user in await session.Client.Auth.ListUsersAsync(session.Cancellation))
         {
-            rows.Add(new Row(user, await session.Client.Auth.GetRolesAsync(user, session.Cancellation)));
+            rows.Add(new UserRow(user, await session.Client.Auth.GetRolesAsync(user, session.Cancellation)));
         }
 
         session.Output.Table(rows, new("user", row => row.User), new("roles", row => string.Join(',', row.Roles)));
@@ -76,7 +77,7 @@ internal static class UserCommands
 
         var granted =
             roles.Length == 0 ? "no role" : $"the role{(roles.Length > 1 ? "s" : "")} {string.Join(", ", roles)}";
-        session.Output.Result($"added the user {user} with {granted}", new Row(user, roles));
+        session.Output.Result($"added the user {user} with {granted}", new UserRow(user, roles));
         return Ctl.Success;
     }
 
@@ -88,7 +89,7 @@ internal static class UserCommands
             await ReadPasswordAsync(session, user),
             session.Cancellation
         );
-        session.Output.Result($"changed the password of {user}", new { User = user });
+        session.Output.Result($"changed the password of {user}", new JsonObject { ["user"] = user });
         return Ctl.Success;
     }
 
@@ -96,23 +97,31 @@ internal static class UserCommands
     {
         var user = session.Get(User);
         await session.Client.Auth.DeleteUserAsync(user, session.Cancellation);
-        session.Output.Result($"deleted the user {user}", new { User = user });
+        session.Output.Result($"deleted the user {user}", new JsonObject { ["user"] = user });
         return Ctl.Success;
     }
 
     private static async Task<int> GrantAsync(Session session)
     {
-        var grant = new { User = session.Get(User), Role = session.Get(RoleCommands.Role) };
-        await session.Client.Auth.GrantRoleAsync(grant.User, grant.Role, session.Cancellation);
-        session.Output.Result($"granted the role {grant.Role} to {grant.User}", grant);
+        var user = session.Get(User);
+        var role = session.Get(RoleCommands.Role);
+        await session.Client.Auth.GrantRoleAsync(user, role, session.Cancellation);
+        session.Output.Result(
+            $"granted the role {role} to {user}",
+            new JsonObject { ["user"] = user, ["role"] = role }
+        );
         return Ctl.Success;
     }
 
     private static async Task<int> RevokeAsync(Session session)
     {
-        var grant = new { User = session.Get(User), Role = session.Get(RoleCommands.Role) };
-        await session.Client.Auth.RevokeRoleAsync(grant.User, grant.Role, session.Cancellation);
-        session.Output.Result($"revoked the role {grant.Role} from {grant.User}", grant);
+        var user = session.Get(User);
+        var role = session.Get(RoleCommands.Role);
+        await session.Client.Auth.RevokeRoleAsync(user, role, session.Cancellation);
+        session.Output.Result(
+            $"revoked the role {role} from {user}",
+            new JsonObject { ["user"] = user, ["role"] = role }
+        );
         return Ctl.Success;
     }
 
@@ -138,5 +147,5 @@ internal static class UserCommands
             : password;
     }
 
-    private sealed record Row(string User, IReadOnlyList<string> Roles);
+    internal sealed record UserRow(string User, IReadOnlyList<string> Roles);
 }

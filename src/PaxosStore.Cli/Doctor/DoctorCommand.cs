@@ -53,7 +53,7 @@ internal static class DoctorCommand
             .Where(check => !skipped.Contains(check.Name))
             .SelectMany(
                 check => check.Run(facts!),
-                (check, finding) => new Row(check.Name, finding.Status, finding.Message, finding.Advice)
+                (check, finding) => new CheckRow(check.Name, finding.Status, finding.Message, finding.Advice)
             )
             .ToArray();
         var problems = rows.Count(row => row.Status == Verdict.Problem);
@@ -80,7 +80,7 @@ internal static class DoctorCommand
         };
     }
 
-    private static void Print(Session session, Row[] rows)
+    private static void Print(Session session, CheckRow[] rows)
     {
         var grid = new Grid();
         grid.AddColumn(new GridColumn { NoWrap = true, Padding = new Padding(0, 0, 2, 0) });
@@ -104,5 +104,5 @@ internal static class DoctorCommand
         session.Output.Render(grid, Math.Max(session.Terminal.Width ?? short.MaxValue, LabelWidth + MinTextWidth));
     }
 
-    private sealed record Row(string Check, Verdict Status, string Message, string? Advice);
+    internal sealed record CheckRow(string Check, Verdict Status, string Message, string? Advice);
 }

@@ -1,7 +1,10 @@
 using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+using PaxosStore.Cli.Doctor;
 using PaxosStore.Client;
 using Spectre.Console;
 using Spectre.Console.Rendering;
@@ -20,7 +23,8 @@ internal sealed class Printer(Terminal terminal, bool isJson)
     {
         Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
         PropertyNamingPolicy = JsonNamingPolicy.SnakeCaseLower,
-        Converters = { new JsonStringEnumConverter(JsonNamingPolicy.SnakeCaseLower) },
+        Converters = { new JsonStringEnumConverter<Verdict>(JsonNamingPolicy.SnakeCaseLower) },
+        TypeInfoResolver = OutputJson.Default,
     };
 
     private static readonly JsonSerializerOptions JsonOptions = new(JsonLineOptions)
@@ -40,7 +44,7 @@ internal sealed class Printer(Terminal terminal, bool isJson)
     internal void Line(string text) => Write(Format.Escape(text.ReplaceLineEndings("\n"), keepLines: true) + "\n");
 
     /// <summary>Writes the text, or the object if the output is JSON.</summary>
-    internal void Result(string text, object json)
+    internal void Result<T>(string text, T json)
     {
         if (isJson)
         {
@@ -52,15 +56,16 @@ internal sealed class Printer(Terminal terminal, bool isJson)
         }
     }
 
-    internal void Json(object value) => Write(JsonSerializer.Serialize(value, JsonOptions) + "\n");
+    internal void Json<T>(T value) => Write(JsonSerializer.Serialize(value, GetContract<T>()) + "\n");
 
     /// <summary>Writes one object of an endless series.</summary>
-    internal void JsonLine(object value) => Write(JsonSerializer.Serialize(value, JsonLineOptions) + "\n");
+    internal void JsonLine(JsonObject value) => Write(value.ToJsonString(JsonLineOptions) + "\n");
 
     /// <summary>Writes a JSON array without holding its items in memory.</summary>
-    internal async Task JsonArrayAsync<T>(IAsyncEnumerable<T> items, CancellationToken cancellation)
+    internal async Task JsonArrayAsync(IAsyncEnumerable<JsonObject> items, CancellationToken cancellation)
     {
-        await JsonSerializer.SerializeAsync(terminal.Output, items, JsonOptions, cancellation);
+        var contract = GetContract<IAsyncEnumerable<JsonObject>>();
+        await JsonSerializer.SerializeAsync(terminal.Output, items, contract, cancellation);
         Write("\n");
     }
 
@@ -84,7 +89,7 @@ internal sealed class Printer(Terminal terminal, bool isJson)
     {
         if (isJson)
         {
-            Json(rows);
+            Json(rows.ToArray());
             return;
         }
 
@@ -133,6 +138,8 @@ internal sealed class Printer(Terminal terminal, bool isJson)
         console.Write(widget);
         Write(string.Concat(text.ToString().TrimEnd().Split('\n').Select(line => line.TrimEnd() + "\n")));
     }
+
+    private static JsonTypeInfo<T> GetContract<T>() => (JsonTypeInfo<T>)JsonOptions.GetTypeInfo(typeof(T));
 
     private void Write(string text) => Write(Encoding.UTF8.GetBytes(text));
 

@@ -1,5 +1,5 @@
 using System.Security.Cryptography;
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using PaxosStore.Formats;
 
 namespace PaxosStore.Cli.Snapshots;
@@ -40,7 +40,8 @@ internal static class RestoredDirectory
         {
             var sha256 = await CopyAsync(snapshot, Path.Combine(directory, SnapshotName), cancellation);
             Durable.FlushDirectory(directory);
-            Durable.WriteFile(Path.Combine(directory, MarkerName), JsonSerializer.Serialize(new { revisionBump }));
+            var marker = new JsonObject { ["revisionBump"] = revisionBump };
+            Durable.WriteFile(Path.Combine(directory, MarkerName), marker.ToJsonString());
             return sha256;
         }
         catch

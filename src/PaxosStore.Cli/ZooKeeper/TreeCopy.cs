@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Formats.ZooKeeper;
@@ -96,12 +97,12 @@ internal sealed class TreeCopy(Session session, string? digest)
         session.Output.Result(
             $"{verb} {copy._nodes.Count} znodes with {Format.Size(bytes)} from {copy._from} to {copy._to}; skipped "
                 + $"{copy._ephemerals} ephemeral znodes, which their clients must recreate",
-            new
+            new JsonObject
             {
-                Znodes = copy._nodes.Count,
-                Bytes = bytes,
-                SkippedEphemerals = copy._ephemerals,
-                DryRun = isDryRun,
+                ["znodes"] = copy._nodes.Count,
+                ["bytes"] = bytes,
+                ["skipped_ephemerals"] = copy._ephemerals,
+                ["dry_run"] = isDryRun,
             }
         );
         return Ctl.Success;

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 using System.Diagnostics.Metrics;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Components.Authorization;
@@ -95,6 +96,11 @@ internal static class DashboardApp
         );
     }
 
+    [UnconditionalSuppressMessage(
+        "Trimming",
+        "IL2026",
+        Justification = "Blazor finds components and their parameters by reflection. No build trims the dashboard."
+    )]
     private static void AddBlazor(ServiceCollection services)
     {
         services.AddLogging();

@@ -1,5 +1,3 @@
-using System.Reflection;
-
 namespace PaxosStore.Node.Options;
 
 /// <summary>The value of an option and its source, for messages.</summary>
@@ -47,15 +45,6 @@ public record ConfigOption(
 
     /// <summary>The flag with its dashes.</summary>
     public string Flag => "--" + Name;
-
-    /// <summary>The options in the static fields of a class, in their order.</summary>
-    public static IReadOnlyList<ConfigOption> In(Type table) =>
-        [
-            .. table
-                .GetFields(BindingFlags.Static | BindingFlags.Public | BindingFlags.NonPublic)
-                .Select(field => field.GetValue(null))
-                .OfType<ConfigOption>(),
-        ];
 
     /// <summary>Parses a value. Returns null if the text leaves the option unset.</summary>
     /// <exception cref="NodeStartupException">The text is invalid.</exception>

@@ -330,6 +330,41 @@ public static class NodeOptions
         "Maximum number of log entries that the leader has in flight. Increase it on high-latency networks."
     );
 
-    /// <summary>Every option of a node.</summary>
-    public static IReadOnlyList<ConfigOption> All { get; } = ConfigOption.In(typeof(NodeOptions));
+    /// <summary>Every option of a node, in the order of the help.</summary>
+    public static IReadOnlyList<ConfigOption> All { get; } =
+    [
+        Name,
+        DataDir,
+        UsesSql,
+        SqlProvider,
+        SqlConnection,
+        ListenClientUrls,
+        AdvertiseClientUrls,
+        ListenPeerUrls,
+        AdvertisePeerUrls,
+        InitialCluster,
+        ClusterToken,
+        State,
+        MaxNonVoting,
+        MaxFeatureLevel,
+        PeerCertFile,
+        PeerKeyFile,
+        PeerTrustedCaFile,
+        PeerClientCertAuth,
+        PeerCrlFile,
+        PeerAllowedNames,
+        PeerAllowedHosts,
+        PeerAutoTls,
+        SelfSignedYears,
+        Quota,
+        SnapshotCount,
+        BackupDir,
+        BackupInterval,
+        BackupKeep,
+        HeartbeatInterval,
+        ElectionTimeout,
+        RequestTimeout,
+        MaxPendingRequests,
+        PipelineWindow,
+    ];
 }

@@ -95,7 +95,23 @@ internal static class AgentFlags
     );
 
     internal static IReadOnlyList<ConfigOption> All { get; } =
-    [.. ConfigOption.In(typeof(AgentFlags)), OptionTable.Level, OptionTable.LogsJson];
+    [
+        Servers,
+        NodeName,
+        Advertise,
+        Client,
+        HttpPort,
+        DnsPort,
+        ServerDnsPort,
+        ConfigDirectory,
+        LocalScriptChecks,
+        TokenFile,
+        CaFile,
+        CertFile,
+        KeyFile,
+        OptionTable.Level,
+        OptionTable.LogsJson,
+    ];
 
     internal static ConfigOption Find(string name) =>
         All.FirstOrDefault(option => option.Name == name) ?? throw new NodeStartupException($"unknown flag --{name}");

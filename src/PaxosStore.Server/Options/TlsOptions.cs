@@ -84,6 +84,20 @@ internal static class TlsOptions
         DerivedDefault = "latest",
     };
 
+    internal static IReadOnlyList<ConfigOption> All { get; } =
+    [
+        CertFile,
+        KeyFile,
+        TrustedCaFile,
+        ClientCertAuth,
+        CrlFile,
+        AllowedHosts,
+        AutoTls,
+        CipherSuites,
+        MinVersion,
+        MaxVersion,
+    ];
+
     private static ConfigOption<SslProtocols> Version(string name, string help) =>
         Choice(Tls, name, "VERSION", help, ("TLS1.2", SslProtocols.Tls12), ("TLS1.3", SslProtocols.Tls13));
 }

@@ -120,6 +120,22 @@ internal static class ZooKeeperFlags
         DerivedDefault = "none",
     };
 
+    internal static IReadOnlyList<ConfigOption> All { get; } =
+    [
+        On,
+        ListenUrls,
+        ConfigFile,
+        TickTime,
+        MinSessionTimeout,
+        MaxSessionTimeout,
+        MaxClientConnections,
+        EnforceQuota,
+        SuperDigest,
+        Jaas,
+        RequireSasl,
+        SuperUser,
+    ];
+
     /// <summary>Validates the options against each other, and returns an action that applies them.</summary>
     /// <exception cref="NodeStartupException">Two options conflict, or the JAAS file is invalid.</exception>
     internal static Action<ZooKeeperOptions> Read(OptionValues values)

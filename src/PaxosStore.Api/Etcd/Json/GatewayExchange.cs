@@ -31,7 +31,7 @@ internal sealed class GatewayExchange(
     /// <exception cref="JsonShapeException">The request can't be parsed.</exception>
     /// <exception cref="RpcException">The request is too large.</exception>
     /// <exception cref="OperationCanceledException">The client disconnected, or the read was cancelled.</exception>
-    internal async ValueTask<TRequest?> ReadAsync<TRequest>(CancellationToken cancellation)
+    internal async ValueTask<TRequest?> ReadAsync<TRequest>(Func<TRequest> create, CancellationToken cancellation)
         where TRequest : class
     {
         TRequest? message = null;
@@ -41,7 +41,7 @@ internal sealed class GatewayExchange(
                 json =>
                 {
                     _account?.ChargeInput(DecodingCost.OfJson(json));
-                    message = Activator.CreateInstance<TRequest>();
+                    message = create();
                     JsonReader.Read(json, (IMessage)message);
                 },
                 cancellation

@@ -65,10 +65,10 @@ internal sealed class GatewayMethods : ServiceBinderBase
             call = (request, context) => interceptor.UnaryServerHandler(request, context, inner);
         }
 
+        var create = EmptyPayload.FactoryOf(method.RequestMarshaller);
         Add(method, async exchange =>
         {
-            var request = await exchange.ReadAsync<TRequest>(exchange.Call.CancellationToken)
-                ?? Activator.CreateInstance<TRequest>();
+            var request = await exchange.ReadAsync(create, exchange.Call.CancellationToken) ?? create();
             await exchange.ReplyAsync((IMessage)await call(request, exchange.Call));
         });
     }
@@ -88,10 +88,10 @@ internal sealed class GatewayMethods : ServiceBinderBase
                 interceptor.ServerStreamingServerHandler(request, writer, context, inner);
         }
 
+        var create = EmptyPayload.FactoryOf(method.RequestMarshaller);
         Add(method, async exchange =>
         {
-            var request = await exchange.ReadAsync<TRequest>(exchange.Call.CancellationToken)
-                ?? Activator.CreateInstance<TRequest>();
+            var request = await exchange.ReadAsync(create, exchange.Call.CancellationToken) ?? create();
             await StreamAsync(exchange, () =>
                 call(request, new Writer<TResponse>(exchange, WriteMessage), exchange.Call)
             );
@@ -104,9 +104,11 @@ internal sealed class GatewayMethods : ServiceBinderBase
         DuplexStreamingServerMethod<TRequest, TResponse>? handler
     )
     {
+        ArgumentNullException.ThrowIfNull(method);
         ArgumentNullException.ThrowIfNull(handler);
         AddDuplex<TRequest, TResponse>(
             method,
+            EmptyPayload.FactoryOf(method.RequestMarshaller),
             (reader, writer, _, context) => handler(reader, writer, context),
             WriteMessage
         );
@@ -117,6 +119,7 @@ internal sealed class GatewayMethods : ServiceBinderBase
     /// </summary>
     internal void AddDuplex<TRequest, TResponse>(
         IMethod method,
+        Func<TRequest> create,
         Func<
             IAsyncStreamReader<TRequest>,
             IServerStreamWriter<TResponse>,
@@ -140,7 +143,7 @@ internal sealed class GatewayMethods : ServiceBinderBase
                     interceptor.DuplexStreamingServerHandler(reader, writer, context, inner);
             }
 
-            var requests = new Reader<TRequest>(exchange, await ReadFirstAsync<TRequest>(exchange));
+            var requests = new Reader<TRequest>(exchange, create, await ReadFirstAsync(exchange, create));
             await StreamAsync(exchange, () => call(requests, new Writer<TResponse>(exchange, write), exchange.Call));
         });
     }
@@ -151,12 +154,12 @@ internal sealed class GatewayMethods : ServiceBinderBase
         JsonWriter.Write(to, (IMessage)reply!);
 
     // Reads the first request. If it cannot be parsed, the call fails before it reaches the service.
-    private static async ValueTask<TRequest?> ReadFirstAsync<TRequest>(GatewayExchange exchange)
+    private static async ValueTask<TRequest?> ReadFirstAsync<TRequest>(GatewayExchange exchange, Func<TRequest> create)
         where TRequest : class
     {
         try
         {
-            return await exchange.ReadAsync<TRequest>(exchange.Call.CancellationToken);
+            return await exchange.ReadAsync(create, exchange.Call.CancellationToken);
         }
         catch (JsonShapeException e)
         {
@@ -182,7 +185,8 @@ internal sealed class GatewayMethods : ServiceBinderBase
     /// The requests of a stream. As in etcd's gateway, a request that can't be parsed ends the stream as if the client
     /// had closed its side.
     /// </summary>
-    private sealed class Reader<TRequest>(GatewayExchange exchange, TRequest? first) : IAsyncStreamReader<TRequest>
+    private sealed class Reader<TRequest>(GatewayExchange exchange, Func<TRequest> create, TRequest? first)
+        : IAsyncStreamReader<TRequest>
         where TRequest : class
     {
         private TRequest? _next = first;
@@ -199,7 +203,7 @@ internal sealed class GatewayMethods : ServiceBinderBase
 
             try
             {
-                var request = _next ?? await exchange.ReadAsync<TRequest>(cancellationToken);
+                var request = _next ?? await exchange.ReadAsync(create, cancellationToken);
                 _next = null;
                 _hasEnded = request is null;
                 if (request is not null)

@@ -1,4 +1,4 @@
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Http;
 
 namespace PaxosStore.Api.Etcd.Metrics;
@@ -18,21 +18,18 @@ internal static class DebugVars
         }
 
         var memory = GC.GetGCMemoryInfo();
+        var variables = new JsonObject
+        {
+            ["cmdline"] = new JsonArray(Path.GetFileName(Environment.ProcessPath)),
+            ["memstats"] = new JsonObject
+            {
+                ["Alloc"] = GC.GetTotalMemory(false),
+                ["TotalAlloc"] = GC.GetTotalAllocatedBytes(),
+                ["Sys"] = memory.TotalCommittedBytes,
+                ["NumGC"] = memory.Index,
+            },
+        };
         http.Response.ContentType = "application/json; charset=utf-8";
-        await http.Response.WriteAsync(
-            JsonSerializer.Serialize(
-                new
-                {
-                    cmdline = new[] { Path.GetFileName(Environment.ProcessPath) },
-                    memstats = new
-                    {
-                        Alloc = GC.GetTotalMemory(false),
-                        TotalAlloc = GC.GetTotalAllocatedBytes(),
-                        Sys = memory.TotalCommittedBytes,
-                        NumGC = memory.Index,
-                    },
-                }
-            )
-        );
+        await http.Response.WriteAsync(variables.ToJsonString());
     }
 }

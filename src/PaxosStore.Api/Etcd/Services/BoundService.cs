@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Google.Protobuf.Reflection;
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
 using PaxosStore.Api.Etcd.Json;
@@ -70,21 +71,25 @@ internal sealed class BoundService<TService>(
         {
             var requests = method.RequestMarshaller;
             var replies = method.ResponseMarshaller;
+            var create = EmptyPayload.FactoryOf(requests);
+            Func<MessageDescriptor> getType = () => ((IMessage)create()).Descriptor;
             return new Method<TRequest, TResponse>(
                 method.Type,
                 method.ServiceName,
                 method.Name,
-                Marshallers.Create(requests.ContextualSerializer, context => Parse(requests, context)),
+                Marshallers.Create(requests.ContextualSerializer, context => Parse(requests, getType, context)),
                 Marshallers.Create(Write, replies.ContextualDeserializer)
             );
         }
 
-        private TRequest Parse<TRequest>(Marshaller<TRequest> marshaller, DeserializationContext context)
+        private TRequest Parse<TRequest>(
+            Marshaller<TRequest> marshaller,
+            Func<MessageDescriptor> getType,
+            DeserializationContext context
+        )
         {
             metrics.BytesReceived.Add(context.PayloadLength);
-            GrpcMessages.ChargeRequest(context, static () =>
-                ((IMessage)Activator.CreateInstance<TRequest>()!).Descriptor
-            );
+            GrpcMessages.ChargeRequest(context, getType);
             try
             {
                 return marshaller.ContextualDeserializer(context);

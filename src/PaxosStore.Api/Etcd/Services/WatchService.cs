@@ -40,7 +40,7 @@ internal sealed class WatchService(
 
     /// <inheritdoc/>
     public void Bind(GatewayMethods gateway) =>
-        gateway.AddDuplex<WatchRequest, WatchFrame>(Method, WatchAsync, WriteJson);
+        gateway.AddDuplex<WatchRequest, WatchFrame>(Method, () => new WatchRequest(), WatchAsync, WriteJson);
 
     private async Task WatchAsync(
         IAsyncStreamReader<WatchRequest> reader,

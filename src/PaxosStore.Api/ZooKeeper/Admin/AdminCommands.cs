@@ -13,8 +13,6 @@ namespace PaxosStore.Api.ZooKeeper;
 /// </summary>
 internal sealed class AdminCommands(IKvStore store, Reports reports)
 {
-    private static readonly JsonSerializerOptions Indented = new() { WriteIndented = true };
-
     private readonly Command[] _commands =
     [
         new("conf", "configuration", reports.Configuration),
@@ -80,7 +78,7 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
         var reply = new ReplyBuffer(account);
         try
         {
-            Encoding.UTF8.GetBytes(JsonSerializer.Serialize(fields, Indented), reply);
+            Encoding.UTF8.GetBytes(JsonSerializer.Serialize(fields, ReportJson.Default.Fields), reply);
         }
         catch (KvException e)
         {

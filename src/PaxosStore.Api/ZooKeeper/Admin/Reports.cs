@@ -107,10 +107,7 @@ internal sealed class Reports(
         var voters = store
             .Status.Members.Where(member => !member.IsNonVoting)
             .ToDictionary(member => member.Id, member => new Uri(member.PeerUrls[0]).Authority);
-        var shown = voters.ToDictionary(
-            voter => voter.Key,
-            voter => new { server_addresses = new[] { voter.Value }, learner_type = "participant" }
-        );
+        var shown = voters.ToDictionary(voter => voter.Key, voter => new VoterReport([voter.Value], "participant"));
         return new(
             FormatLines(voters, voter => $"server.{voter.Key}={voter.Value}:participant"),
             new() { ["current_config"] = shown }
@@ -156,7 +153,7 @@ internal sealed class Reports(
         );
         if (listsClients)
         {
-            report.Fields["connections"] = all.Select(GetFields);
+            report.Fields["connections"] = Array.ConvertAll(all, GetFields);
         }
 
         return report;
@@ -167,7 +164,7 @@ internal sealed class Reports(
         var all = clients.All();
         return new(
             FormatLines(all, client => FormatLine(client, Details(client, client.Traffic.Stats))) + "\n",
-            new() { ["connections"] = all.Select(GetFields) }
+            new() { ["connections"] = Array.ConvertAll(all, GetFields) }
         );
 
         static string Details(Client client, TrafficStats traffic) =>
