@@ -10,7 +10,7 @@ internal sealed class EmptyPayload : DeserializationContext
 
     public override int PayloadLength => 0;
 
-    /// <summary>Returns a factory for the messages of a generated marshaller, which does not expose its parser.</summary>
+    /// <summary>Returns a factory for the messages of a generated marshaller, which hides its parser.</summary>
     internal static Func<TMessage> FactoryOf<TMessage>(Marshaller<TMessage> marshaller) =>
         () => marshaller.ContextualDeserializer(Instance);
 

@@ -208,6 +208,6 @@ internal static class ServerApp
             json.UseUtcTimestamp = true;
             json.TimestampFormat = LineFormatter.TimestampFormat;
         });
-        logging.AddConsoleFormatter<LineFormatter, ConsoleFormatterOptions>();
+        logging.Services.AddSingleton<ConsoleFormatter, LineFormatter>();
     }
 }

@@ -2,14 +2,14 @@ using System.Text.Json.Serialization;
 
 namespace PaxosStore.Api.ZooKeeper;
 
-/// <summary>The JSON contracts of a <see cref="Report"/>. Each type that a field can have must be listed here.</summary>
+/// <summary>The JSON contracts of a <see cref="Report"/>. The list must have the type of every field.</summary>
 [JsonSourceGenerationOptions(
     GenerationMode = JsonSourceGenerationMode.Metadata,
     PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower,
     WriteIndented = true
 )]
 [JsonSerializable(typeof(OrderedDictionary<string, object?>), TypeInfoPropertyName = "Fields")]
-[JsonSerializable(typeof(OrderedDictionary<string, object?>[]), TypeInfoPropertyName = "FieldsArray")]
+[JsonSerializable(typeof(IEnumerable<OrderedDictionary<string, object?>>))]
 [JsonSerializable(typeof(Dictionary<long, string[]>))]
 [JsonSerializable(typeof(Dictionary<string, long[]>))]
 [JsonSerializable(typeof(Dictionary<ulong, VoterReport>))]

@@ -153,7 +153,7 @@ internal sealed class Reports(
         );
         if (listsClients)
         {
-            report.Fields["connections"] = Array.ConvertAll(all, GetFields);
+            report.Fields["connections"] = all.Select(GetFields);
         }
 
         return report;
@@ -164,7 +164,7 @@ internal sealed class Reports(
         var all = clients.All();
         return new(
             FormatLines(all, client => FormatLine(client, Details(client, client.Traffic.Stats))) + "\n",
-            new() { ["connections"] = Array.ConvertAll(all, GetFields) }
+            new() { ["connections"] = all.Select(GetFields) }
         );
 
         static string Details(Client client, TrafficStats traffic) =>
