@@ -223,6 +223,7 @@ public sealed class KvStateMachine
         if (envelope.Command is OpenClientSessionCommand)
         {
             _state.Cluster = _state.Cluster.WithSession(client);
+            _state.JumpRevision();
 
             // Opening a session is idempotent, so its result is not cached.
             session ??= _state.Sessions.Open(client, envelope.AcknowledgedBelow, _state.LogTime, _store.Edit);

@@ -220,6 +220,26 @@ public class SnapshotTests
         Assert.Equal(Bytes.Digest(machine.View), Bytes.Digest(Bytes.Restore(Convert.FromHexString(Golden)).View));
     }
 
+    [Fact]
+    public void A_second_restore_of_one_backup_repeats_no_revision()
+    {
+        const long Now = 1_800_000_000_000;
+        var machine = new StateMachineHarness();
+        machine.Put("k", "v");
+        var backup = Bytes.Snapshot(machine.View);
+
+        Assert.InRange(RevisionAtStart(Now + 1_000) - RevisionAtStart(Now), 100_000, long.MaxValue);
+
+        // A member writes the restored state to a snapshot before its first batch.
+        long RevisionAtStart(long unixMs)
+        {
+            var state = Bytes.Restore(Bytes.Snapshot(RestoreAsNewCluster(backup, new RestoreOptions()).View));
+            var open = CommandCodec.Encode(7, 1, 1, new OpenClientSessionCommand());
+            state.Apply(new LogBatch(state.View.AppliedSlot + 1, 1, TimeSpan.Zero, unixMs, [open]));
+            return state.View.Revision;
+        }
+    }
+
     /// <summary>
     /// Fills a machine with a small sample: revisions 2 to 5, compacted at 4, with a lease, a member and an alarm.
     /// </summary>

@@ -28,8 +28,8 @@ public static class EtcdApi
     // Kestrel stores twice this number in an int, so the largest int would overflow.
     private const int MaxStreamsPerConnection = 1 << 20;
 
-    // The default of Go's servers. Some clients send their whole list of endpoints, or long tokens.
-    private const int MaxHeaderBytes = 1 << 20;
+    // Some clients send their whole list of endpoints, or long tokens. A connection keeps buffers of this size.
+    private const int MaxHeaderBytes = 64 << 10;
 
     // Patroni prints this response in its log.
     private const string NoV2Api =

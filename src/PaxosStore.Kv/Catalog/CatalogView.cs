@@ -63,6 +63,22 @@ public sealed class CatalogView(KvView view)
             Math.Max(LastChange(CatalogKeys.Runners), LastChange(CatalogKeys.Suspicions))
         );
 
+    /// <summary>Gets whether the store has keys outside of the Consul API's root, znodes or passwords.</summary>
+    public bool HasOtherApisData
+    {
+        get
+        {
+            var root = KeyRange.Prefix(view.Auth.Apis.UnderRoot([]));
+            KeyRange[] otherKeys = view.Auth.Apis.ConsulRoot.Length == 0
+                ? []
+                : [new(ReadOnlyMemory<byte>.Empty, root.Start), new(root.End!.Value, ReadOnlyMemory<byte>.Empty)];
+            return otherKeys
+                    .Append(KeyRange.Prefix(default) with { Space = KeySpace.Znodes })
+                    .Any(range => KeyTree.GetMaxModRevision(view.Root, range.ToInternal()) > 0)
+                || view.Auth.Users.Values.Any(user => user.PasswordHash is not null);
+        }
+    }
+
     /// <summary>Returns the runner that suspects a check of being critical, or 0.</summary>
     public ulong SuspectedBy(string node, string id) =>
         view.Find(CatalogKeys.Of(CatalogKeys.Suspicions, node, id)) is { } suspicion

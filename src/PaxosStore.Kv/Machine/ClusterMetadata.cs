@@ -69,9 +69,12 @@ public sealed record ClusterMetadata
     /// <summary>The free bytes that a full store needs before it accepts data again; 0 while it is not full.</summary>
     internal long RequiredFreeBytes { get; init; }
 
+    /// <summary>Whether the store was restored, and has yet to move its revision past those of earlier stores.</summary>
+    internal bool AwaitsRevisionJump { get; init; }
+
     internal bool IsFull => RequiredFreeBytes > 0;
 
-    internal bool IsInitial => LastIncarnation == 0 && Settings == Initial.Settings && Published.IsEmpty && !IsFull;
+    internal bool IsInitial => LastIncarnation == 0 && Settings == Initial.Settings && Published.IsEmpty && !IsFull && !AwaitsRevisionJump;
 
     /// <summary>Returns the highest feature level that all <paramref name="members"/> understand.</summary>
     public int SupportedLevel(IEnumerable<ulong> members) => CommonLevel(members, member => member.SupportedLevel);
@@ -120,6 +123,7 @@ public sealed record ClusterMetadata
         {
             Incarnation = incarnation,
             MovedFrom = reader.Remaining > 0 ? reader.Fixed64() : 0,
+ AwaitsRevisionJump = reader.Remaining > 0 && reader.Flag(),
             Settings = settings,
             RequiredFreeBytes = requiredFreeBytes,
             Published = published,
@@ -135,9 +139,9 @@ public sealed record ClusterMetadata
             member.Write(writer.Fixed64(id));
         }
 
-        if (MovedFrom != 0)
-        {
-            writer.Fixed64(MovedFrom);
+        if (MovedFrom != 0 || AwaitsRevisionJump)
+{
+writer.Fixed64(MovedFrom).Flag(AwaitsRevisionJump);
         }
     }
 

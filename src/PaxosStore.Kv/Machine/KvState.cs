@@ -12,6 +12,10 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     /// <summary>The value of <see cref="CommandInBatch"/> during lease expiry.</summary>
     public const int NoCommand = -1;
 
+    // More than a store can write. Until the year 2500, revisions stay exact in clients that use doubles.
+    private const long RevisionsPerMs = 250;
+    private const long MaxUnixMs = (1L << 52) / RevisionsPerMs;
+
     public MvccStore Store { get; private init; } = new();
 
     public ClientSessions Sessions { get; } = new();
@@ -106,6 +110,25 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     public KvView TakeView() => new(this);
 
     /// <summary>
+    /// Moves the revision of a restored store to the leader's clock, before its first write. Two restores of one backup
+    /// would otherwise issue the same revisions, and fencing tokens would repeat.
+    /// </summary>
+    public void JumpRevision()
+    {
+        if (!Cluster.AwaitsRevisionJump)
+        {
+            return;
+        }
+
+        Cluster = Cluster with { AwaitsRevisionJump = false };
+        var revision = Math.Clamp(BatchUnixMs, 0, MaxUnixMs) * RevisionsPerMs;
+        if (revision > Store.Revision)
+        {
+            Store.CompactAll(revision - Store.Revision);
+        }
+    }
+
+    /// <summary>
     /// Converts this state to the initial state of a new cluster. Keeps users and roles, but drops tokens.
     /// </summary>
     public KvState Renew(RestoreOptions options)
@@ -120,7 +143,9 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         return new KvState(endLease)
         {
             Store = Store,
-            Cluster = Cluster.ForNewCluster() with { MovedFrom = keepsSignedTokens ? Cluster.LastIncarnation : 0 },
+            Cluster = Cluster.ForNewCluster() with { MovedFrom = keepsSignedTokens ? Cluster.LastIncarnation : 0,
+ AwaitsRevisionJump = options.RevisionBump >= RestoreOptions.DefaultRevisionBump,
+},
             Auth = Auth.With(AuthTokens.None),
             Term = Term,
             Slot = options.Slot ?? Slot,

@@ -13,7 +13,8 @@ namespace PaxosStore.Kv.Machine;
 public sealed record RestoreOptions(long RevisionBump = RestoreOptions.DefaultRevisionBump, long? Slot = null)
 {
     /// <summary>
-    /// The default bump, which exceeds the number of writes expected between a backup and its restore.
+    /// The default bump, which exceeds the number of writes expected between a backup and its restore. With at least
+    /// this bump, the new cluster also moves its revision to its clock; see <see cref="KvState.JumpRevision"/>.
     /// </summary>
     public const long DefaultRevisionBump = 1_000_000_000;
 }

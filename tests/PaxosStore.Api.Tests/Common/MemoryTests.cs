@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Net.WebSockets;
 using System.Text;
 using Etcdserverpb;
 using Google.Protobuf;
@@ -85,6 +86,30 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
 
         Assert.Contains(_consul.Warnings, line => line.Contains("closed the connection", StringComparison.Ordinal));
         await WaitUntilReleasedAsync();
+    }
+
+    [Fact]
+    public async Task A_reply_that_waits_in_a_WebSocket_stays_charged()
+    {
+        await PutAsync(keys: 15, valueBytes: MiB);
+        using var socket = new ClientWebSocket();
+        await socket.ConnectAsync(new Uri($"ws://{_others.Http.Authority}/v3/kv/range"), CancellationToken.None);
+        var request = Encoding.UTF8.GetBytes(JsonFormatter.Default.Format(AllKeys));
+        await socket.SendAsync(request, WebSocketMessageType.Text, endOfMessage: true, CancellationToken.None);
+
+        var first = await socket.ReceiveAsync(new byte[1], CancellationToken.None);
+
+        Assert.False(first.EndOfMessage);
+        Assert.InRange(Memory.HeldBytes, 20 * MiB, Memory.CapacityBytes);
+    }
+
+    [Fact]
+    public async Task The_patterns_of_a_filter_are_charged_before_they_are_compiled()
+    {
+        var clause = "Node matches \"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWX\"";
+        var filter = Uri.EscapeDataString(string.Join(" or ", Enumerable.Repeat(clause, 16)));
+
+        await Consul.FailsAsync($"GET catalog/nodes?filter={filter}", 500, "The store is overloaded");
     }
 
     [Fact]

@@ -45,6 +45,10 @@ public sealed class SeparateApisTests : IAsyncLifetime, IDisposable
     public void Dispose() => _etcd.Dispose();
 
     [Fact]
+    public Task A_Consul_snapshot_does_not_give_away_the_keys_of_etcd_while_there_are_no_passwords() =>
+        Anonymous.FailsAsync("GET snapshot", 403, "Permission denied: a snapshot contains the data of the other APIs");
+
+    [Fact]
     public async Task Consul_lists_and_deletes_only_the_keys_under_its_root()
     {
         await Anonymous.OkAsync("PUT kv/app/a 1");

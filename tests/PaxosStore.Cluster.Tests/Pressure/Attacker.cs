@@ -3,6 +3,7 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Net.Sockets;
+using System.Net.WebSockets;
 using PaxosStore.Kv.Znodes;
 using PaxosStore.Testing;
 
@@ -90,6 +91,16 @@ internal sealed class Attacker(MemberPorts member, Identity identity, bool reads
         var stream = await ConnectAsync(port);
         await stream.WriteAsync(bytes, roundEnd);
         await DrainAsync(stream);
+    }
+
+    /// <summary>Sends one request of the JSON gateway over a WebSocket.</summary>
+    public async Task SendOverWebSocketAsync(string path, byte[] request)
+    {
+        var socket = Keep(new ClientWebSocket());
+        socket.Options.SetRequestHeader("Authorization", identity.Token ?? "");
+        await socket.ConnectAsync(new Uri($"ws://127.0.0.1:{member.Etcd}{path}"), Http, roundEnd);
+        await socket.SendAsync(request, WebSocketMessageType.Text, endOfMessage: true, roundEnd);
+        await DrainAsync(Keep(WebSocketStream.CreateReadableMessageStream(socket)));
     }
 
     public async Task QueryAsync(byte[] dnsQuery)

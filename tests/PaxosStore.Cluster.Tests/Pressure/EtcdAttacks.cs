@@ -33,7 +33,7 @@ internal static class EtcdAttacks
             Writes = method.Service.Name is "KV" or "Lease" or "Lock" or "Election",
         };
 
-    private static RangeRequest Everything => new() { Key = Text(Root), RangeEnd = EndOf(Root) };
+    public static RangeRequest Everything => new() { Key = Text(Root), RangeEnd = EndOf(Root) };
 
     private static RangeRequest TinyKeys => new() { Key = Text(Tiny), RangeEnd = EndOf(Tiny) };
 

@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using System.Net.WebSockets;
 using System.Text.RegularExpressions;
 using Etcdserverpb;
 using Grpc.Core;
@@ -194,7 +195,7 @@ public sealed class PressureTests(ITestOutputHelper output)
             await send(attacker);
         }
         catch (Exception e)
-            when (e is IOException or HttpRequestException or SocketException or OperationCanceledException)
+            when (e is IOException or HttpRequestException or SocketException or WebSocketException or OperationCanceledException)
         {
             attacker.Outcomes.Enqueue(attacker.RoundEnd.IsCancellationRequested ? "unfinished" : "closed");
         }

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 using Etcdserverpb;
+using Google.Protobuf;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Cluster.Tests.Pressure;
@@ -15,7 +16,7 @@ internal static class TransportAttacks
             Unfinished(
                 "headers",
                 ports => ports.Etcd,
-                () => Ascii($"GET /version HTTP/1.1\r\nHost: a\r\nA: {new string('a', 900_000)}")
+                () => Ascii($"GET /version HTTP/1.1\r\nHost: a\r\nA: {new string('a', 60_000)}")
             ),
             new("transport unfinished znode request", () =>
             {
@@ -23,6 +24,16 @@ internal static class TransportAttacks
                 BinaryPrimitives.WriteInt32BigEndian(frame, frame.Length);
                 BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(8), (int)ZkOp.SetWatches);
                 return attacker => attacker.SendAsync(frame, replies: 1);
+            }),
+            new("transport websocket", () =>
+            {
+                var range = Ascii(JsonFormatter.Default.Format(EtcdAttacks.Everything));
+                return attacker => attacker.SendOverWebSocketAsync("/v3/kv/range", range);
+            }),
+            new("transport idle connections after large headers", () =>
+            {
+                var request = Ascii($"GET /version HTTP/1.1\r\nHost: a\r\nUser-Agent: {new string('a', 60_000)}\r\n\r\n");
+                return attacker => Repeat(60, () => attacker.SendBytesAsync(attacker.Member.Etcd, request));
             }),
             new("transport many streams", () =>
             {

@@ -54,7 +54,7 @@ internal sealed class GuardedStore(
 )
 {
     /// <summary>The maximum number of attempts for a request that races with changes to users or roles.</summary>
-    internal const int MaxAttempts = 4;
+    internal const int MaxAttempts = 100;
 
     // Null if simple tokens are used.
     private readonly JwtTokens? _jwt = JwtTokens.Parse(options.Value.AuthToken, time);

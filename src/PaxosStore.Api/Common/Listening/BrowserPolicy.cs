@@ -23,7 +23,7 @@ public static class BrowserPolicy
 
     /// <summary>
     /// Whether a web page may have caused the request. Over plain HTTP, a page can suppress all of these headers except
-    /// the user agent. PowerShell's user agent begins like a browser's.
+    /// the user agent. PowerShell's user agent begins like a browser's, and Go's client sends a Referer after a redirect.
     /// </summary>
     internal static bool IsFromBrowser(HttpRequest request)
     {
@@ -34,7 +34,6 @@ public static class BrowserPolicy
                 && !agent.Contains("PowerShell/", StringComparison.Ordinal)
             )
             || headers.Origin.Count > 0
-            || headers.Referer.Count > 0
             || headers.ContainsKey("Sec-Fetch-Site");
     }
 

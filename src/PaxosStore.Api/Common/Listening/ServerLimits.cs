@@ -12,6 +12,9 @@ public static class ServerLimits
         ArgumentNullException.ThrowIfNull(kestrel);
         kestrel.AddServerHeader = false;
 
+        // An idle connection would keep the headers of its last requests, which no request is charged for.
+        kestrel.DisableStringReuse = true;
+
         // Response headers are few and short, so HPACK compression costs more than it saves.
         kestrel.AllowResponseHeaderCompression = false;
         kestrel.Limits.KeepAliveTimeout = TimeSpan.FromMinutes(10);

@@ -97,13 +97,14 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
             }
 
             using var request = connection.OpenRequest();
-            if (!request.TryCharge(RequestBytes + GetHeaderBytes(http)))
+            var headerLength = GetHeaderLength(http);
+            if (!connection.TryChargeHeaders(headerLength) || !request.TryCharge(RequestBytes + (2 * headerLength)))
             {
                 http.Abort();
                 return;
             }
 
-            using var body = new MeteredBody(http, connection, request);
+            using var body = request.Meter(http.Request.BodyReader, http);
             http.Features.Set<IRequestBodyPipeFeature>(body);
             RequestAccount.Current = request;
             await next(http);
@@ -117,8 +118,7 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
             await request.YieldIfDueAsync();
         }
 
-        /// <summary>Counts each character four times: in the web server's buffers, and in a string.</summary>
-        private static long GetHeaderBytes(HttpContext http)
+        private static long GetHeaderLength(HttpContext http)
         {
             var length = (long)http.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget.Length;
             foreach (var (name, values) in http.Request.Headers)
@@ -129,7 +129,7 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
                 }
             }
 
-            return 4 * length;
+            return length;
         }
     }
 }

@@ -20,6 +20,7 @@ internal sealed class ConnectionAccount : MemoryHolder
     private readonly ClientAccounts _accounts;
     private readonly Action _abort;
     private long _unreadBytes;
+    private long _maxHeaderLength = 2 << 10;
     private int _busyReaders;
     private int _senders;
     private long _sendingSince;
@@ -47,6 +48,18 @@ internal sealed class ConnectionAccount : MemoryHolder
 
     /// <summary>Charges the fixed cost. Returns false if the member has no memory for the connection.</summary>
     public bool TryAdmit() => TryCharge(ConnectionBytes);
+
+    /// <summary>Charges the buffers that decode HTTP headers. They keep their largest size until the connection ends.</summary>
+    public bool TryChargeHeaders(long length)
+    {
+        if (length <= _maxHeaderLength)
+        {
+            return true;
+        }
+
+        var growth = length - Interlocked.Exchange(ref _maxHeaderLength, length);
+        return growth <= 0 || TryCharge(4 * growth);
+    }
 
     /// <summary>Opens the account of a request, or of a stream of requests.</summary>
     public RequestAccount OpenRequest()
@@ -115,6 +128,9 @@ internal sealed class ConnectionAccount : MemoryHolder
             }
         }
     }
+
+    /// <summary>Reports that the client has taken part of its replies.</summary>
+    public void OnSent() => _sendingSince = _accounts.Time.GetTimestamp();
 
     /// <summary>Logs that the member had no memory for a request of this connection.</summary>
     public void OnRefused() => _accounts.Log.RequestRefusedForMemory(Remote, Owner, Bytes, Account.CapacityBytes);

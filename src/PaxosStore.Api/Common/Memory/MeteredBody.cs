@@ -5,8 +5,8 @@ using Microsoft.AspNetCore.Http.Features;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// The body of an HTTP request. It charges an incomplete message to the request, and tells the connection whether the
-/// web server may hold more of the body.
+/// The body of an HTTP request, or the messages of a WebSocket. It charges an incomplete message to the request, and
+/// tells the connection whether the web server may hold more input.
 /// </summary>
 internal sealed class MeteredBody : PipeReader, IRequestBodyPipeFeature, IDisposable
 {
@@ -16,10 +16,10 @@ internal sealed class MeteredBody : PipeReader, IRequestBodyPipeFeature, IDispos
     private readonly RequestAccount _request;
     private bool _isBusy;
 
-    public MeteredBody(HttpContext http, ConnectionAccount connection, RequestAccount request)
+    public MeteredBody(PipeReader inner, HttpContext http, ConnectionAccount connection, RequestAccount request)
     {
         _http = http;
-        _inner = http.Request.BodyReader;
+        _inner = inner;
         _connection = connection;
         _request = request;
         SetBusy(true);

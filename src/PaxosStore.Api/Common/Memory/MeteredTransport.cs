@@ -4,7 +4,7 @@ using System.Runtime.CompilerServices;
 
 namespace PaxosStore.Api.Common;
 
-/// <summary>A transport that charges the received bytes to its connection.</summary>
+/// <summary>A transport that charges the received bytes to its connection, and reports that the client reads.</summary>
 internal sealed class MeteredTransport(IDuplexPipe inner, ConnectionAccount account) : PipeReader, IDuplexPipe
 {
     // The buffer of the current read, and the bytes that the last read left unconsumed.
@@ -13,7 +13,7 @@ internal sealed class MeteredTransport(IDuplexPipe inner, ConnectionAccount acco
 
     public PipeReader Input => this;
 
-    public PipeWriter Output => inner.Output;
+    public PipeWriter Output { get; } = new ProgressWriter(inner.Output, account);
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
@@ -51,5 +51,40 @@ internal sealed class MeteredTransport(IDuplexPipe inner, ConnectionAccount acco
     {
         _buffer = buffer;
         account.OnReceived(buffer.Length - _unconsumed);
+    }
+
+    private sealed class ProgressWriter(PipeWriter inner, ConnectionAccount account) : PipeWriter
+    {
+        // Less than this may be only pings, or fit into the system's buffers.
+        private const int ProgressBytes = 64 << 10;
+
+        private long _writtenBytes;
+
+        public override bool CanGetUnflushedBytes => inner.CanGetUnflushedBytes;
+
+        public override long UnflushedBytes => inner.UnflushedBytes;
+
+        /// <summary>A writer waits for its flush, so more bytes show that the client has taken earlier ones.</summary>
+        public override void Advance(int bytes)
+        {
+            inner.Advance(bytes);
+            _writtenBytes += bytes;
+            if (_writtenBytes >= ProgressBytes)
+            {
+                _writtenBytes = 0;
+                account.OnSent();
+            }
+        }
+
+        public override Memory<byte> GetMemory(int sizeHint = 0) => inner.GetMemory(sizeHint);
+
+        public override Span<byte> GetSpan(int sizeHint = 0) => inner.GetSpan(sizeHint);
+
+        public override ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default) =>
+            inner.FlushAsync(cancellationToken);
+
+        public override void CancelPendingFlush() => inner.CancelPendingFlush();
+
+        public override void Complete(Exception? exception = null) => inner.Complete(exception);
     }
 }

@@ -1,4 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
+using System.IO.Pipelines;
+using Microsoft.AspNetCore.Http;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
@@ -87,6 +89,9 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
         }
     }
 
+    /// <summary>Returns a reader that charges the request's input.</summary>
+    public MeteredBody Meter(PipeReader input, HttpContext http) => new(input, http, connection, this);
+
     /// <summary>Releases the input, for a stream that knows that it keeps none.</summary>
     public void EndInput() => TryResize(ref _input, 0);
 
@@ -102,6 +107,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
         {
             BeginRead(ReadMode.Large, disconnected);
             EndReply();
+            await WaitForTurnAsync(disconnected);
             return await handler();
         }
         finally
@@ -171,6 +177,21 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
 
         CountWork(allocatedBytes + scannedBytes);
         Grow(ref _read, allocatedBytes);
+    }
+
+    /// <summary>Charges an object that is slow to build, and that the request keeps until it ends.</summary>
+    /// <exception cref="KvException">The member has no memory for it.</exception>
+    public void ChargeCompilation(long bytes)
+    {
+        if (_mode != ReadMode.None)
+        {
+            CountWork(bytes);
+        }
+
+        if (!TryCharge(bytes))
+        {
+            throw new KvException(KvErrorCode.Overloaded, _hasWritten ? KvOutcome.Unknown : KvOutcome.DidNotHappen);
+        }
     }
 
     /// <summary>Releases the result of a read, after the reply has copied it.</summary>

@@ -35,12 +35,13 @@ internal sealed class DnsResponder(
         using var timeout = new CancellationTokenSource(MaxHold + MaxLookupTime, time);
         using var sender = new ConnectionAccount(accounts, new IPEndPoint(client, 0), abort: static () => { });
         using var account = sender.OpenRequest();
+        RequestAccount.Current = account;
         try
         {
             account.ChargeInput(QueryBytes);
             await gate.PassAsync(MaxHold, CancellationToken.None);
             return await account.RunAsync(
-                () => AnswerAsync(query, protocol, client, account, timeout.Token),
+                () => AnswerAsync(query, protocol, client, account),
                 timeout.Token
             );
         }
@@ -64,15 +65,9 @@ internal sealed class DnsResponder(
         DnsMessage query,
         TransportProtocol protocol,
         IPAddress client,
-        RequestAccount account,
-        CancellationToken timeout
-    )
+        RequestAccount account
+)
     {
-        if (account.IsLargeRead)
-        {
-            await account.WaitForTurnAsync(timeout);
-        }
-
         var response = CreateResponse(query);
         var question = query.Questions[0];
         var view = account.Meter(store.View);

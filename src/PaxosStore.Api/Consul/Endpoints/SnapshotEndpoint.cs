@@ -6,6 +6,7 @@ using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Catalog;
 
 namespace PaxosStore.Api.Consul.Endpoints;
 
@@ -25,6 +26,16 @@ internal sealed class SnapshotEndpoint(IStoreAdmin admin, ConsulStore store) : I
         var consistency = store.GetConsistency(call);
         var (view, caller) = await store.ReadAsync(call, consistency);
         GuardedStore.ThrowIfError(view.Auth.CheckAdmin(caller));
+
+        // Without passwords, client certificates or a firewall may be all that protects the other APIs.
+        if (!view.Auth.Enabled && new CatalogView(view).HasOtherApisData)
+        {
+            throw ConsulException.Forbidden(
+                "Permission denied: a snapshot contains the data of the other APIs too. Save it with 'paxosctl "
+                    + "snapshot save', or enable authentication and sign in as root"
+            );
+        }
+
         store.SetQueryHeaders(call, view.Revision, consistency);
 
         await RequestAccount.BeginFullScanAsync(call.Aborted);

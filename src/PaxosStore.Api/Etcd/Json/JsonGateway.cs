@@ -39,7 +39,7 @@ internal sealed class JsonGateway
 
         if (http.WebSockets.IsWebSocketRequest)
         {
-            return WebSocketBridge.RunAsync(http, 2L * _maxMessageBytes, (input, output, authorization, cancellation) =>
+            return WebSocketBridge.RunAsync(http, (input, output, authorization, cancellation) =>
                 CallAsync(http, route, input, output, authorization, cancellation)
             );
         }

@@ -24,20 +24,19 @@ internal static class WebSocketBridge
     );
 
     /// <summary>Serves one connection until the call has ended or the client has closed it.</summary>
-    internal static async Task RunAsync(HttpContext http, long maxMessageBytes, Call call)
+    internal static async Task RunAsync(HttpContext http, Call call)
     {
         var (authorization, protocol) = Credentials(http);
         using var socket = await http.WebSockets.AcceptWebSocketAsync(protocol);
         using var disconnected = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
-        var input = new Pipe(
-            new PipeOptions(pauseWriterThreshold: maxMessageBytes, resumeWriterThreshold: maxMessageBytes / 2)
-        );
+        var input = new Pipe();
+        using var metered = RequestAccount.Current?.Meter(input.Reader, http);
         var output = new Pipe();
         var receiving = ReceiveAsync(socket, input.Writer, disconnected);
         var sending = SendAsync(socket, output.Reader, disconnected.Token, http.RequestAborted);
         try
         {
-            await call(input.Reader, output.Writer, authorization, disconnected.Token);
+            await call(metered ?? input.Reader, output.Writer, authorization, disconnected.Token);
         }
         finally
         {
@@ -131,25 +130,29 @@ internal static class WebSocketBridge
         CancellationToken aborted
     )
     {
+        var isInLine = false;
         try
-        {
-            while (true)
-            {
-                var read = await lines.ReadAsync(disconnected);
+{
+while (true)
+{
+var read = await lines.ReadAsync(disconnected);
                 disconnected.ThrowIfCancellationRequested();
                 var rest = read.Buffer;
                 while (rest.PositionOf((byte)'\n') is { } end)
                 {
-                    await SendLineAsync(socket, rest.Slice(0, end), aborted);
+                    await SendAsync(socket, rest.Slice(0, end), endsLine: true, aborted);
+ isInLine = false;
                     rest = rest.Slice(rest.GetPosition(1, end));
                 }
 
-                if (read.IsCompleted && !rest.IsEmpty)
+                // The start of a long line leaves at once, so that a client that does not read delays the writer.
+                isInLine |= !rest.IsEmpty;
+                if (!rest.IsEmpty || (isInLine && read.IsCompleted))
                 {
-                    await SendLineAsync(socket, rest, aborted);
+                    await SendAsync(socket, rest, endsLine: read.IsCompleted, aborted);
                 }
 
-                lines.AdvanceTo(read.IsCompleted ? rest.End : rest.Start, rest.End);
+                lines.AdvanceTo(rest.End);
                 if (read.IsCompleted)
                 {
                     break;
@@ -166,17 +169,26 @@ internal static class WebSocketBridge
         await lines.CompleteAsync();
     }
 
-    private static async ValueTask SendLineAsync(
+    private static async ValueTask SendAsync(
         WebSocket socket,
-        ReadOnlySequence<byte> line,
+        ReadOnlySequence<byte> text,
+        bool endsLine,
         CancellationToken cancellation
     )
     {
-        var left = line.Length;
-        foreach (var segment in line)
+        var left = text.Length;
+        foreach (var segment in text)
         {
             left -= segment.Length;
-            await socket.SendAsync(segment, WebSocketMessageType.Text, endOfMessage: left == 0, cancellation);
+            if (!segment.IsEmpty || text.IsEmpty)
+            {
+                await socket.SendAsync(segment, WebSocketMessageType.Text, endsLine && left == 0, cancellation);
+            }
+
+            if (left == 0)
+            {
+                return;
+            }
         }
     }
 }

@@ -29,6 +29,7 @@ internal sealed class WatchStream(
 {
     // The account covers only a few decoded requests of a stream.
     private const int MaxPendingRequests = 1;
+    private const int MaxProgressRounds = 8;
 
     private readonly Dictionary<long, StreamWatcher> _watchers = [];
 
@@ -46,6 +47,7 @@ internal sealed class WatchStream(
     );
 
     private long _nextId;
+    private long _newestEvent;
     private int _progressDue;
 
     /// <summary>Serves the stream until it is cancelled. It does not end when the client closes its side.</summary>
@@ -299,6 +301,7 @@ internal sealed class WatchStream(
             }
 
             watcher.HasSentEvents = true;
+            _newestEvent = Math.Max(_newestEvent, batch.Events[^1].Kv.ModRevision);
             await SendEventsAsync(watcher, batch, cancellation);
         }
 
@@ -375,10 +378,29 @@ internal sealed class WatchStream(
         return events.Length;
     }
 
-    // A progress reply applies to all watchers, so it is sent only if all of them have caught up to its revision.
+    // A progress reply applies to all watchers, so it is sent only if all of them have caught up to its revision. That
+    // must not lie below an event that was sent, because the client would resume there and see the event again.
     private async ValueTask SendProgressAsync(CancellationToken cancellation)
     {
-        var revision = store.View.Revision;
+        for (var round = 0; round < MaxProgressRounds; round++)
+        {
+            if (await CatchUpAsync(cancellation) is not { } revision)
+            {
+                return;
+            }
+
+            if (revision >= _newestEvent)
+            {
+                await sink.WriteAsync(CreateFrame(-1, revision), cancellation);
+                return;
+            }
+        }
+    }
+
+    /// <summary>Returns a revision that all watchers have reached, or null if one of them is behind.</summary>
+    private async ValueTask<long?> CatchUpAsync(CancellationToken cancellation)
+    {
+        long? reached = null;
         foreach (var watcher in _watchers.Values.ToArray())
         {
             var through = await DeliverAsync(watcher, cancellation);
@@ -389,18 +411,15 @@ internal sealed class WatchStream(
 
             if (through < 0 || through < watcher.StartRevision - 1)
             {
-                return;
+                return null;
             }
 
-            revision = Math.Min(revision, through);
-        }
+            reached = Math.Min(reached ?? through, through);
+}
 
-        if (_watchers.Values.Any(w => revision < w.StartRevision - 1))
-        {
-            return;
-        }
+var revision = reached ?? store.View.Revision;
 
-        await sink.WriteAsync(CreateFrame(-1, revision), cancellation);
+        return _watchers.Values.Any(w => revision < w.StartRevision - 1) ? null : revision;
     }
 
     private async ValueTask SendPeriodicProgressAsync(CancellationToken cancellation)
