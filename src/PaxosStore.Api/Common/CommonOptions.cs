@@ -48,8 +48,10 @@ internal static class CommonServices
 
         services.Replace(ServiceDescriptor.Singleton<IMemoryPoolFactory<byte>, BlockPool>());
 
-        // Limit the transport's read-ahead, which ClientAccounts cannot measure.
-        services.Configure<SocketTransportOptions>(sockets => sockets.MaxReadBufferSize = 64 << 10);
+        // Limit the transport's read-ahead, which is part of each connection's fixed charge.
+        services.Configure<SocketTransportOptions>(sockets =>
+            sockets.MaxReadBufferSize = ConnectionAccount.ReadAheadBytes
+        );
         services.TryAddSingleton<Passwords>();
         services.TryAddSingleton<TokenRenewer>();
         services.TryAddSingleton<StartupGate>();

@@ -29,9 +29,9 @@ internal sealed class StartupGate(IKvStore store, TimeProvider time)
                 end.Token.ThrowIfCancellationRequested();
                 await store.ReadAsync(ReadConsistency.Serializable, end.Token);
             }
-            catch (KvException e) when (e.Code == KvErrorCode.Timeout)
+            catch (KvException e) when (e.Code == KvErrorCode.Timeout && store.Status.LeaderId == 0)
             {
-                // The store's request timeout is shorter than the limit.
+                // The cluster is still forming. With a leader, another member can serve the request.
             }
             catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
             {

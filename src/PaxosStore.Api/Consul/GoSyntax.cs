@@ -8,6 +8,8 @@ internal static class GoSyntax
 {
     private const int MaxPatternLength = 1_024;
     private const int MaxPatternSets = 80;
+    private const long MinRegexBytes = 128 << 10;
+    private const long RegexBytesPerSetPair = 2 << 10;
 
     /// <summary>Returns null if the text is not a Boolean.</summary>
     internal static bool? ParseBool(string text) =>
@@ -41,6 +43,7 @@ internal static class GoSyntax
             );
         }
 
+        RequestAccount.Current?.ChargeCompilation(MinRegexBytes + (RegexBytesPerSetPair * sets * sets));
         try
         {
             return new Regex(pattern, RegexOptions.NonBacktracking | RegexOptions.CultureInvariant);

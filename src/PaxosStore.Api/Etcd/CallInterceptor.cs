@@ -40,9 +40,15 @@ internal sealed class CallInterceptor(
 
         // Go's client copies this flag from a watch to its sign-in, and does not survive an error there.
         var isEarlySignIn = request is AuthenticateRequest && !store.HasState;
-        if (context.RequiresLeader() && store.Status.LeaderId == 0 && !isEarlySignIn)
+        if (context.RequiresLeader() && (!store.HasState || store.Status.LeaderId == 0) && !isEarlySignIn)
         {
             throw EtcdErrors.NoLeader;
+        }
+
+        // As in etcd, the health service only tells that the process runs.
+        if (request is Grpc.Health.V1.HealthCheckRequest)
+        {
+            return await next();
         }
 
         try

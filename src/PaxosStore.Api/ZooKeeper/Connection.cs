@@ -279,7 +279,7 @@ internal sealed class Connection(
     {
         var (commands, positions) = CollectWrites(first);
         await FlushAsync();
-        var results = await FindFailureAsync(commands[0]) is { } failure ? [failure] : await ExecuteAsync(commands);
+        var results = await TryEvaluateAsync(commands[0]) is { } result ? [result] : await ExecuteAsync(commands);
 
         // Writes without a result did not run. They start the next batch.
         var last = positions[results.Count - 1];
@@ -350,21 +350,21 @@ internal sealed class Connection(
         }
     }
 
-    /// <summary>Answers a write that fails, such as one that an ACL denies, without the log.</summary>
-    private async ValueTask<ZnodeWriteResult?> FindFailureAsync(ZnodeWriteCommand command)
+    /// <summary>Answers a write without the log if it changes nothing, such as one that an ACL denies.</summary>
+    private async ValueTask<ZnodeWriteResult?> TryEvaluateAsync(ZnodeWriteCommand command)
     {
         while (true)
         {
             var caller = (await store.ReadAsync(ReadConsistency.Serializable, cancellation)).Caller;
-            var failure = await account.ReadAsync(
+            var result = await account.ReadAsync(
                 (store, command: command with { Caller = caller }),
-                static (write, budget) => write.command.FindFailure(write.store.View.WithBudget(budget)),
+                static (write, budget) => write.command.TryEvaluate(write.store.View.WithBudget(budget)),
                 cancellation
             );
             account.EndRead();
-            if (failure is null || _isCurrent)
+            if (result is null || _isCurrent)
             {
-                return failure;
+                return result;
             }
 
             // Another member may have changed the znode a moment ago.

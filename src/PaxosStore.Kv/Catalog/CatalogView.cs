@@ -69,9 +69,10 @@ public sealed class CatalogView(KvView view)
         get
         {
             var root = KeyRange.Prefix(view.Auth.Apis.UnderRoot([]));
-            KeyRange[] otherKeys = view.Auth.Apis.ConsulRoot.Length == 0
-                ? []
-                : [new(ReadOnlyMemory<byte>.Empty, root.Start), new(root.End!.Value, ReadOnlyMemory<byte>.Empty)];
+            KeyRange[] otherKeys =
+                view.Auth.Apis.ConsulRoot.Length == 0
+                    ? []
+                    : [new(ReadOnlyMemory<byte>.Empty, root.Start), new(root.End!.Value, ReadOnlyMemory<byte>.Empty)];
             return otherKeys
                     .Append(KeyRange.Prefix(default) with { Space = KeySpace.Znodes })
                     .Any(range => KeyTree.GetMaxModRevision(view.Root, range.ToInternal()) > 0)

@@ -41,7 +41,7 @@ internal static class RangeQueries
             return new RangeResult(op.CountOnly ? [] : [version.ToKeyValue(op.KeysOnly)], false, 1);
         }
 
-        var count = KeyTree.Count(reader.Root, range, at);
+        var count = KeyTree.Count(reader.Root, range, at, reader.Budget);
         if (op.CountOnly || count == 0)
         {
             return new RangeResult([], false, count);
@@ -114,7 +114,7 @@ internal static class RangeQueries
             // A count at an old revision may also visit keys that were created later.
             var range = op.Range.ToInternal();
             return Math.Max(
-                KeyTree.Count(reader.Root, range, op.Revision),
+                KeyTree.Count(reader.Root, range, op.Revision, reader.Budget),
                 KeyTree.Count(reader.Root, range, MvccReader.LatestRevision)
             );
         }

@@ -74,7 +74,8 @@ public sealed record ClusterMetadata
 
     internal bool IsFull => RequiredFreeBytes > 0;
 
-    internal bool IsInitial => LastIncarnation == 0 && Settings == Initial.Settings && Published.IsEmpty && !IsFull && !AwaitsRevisionJump;
+    internal bool IsInitial =>
+        LastIncarnation == 0 && Settings == Initial.Settings && Published.IsEmpty && !IsFull && !AwaitsRevisionJump;
 
     /// <summary>Returns the highest feature level that all <paramref name="members"/> understand.</summary>
     public int SupportedLevel(IEnumerable<ulong> members) => CommonLevel(members, member => member.SupportedLevel);
@@ -123,7 +124,7 @@ public sealed record ClusterMetadata
         {
             Incarnation = incarnation,
             MovedFrom = reader.Remaining > 0 ? reader.Fixed64() : 0,
- AwaitsRevisionJump = reader.Remaining > 0 && reader.Flag(),
+            AwaitsRevisionJump = reader.Remaining > 0 && reader.Flag(),
             Settings = settings,
             RequiredFreeBytes = requiredFreeBytes,
             Published = published,
@@ -140,8 +141,8 @@ public sealed record ClusterMetadata
         }
 
         if (MovedFrom != 0 || AwaitsRevisionJump)
-{
-writer.Fixed64(MovedFrom).Flag(AwaitsRevisionJump);
+        {
+            writer.Fixed64(MovedFrom).Flag(AwaitsRevisionJump);
         }
     }
 

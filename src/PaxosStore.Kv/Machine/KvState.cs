@@ -143,9 +143,11 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         return new KvState(endLease)
         {
             Store = Store,
-            Cluster = Cluster.ForNewCluster() with { MovedFrom = keepsSignedTokens ? Cluster.LastIncarnation : 0,
- AwaitsRevisionJump = options.RevisionBump >= RestoreOptions.DefaultRevisionBump,
-},
+            Cluster = Cluster.ForNewCluster() with
+            {
+                MovedFrom = keepsSignedTokens ? Cluster.LastIncarnation : 0,
+                AwaitsRevisionJump = options.RevisionBump >= RestoreOptions.DefaultRevisionBump,
+            },
             Auth = Auth.With(AuthTokens.None),
             Term = Term,
             Slot = options.Slot ?? Slot,

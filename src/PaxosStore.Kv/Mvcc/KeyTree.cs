@@ -1,3 +1,4 @@
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Mvcc;
@@ -75,11 +76,11 @@ internal static class KeyTree
 
     /// <summary>
     /// Number of live keys of <paramref name="range"/> at <paramref name="revision"/>. O(log n) at the newest revision;
-    /// at an older one it also descends into the subtrees that have changed since.
+    /// at an older one it also descends into the subtrees that have changed since, and charges their keys to the budget.
     /// </summary>
-    public static long Count(KeyNode? root, in KeyRange range, long revision)
+    public static long Count(KeyNode? root, in KeyRange range, long revision, IReadBudget? budget = null)
     {
-        var counter = new Counter(revision);
+        var counter = new Counter(revision, budget);
         Traverse(root, range, ref counter);
         return counter.Count;
     }
@@ -177,7 +178,7 @@ internal static class KeyTree
         (start.IsEmpty || start.SequenceCompareTo(entry.Key) <= 0)
         && (end.IsEmpty || end.SequenceCompareTo(entry.Key) > 0);
 
-    private struct Counter(long revision) : IEntryVisitor
+    private struct Counter(long revision, IReadBudget? budget) : IEntryVisitor
     {
         public long Count { get; private set; }
 
@@ -190,6 +191,7 @@ internal static class KeyTree
 
         public bool Visit(KeyVersion head)
         {
+            budget?.Charge(0, IReadBudget.VisitBytes);
             Count += head.LiveAt(revision) is null ? 0 : 1;
             return true;
         }

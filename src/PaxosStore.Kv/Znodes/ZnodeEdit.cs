@@ -55,6 +55,9 @@ internal sealed class ZnodeEdit
     /// </summary>
     public bool IsTooCostly => _budget.IsExhausted;
 
+    /// <summary>Gets whether a commit would write anything.</summary>
+    public bool HasChanges => _steps.Count > 0;
+
     /// <summary>The revision at which the changes will be written.</summary>
     public long Zxid => Math.Max(_stored.Revision + 1, MinZxid);
 

@@ -82,8 +82,8 @@ public readonly struct ZnodeTree
     public long CountDescendants(string path)
     {
         var stored =
-            KeyTree.Count(_reader.Root, ZnodeKeys.Children(path), Revision)
-            + KeyTree.Count(_reader.Root, ZnodeKeys.BelowChildren(path), Revision);
+            KeyTree.Count(_reader.Root, ZnodeKeys.Children(path), Revision, _reader.Budget)
+            + KeyTree.Count(_reader.Root, ZnodeKeys.BelowChildren(path), Revision, _reader.Budget);
         return Checked(stored)
             + ZnodePaths.BuiltIn.Count(builtIn =>
                 builtIn.StartsWith(ZnodePaths.GetStem(path) + '/', StringComparison.Ordinal)

@@ -68,19 +68,21 @@ public sealed record ZnodeWriteCommand(
     }
 
     /// <summary>
-    /// Returns the result if the command would fail on a view, or null if it needs the log. A linearizable view can
-    /// answer such a command, so a client without permissions cannot make the members write.
+    /// Returns the result if the command would fail or change nothing on a view, or null if it needs the log. A
+    /// linearizable view can answer such a command, so a client without permissions cannot make the members write.
     /// </summary>
-    public ZnodeWriteResult? FindFailure(KvView view)
+    public ZnodeWriteResult? TryEvaluate(KvView view)
     {
         ArgumentNullException.ThrowIfNull(view);
-        return Session.IsHeld(view) && Stage(new ZnodeEdit(view, Caller)) is { Error: not ZnodeError.None } failure
-            ? failure with
-            {
-                Revision = view.Revision,
-                Term = view.Term,
-            }
-            : null;
+        if (!Session.IsHeld(view))
+        {
+            return null;
+        }
+
+        var edit = new ZnodeEdit(view, Caller);
+        var result = Stage(edit);
+        var writes = result.Error == ZnodeError.None && edit.HasChanges;
+        return writes ? null : result with { Revision = view.Revision, Term = view.Term };
     }
 
     private ZnodeWriteResult Stage(ZnodeEdit edit)

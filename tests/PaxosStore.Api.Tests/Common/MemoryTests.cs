@@ -258,7 +258,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task A_znode_write_that_fails_never_reaches_the_log()
+    public async Task A_znode_write_that_changes_nothing_never_reaches_the_log()
     {
         using var client = await ZkClient.ConnectAsync(_others.Port);
         await client.DoAsync(ZkRequest.Create("/read-only", acl: [ZkAcl.World(ZkAcl.Read)]));
@@ -269,6 +269,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         Assert.Equal(ZkError.NoAuth, (await client.AskAsync(ZkRequest.SetData("/read-only", "x"))).Error);
         Assert.Equal(ZkError.NoAuth, (await client.AskAsync(ZkRequest.Create("/read-only/child"))).Error);
         Assert.Equal(ZkError.NoNode, (await client.AskAsync(ZkRequest.Delete("/missing"))).Error);
+        await client.DoAsync(ZkRequest.Multi(), ZkRequest.Multi(ZkRequest.Check("/read-only", 0)));
         Assert.Equal(0, writes);
 
         await client.DoAsync(ZkRequest.Delete("/read-only"));

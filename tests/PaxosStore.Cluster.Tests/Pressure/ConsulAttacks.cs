@@ -16,7 +16,10 @@ internal static class ConsulAttacks
     private const string CostlyPattern = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWX";
     private const string Filter = "filter=Node+matches+%22(c|r|o|w|d|e)%2B$%22";
 
-    private static readonly string CostlyFilter = string.Join("+or+", Enumerable.Repeat($"Node+matches+%22{CostlyPattern}%22", 16));
+    private static readonly string CostlyFilter = string.Join(
+        "+or+",
+        Enumerable.Repeat($"Node+matches+%22{CostlyPattern}%22", 16)
+    );
 
     private static readonly byte[] DnsQuery =
     [
@@ -65,11 +68,7 @@ internal static class ConsulAttacks
             ("PUT", "/v1/txn") =>
             [
                 new("", () => Enumerable.Repeat(KeyOp("get-tree", "tiny/"), 128), " reads"),
-                new(
-                    "",
-                    () => new[] { KeyOp("set", "junk"), KeyOp("get-tree", "tiny/0") },
-                    " logged"
-                ),
+                new("", () => new[] { KeyOp("set", "junk"), KeyOp("get-tree", "tiny/0") }, " logged"),
                 new("", () => Enumerable.Repeat(new { }, 170_000), " empty fields"),
             ],
             ("PUT", "/v1/catalog/register") => [new("", () => Registration("junk", services: "junk", tags: 100_000))],
@@ -82,7 +81,10 @@ internal static class ConsulAttacks
                 new("", () => new { Name = "junk", Service = new { Service = "web", Tags = Tags(100_000) } }),
             ],
             ("GET", "/v1/catalog/nodes") => [new("?index=99999999999&wait=2s&filter=" + CostlyFilter)],
-            ("PUT", "/v1/event/fire/") => [new($"junk?node={CostlyPattern}&service={CostlyPattern}&tag={CostlyPattern}")],
+            ("PUT", "/v1/event/fire/") =>
+            [
+                new($"junk?node={CostlyPattern}&service={CostlyPattern}&tag={CostlyPattern}"),
+            ],
             ("GET", "/v1/query/") => [new("all/execute?pretty")],
             ("GET", _) when path.Contains("health/state", StringComparison.Ordinal) => [new("any?pretty&" + Filter)],
             ("GET", _) => [new(GetArgument(path) + "?pretty")],

@@ -195,7 +195,13 @@ public sealed class PressureTests(ITestOutputHelper output)
             await send(attacker);
         }
         catch (Exception e)
-            when (e is IOException or HttpRequestException or SocketException or WebSocketException or OperationCanceledException)
+            when (e
+                    is IOException
+                        or HttpRequestException
+                        or SocketException
+                        or WebSocketException
+                        or OperationCanceledException
+            )
         {
             attacker.Outcomes.Enqueue(attacker.RoundEnd.IsCancellationRequested ? "unfinished" : "closed");
         }

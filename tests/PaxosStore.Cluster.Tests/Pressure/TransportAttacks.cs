@@ -32,7 +32,9 @@ internal static class TransportAttacks
             }),
             new("transport idle connections after large headers", () =>
             {
-                var request = Ascii($"GET /version HTTP/1.1\r\nHost: a\r\nUser-Agent: {new string('a', 60_000)}\r\n\r\n");
+                var request = Ascii(
+                    $"GET /version HTTP/1.1\r\nHost: a\r\nUser-Agent: {new string('a', 60_000)}\r\n\r\n"
+                );
                 return attacker => Repeat(60, () => attacker.SendBytesAsync(attacker.Member.Etcd, request));
             }),
             new("transport many streams", () =>

@@ -276,7 +276,7 @@ internal sealed class CallerStore(
             return callerView;
         }
 
-        if (found.User != AclToken.Anonymous.User)
+        if (found.GuestOf is null && found.User != AclToken.Anonymous.User)
         {
             connection?.SignIn(found.User);
         }

@@ -16,6 +16,7 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
     // The connections that have not signed in, oldest first.
     private readonly LinkedList<ConnectionAccount> _anonymous = [];
     private readonly Dictionary<ConnectionAccount, LinkedListNode<ConnectionAccount>> _positions = [];
+    private int _openConnections;
 
     public MemoryAccount Memory => store.Memory;
 
@@ -37,7 +38,8 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
             return;
         }
 
-        AddAnonymous(account);
+        var open = Interlocked.Increment(ref _openConnections);
+        AddAnonymous(account, isCrowded: open > ConnectionLimit.MaxConnections / 4 * 3);
         var transport = connection.Transport;
         connection.Features.Set(account);
         connection.Transport = new MeteredTransport(transport, account);
@@ -47,6 +49,7 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
         }
         finally
         {
+            Interlocked.Decrement(ref _openConnections);
             connection.Transport = transport;
         }
     }
@@ -62,14 +65,15 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
         }
     }
 
-    /// <summary>Keeps half of the connection limit for users while authentication is enabled.</summary>
-    private void AddAnonymous(ConnectionAccount account)
+    /// <summary>Keeps room for users while authentication is enabled, if the others hold half of the limit.</summary>
+    private void AddAnonymous(ConnectionAccount account, bool isCrowded)
     {
         ConnectionAccount? oldest;
         lock (_gate)
         {
             _positions.Add(account, _anonymous.AddLast(account));
-            oldest = _anonymous.Count > ConnectionLimit.MaxConnections / 2 ? _anonymous.First!.Value : null;
+            oldest =
+                isCrowded && _anonymous.Count > ConnectionLimit.MaxConnections / 2 ? _anonymous.First!.Value : null;
         }
 
         if (oldest is not null && (!store.HasState || store.View.Auth.Enabled))

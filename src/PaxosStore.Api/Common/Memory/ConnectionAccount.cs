@@ -9,7 +9,10 @@ namespace PaxosStore.Api.Common;
 /// </summary>
 internal sealed class ConnectionAccount : MemoryHolder
 {
-    private const int ConnectionBytes = 32 << 10;
+    /// <summary>The bytes that the transport may receive before anybody reads them.</summary>
+    public const int ReadAheadBytes = 32 << 10;
+
+    private const int ConnectionBytes = ReadAheadBytes + (16 << 10);
 
     // Pings and flow control belong to no request, so they must not add up on an idle connection.
     private const int MaxControlBytes = 64;

@@ -123,6 +123,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
         CancellationToken disconnected
     )
     {
+        var (outerMode, hasWritten) = (_mode, _hasWritten);
         T result;
         try
         {
@@ -137,7 +138,8 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
         }
         finally
         {
-            _mode = ReadMode.None;
+            // The read may be one step of a request that has written, such as a lock.
+            (_mode, _hasWritten) = (outerMode, hasWritten && outerMode != ReadMode.None);
         }
 
         await YieldIfDueAsync();

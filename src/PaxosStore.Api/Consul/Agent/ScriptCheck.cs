@@ -19,14 +19,32 @@ internal sealed partial class ScriptCheck(string[] arguments, CheckDefinition de
     // Gives the script its own process group, which also holds the processes whose parent has exited.
     private static readonly string? SetSid = Array.Find(["/usr/bin/setsid", "/bin/setsid"], File.Exists);
 
+    private long? _startedAt;
+    private ProbeResult _lastResult = new(CheckStatus.Critical, "The script was interrupted");
+
     /// <summary>The result of a check that the catalog calls a script, but the files do not.</summary>
     internal static ProbeResult Undefined { get; } =
         new(CheckStatus.Critical, "The agent's files define no script for this check");
 
     internal CheckDefinition Definition => definition;
 
-    /// <summary>Runs the program once. After a timeout or a cancellation, it kills all of its processes.</summary>
+    /// <summary>
+    /// Runs the program, or repeats its last result if it is not due. A client can restart the check through the catalog,
+    /// but must not decide how often the program runs.
+    /// </summary>
     internal async Task<ProbeResult> RunAsync(TimeProvider time, CancellationToken stopping)
+    {
+        if (_startedAt is not { } startedAt || time.GetElapsedTime(startedAt) >= definition.Interval * 0.9)
+        {
+            _startedAt = time.GetTimestamp();
+            _lastResult = await RunOnceAsync(time, stopping);
+        }
+
+        return _lastResult;
+    }
+
+    /// <summary>Runs the program once. After a timeout or a cancellation, it kills all of its processes.</summary>
+    private async Task<ProbeResult> RunOnceAsync(TimeProvider time, CancellationToken stopping)
     {
         string[] command = SetSid is null ? arguments : [SetSid, "--", .. arguments];
         using var process = new Process();

@@ -40,10 +40,7 @@ internal sealed class DnsResponder(
         {
             account.ChargeInput(QueryBytes);
             await gate.PassAsync(MaxHold, CancellationToken.None);
-            return await account.RunAsync(
-                () => AnswerAsync(query, protocol, client, account),
-                timeout.Token
-            );
+            return await account.RunAsync(() => AnswerAsync(query, protocol, client, account), timeout.Token);
         }
         catch (Exception e) when (e is KvException or OperationCanceledException)
         {
@@ -66,7 +63,7 @@ internal sealed class DnsResponder(
         TransportProtocol protocol,
         IPAddress client,
         RequestAccount account
-)
+    )
     {
         var response = CreateResponse(query);
         var question = query.Questions[0];

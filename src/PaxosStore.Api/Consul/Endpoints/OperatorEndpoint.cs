@@ -13,11 +13,15 @@ internal sealed class OperatorEndpoint(ConsulStore store) : IConsulEndpoint
 {
     public IEnumerable<ConsulRoute> Routes =>
         [
-            new("GET", "/v1/status/leader", call => call.WriteJsonAsync(RaftServer.LeaderAddress(store.Status))),
+            new("GET", "/v1/status/leader", GetLeaderAsync),
             new("GET", "/v1/status/peers", ListPeersAsync),
             new("GET", "/v1/operator/raft/configuration", GetConfigurationAsync),
             new("GET", "/v1/operator/autopilot/health", GetHealthAsync),
         ];
+
+    /// <summary>Agents choose a server by this route, so a member that is still catching up names no leader.</summary>
+    private Task GetLeaderAsync(ConsulCall call) =>
+        call.WriteJsonAsync(store.HasState ? RaftServer.LeaderAddress(store.Status) : "");
 
     private Task ListPeersAsync(ConsulCall call) =>
         call.WriteJsonAsync(store.Status.Members.Select(RaftServer.AddressOf).ToArray());

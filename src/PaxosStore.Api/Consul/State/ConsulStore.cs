@@ -31,6 +31,8 @@ internal sealed class ConsulStore(
 
     internal StoreStatus Status => store.Status;
 
+    internal bool HasState => store.HasState;
+
     /// <summary>This member's latest state, without access control.</summary>
     internal KvView View => store.View;
 

@@ -132,16 +132,16 @@ internal static class WebSocketBridge
     {
         var isInLine = false;
         try
-{
-while (true)
-{
-var read = await lines.ReadAsync(disconnected);
+        {
+            while (true)
+            {
+                var read = await lines.ReadAsync(disconnected);
                 disconnected.ThrowIfCancellationRequested();
                 var rest = read.Buffer;
                 while (rest.PositionOf((byte)'\n') is { } end)
                 {
                     await SendAsync(socket, rest.Slice(0, end), endsLine: true, aborted);
- isInLine = false;
+                    isInLine = false;
                     rest = rest.Slice(rest.GetPosition(1, end));
                 }
 

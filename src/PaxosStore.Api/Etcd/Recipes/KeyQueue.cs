@@ -44,6 +44,15 @@ internal sealed class KeyQueue(CallerStore store)
             Limit = 1,
         };
 
+    /// <summary>Returns the first key of a sorted read. A long queue makes that a large read, also after a write.</summary>
+    internal static async ValueTask<KeyValue?> FindAsync(KvView view, RangeOp op, CancellationToken cancellation)
+    {
+        var result = RequestAccount.Current is { } account
+            ? await account.ReadAsync(view, (view, budget) => view.WithBudget(budget).Range(op), cancellation)
+            : view.Range(op);
+        return result.Kvs.FirstOrDefault();
+    }
+
     /// <summary>
     /// Appends an entry for <paramref name="lease"/> to the queue <paramref name="name"/>, or returns its existing
     /// entry.
@@ -102,7 +111,7 @@ internal sealed class KeyQueue(CallerStore store)
                 Limit = 1,
                 MaxCreateRevision = entry.Created - 1,
             };
-            if (view.Range(before).Kvs is not [var last])
+            if (await FindAsync(view, before, cancellation) is not { } last)
             {
                 return view;
             }

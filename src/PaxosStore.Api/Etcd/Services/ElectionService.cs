@@ -129,9 +129,10 @@ internal sealed class ElectionService(
         CancellationToken cancellation
     )
     {
-        var view = await caller.ReadAsync(KeyQueue.Oldest(request.Name.Memory), cancellation);
-        var kv = Oldest(view, request);
+        var oldest = KeyQueue.Oldest(request.Name.Memory);
+        var view = await caller.ReadAsync(oldest, cancellation);
         var revision = view.Revision;
+        var kv = await KeyQueue.FindAsync(view, oldest, cancellation);
         try
         {
             if (kv is null)
@@ -139,6 +140,9 @@ internal sealed class ElectionService(
                 using var first = new EventCursor(
                     caller,
                     new WatchSpec(KeyQueue.Keys(request.Name.Memory), revision + 1, IncludeDeletes: false)
+                    {
+                        FirstEventOnly = true,
+                    }
                 );
                 kv = (await first.NextAsync(cancellation))[0].Kv;
                 revision = kv.ModRevision;

@@ -415,9 +415,9 @@ internal sealed class WatchStream(
             }
 
             reached = Math.Min(reached ?? through, through);
-}
+        }
 
-var revision = reached ?? store.View.Revision;
+        var revision = reached ?? store.View.Revision;
 
         return _watchers.Values.Any(w => revision < w.StartRevision - 1) ? null : revision;
     }
