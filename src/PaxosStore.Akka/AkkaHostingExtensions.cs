@@ -1,7 +1,11 @@
 using System.Runtime.CompilerServices;
 using System.Text.Json;
+using Akka.Actor;
+using Akka.Cluster;
+using Akka.Configuration;
 using Akka.Discovery;
 using Akka.Hosting;
+using PaxosStore.AkkaNet.Downing;
 using PaxosStore.Client;
 
 namespace PaxosStore.AkkaNet;
@@ -45,6 +49,26 @@ public static class AkkaHostingExtensions
         return builder.AddSetup(new PaxosStoreSetup(options)).WithPaxosStore();
     }
 
+    /// <summary>Makes <see cref="PaxosDowningProvider"/> resolve the cluster's crashes and partitions.</summary>
+    /// <param name="builder">The builder.</param>
+    /// <param name="stableAfter">
+    /// How long a node may be unreachable before it is downed. The default is 10 seconds, the minimum 3.
+    /// </param>
+    public static AkkaConfigurationBuilder WithPaxosDowning(
+        this AkkaConfigurationBuilder builder,
+        TimeSpan? stableAfter = null
+    )
+    {
+        if (stableAfter is { } duration)
+        {
+            ArgumentOutOfRangeException.ThrowIfLessThan(duration, DowningSettings.MinStableAfter, nameof(stableAfter));
+        }
+
+        SetIfNotNull(builder, "akka.cluster.downing-provider-class", PaxosDowningProvider.ClassName);
+        SetIfNotNull(builder, $"{DowningSettings.ConfigPath}.stable-after", ToHoconDuration(stableAfter));
+        return builder.WithPaxosStore().WithActors((system, _) => ThrowIfDowningIsReplaced(system));
+    }
+
     /// <summary>Sets the timing of all leases that use <see cref="PaxosLeaseOption"/>.</summary>
     /// <param name="builder">The builder.</param>
     /// <param name="timeToLive">How long a crashed holder keeps the lease. The default is 30 seconds.</param>
@@ -77,6 +101,17 @@ public static class AkkaHostingExtensions
         return builder
             .WithPaxosStore()
             .WithActors((system, _) => Discovery.Get(system).LoadServiceDiscovery(PaxosDiscovery.Method));
+    }
+
+    private static void ThrowIfDowningIsReplaced(ActorSystem system)
+    {
+        if (!system.Settings.HasCluster || Cluster.Get(system).DowningProvider is not PaxosDowningProvider)
+        {
+            throw new ConfigurationException(
+                "WithPaxosDowning has no effect. Call WithClustering, and remove its SplitBrainResolver option and any "
+                    + "other value of akka.cluster.downing-provider-class."
+            );
+        }
     }
 
     private static void SetIfNotNull(AkkaConfigurationBuilder builder, string path, object? value)

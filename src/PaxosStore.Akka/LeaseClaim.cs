@@ -1,48 +1,39 @@
-using Akka.Coordination;
 using PaxosStore.Client;
 
 namespace PaxosStore.AkkaNet;
 
 /// <summary>
-/// One attempt to hold a <see cref="PaxosLease"/>. Each has its own store lease, so a delayed request of an earlier
-/// attempt cannot affect a later one.
+/// One acquisition of a <see cref="PaxosLease"/>. Its token and guard never change, and once it has ended it stays
+/// ended, even if the same node acquires the lease again.
 /// </summary>
-internal sealed class LeaseClaim(string name, StoreLease lease)
+public sealed class LeaseClaim
 {
-    private readonly object _gate = new();
-    private CancellationTokenRegistration _callback;
-    private volatile bool _isGranted;
-
-    public StoreLease Lease => lease;
-
-    public bool IsHeld => _isGranted && lease.IsHeld;
-
-    public void Grant() => _isGranted = true;
-
-    /// <summary>Gives up the claim and stops renewing its lease, without calling the lease-lost callback.</summary>
-    public void Withdraw()
+    internal LeaseClaim(LeaseAttempt attempt, string key, long fencingToken)
     {
-        _isGranted = false;
-        lease.Abandon();
+        Attempt = attempt;
+        FencingToken = fencingToken;
+        Guard = Condition.LeaseId(key, attempt.Lease.Id);
     }
 
-    /// <summary>Replaces the lease-lost callback. The callback runs immediately if the claim is already lost.</summary>
-    public void OnLost(Action<Exception> callback)
-    {
-        lock (_gate)
-        {
-            _callback.Unregister();
-            _callback = lease.Lost.Register(() => ReportLoss(callback));
-        }
-    }
+    /// <summary>
+    /// A number that is greater for every later holder. Send it with each write, and let the protected resource reject
+    /// tokens below the greatest that it has seen.
+    /// </summary>
+    public long FencingToken { get; }
 
-    private void ReportLoss(Action<Exception> callback)
-    {
-        if (_isGranted)
-        {
-            callback(
-                new LeaseException($"The lease '{name}' was deleted, revoked or not renewed in time.", lease.Failure)
-            );
-        }
-    }
+    /// <summary>A condition that lets a transaction succeed only while the store grants this claim.</summary>
+    public Condition Guard { get; }
+
+    /// <summary>
+    /// A token that is canceled when the claim is about to expire or its key is deleted. A release does not cancel it.
+    /// </summary>
+    public CancellationToken Lost => Attempt.Lease.Lost;
+
+    /// <summary>
+    /// Whether the claim is neither lost nor released. This property checks the clock, so it is accurate after a
+    /// process pause, even if <see cref="Lost"/> has not been canceled yet.
+    /// </summary>
+    public bool IsHeld => Attempt.IsHeld;
+
+    internal LeaseAttempt Attempt { get; }
 }

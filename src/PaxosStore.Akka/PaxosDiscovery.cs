@@ -20,6 +20,8 @@ public sealed class PaxosDiscovery : ServiceDiscovery
 
     internal const string ConfigPath = $"akka.discovery.{Method}";
 
+    private const int ChecksPerTimeToLive = 3;
+
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
     private readonly PaxosStoreExtension _store;
@@ -113,8 +115,7 @@ public sealed class PaxosDiscovery : ServiceDiscovery
                 var lease = await _store.Client.CreateLeaseAsync(options, stopping).ConfigureAwait(false);
                 await using var revocation = lease.ConfigureAwait(false);
                 using var ended = CancellationTokenSource.CreateLinkedTokenSource(lease.Lost, stopping);
-                await _store.Client.PutAsync(key, Bytes.Json(registration), lease, ended.Token).ConfigureAwait(false);
-                await Task.Delay(Timeout.Infinite, ended.Token).ConfigureAwait(false);
+                await RepairAsync(key, Bytes.Json(registration), lease, ended.Token).ConfigureAwait(false);
             }
             catch (Exception) when (stopping.IsCancellationRequested)
             {
@@ -126,6 +127,28 @@ public sealed class PaxosDiscovery : ServiceDiscovery
                 _log.Warning("Registering {0} again. {1}", key, reason);
                 await Task.Delay(RetryDelay, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
+        }
+    }
+
+    // Someone may delete or overwrite the key while the lease lives, for example an earlier process at this address.
+    private async Task RepairAsync(string key, Bytes value, StoreLease lease, CancellationToken ended)
+    {
+        while (true)
+        {
+            try
+            {
+                var entry = await _store.Client.GetAsync(key, ended).ConfigureAwait(false);
+                if (entry is null || entry.LeaseId != lease.Id || entry.Value != value)
+                {
+                    await _store.Client.PutAsync(key, value, lease, ended).ConfigureAwait(false);
+                }
+            }
+            catch (PaxosStoreException e) when (e.Error == StoreError.Unavailable)
+            {
+                _log.Warning("Could not check the registration {0}. {1}", key, e.Message);
+            }
+
+            await Task.Delay(lease.TimeToLive / ChecksPerTimeToLive, ended).ConfigureAwait(false);
         }
     }
 }

@@ -6,12 +6,12 @@ using PaxosStore.Client;
 namespace PaxosStore.AkkaNet;
 
 /// <summary>
-/// A lease for the split-brain resolver, singletons and shards. A holder that cannot renew the lease gives it up before
-/// the store expires it. <see cref="Acquire()"/> and <see cref="Release"/> take effect in call order.
+/// A lease for singletons and shards. A holder that cannot renew the lease gives it up before the store expires it.
+/// <see cref="Acquire()"/> and <see cref="Release"/> take effect in call order.
 /// </summary>
 public sealed class PaxosLease : Lease
 {
-    /// <summary>The value for <c>use-lease</c> and <c>lease-implementation</c>.</summary>
+    /// <summary>The value for <c>use-lease</c>.</summary>
     public const string ConfigPath = "akka.coordination.lease.paxos-store";
 
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
@@ -23,8 +23,9 @@ public sealed class PaxosLease : Lease
     private Task _lastOperation = Task.CompletedTask;
 
     // The attempt that owns the key in the store, or may own it.
+    private volatile LeaseAttempt? _attempt;
     private volatile LeaseClaim? _claim;
-    private long _fencingToken;
+    private bool _isNextReleaseStale;
 
     /// <summary>Akka's <see cref="LeaseProvider"/> calls this constructor.</summary>
     public PaxosLease(LeaseSettings settings, ExtendedActorSystem system)
@@ -34,38 +35,38 @@ public sealed class PaxosLease : Lease
         _store = new Lazy<PaxosStoreExtension>(Connect);
     }
 
-    /// <summary>
-    /// The revision of the latest acquisition; 0 before the first. Every later holder has a greater token. Read it when
-    /// the work starts, and let the protected resource reject tokens below the greatest that it has seen.
-    /// </summary>
-    public long FencingToken => Volatile.Read(ref _fencingToken);
+    /// <summary>The latest acquisition, which may have ended; null before the first.</summary>
+    public LeaseClaim? Claim => _claim;
 
-    /// <summary>A transaction condition that is true until the latest acquisition is released or expires.</summary>
-    /// <exception cref="InvalidOperationException">The lease was never acquired.</exception>
-    public Condition Guard =>
-        FencingToken > 0
-            ? Condition.CreateRevision(Key, FencingToken)
-            : throw new InvalidOperationException("Acquire the lease before using its guard.");
+    private bool IsSingleton => Settings.LeaseName.StartsWith($"{_system.Name}-singleton-", StringComparison.Ordinal);
 
     private string Key => _store.Value.LeaseKey(Settings.LeaseName);
 
-    /// <summary>Finds the lease of the singleton or shard in which an actor runs.</summary>
+    /// <summary>
+    /// Returns the claim of the singleton or shard in which an actor runs. The lease is not released until that actor
+    /// has stopped.
+    /// </summary>
     /// <exception cref="InvalidOperationException">No such lease protects the actor.</exception>
-    public static PaxosLease Of(IActorContext context)
+    public static LeaseClaim Of(IActorContext context)
     {
-        var leases = PaxosStoreExtension.Get(context.System).Leases;
+        var claims = PaxosStoreExtension.Get(context.System).Claims;
         var system = context.System.Name;
 
         // Akka names these leases after the singleton manager's path, and after the shard's region and ID.
         for (var path = context.Self.Path; path.Depth > 1; path = path.Parent)
         {
-            var shard = Uri.UnescapeDataString($"{path.Parent.Name}-{path.Name}");
-            if (
-                leases.TryGetValue($"{system}-singleton-{path}", out var lease)
-                || leases.TryGetValue($"{system}-shard-{shard}", out lease)
-            )
+            if (claims.TryGetValue($"{system}-singleton-{path}", out var claim))
             {
-                return lease;
+                // The singleton manager releases the lease first and stops the singleton later. A shard stops its
+                // entities first.
+                claim.Attempt.AddUser(context.Self);
+                return claim;
+            }
+
+            var shard = Uri.UnescapeDataString($"{path.Parent.Name}-{path.Name}");
+            if (claims.TryGetValue($"{system}-shard-{shard}", out claim))
+            {
+                return claim;
             }
         }
 
@@ -75,7 +76,7 @@ public sealed class PaxosLease : Lease
     }
 
     /// <inheritdoc/>
-    public override bool CheckLease() => _claim?.IsHeld ?? false;
+    public override bool CheckLease() => _attempt?.IsHeld ?? false;
 
     /// <inheritdoc/>
     public override Task<bool> Acquire() => Acquire(leaseLostCallback: null);
@@ -84,11 +85,11 @@ public sealed class PaxosLease : Lease
     /// <param name="leaseLostCallback">Runs once if the lease is lost. It replaces an earlier callback.</param>
     /// <exception cref="LeaseException">The store refused, or did not answer in time.</exception>
     public override Task<bool> Acquire(Action<Exception>? leaseLostCallback) =>
-        Enqueue("acquire", AcquireAsync, leaseLostCallback);
+        Enqueue(AcquireAsync, leaseLostCallback);
 
     /// <summary>Releases the lease. Returns true when this instance is guaranteed not to hold it.</summary>
     /// <exception cref="LeaseException">The store did not confirm the release. The lease will expire.</exception>
-    public override Task<bool> Release() => Enqueue("release", ReleaseAsync, onLost: null);
+    public override Task<bool> Release() => Enqueue(ReleaseAsync, onLost: null);
 
     private PaxosStoreExtension Connect()
     {
@@ -101,16 +102,16 @@ public sealed class PaxosLease : Lease
                 return Done.Instance;
             });
 
-        // Let the lease expire. If it were released, the losing side of a partition could acquire it and survive too.
-        _system.WhenTerminated.ContinueWith(_ => _claim?.Withdraw(), TaskScheduler.Default);
+        // The client may outlive the ActorSystem, and must not go on renewing the lease.
+        _system.WhenTerminated.ContinueWith(_ => _attempt?.Withdraw(), TaskScheduler.Default);
         return PaxosStoreExtension.Get(_system);
     }
 
-    private Task<bool> Enqueue(string verb, Func<CancellationToken, Task<bool>> attempt, Action<Exception>? onLost)
+    private Task<bool> Enqueue(Func<Task, Task<bool>> start, Action<Exception>? onLost)
     {
         var finished = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var previous = Interlocked.Exchange(ref _lastOperation, finished.Task);
-        var operation = RunWithRetriesAsync(previous, verb, attempt);
+        var operation = start(previous);
         operation.ContinueWith(Finish, TaskScheduler.Default);
         return operation;
 
@@ -121,7 +122,7 @@ public sealed class PaxosLease : Lease
             {
                 if (onLost is not null && completed is { IsCompletedSuccessfully: true, Result: true })
                 {
-                    _claim?.OnLost(onLost);
+                    _attempt?.OnLost(onLost);
                 }
             }
             finally
@@ -131,21 +132,43 @@ public sealed class PaxosLease : Lease
         }
     }
 
-    // The split-brain resolver downs its own side on any exception, so transient errors are retried here.
-    private async Task<bool> RunWithRetriesAsync(
-        Task previous,
-        string verb,
-        Func<CancellationToken, Task<bool>> attempt
-    )
+    private async Task<bool> AcquireAsync(Task previous)
     {
         using var timeout = new CancellationTokenSource(Settings.TimeoutSettings.OperationTimeout);
         await previous.ConfigureAwait(false);
+
+        // If the singleton has stopped by the time that its manager hears of a loss, the manager acquires the lease
+        // again and only then releases the lost one.
+        _isNextReleaseStale = IsSingleton && _attempt is { IsLost: true };
+        return await RunWithRetriesAsync("acquire", TryAcquireAsync, timeout.Token).ConfigureAwait(false);
+    }
+
+    private async Task<bool> ReleaseAsync(Task previous)
+    {
+        await previous.ConfigureAwait(false);
+        if (_isNextReleaseStale || _attempt is not { } attempt)
+        {
+            _isNextReleaseStale = false;
+            return true;
+        }
+
+        await attempt.WaitForUsersAsync().ConfigureAwait(false);
+        using var timeout = new CancellationTokenSource(Settings.TimeoutSettings.OperationTimeout);
+        return await RunWithRetriesAsync("release", RevokeAsync, timeout.Token).ConfigureAwait(false);
+    }
+
+    private async Task<bool> RunWithRetriesAsync(
+        string verb,
+        Func<CancellationToken, Task<bool>> request,
+        CancellationToken timeout
+    )
+    {
         var errorPrefix = $"Could not {verb} the lease '{Settings.LeaseName}'";
         while (true)
         {
             try
             {
-                return await attempt(timeout.Token).ConfigureAwait(false);
+                return await request(timeout).ConfigureAwait(false);
             }
             catch (Exception e) when (timeout.IsCancellationRequested)
             {
@@ -166,7 +189,7 @@ public sealed class PaxosLease : Lease
         }
     }
 
-    private async Task<bool> AcquireAsync(CancellationToken cancellationToken)
+    private async Task<bool> TryAcquireAsync(CancellationToken cancellationToken)
     {
         var client = _store.Value.Client;
         var options = new LeaseOptions { TimeToLive = Settings.TimeoutSettings.HeartbeatTimeout };
@@ -174,10 +197,10 @@ public sealed class PaxosLease : Lease
         {
             await RevokeAsync(cancellationToken).ConfigureAwait(false);
             var lease = await client.CreateLeaseAsync(options, cancellationToken).ConfigureAwait(false);
-            _claim = new LeaseClaim(Settings.LeaseName, lease);
-            if (!await TryCreateKeyAsync(_claim, cancellationToken).ConfigureAwait(false))
+            _attempt = new LeaseAttempt(Settings.LeaseName, lease);
+            if (!await TryCreateKeyAsync(_attempt, cancellationToken).ConfigureAwait(false))
             {
-                _claim = null;
+                _attempt = null;
                 return false;
             }
         }
@@ -187,47 +210,43 @@ public sealed class PaxosLease : Lease
 
     // An existing key is never reused, even if the owner name matches: it may belong to another process at this
     // address.
-    private async Task<bool> TryCreateKeyAsync(LeaseClaim claim, CancellationToken cancellationToken)
+    private async Task<bool> TryCreateKeyAsync(LeaseAttempt attempt, CancellationToken cancellationToken)
     {
         try
         {
             ObjectDisposedException.ThrowIf(_system.WhenTerminated.IsCompleted, _system);
             var create = Transaction
                 .If(Condition.Missing(Key))
-                .Then(Operation.Put(Key, Settings.OwnerName, claim.Lease.Id));
+                .Then(Operation.Put(Key, Settings.OwnerName, attempt.Lease.Id));
             var result = await _store.Value.Client.CommitAsync(create, cancellationToken).ConfigureAwait(false);
             if (result.Succeeded)
             {
-                Volatile.Write(ref _fencingToken, result.Revision);
-                _store.Value.Leases[Settings.LeaseName] = this;
-                claim.Grant();
-                _ = claim.Lease.MonitorKeyAsync(Key, result.Revision);
+                attempt.Grant();
+                _claim = new LeaseClaim(attempt, Key, result.Revision);
+                _store.Value.Claims[Settings.LeaseName] = _claim;
+                _ = attempt.Lease.MonitorKeyAsync(Key, result.Revision);
             }
 
             return result.Succeeded;
         }
         finally
         {
-            if (!claim.IsHeld)
+            if (!attempt.IsHeld)
             {
-                claim.Withdraw();
+                attempt.Withdraw();
             }
         }
     }
 
-    private async Task<bool> ReleaseAsync(CancellationToken cancellationToken)
+    private async Task<bool> RevokeAsync(CancellationToken cancellationToken)
     {
-        _claim?.Withdraw();
-        await RevokeAsync(cancellationToken).ConfigureAwait(false);
-        return true;
-    }
-
-    private async Task RevokeAsync(CancellationToken cancellationToken)
-    {
-        if (_claim is { } claim)
+        if (_attempt is { } attempt)
         {
-            await claim.Lease.RevokeAsync(cancellationToken).ConfigureAwait(false);
-            _claim = null;
+            attempt.Withdraw();
+            await attempt.Lease.RevokeAsync(cancellationToken).ConfigureAwait(false);
+            _attempt = null;
         }
+
+        return true;
     }
 }

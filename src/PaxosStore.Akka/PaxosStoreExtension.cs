@@ -34,14 +34,14 @@ public sealed class PaxosStoreExtension : IExtension
     public static Config DefaultConfig { get; } =
         ConfigurationFactory.FromResource<PaxosStoreExtension>("PaxosStore.Akka.reference.conf");
 
-    /// <summary>The client that the facade, leases and discovery share.</summary>
+    /// <summary>The client that the facade, downing, leases and discovery share.</summary>
     public IPaxosStoreClient Client { get; }
 
     /// <summary>The facade actor, <c>/system/paxos-store</c>.</summary>
     public IActorRef Facade { get; }
 
-    /// <summary>The leases that this ActorSystem has acquired at least once, by name.</summary>
-    internal ConcurrentDictionary<string, PaxosLease> Leases { get; } = new();
+    /// <summary>The latest claim of each lease that this ActorSystem has acquired, by the lease's name.</summary>
+    internal ConcurrentDictionary<string, LeaseClaim> Claims { get; } = new();
 
     /// <summary>Gets the extension, and starts it on first use.</summary>
     /// <exception cref="ConfigurationException">Neither endpoints nor a client are configured.</exception>
@@ -56,6 +56,8 @@ public sealed class PaxosStoreExtension : IExtension
     /// <param name="fromRevision">The first revision to emit; 0 for the changes after the watch has started.</param>
     public Source<WatchEvent, NotUsed> Watch(KeyRange range, long fromRevision = 0) =>
         Source.From(() => Client.WatchAsync(range, fromRevision));
+
+    internal string ClusterPrefix(string name) => $"{_keyPrefix}clusters/{name}/";
 
     internal string LeaseKey(string name) => $"{_keyPrefix}leases/{name}";
 

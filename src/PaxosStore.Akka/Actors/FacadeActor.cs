@@ -11,7 +11,7 @@ internal sealed class FacadeActor : ReceiveActor
     private readonly FacadeSettings _settings;
 
     // One queue per sender. The request at the head of each queue is in progress.
-    private readonly Dictionary<IActorRef, Queue<StoreRequest>> _queues = [];
+    private readonly Dictionary<IActorRef, Queue<StoreMessage>> _queues = [];
     private readonly Dictionary<SubscriptionKey, IActorRef> _subscriptions = [];
     private int _pendingRequestCount;
 
@@ -20,28 +20,35 @@ internal sealed class FacadeActor : ReceiveActor
         _store = store;
         _settings = settings;
         Receive<StoreRequest>(OnRequest);
+        Receive<Subscribe>(OnRequest);
+        Receive<Unsubscribe>(OnRequest);
         Receive<Completed>(OnCompleted);
-        Receive<Subscribe>(OnSubscribe);
-        Receive<Unsubscribe>(message => EndSubscription(new SubscriptionKey(Sender, message.Range)));
         Receive<SubscriptionEnded>(message => EndSubscription(message.Key));
     }
 
     // Stop a failed subscription actor, because a restart would repeat or skip changes.
     protected override SupervisorStrategy SupervisorStrategy() => Akka.Actor.SupervisorStrategy.StoppingStrategy;
 
-    private void OnRequest(StoreRequest request)
+    private static RequestFailed Rejection(string limit) =>
+        new(
+            StoreError.Unavailable,
+            Outcome.DidNotHappen,
+            $"The facade has reached akka.paxos-store.{limit}. Try again later, or raise that limit."
+        );
+
+    private void OnRequest(StoreMessage request)
     {
         if (_pendingRequestCount >= _settings.MaxPendingRequests)
         {
-            Reject(request, "max-pending-requests");
+            Sender.Tell(Rejection("max-pending-requests") with { CorrelationId = request.CorrelationId });
             return;
         }
 
         if (!_queues.TryGetValue(Sender, out var queue))
         {
-            queue = new Queue<StoreRequest>();
+            queue = new Queue<StoreMessage>();
             _queues.Add(Sender, queue);
-            RunAsync(request, Sender).PipeTo(Self);
+            Start(request, Sender);
         }
 
         queue.Enqueue(request);
@@ -53,14 +60,36 @@ internal sealed class FacadeActor : ReceiveActor
         var queue = _queues[completed.Requester];
         var request = queue.Dequeue();
         _pendingRequestCount--;
-        completed.Requester.Tell(completed.Reply with { CorrelationId = request.CorrelationId });
+        if (completed.Reply is { } reply)
+        {
+            completed.Requester.Tell(reply with { CorrelationId = request.CorrelationId });
+        }
+
         if (queue.TryPeek(out var next))
         {
-            RunAsync(next, completed.Requester).PipeTo(Self);
+            Start(next, completed.Requester);
         }
         else
         {
             _queues.Remove(completed.Requester);
+        }
+    }
+
+    /// <summary>Starts a request. Exactly one <see cref="Completed"/> follows.</summary>
+    private void Start(StoreMessage request, IActorRef requester)
+    {
+        switch (request)
+        {
+            case StoreRequest operation:
+                RunAsync(operation, requester).PipeTo(Self);
+                break;
+            case Subscribe subscribe:
+                StartSubscription(subscribe, requester);
+                break;
+            case Unsubscribe unsubscribe:
+                EndSubscription(new SubscriptionKey(requester, unsubscribe.Range));
+                Self.Tell(new Completed(requester, Reply: null));
+                break;
         }
     }
 
@@ -78,18 +107,21 @@ internal sealed class FacadeActor : ReceiveActor
         }
     }
 
-    private void OnSubscribe(Subscribe request)
+    private void StartSubscription(Subscribe request, IActorRef subscriber)
     {
-        var key = new SubscriptionKey(Sender, request.Range);
+        var key = new SubscriptionKey(subscriber, request.Range);
         EndSubscription(key);
         if (_subscriptions.Count >= _settings.MaxSubscriptions)
         {
-            Reject(request, "max-subscriptions");
+            Self.Tell(new Completed(subscriber, Rejection("max-subscriptions")));
             return;
         }
 
-        var props = Props.Create<SubscriptionActor>(_store, _settings, request, Sender).WithDeploy(Deploy.Local);
-        var subscription = Context.ActorOf(props);
+        // The subscriber's next request waits for the watch, so that the subscription reports its changes.
+        var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        started.Task.PipeTo(Self, success: () => new Completed(subscriber, Reply: null));
+        var props = Props.Create<SubscriptionActor>(_store, _settings, request, subscriber, started);
+        var subscription = Context.ActorOf(props.WithDeploy(Deploy.Local));
         Context.WatchWith(subscription, new SubscriptionEnded(key));
         _subscriptions.Add(key, subscription);
     }
@@ -103,16 +135,9 @@ internal sealed class FacadeActor : ReceiveActor
         }
     }
 
-    private void Reject(StoreMessage request, string limit)
-    {
-        var message = $"The facade has reached akka.paxos-store.{limit}. Try again later, or raise that limit.";
-        var failure = new RequestFailed(StoreError.Unavailable, Outcome.DidNotHappen, message);
-        Sender.Tell(failure with { CorrelationId = request.CorrelationId });
-    }
-
     private sealed record SubscriptionKey(IActorRef Subscriber, KeyRange Range);
 
     private sealed record SubscriptionEnded(SubscriptionKey Key) : INoSerializationVerificationNeeded;
 
-    private sealed record Completed(IActorRef Requester, StoreMessage Reply) : INoSerializationVerificationNeeded;
+    private sealed record Completed(IActorRef Requester, StoreMessage? Reply) : INoSerializationVerificationNeeded;
 }

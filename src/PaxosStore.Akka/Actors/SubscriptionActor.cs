@@ -5,11 +5,13 @@ using PaxosStore.Client;
 namespace PaxosStore.AkkaNet.Actors;
 
 /// <summary>Sends the changes of one watch to its subscriber, each after the previous one is acknowledged.</summary>
+/// <remarks>It completes <c>started</c> when the watch has started or has failed to.</remarks>
 internal sealed class SubscriptionActor(
     IPaxosStoreClient store,
     FacadeSettings settings,
     Subscribe request,
-    IActorRef subscriber
+    IActorRef subscriber,
+    TaskCompletionSource started
 ) : UntypedActor, IDisposable
 {
     private readonly CancellationTokenSource _stopped = new();
@@ -24,7 +26,11 @@ internal sealed class SubscriptionActor(
         _ = RunAsync(_stopped.Token);
     }
 
-    protected override void PostStop() => _stopped.Cancel();
+    protected override void PostStop()
+    {
+        started.TrySetResult();
+        _stopped.Cancel();
+    }
 
     protected override void OnReceive(object message)
     {
@@ -57,6 +63,7 @@ internal sealed class SubscriptionActor(
                 if (isFirst)
                 {
                     Send(new Subscribed(request.Range, batch.Revision));
+                    started.TrySetResult();
                     isFirst = false;
                 }
 

@@ -1,0 +1,63 @@
+using Akka.Actor;
+using Akka.Cluster.Hosting;
+using Akka.Cluster.Sharding;
+using Akka.Hosting;
+using Akka.Management;
+using Akka.Management.Cluster.Bootstrap;
+using Akka.Remote.Hosting;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Logging;
+using PaxosStore.AkkaNet;
+
+namespace Shop.Application;
+
+/// <summary>Configures one node of the shop.</summary>
+internal static class ShopSetup
+{
+    public static AkkaConfigurationBuilder WithShop(this AkkaConfigurationBuilder akka, IConfiguration configuration)
+    {
+        var host = configuration.GetValue("Host", "127.0.0.1");
+        akka.ConfigureLoggers(loggers => loggers.ClearLoggers().AddLoggerFactory());
+        akka.WithRemoting(host, configuration.GetValue("Port", 4053));
+        akka.WithClustering().WithPaxosDowning();
+        AddDiscovery(akka, host, configuration.GetValue("ManagementPort", 8558));
+        AddActors(akka);
+        return akka;
+    }
+
+    public static void AddShopConsole(this ILoggingBuilder logging) =>
+        logging.SetMinimumLevel(LogLevel.Error).AddSimpleConsole(console => console.SingleLine = true);
+
+    private static void AddDiscovery(AkkaConfigurationBuilder akka, string host, int managementPort)
+    {
+        akka.WithPaxosDiscovery();
+        akka.WithAkkaManagement(host, managementPort);
+
+        // The filter would hide the nodes that share a host, and so use other ports.
+        akka.WithClusterBootstrap(bootstrap => bootstrap.ContactPoint.FilterOnFallbackPort = false, autoStart: false);
+        akka.AddStartup((system, _) => ManagementServer.StartAsync(system));
+    }
+
+    private static void AddActors(AkkaConfigurationBuilder akka)
+    {
+        var lease = new PaxosLeaseOption();
+        var retry = TimeSpan.FromSeconds(2);
+        akka.WithPaxosLease(timeToLive: TimeSpan.FromSeconds(15));
+        akka.WithShardRegion<Order>(
+            "orders",
+            id => Props.Create<Order>(id),
+            HashCodeMessageExtractor.Create(maxNumberOfShards: 10, message => (message as Charge)?.OrderId),
+            new ShardOptions
+            {
+                StateStoreMode = StateStoreMode.DData,
+                LeaseImplementation = lease,
+                LeaseRetryInterval = retry,
+            }
+        );
+        akka.WithSingleton<Billing>(
+            "billing",
+            (_, registry, _) => Props.Create<Billing>(registry.Get<Order>()),
+            new ClusterSingletonOptions { LeaseImplementation = lease, LeaseRetryInterval = retry }
+        );
+    }
+}

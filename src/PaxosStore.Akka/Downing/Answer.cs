@@ -1,0 +1,21 @@
+using System.Collections.Immutable;
+
+namespace PaxosStore.AkkaNet.Downing;
+
+/// <summary>What a node tells a roll call about the other nodes. It repeats its answer until the call ends.</summary>
+/// <param name="Node">The node that answers.</param>
+/// <param name="Sequence">A number that changes with each repetition, and so shows that the node is alive.</param>
+/// <param name="Reached">The nodes that it can reach.</param>
+/// <param name="Suspected">The nodes that it has not reached for less than <c>stable-after</c>.</param>
+/// <param name="Lost">The nodes that it has not reached for longer.</param>
+internal sealed record Answer(
+    string Node,
+    long Sequence,
+    ImmutableArray<string> Reached,
+    ImmutableArray<string> Suspected,
+    ImmutableArray<string> Lost
+)
+{
+    /// <summary>All nodes that this answer names, including its sender.</summary>
+    public IEnumerable<string> Nodes() => [Node, .. Reached, .. Suspected, .. Lost];
+}

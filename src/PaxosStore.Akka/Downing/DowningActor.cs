@@ -1,0 +1,123 @@
+using System.Diagnostics;
+using Akka.Actor;
+using Akka.Cluster;
+using Akka.Event;
+
+namespace PaxosStore.AkkaNet.Downing;
+
+/// <summary>Connects a <see cref="Participant"/> to the store and to Akka.Cluster.</summary>
+internal sealed class DowningActor : ReceiveActor, IWithTimers, IDisposable
+{
+    private readonly ILoggingAdapter _log = Context.GetLogger();
+    private readonly CancellationTokenSource _stopped = new();
+    private readonly Stopwatch _clock = Stopwatch.StartNew();
+    private readonly Cluster _cluster;
+    private readonly RosterStore _store;
+    private readonly Participant _participant;
+    private bool _isFailing;
+
+    public DowningActor(Cluster cluster, RosterStore store, DowningSettings settings)
+    {
+        _cluster = cluster;
+        _store = store;
+        _participant = new Participant(NameOf(cluster.SelfUniqueAddress), settings);
+        ReceiveAsync<Tick>(_ => OnTickAsync(_stopped.Token));
+    }
+
+    public ITimerScheduler Timers { get; set; } = null!;
+
+    public void Dispose() => _stopped.Dispose();
+
+    protected override void PreStart() => ScheduleTick();
+
+    protected override void PostStop() => _stopped.Cancel();
+
+    private static string NameOf(UniqueAddress node) => $"{node.Address.Host}:{node.Address.Port}#{node.Uid}";
+
+    private void ScheduleTick() => Timers.StartSingleTimer(nameof(Tick), new Tick(), DowningSettings.Interval);
+
+    private async Task OnTickAsync(CancellationToken stopped)
+    {
+        try
+        {
+            await StepAsync(stopped);
+            if (_isFailing)
+            {
+                _log.Info("The downing provider can use the store again.");
+                _isFailing = false;
+            }
+        }
+        catch (Exception) when (stopped.IsCancellationRequested)
+        {
+            return;
+        }
+        catch (Exception e)
+        {
+            // A restart would make the participant forget what it has read.
+            var level = _isFailing ? LogLevel.DebugLevel : LogLevel.WarningLevel;
+            _log.Log(level, "This node downs nobody until it can use {0} in the store. {1}", _store.Key, e.Message);
+            _isFailing = true;
+        }
+
+        ScheduleTick();
+    }
+
+    private async Task StepAsync(CancellationToken stopped)
+    {
+        var reading = await _store.ReadAsync(_participant.IsCaller, stopped);
+        var state = _cluster.State;
+        var members = state
+            .Members.Where(member => IsActive(member, state))
+            .ToDictionary(member => NameOf(member.UniqueAddress));
+        var reachability = members.ToDictionary(member => member.Key, member => IsReachable(member.Value, state));
+        var plan = _participant.Step(_clock.Elapsed, reachability, reading.Roster, reading.Answers);
+        foreach (var name in plan.Down.Where(members.ContainsKey))
+        {
+            Down(members[name], reading.Roster);
+        }
+
+        if (await _store.TryWriteAsync(reading, plan, stopped) && plan.Roster is { Caller: null } decision)
+        {
+            _log.Info("Recorded the survivors [{0}] in {1}.", string.Join(", ", decision.Survivors), _store.Key);
+        }
+    }
+
+    // Akka removes an exiting member without a decision. The others vouch for it while it hands over its work.
+    private bool IsActive(Member member, ClusterEvent.CurrentClusterState state) =>
+        member.Status switch
+        {
+            MemberStatus.Down or MemberStatus.Removed => false,
+            MemberStatus.Exiting => member.UniqueAddress != _cluster.SelfUniqueAddress && IsReachable(member, state),
+            _ => true,
+        };
+
+    // Gossip marks a member as unreachable if any node misses it. This node's own heartbeats tell which links work.
+    private bool IsReachable(Member member, ClusterEvent.CurrentClusterState state) =>
+        !state.Unreachable.Contains(member)
+        || (
+            _cluster.FailureDetector.IsMonitoring(member.Address)
+            && _cluster.FailureDetector.IsAvailable(member.Address)
+        );
+
+    private void Down(Member member, Roster roster)
+    {
+        var survivors = string.Join(", ", roster.Survivors);
+        if (member.UniqueAddress == _cluster.SelfUniqueAddress)
+        {
+            _log.Error(
+                "This node downs itself, because the survivors in {0} are [{1}]. Restart it to join them. If they are "
+                    + "another application, give each its own akka.paxos-store.key-prefix.",
+                _store.Key,
+                survivors
+            );
+        }
+        else
+        {
+            _log.Warning("Downing {0}, because the survivors are [{1}].", member.Address, survivors);
+        }
+
+        _cluster.Down(member.Address);
+    }
+
+    private sealed record Tick : INoSerializationVerificationNeeded;
+}

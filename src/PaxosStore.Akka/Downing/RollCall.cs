@@ -1,0 +1,100 @@
+namespace PaxosStore.AkkaNet.Downing;
+
+/// <summary>The downing decision: a pure function from a roster and the answers to the next roster.</summary>
+internal sealed class RollCall
+{
+    private readonly Roster _roster;
+
+    // The answers of the candidates. The caller's comes first, so that its side wins a tie.
+    private readonly Answer[] _answers;
+
+    // The answers of nodes that no survivor knows: they have just joined, or belong to a second cluster.
+    private readonly Answer[] _strangers;
+    private readonly bool _hasSurvivorAnswered;
+
+    // For each candidate, the nodes that cannot be in one cluster with it.
+    private readonly Dictionary<string, HashSet<string>> _conflicts;
+
+    private RollCall(Roster roster, IReadOnlyList<Answer> answers)
+    {
+        var ofSurvivors = answers.Where(answer => roster.Survivors.Contains(answer.Node)).ToArray();
+        _roster = roster;
+        _hasSurvivorAnswered = ofSurvivors.Length > 0;
+
+        // If no survivor answers, the cluster has died or has no store, and any node may succeed it.
+        var known = NodesOf(_hasSurvivorAnswered ? ofSurvivors : answers);
+        _answers = [.. answers.Where(answer => known.Contains(answer.Node))];
+        _strangers = [.. answers.Where(answer => !known.Contains(answer.Node))];
+        _conflicts = known.ToDictionary(node => node, _ => new HashSet<string>());
+        FindConflicts();
+    }
+
+    /// <summary>Keeps the largest side whose nodes all reach each other, and downs the other nodes.</summary>
+    /// <param name="roster">The current roster.</param>
+    /// <param name="answers">The answers of the nodes that are alive and have the store, the caller's first.</param>
+    /// <param name="isOverdue">Whether the time for answers has run out.</param>
+    /// <returns>The next roster, or null if it is worth waiting for more answers.</returns>
+    public static Roster? Decide(Roster roster, IReadOnlyList<Answer> answers, bool isOverdue) =>
+        new RollCall(roster, answers).Decide(isOverdue);
+
+    private static HashSet<string> NodesOf(IEnumerable<Answer> answers) =>
+        [.. answers.SelectMany(answer => answer.Nodes())];
+
+    private Roster? Decide(bool isOverdue)
+    {
+        var survivors = _answers.Select(SideOf).MaxBy(side => side.Count)!;
+        if (!isOverdue && !IsCertain(survivors))
+        {
+            return null;
+        }
+
+        var rivals = _strangers.Where(answer => survivors.Overlaps(answer.Lost)).Select(answer => answer.Node);
+        return _roster.CloseRollCall(survivors, [.. _conflicts.Keys.Concat(rivals).Except(survivors)]);
+    }
+
+    private void FindConflicts()
+    {
+        // Nodes notice a partition at different times. Once one has lost a node, the suspicions of the others complete
+        // the picture. A suspicion that its target does not return may be a short pause, so it does not count.
+        var isAnyLost = _answers.Any(answer => !answer.Lost.IsEmpty);
+        var reached = _answers.ToDictionary(answer => answer.Node, answer => answer.Reached.ToHashSet());
+        foreach (var answer in _answers)
+        {
+            var confirmed = answer.Suspected.Where(node =>
+                isAnyLost && !(reached.TryGetValue(node, out var nodes) && nodes.Contains(answer.Node))
+            );
+            foreach (var node in answer.Lost.Concat(confirmed).Where(_conflicts.ContainsKey))
+            {
+                _conflicts[answer.Node].Add(node);
+                _conflicts[node].Add(answer.Node);
+            }
+        }
+    }
+
+    // Finding the largest such set is NP-hard. This greedy search is exact if the network has split into sides.
+    private HashSet<string> SideOf(Answer first)
+    {
+        var side = new List<Answer> { first };
+        foreach (var answer in _answers.OrderBy(answer => _conflicts[answer.Node].Count))
+        {
+            if (answer.Node != first.Node && Fits(answer.Node))
+            {
+                side.Add(answer);
+            }
+        }
+
+        // A node that cannot reach the store does not answer. It stays, because the others vouch for it.
+        return [.. NodesOf(side).Where(node => _conflicts.ContainsKey(node) && Fits(node))];
+
+        bool Fits(string node) => !side.Exists(answer => _conflicts[node].Contains(answer.Node));
+    }
+
+    // Whether no further answer can produce a better side.
+    private bool IsCertain(HashSet<string> survivors)
+    {
+        var silent = _conflicts.Keys.Except(_answers.Select(answer => answer.Node)).ToHashSet();
+        return (_hasSurvivorAnswered || _roster.Survivors.IsEmpty)
+            && silent.Count < survivors.Count
+            && _answers.All(answer => answer.Suspected.IsEmpty && !silent.Overlaps(answer.Reached));
+    }
+}
