@@ -1,7 +1,7 @@
 using Akka.Hosting;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using PaxosStore.AkkaNet;
+using PaxosStore.Embedded;
 using Shop;
 using Shop.Application;
 

@@ -18,8 +18,9 @@ public sealed class PaxosDowningProvider : IDowningProvider
     /// <summary>Akka's <see cref="Cluster"/> calls this constructor.</summary>
     public PaxosDowningProvider(ActorSystem system, Cluster cluster)
     {
-        var config = system.Settings.Config;
+        // The extension adds the default settings if they are missing.
         var extension = PaxosStoreExtension.Get(system);
+        var config = system.Settings.Config;
         var store = new RosterStore(extension.Client, extension.ClusterPrefix(system.Name));
         DowningActorProps = Props
             .Create<DowningActor>(cluster, store, DowningSettings.From(config))

@@ -180,7 +180,7 @@ public sealed class PaxosLease : Lease
             }
             catch (PaxosStoreException e) when (e.Error is StoreError.Unavailable or StoreError.LeaseNotFound)
             {
-                await Task.Delay(RetryDelay).ConfigureAwait(false);
+                await Task.Delay(RetryDelay, CancellationToken.None).ConfigureAwait(false);
             }
             catch (Exception e)
             {

@@ -1,5 +1,6 @@
 using System.Text;
 using Akka.Cluster.Hosting;
+using Akka.Cluster.Hosting.SBR;
 using Akka.Configuration;
 using Akka.Hosting;
 using Akka.Remote.Hosting;
@@ -66,6 +67,45 @@ public sealed class ApplicationTests : StoreTestKit
     {
         var error = Assert.Throws<ConfigurationException>(() => PaxosStoreExtension.Get(Sys));
         Assert.Contains("akka.paxos-store.endpoints", error.Message);
+    }
+
+    [Fact]
+    public async Task A_host_does_not_start_if_another_resolver_replaces_the_downing_provider()
+    {
+        var options = new ClusterOptions { SplitBrainResolver = new KeepMajorityOption() };
+        var error = await Assert.ThrowsAnyAsync<Exception>(() =>
+            StartHostAsync(akka => akka.WithPaxosDowning().WithRemoting("127.0.0.1", 0).WithClustering(options), Link)
+        );
+        Assert.Contains("SplitBrainResolver", error.Message);
+    }
+
+    [Fact]
+    public async Task The_downing_provider_names_a_damaged_record_and_goes_on_when_it_is_deleted()
+    {
+        const string key = "akka/clusters/My-Shop/roster";
+        await Store.PutAsync(key, "{}");
+        Link.Cut();
+        var system = StartSystem(
+            $"""
+            akka.loglevel = WARNING
+            akka.loggers = ["Akka.Event.TraceLogger, Akka"]
+            akka.actor.provider = cluster
+            akka.remote.dot-netty.tcp.hostname = 127.0.0.1
+            akka.remote.dot-netty.tcp.port = 0
+            akka.cluster.downing-provider-class = "{PaxosDowningProvider.ClassName}"
+            """
+        );
+        var probe = CreateTestProbe(system);
+        system.EventStream.Subscribe(probe, typeof(Akka.Event.Warning));
+        Link.Heal();
+        await probe.FishForMessageAsync<Akka.Event.Warning>(warning => $"{warning.Message}".Contains("Delete it"));
+
+        await Store.DeleteAsync(key);
+        var cluster = AkkaCluster.Get(system);
+        cluster.Join(cluster.SelfAddress);
+        await EventuallyAsync(async () =>
+            await Store.GetStringAsync(key) is { } roster && roster.Contains($"#{cluster.SelfUniqueAddress.Uid}\"]")
+        );
     }
 
     [Fact]

@@ -44,6 +44,22 @@ public sealed class DiscoveryTests : StoreTestKit
     }
 
     [Fact]
+    public async Task A_node_repairs_its_registration_when_someone_deletes_or_overwrites_it()
+    {
+        const string key = "akka/services/my-shop/node-1:9000";
+        DiscoveryOf(StartSystem($"{Management}\n{Section}.time-to-live = 6s"));
+        await EventuallyAsync(async () => await Store.GetAsync(key) is not null);
+        var registered = (await Store.GetAsync(key))!;
+
+        await Store.DeleteAsync(key);
+        await EventuallyAsync(async () => await Store.GetAsync(key) is not null);
+
+        // Without its lease, the registration would outlive the node.
+        await Store.PutAsync(key, registered.Value);
+        await EventuallyAsync(async () => await Store.GetAsync(key) is { LeaseId: not 0 });
+    }
+
+    [Fact]
     public async Task A_lookup_without_the_store_fails_instead_of_finding_nobody()
     {
         var reader = DiscoveryOf(StartSystem($"{Section}.register = off"));

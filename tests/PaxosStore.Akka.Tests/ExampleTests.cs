@@ -5,12 +5,11 @@ using Akka.Discovery;
 using Microsoft.CodeAnalysis;
 using Microsoft.CodeAnalysis.CSharp;
 using PaxosStore.AkkaNet.Tests.Support;
-using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.AkkaNet.Tests;
 
-/// <summary>Runs the documented programs, and compiles the fragments that build on them.</summary>
+/// <summary>Checks the documented code that does not quote a sample.</summary>
 [Trait("Suite", "Long")]
 public sealed class ExampleTests : StoreTestKit
 {
@@ -34,18 +33,15 @@ public sealed class ExampleTests : StoreTestKit
             .Select(path => MetadataReference.CreateFromFile(path)),
     ];
 
-    [Theory]
-    [InlineData(0, "color is green")]
-    [InlineData(1, "billing has token 3")]
-    public async Task The_programs_of_the_guide_run(int index, string expected)
+    [Fact]
+    public async Task The_program_of_the_guide_runs()
     {
-        var program = Compile(Blocks(Guide, "csharp")[index]);
+        var program = Compile(Blocks(Guide, "csharp").Single());
         await Task.Run(() => program.EntryPoint!.Invoke(null, [Array.Empty<string>()])).WaitAsync(MaxWait);
-        Assert.Equal(expected, program.GetType("Console")!.GetField("Output")!.GetValue(null));
+        Assert.Equal("color is green", program.GetType("Console")!.GetField("Output")!.GetValue(null));
     }
 
     [Theory]
-    [InlineData(Guide)]
     [InlineData("README.md")]
     [InlineData("src/PaxosStore.Akka/README.md")]
     public void The_fragments_compile(string page)
@@ -54,25 +50,28 @@ public sealed class ExampleTests : StoreTestKit
         var fragment = Assert.Single(Blocks(page, "csharp"), code =>
             code.StartsWith("builder.Services.AddAkka", StringComparison.Ordinal)
         );
-        var program = Blocks(Guide, "csharp")[1];
+        var program = Blocks(Guide, "csharp").Single();
         Assert.Contains(marker, program);
-        Compile(
-            "using Akka.Management; using Akka.Management.Cluster.Bootstrap;"
-                + program.Replace(marker, fragment + marker)
-        );
+        Compile("using Akka.Cluster.Hosting;" + program.Replace(marker, fragment + marker));
     }
 
     [Fact]
-    public async Task The_HOCON_of_the_guide_selects_the_lease_and_discovery()
+    public async Task The_HOCON_of_the_guide_selects_downing_the_lease_and_discovery()
     {
         var config = Akka.Configuration.ConfigurationFactory.ParseString(
-            Blocks(Guide, "hocon").Single() + "akka.management.http.hostname = node-1"
+            Blocks(Guide, "hocon").Single()
+                + """
+                akka.actor.provider = cluster
+                akka.remote.dot-netty.tcp { hostname = 127.0.0.1, port = 0 }
+                akka.management.http.hostname = node-1
+                """
         );
         using var system = ActorSystem.Create("shop", config.WithFallback(PaxosStoreExtension.DefaultConfig));
         var lease = LeaseProvider
             .Get(system)
             .GetLease("name", config.GetString("akka.cluster.singleton.use-lease"), "owner");
         Assert.True(await lease.Acquire());
+        Assert.IsType<PaxosDowningProvider>(Akka.Cluster.Cluster.Get(system).DowningProvider);
         Assert.IsType<PaxosDiscovery>(Discovery.Get(system).Default);
     }
 
@@ -88,12 +87,11 @@ public sealed class ExampleTests : StoreTestKit
     private string[] Blocks(string page, string language)
     {
         var text = File.ReadAllText(Path.Combine(Repository.Root, page))
-            .Replace("4053", $"{FreePorts.One()}")
             .Replace("http://localhost:2379", Server.Endpoint);
         return
         [
             .. Regex
-                .Matches(text, $@"```{language}\s+(.*?)```", RegexOptions.Singleline)
+                .Matches(text, $@"(?<!-->\s*)```{language}\s+(.*?)```", RegexOptions.Singleline)
                 .Select(block => block.Groups[1].Value),
         ];
     }

@@ -28,6 +28,41 @@ public sealed class FacadeTests : StoreTestKit
     }
 
     [Fact]
+    public async Task Subscribe_and_Unsubscribe_keep_their_place_among_the_requests_of_their_sender()
+    {
+        var facade = StartFacade();
+        var probe = CreateTestProbe();
+        Link.Cut();
+        probe.Send(facade, new Put("jobs/before", ""));
+        probe.Send(facade, new Subscribe(Jobs));
+        probe.Send(facade, new Unsubscribe(Jobs));
+        probe.Send(facade, new Get("jobs/before"));
+        Link.Heal();
+
+        var put = await probe.ExpectMsgAsync<PutReply>();
+        Assert.Equal(put.Revision, (await probe.ExpectMsgAsync<Subscribed>()).Revision);
+        await probe.ExpectMsgAsync<GetReply>();
+        await EventuallyAsync(() => Link.OpenWatches == 0);
+    }
+
+    [Fact]
+    public async Task A_subscription_that_fails_to_start_does_not_hold_up_later_requests()
+    {
+        var facade = StartFacade();
+        var probe = CreateTestProbe();
+        Link.Before = (method, _) =>
+            method == nameof(Link.WatchAsync)
+                ? throw new PaxosStoreException(StoreError.PermissionDenied, Outcome.DidNotHappen, "denied")
+                : Task.CompletedTask;
+
+        probe.Send(facade, new Subscribe(Jobs));
+        probe.Send(facade, new Get("key"));
+
+        await probe.ExpectMsgAsync<RequestFailed>();
+        await probe.ExpectMsgAsync<GetReply>();
+    }
+
+    [Fact]
     public async Task Of_concurrent_compare_and_sets_on_two_nodes_exactly_one_wins()
     {
         IActorRef[] facades = [StartFacade(), StartFacade()];

@@ -24,7 +24,7 @@ public sealed class LeaseTests : StoreTestKit
 
         Assert.False(first.CheckLease());
         Assert.True(await next.Acquire());
-        Assert.True(next.FencingToken > first.FencingToken);
+        Assert.True(next.Claim!.FencingToken > first.Claim!.FencingToken);
     }
 
     [Fact]
@@ -37,13 +37,13 @@ public sealed class LeaseTests : StoreTestKit
         async Task<long> AcquireAsync()
         {
             Assert.True(await lease.Acquire());
-            return lease.FencingToken;
+            return lease.Claim!.FencingToken;
         }
     }
 
-    // Akka.Management #3397: the split-brain resolver downs its side on any exception.
+    // Akka.Management #3397.
     [Fact]
-    public async Task A_transient_error_or_a_lost_reply_does_not_reach_the_split_brain_resolver()
+    public async Task A_transient_error_or_a_lost_reply_does_not_reach_the_caller()
     {
         var failed = new HashSet<string>();
         Link.Before = (method, _) => FailOnce($"before {method}");
@@ -89,7 +89,7 @@ public sealed class LeaseTests : StoreTestKit
 
         Assert.All(await both, Assert.True);
         Assert.True(lease.CheckLease());
-        Assert.Equal(lease.FencingToken, (await Store.GetAsync("akka/leases/lease"))?.CreateRevision);
+        Assert.Equal(lease.Claim!.FencingToken, (await Store.GetAsync("akka/leases/lease"))?.CreateRevision);
         Assert.Equal(0, losses);
     }
 
@@ -125,8 +125,8 @@ public sealed class LeaseTests : StoreTestKit
 
         Assert.False(old.CheckLease());
         Assert.IsType<LeaseException>(await lost.Task.WaitAsync(MaxWait));
-        Assert.False((await Store.CommitAsync(Transaction.If(old.Guard))).Succeeded);
-        Assert.True((await Store.CommitAsync(Transaction.If(next.Guard))).Succeeded);
+        Assert.False((await Store.CommitAsync(Transaction.If(old.Claim!.Guard))).Succeeded);
+        Assert.True((await Store.CommitAsync(Transaction.If(next.Claim!.Guard))).Succeeded);
         Link.Heal();
         await old.Release();
         Assert.False(await old.Acquire());
@@ -179,6 +179,30 @@ public sealed class LeaseTests : StoreTestKit
 
         await lost.Task.WaitAsync(MaxWait);
         Assert.False(lease.CheckLease());
+    }
+
+    [Fact]
+    public async Task A_claim_stays_ended_when_its_node_acquires_the_lease_again()
+    {
+        var lease = LeaseOf(StartSystem());
+        await lease.Acquire();
+        var released = lease.Claim!;
+        await lease.Release();
+        await lease.Acquire();
+        var lost = lease.Claim!;
+        await Store.DeleteAsync("akka/leases/lease");
+        await EventuallyAsync(() => lost.Lost.IsCancellationRequested);
+
+        Assert.True(await lease.Acquire());
+
+        Assert.False(released.Lost.IsCancellationRequested);
+        Assert.True(lease.Claim!.IsHeld);
+        foreach (var ended in (LeaseClaim[])[released, lost])
+        {
+            Assert.False(ended.IsHeld);
+            Assert.True(ended.FencingToken < lease.Claim.FencingToken);
+            Assert.False((await Store.CommitAsync(Transaction.If(ended.Guard))).Succeeded);
+        }
     }
 
     private static PaxosLease LeaseOf(ActorSystem system, string name = "lease", string owner = "shop@host:1") =>

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using Akka.Actor;
 using Akka.Event;
 using Akka.Http.Dsl;
@@ -19,23 +20,37 @@ internal static class ManagementServer
         var management = AkkaManagement.Get(system);
         var http = management.Settings.Http;
         var addresses = await Dns.GetHostAddressesAsync(http.EffectiveBindHostname);
+
+        // Ceen's own listener cannot bind its port for a minute after a crash.
+        var listener = new TcpListener(addresses[0], http.EffectiveBindPort);
+        listener.Start();
+        system.RegisterOnTermination(listener.Dispose);
         var config = new ServerConfig { Router = new AkkaRouter(system, management.Routes()) };
-        _ = ServeAsync(system, new IPEndPoint(addresses[0], http.EffectiveBindPort), config);
+        _ = AcceptAsync(system, listener, HttpServer.CreateInterProcessBridge(usessl: false, config));
         await ClusterBootstrap.Get(system).Start();
     }
 
-    private static async Task ServeAsync(ActorSystem system, IPEndPoint endpoint, ServerConfig config)
+    private static async Task AcceptAsync(ActorSystem system, TcpListener listener, HttpServer.InterProcessBridge server)
     {
-        var stopped = new CancellationTokenSource();
-        system.RegisterOnTermination(stopped.Cancel);
         try
         {
-            await HttpServer.ListenAsync(endpoint, usessl: false, config, stopped.Token);
+            while (true)
+            {
+                _ = ServeAsync(await listener.AcceptTcpClientAsync(), server);
+            }
         }
-        catch (Exception e) when (!stopped.IsCancellationRequested)
+        catch (SocketException e) when (e.SocketErrorCode != SocketError.OperationAborted)
         {
-            system.Log.Error(e, "This node stops, because it cannot serve Akka.Management on {0}.", endpoint);
+            system.Log.Error(e, "This node stops, because it cannot serve Akka.Management.");
             await system.Terminate();
+        }
+    }
+
+    private static async Task ServeAsync(TcpClient client, HttpServer.InterProcessBridge server)
+    {
+        using (client)
+        {
+            await server.HandleRequestAsync(client.GetStream(), client.Client.RemoteEndPoint, "", () => client.Connected);
         }
     }
 }

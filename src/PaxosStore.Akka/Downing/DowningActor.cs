@@ -54,8 +54,11 @@ internal sealed class DowningActor : ReceiveActor, IWithTimers, IDisposable
         catch (Exception e)
         {
             // A restart would make the participant forget what it has read.
-            var level = _isFailing ? LogLevel.DebugLevel : LogLevel.WarningLevel;
-            _log.Log(level, "This node downs nobody until it can use {0} in the store. {1}", _store.Key, e.Message);
+            if (!_isFailing)
+            {
+                _log.Warning("This node downs nobody until it can use {0} in the store. {1}", _store.Key, e.Message);
+            }
+
             _isFailing = true;
         }
 

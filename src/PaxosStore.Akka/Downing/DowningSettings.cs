@@ -18,7 +18,7 @@ internal sealed record DowningSettings(TimeSpan StableAfter, TimeSpan AnswerTime
 
     public static DowningSettings From(Config root)
     {
-        var config = root.WithFallback(PaxosStoreExtension.DefaultConfig).GetConfig(ConfigPath);
+        var config = root.GetConfig(ConfigPath);
         return new DowningSettings(Read("stable-after", MinStableAfter), Read("answer-timeout", MaxGap));
 
         TimeSpan Read(string name, TimeSpan minimum) =>

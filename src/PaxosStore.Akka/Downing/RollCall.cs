@@ -4,6 +4,7 @@ namespace PaxosStore.AkkaNet.Downing;
 internal sealed class RollCall
 {
     private readonly Roster _roster;
+    private readonly string _caller;
 
     // The answers of the candidates. The caller's comes first, so that its side wins a tie.
     private readonly Answer[] _answers;
@@ -19,6 +20,7 @@ internal sealed class RollCall
     {
         var ofSurvivors = answers.Where(answer => roster.Survivors.Contains(answer.Node)).ToArray();
         _roster = roster;
+        _caller = answers[0].Node;
         _hasSurvivorAnswered = ofSurvivors.Length > 0;
 
         // If no survivor answers, the cluster has died or has no store, and any node may succeed it.
@@ -43,13 +45,16 @@ internal sealed class RollCall
     private Roster? Decide(bool isOverdue)
     {
         var survivors = _answers.Select(SideOf).MaxBy(side => side.Count)!;
-        if (!isOverdue && !IsCertain(survivors))
+        var rivals = _strangers.Where(answer => survivors.Overlaps(answer.Lost)).Select(answer => answer.Node);
+        var decided = _conflicts.Keys.Concat(rivals).ToHashSet();
+        if (!isOverdue && !(decided.Contains(_caller) && IsCertain(survivors)))
         {
             return null;
         }
 
-        var rivals = _strangers.Where(answer => survivors.Overlaps(answer.Lost)).Select(answer => answer.Node);
-        return _roster.CloseRollCall(survivors, [.. _conflicts.Keys.Concat(rivals).Except(survivors)]);
+        // A caller that is still unknown after the whole call has joined through a node that the survivors never heard
+        // from again. They would ignore its gossip forever.
+        return _roster.CloseRollCall(survivors, [.. decided.Append(_caller).Except(survivors)]);
     }
 
     private void FindConflicts()

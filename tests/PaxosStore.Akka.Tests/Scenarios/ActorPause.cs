@@ -18,6 +18,8 @@ internal sealed class ActorPause : Setup
 
     private volatile TaskCompletionSource? _resumed;
 
+    public bool IsActive => _resumed is { Task.IsCompleted: false };
+
     public void Begin() => _resumed = new TaskCompletionSource();
 
     public void End() => _resumed?.TrySetResult();

@@ -1,66 +1,41 @@
-using System.Net;
 using Akka.Cluster.Hosting;
-using Akka.Cluster.Hosting.SBR;
 using Akka.Cluster.Sharding;
-using Akka.Coordination;
 using Akka.Hosting;
-using Akka.Http.Dsl;
-using Akka.Management;
-using Akka.Management.Cluster.Bootstrap;
-using Akka.Management.Dsl;
 using Akka.Remote;
 using Akka.Remote.Hosting;
 using Akka.Remote.Transport;
-using Ceen.Httpd;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using PaxosStore.AkkaNet.Tests.Support;
 using PaxosStore.Testing;
 using AkkaCluster = Akka.Cluster.Cluster;
 
 namespace PaxosStore.AkkaNet.Tests.Scenarios;
 
-/// <summary>
-/// An application node without seed nodes. It runs a singleton and shards under <c>lease-majority</c>.
-/// </summary>
+/// <summary>An application node with a singleton and shards. Its timing is that of the guide.</summary>
 internal sealed class ShopNode : IAsyncDisposable
 {
     public const string Singleton = "singleton";
 
-    private const string Hocon = """
+    // These settings allow for a slow start and let the tests inject faults.
+    private static readonly string Hocon = $"""
         akka.logger-startup-timeout = 60s
         akka.actor.creation-timeout = 60s
-        akka.log-dead-letters = off
         akka.remote.startup-timeout = 60s
         akka.remote.dot-netty.tcp.applied-adapters = [trttl]
-        akka.cluster {
-          gossip-interval = 500ms
-          leader-actions-interval = 500ms
-          failure-detector.acceptable-heartbeat-pause = 6s
-          split-brain-resolver.stable-after = 4s
-          split-brain-resolver.down-all-when-unstable = off
-          # The scenario releases the lease once the losing side is down, however slow the machine is.
-          split-brain-resolver.lease-majority.release-after = 1h
-        }
-        akka.management.cluster.bootstrap {
-          contact-point-discovery.stable-margin = 1s
-          contact-point.probe-interval = 1s
-          contact-point.filter-on-fallback-port = off
-        }
+        {ActorPause.Hocon}
         """;
 
-    private static readonly TimeSpan TimeToLive = TimeSpan.FromSeconds(12);
-    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
-
     private readonly IHost _host;
-    private Task _managementServer = null!;
 
-    public ShopNode(int clusterSize, Dictionary<string, FencedResource> resources, Action<IServiceCollection> addStore)
+    public ShopNode(IPaxosStoreClient store, Dictionary<string, FencedResource> resources)
     {
+        Link = new StoreLink(store);
         var builder = Host.CreateEmptyApplicationBuilder(settings: null);
         builder.Logging.AddProvider(Log);
-        addStore(builder.Services);
-        builder.Services.AddAkka("shop", akka => Configure(akka, clusterSize, resources));
+        builder.Services.AddSingleton<IPaxosStoreClient>(Link);
+        builder.Services.AddAkka("shop", akka => Configure(akka, resources));
         _host = builder.Build();
     }
 
@@ -68,7 +43,7 @@ internal sealed class ShopNode : IAsyncDisposable
 
     public ActorPause Pause { get; } = new();
 
-    public IServiceProvider Services => _host.Services;
+    public StoreLink Link { get; }
 
     public ExtendedActorSystem System { get; private set; } = null!;
 
@@ -82,23 +57,16 @@ internal sealed class ShopNode : IAsyncDisposable
 
     public IActorRef Facade => ActorRegistry.For(System).Get<PaxosStoreFacade>();
 
-    public Lease ResolverLease =>
-        LeaseProvider.Get(System).GetLease("shop-akka-sbr", PaxosLease.ConfigPath, Address.HostPort());
+    public ActorSelection LocalSingleton => System.ActorSelection($"/user/{Singleton}/*");
 
     public async Task StartAsync()
     {
         await Task.Run(() => _host.StartAsync());
-        System = (ExtendedActorSystem)Services.GetRequiredService<ActorSystem>();
-        ServeManagementRoutes();
-        await ClusterBootstrap.Get(System).Start();
+        System = (ExtendedActorSystem)_host.Services.GetRequiredService<ActorSystem>();
     }
 
-    /// <summary>Fails with the cause if the node no longer answers the probes of Cluster Bootstrap.</summary>
-    public void AssertServing() =>
-        Assert.False(
-            _managementServer.IsCompleted,
-            $"The management server of {Address} ended: {_managementServer.Exception?.ToString() ?? "its host stopped"}"
-        );
+    /// <summary>Stops the host as SIGTERM does.</summary>
+    public Task StopAsync() => _host.StopAsync();
 
     public async Task BlackholeAsync(ShopNode other)
     {
@@ -108,8 +76,9 @@ internal sealed class ShopNode : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
+        Link.Heal();
         Pause.End();
-        if (System is not null)
+        if (System is { WhenTerminated.IsCompleted: false })
         {
             // Starting at the last phase skips the handover of singletons and shards.
             await CoordinatedShutdown
@@ -121,33 +90,20 @@ internal sealed class ShopNode : IAsyncDisposable
         _host.Dispose();
     }
 
-    // AkkaManagement.Start does the same, but only with Ceen.Httpd 0.9.9, which not every feed has.
-    private void ServeManagementRoutes()
-    {
-        var management = AkkaManagement.Get(System);
-        var config = new ServerConfig { Router = new AkkaRouter(System, management.Routes()) };
-        var endpoint = new IPEndPoint(IPAddress.Loopback, management.Settings.Http.Port);
-        var stopping = Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping;
-        _managementServer = HttpServer.ListenAsync(endpoint, usessl: false, config, stopping);
-    }
-
-    private void Configure(AkkaConfigurationBuilder akka, int clusterSize, Dictionary<string, FencedResource> resources)
+    private void Configure(AkkaConfigurationBuilder akka, Dictionary<string, FencedResource> resources)
     {
         var lease = new PaxosLeaseOption();
+        var retry = TimeSpan.FromSeconds(2);
         akka.AddSetup(Pause)
             .ConfigureLoggers(loggers => loggers.ClearLoggers().AddLoggerFactory())
-            .WithPaxosLease(TimeToLive, operationTimeout: TimeSpan.FromSeconds(20))
-            .WithPaxosDiscovery()
             .WithRemoting("127.0.0.1", FreePorts.One())
-            .WithClustering(
-                new ClusterOptions { SplitBrainResolver = new LeaseMajorityOption { LeaseImplementation = lease } }
-            )
-            .WithAkkaManagement("127.0.0.1", FreePorts.One())
-            .WithClusterBootstrap(requiredContactPoints: clusterSize, autoStart: false)
+            .WithClustering()
+            .WithPaxosDowning()
+            .WithPaxosLease(timeToLive: TimeSpan.FromSeconds(15))
             .WithSingleton<Worker>(
                 Singleton,
                 Props.Create<Worker>(resources[Singleton]),
-                new ClusterSingletonOptions { LeaseImplementation = lease, LeaseRetryInterval = RetryInterval }
+                new ClusterSingletonOptions { LeaseImplementation = lease, LeaseRetryInterval = retry }
             )
             .WithShardRegion<ShardRegion>(
                 "orders",
@@ -157,10 +113,10 @@ internal sealed class ShopNode : IAsyncDisposable
                 {
                     StateStoreMode = StateStoreMode.DData,
                     LeaseImplementation = lease,
-                    LeaseRetryInterval = RetryInterval,
+                    LeaseRetryInterval = retry,
                 }
             )
-            .AddHocon($"{Hocon}\n{ActorPause.Hocon}", HoconAddMode.Prepend);
+            .AddHocon(Hocon, HoconAddMode.Prepend);
     }
 
     private sealed class OneEntityPerShard : IMessageExtractor

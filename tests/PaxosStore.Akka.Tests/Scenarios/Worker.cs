@@ -1,17 +1,26 @@
 namespace PaxosStore.AkkaNet.Tests.Scenarios;
 
-/// <summary>A singleton or entity that keeps writing to its resource and never checks its lease.</summary>
-internal sealed class Worker(FencedResource resource) : UntypedActor, IWithTimers
+/// <summary>A singleton or entity that writes to its resource for each message, and five times a second.</summary>
+internal sealed class Worker : LeaseHolderActor, IWithTimers
 {
-    private readonly Holder _holder = new(
-        Akka.Cluster.Cluster.Get(Context.System).SelfAddress,
-        Context.Self.Path.Uid,
-        PaxosLease.Of(Context).FencingToken
-    );
+    private readonly IPaxosStoreClient _store = PaxosStoreExtension.Get(Context.System).Client;
+
+    public Worker(FencedResource resource)
+    {
+        var node = Akka.Cluster.Cluster.Get(Context.System).SelfAddress;
+        var holder = new Holder(node, Context.Self.Path.Uid, Claim.FencingToken);
+        Receive<string>(_ => resource.Write(holder));
+        ReceiveAsync<Job>(async job =>
+        {
+            resource.Write(holder);
+            await job.RunAsync(Claim, _store);
+        });
+    }
 
     public ITimerScheduler Timers { get; set; } = null!;
 
     protected override void PreStart() => Timers.StartPeriodicTimer("write", "write", TimeSpan.FromMilliseconds(200));
-
-    protected override void OnReceive(object message) => resource.Write(_holder);
 }
+
+/// <summary>Work that a test puts into a worker's mailbox.</summary>
+internal sealed record Job(Func<LeaseClaim, IPaxosStoreClient, Task> RunAsync);

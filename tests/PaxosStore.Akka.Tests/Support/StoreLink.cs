@@ -6,6 +6,7 @@ namespace PaxosStore.AkkaNet.Tests.Support;
 public sealed class StoreLink(IPaxosStoreClient store) : IPaxosStoreClient
 {
     private int _openWatches;
+    private TaskCompletionSource? _healed;
 
     /// <summary>Runs before each request, with the name of the method.</summary>
     public Func<string, CancellationToken, Task> Before { get; set; } = NoFault;
@@ -15,13 +16,19 @@ public sealed class StoreLink(IPaxosStoreClient store) : IPaxosStoreClient
 
     public int OpenWatches => Volatile.Read(ref _openWatches);
 
-    /// <summary>Leaves all further requests without a reply.</summary>
-    public void Cut() => Before = (_, cancellationToken) => Task.Delay(Timeout.Infinite, cancellationToken);
+    /// <summary>Holds all further requests back until the link heals.</summary>
+    public void Cut()
+    {
+        var healed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        _healed = healed;
+        Before = (_, cancellationToken) => healed.Task.WaitAsync(cancellationToken);
+    }
 
     public void Heal()
     {
         Before = NoFault;
         After = NoFault;
+        _healed?.TrySetResult();
     }
 
     public Task<RangeResult> RangeAsync(RangeOperation operation, CancellationToken cancellationToken = default) =>
@@ -56,6 +63,7 @@ public sealed class StoreLink(IPaxosStoreClient store) : IPaxosStoreClient
         [EnumeratorCancellation] CancellationToken cancellationToken = default
     )
     {
+        await Before(nameof(WatchAsync), cancellationToken);
         Interlocked.Increment(ref _openWatches);
         try
         {

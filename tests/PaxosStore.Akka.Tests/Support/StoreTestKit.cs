@@ -38,7 +38,7 @@ public abstract class StoreTestKit() : TestKit(TestConfig), IAsyncLifetime
         await Store.PutAsync("warm-up", "");
     }
 
-    public async Task DisposeAsync()
+    public virtual async Task DisposeAsync()
     {
         Link.Heal();
         await Task.WhenAll(_systems.Select(system => system.Terminate()));

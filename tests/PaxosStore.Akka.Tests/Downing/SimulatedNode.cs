@@ -1,0 +1,46 @@
+using PaxosStore.AkkaNet.Downing;
+
+namespace PaxosStore.AkkaNet.Tests.Downing;
+
+/// <summary>One process in the simulation: the real participant, and a model of Akka.Cluster's state.</summary>
+internal sealed class SimulatedNode(int host, int uid, DowningSettings settings)
+{
+    public int Host => host;
+
+    public string Name { get; } = $"host-{host}#{uid}";
+
+    public Participant Participant => field ??= new Participant(Name, settings);
+
+    /// <summary>The nodes that gossip has told this node about, and those among them that are downed.</summary>
+    public HashSet<SimulatedNode> Known { get; } = [];
+
+    public HashSet<SimulatedNode> Downed { get; } = [];
+
+    public IEnumerable<SimulatedNode> Members => Known.Except(Downed);
+
+    /// <summary>The time of each member's last heartbeat.</summary>
+    public Dictionary<SimulatedNode, TimeSpan> HeardAt { get; } = [];
+
+    /// <summary>How long the failure detector waits for a heartbeat.</summary>
+    public TimeSpan Patience { get; init; }
+
+    /// <summary>The start of this node's clock, which no other node shares.</summary>
+    public TimeSpan ClockOffset { get; init; }
+
+    public TimeSpan NextStep { get; set; }
+
+    /// <summary>The result of a read that is on its way to the node.</summary>
+    public (Roster Roster, Answer[] Answers)? Reading { get; set; }
+
+    public TimeSpan PausedUntil { get; set; }
+
+    public bool HasStore { get; set; } = true;
+
+    public bool IsCrashed { get; set; }
+
+    public bool IsDown => Downed.Contains(this);
+
+    public bool IsAlive => !IsCrashed && !IsDown;
+
+    public override string ToString() => Name;
+}

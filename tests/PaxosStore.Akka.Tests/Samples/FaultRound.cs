@@ -1,0 +1,185 @@
+using System.Diagnostics;
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.AkkaNet.Tests.Samples;
+
+internal enum Fault
+{
+    Kill,
+    Pause,
+    Partition,
+    TwoCrashes,
+    Leave,
+    OneLinkCut,
+    StoreOutage,
+    AllKilled,
+}
+
+/// <summary>Injects one fault into a working sample, and checks who survives.</summary>
+/// <remarks>
+/// The victim is the singleton's node. With embedded members it is the store's leader if that is to die, and another
+/// node if not.
+/// </remarks>
+internal sealed class FaultRound(SampleCluster cluster, Fault fault, bool killsLeader)
+{
+    private static readonly TimeSpan LongFault = TimeSpan.FromMinutes(2);
+
+    // Longer than a decision by a minority takes.
+    private static readonly TimeSpan Outage = TimeSpan.FromSeconds(45);
+
+    private readonly Stopwatch _clock = new();
+    private string _takeover = "";
+
+    /// <summary>Returns a line for the report.</summary>
+    public async Task<string> RunAsync()
+    {
+        var holder = await cluster.SingletonHolderAsync();
+        var victim = cluster.Servers is null ? await EmbeddedVictimAsync(holder) : holder;
+        cluster.Healthy = [.. cluster.Nodes.Except([victim])];
+        _clock.Start();
+        await Task.WhenAll(InjectAsync(victim), KillServerAsync());
+        await (cluster.Servers?.StartAllAsync() ?? Task.CompletedTask);
+        var survivors = cluster.Healthy.Length;
+        await cluster.RecoverAsync();
+        return $"{cluster.Sample}: {fault} of {(victim == holder ? "the singleton's" : "another")} node"
+            + $"{(killsLeader ? " and the store's leader" : "")}: {survivors} survived{_takeover}";
+    }
+
+    private async Task<SampleNode> EmbeddedVictimAsync(SampleNode holder)
+    {
+        var leader = await cluster.EmbeddedLeaderAsync();
+        return killsLeader ? leader : cluster.Nodes.Prepend(holder).First(node => node != leader);
+    }
+
+    // The store's leader dies while the nodes decide.
+    private async Task KillServerAsync()
+    {
+        if (killsLeader && cluster.Servers is { } servers)
+        {
+            var leader = servers.Nodes[await servers.LeaderAsync(LongFault)];
+            await AwaitRollCallAsync();
+            leader.Kill();
+        }
+    }
+
+    private Task InjectAsync(SampleNode victim) =>
+        fault switch
+        {
+            Fault.Kill => StopAsync(victim, Signals.Kill),
+            Fault.Leave => StopAsync(victim, Signals.Terminate),
+            Fault.Pause => PauseAsync(victim),
+            Fault.Partition => PartitionAsync(victim),
+            Fault.TwoCrashes => CrashTwiceAsync(victim),
+            Fault.OneLinkCut => CutOneLinkAsync(victim),
+            Fault.StoreOutage => StopStoreAsync(),
+            _ => KillAllAsync(),
+        };
+
+    private async Task StopAsync(SampleNode victim, int signal)
+    {
+        victim.Signal(signal);
+        await AwaitTakeoverAsync();
+        await AwaitExitAsync(victim);
+    }
+
+    private async Task PauseAsync(SampleNode victim)
+    {
+        victim.Signal(Signals.Stop);
+        await AwaitTakeoverAsync();
+        await HoldUntilAsync(LongFault);
+        victim.Signal(Signals.Continue);
+        await AwaitExitAsync(victim);
+    }
+
+    private async Task PartitionAsync(SampleNode victim)
+    {
+        await FilterAsync(victim, cluster.Healthy, isCut: true);
+        await AwaitTakeoverAsync();
+
+        // An embedded member that is cut off learns the decision only when the partition heals.
+        await (cluster.Servers is null ? HoldUntilAsync(Outage) : AwaitExitAsync(victim));
+        await FilterAsync(victim, cluster.Healthy, isCut: false);
+        await AwaitExitAsync(victim);
+    }
+
+    // The second crash hits the node that decides about the first: during its roll call, or after the takeover.
+    private async Task CrashTwiceAsync(SampleNode victim)
+    {
+        victim.Kill();
+        var caller = await AwaitRollCallAsync();
+        var second = cluster.Healthy.Single(node => caller.Contains($":{node.Port}#", StringComparison.Ordinal));
+        await (killsLeader ? Task.CompletedTask : AwaitTakeoverAsync());
+        cluster.Healthy = [.. cluster.Healthy.Except([second])];
+        second.Kill();
+        _clock.Restart();
+        _takeover = "";
+
+        // One embedded member is no majority, so its node must wait for the others.
+        await (cluster.Servers is null ? HoldUntilAsync(Outage) : AwaitTakeoverAsync());
+    }
+
+    private async Task CutOneLinkAsync(SampleNode victim)
+    {
+        var other = cluster.Healthy[0];
+        cluster.Healthy = cluster.Healthy[1..];
+        await FilterAsync(victim, [other], isCut: true);
+        await cluster.UntilAsync("one end exits", () => Task.FromResult(!victim.IsRunning || !other.IsRunning));
+        cluster.Healthy = [.. cluster.Healthy, victim.IsRunning ? victim : other];
+        await AwaitTakeoverAsync();
+        await FilterAsync(victim, [other], isCut: false);
+    }
+
+    private async Task StopStoreAsync()
+    {
+        cluster.Healthy = cluster.Nodes;
+        Array.ForEach([.. cluster.Servers!.Nodes], server => server.Kill());
+        await HoldUntilAsync(Outage);
+        await cluster.Servers.StartAllAsync();
+        _clock.Restart();
+        await AwaitTakeoverAsync();
+    }
+
+    private async Task KillAllAsync()
+    {
+        var dead = (await cluster.ReadRosterAsync()).Survivors;
+        cluster.Healthy = [];
+        Array.ForEach(cluster.Nodes, node => node.Kill());
+        Array.ForEach(cluster.Nodes, node => node.Start());
+        await cluster.UntilAsync("the new nodes succeed the dead ones", async () =>
+            !(await cluster.ReadRosterAsync()).Survivors.Intersect(dead).Any()
+        );
+    }
+
+    private static async Task FilterAsync(SampleNode node, SampleNode[] others, bool isCut)
+    {
+        foreach (var other in others)
+        {
+            await node.FilterAsync(other, isCut);
+            await other.FilterAsync(node, isCut);
+        }
+    }
+
+    private async Task<string> AwaitRollCallAsync()
+    {
+        string? caller = null;
+        await cluster.UntilAsync("a roll call starts", async () =>
+        {
+            caller = (await cluster.ReadRosterAsync()).Caller;
+            return caller is not null;
+        });
+        return caller!;
+    }
+
+    private async Task AwaitTakeoverAsync()
+    {
+        var (singleton, shards) = await cluster.AwaitWorkingAsync(cluster.Healthy, _clock);
+        _takeover = $"; singleton after {singleton.TotalSeconds:F0} s, all shards after {shards.TotalSeconds:F0} s";
+        await cluster.AwaitRecordedAsync(cluster.Healthy);
+    }
+
+    private Task AwaitExitAsync(SampleNode node) =>
+        cluster.UntilAsync($"{node} exits by itself", () => Task.FromResult(!node.IsRunning));
+
+    private Task HoldUntilAsync(TimeSpan duration) =>
+        cluster.UntilAsync("the fault ends", () => Task.FromResult(_clock.Elapsed >= duration));
+}

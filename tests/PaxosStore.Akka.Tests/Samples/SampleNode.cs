@@ -1,0 +1,112 @@
+using System.Diagnostics;
+using System.Net.Http.Json;
+using PaxosStore.Testing;
+using PaxosStore.Testing.Blackbox;
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.AkkaNet.Tests.Samples;
+
+/// <summary>One process of a sample. It gets only addresses and a log level, so it runs with the guide's settings.</summary>
+internal sealed class SampleNode(string sample, string name, string directory) : IDisposable
+{
+    private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(5) };
+
+    private Process? _process;
+
+    public string Name => name;
+
+    public int Port { get; } = FreePorts.One();
+
+    public int ManagementPort { get; } = FreePorts.One();
+
+    /// <summary>The port on which an embedded member listens for its peers.</summary>
+    public int PeerPort { get; } = FreePorts.One();
+
+    /// <summary>The URL on which an embedded member serves the test.</summary>
+    public string ClientUrl { get; } = $"http://127.0.0.1:{FreePorts.One()}";
+
+    public string Address => $"akka.tcp://shop@127.0.0.1:{Port}";
+
+    public string[] Arguments { get; set; } = [];
+
+    public bool IsRunning => _process is { HasExited: false };
+
+    // All nodes share the loopback address, so the packet filter tells them apart by their group.
+    private string Group => $"{Port}";
+
+    public static string AssemblyOf(string sample)
+    {
+        var configuration = new DirectoryInfo(AppContext.BaseDirectory).Parent!.Name;
+        return Path.Combine(Repository.Root, "samples", sample, "bin", configuration, "net10.0", $"{sample}.dll");
+    }
+
+    public void Start()
+    {
+        string[] wrapper = FaultTools.PacketFilter ? ["setpriv", "--clear-groups", "--regid", Group] : [];
+        _process?.Dispose();
+        _process = Process.Start(
+            "/bin/sh",
+            [
+                "-c",
+                "exec \"$@\" >>\"$0\" 2>&1 </dev/null",
+                Path.Combine(directory, $"{name}.log"),
+                .. wrapper,
+                "dotnet",
+                AssemblyOf(sample),
+                $"--Port={Port}",
+                $"--ManagementPort={ManagementPort}",
+                "--Logging:LogLevel:Default=Information",
+                .. Arguments,
+            ]
+        );
+    }
+
+    public void Signal(int signal) => Signals.Send(_process!.Id, signal);
+
+    public void Kill()
+    {
+        _process?.Kill();
+        _process?.WaitForExit();
+    }
+
+    /// <summary>Drops the packets of this node's connections to another node, or lets them pass again.</summary>
+    public async Task FilterAsync(SampleNode other, bool isCut)
+    {
+        Assert.True(FaultTools.PacketFilter, "Partitions need a network namespace. Run scripts/akka-faults.sh.");
+        foreach (var port in (int[])[other.Port, other.ManagementPort, other.PeerPort])
+        {
+            var rule = $"OUTPUT -p tcp --dport {port} -m owner --gid-owner {Group} -j DROP";
+            var result = await Programs.RunAsync("iptables", ["-w", isCut ? "-A" : "-D", .. rule.Split(' ')]);
+            Assert.True(result.ExitCode == 0, result.ToString());
+        }
+    }
+
+    /// <summary>Returns the addresses of the members that this node can reach; none if it does not answer.</summary>
+    public async Task<HashSet<string>> MembersAsync()
+    {
+        try
+        {
+            var url = $"http://127.0.0.1:{ManagementPort}/bootstrap/seed-nodes";
+            var seeds = await Http.GetFromJsonAsync<SeedList>(url);
+            return [.. seeds!.Nodes.Select(seed => $"akka.tcp://shop@{seed.Node.Host}:{seed.Node.Port}")];
+        }
+        catch (Exception e) when (e is HttpRequestException or TaskCanceledException)
+        {
+            return [];
+        }
+    }
+
+    public void Dispose()
+    {
+        Kill();
+        _process?.Dispose();
+    }
+
+    public override string ToString() => name;
+
+    private sealed record SeedList(Seed[] Nodes);
+
+    private sealed record Seed(SeedAddress Node);
+
+    private sealed record SeedAddress(string Host, int Port);
+}
