@@ -1,3 +1,5 @@
+using PaxosStore.AkkaNet.Downing;
+
 namespace PaxosStore.AkkaNet.Tests.Scenarios;
 
 public sealed class CrashScenario : ShopScenario
@@ -7,26 +9,18 @@ public sealed class CrashScenario : ShopScenario
     {
         await StartClusterAsync(4);
         var first = SingletonHolder;
-        var known = await ReadRosterAsync();
+        var before = (await Store.GetAsync("akka/clusters/shop/roster"))!;
 
         await FreezeAsync(first);
-        var caller = await FirstCallerAsync(known.Version);
-        var second = Nodes.Single(node => caller.Contains($":{node.Address.Port}#", StringComparison.Ordinal));
+        using var timeout = new CancellationTokenSource(MaxWait);
+        var caller = await Store
+            .WatchAsync(before.Key, before.ModRevision + 1, timeout.Token)
+            .Select(change => change.Entry.Value.ReadJson(DowningJson.Default.Roster)!.Caller)
+            .FirstAsync(name => name is not null);
+        var second = Nodes.Single(node => caller!.Contains($":{node.Address.Port}#", StringComparison.Ordinal));
         await EventuallyAsync("the first node is removed", () => second.Cluster.State.Members.Count == 3);
         await FreezeAsync(second);
 
         await AwaitWorkingAsync([.. Nodes.Except([first, second])]);
-    }
-
-    private async Task<string> FirstCallerAsync(long afterVersion)
-    {
-        string? caller = null;
-        await EventuallyAsync(async () =>
-        {
-            var roster = await ReadRosterAsync();
-            caller = roster.Caller;
-            return roster.Version > afterVersion && caller is not null;
-        });
-        return caller!;
     }
 }

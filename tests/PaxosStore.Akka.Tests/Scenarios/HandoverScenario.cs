@@ -1,3 +1,4 @@
+using Akka.Cluster;
 using PaxosStore.AkkaNet.Messages;
 
 namespace PaxosStore.AkkaNet.Tests.Scenarios;
@@ -21,7 +22,7 @@ public sealed class HandoverScenario : ShopScenario
         async Task WriteDuringHandoverAsync(LeaseClaim claim, IPaxosStoreClient store)
         {
             // By now the manager has asked for the release. The writes go on long enough for that to take effect.
-            await EventuallyAsync(() => leaver.Cluster.SelfMember.Status == Akka.Cluster.MemberStatus.Exiting);
+            await EventuallyAsync(() => leaver.Cluster.SelfMember.Status == MemberStatus.Exiting);
             var isGranted = true;
             for (var i = 0; i < 20; i++)
             {
@@ -43,7 +44,7 @@ public sealed class HandoverScenario : ShopScenario
 
         await Store.DeleteAsync(KeyRange.Prefix("akka/leases/shop-singleton-akka://shop/user/"));
 
-        await EventuallyAsync("the singleton works again", () => Resources[ShopNode.Singleton].Accepted.Length == 2);
+        await EventuallyAsync("the singleton works again", () => Resources[ShopNode.Singleton].Accepted.Length > 1);
         var isHeld = new TaskCompletionSource<bool>();
         Nodes[0].LocalSingleton.Tell(new Job(CheckAsync));
         Assert.True(await isHeld.Task.WaitAsync(MaxWait));

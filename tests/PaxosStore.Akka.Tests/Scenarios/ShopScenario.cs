@@ -53,9 +53,6 @@ public abstract class ShopScenario : StoreTestKit
         await AwaitWorkingAsync([.. Nodes]);
     }
 
-    private protected async Task<Roster> ReadRosterAsync() =>
-        (await new RosterStore(Store, "akka/clusters/shop/").ReadAsync(withAnswers: false, default)).Roster;
-
     /// <summary>Waits until exactly these nodes form the cluster and run the singleton and all shards.</summary>
     private protected async Task AwaitWorkingAsync(ShopNode[] nodes)
     {
@@ -90,6 +87,9 @@ public abstract class ShopScenario : StoreTestKit
             Assert.Fail($"Timed out waiting until {what}.\n{Logs()}");
         }
     }
+
+    private async Task<Roster> ReadRosterAsync() =>
+        (await new RosterStore(Store, "akka/clusters/shop/").ReadAsync(withAnswers: false, default)).Roster;
 
     private string Logs() =>
         string.Join('\n', Nodes.SelectMany(node => node.Log.Lines.TakeLast(25).Prepend($"--- {node.Address}")));
