@@ -17,7 +17,10 @@ internal static class Launcher
 
     public static int FindPort()
     {
-        var taken = IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners().Select(listener => listener.Port);
+        var taken = IPGlobalProperties
+            .GetIPGlobalProperties()
+            .GetActiveTcpListeners()
+            .Select(listener => listener.Port);
         _lastPort = Enumerable.Range(_lastPort + 1, 1000).Except(taken).First();
         return _lastPort;
     }

@@ -30,7 +30,11 @@ internal static class ManagementServer
         await ClusterBootstrap.Get(system).Start();
     }
 
-    private static async Task AcceptAsync(ActorSystem system, TcpListener listener, HttpServer.InterProcessBridge server)
+    private static async Task AcceptAsync(
+        ActorSystem system,
+        TcpListener listener,
+        HttpServer.InterProcessBridge server
+    )
     {
         try
         {
@@ -50,7 +54,9 @@ internal static class ManagementServer
     {
         using (client)
         {
-            await server.HandleRequestAsync(client.GetStream(), client.Client.RemoteEndPoint, "", () => client.Connected);
+            await server.HandleRequestAsync(client.GetStream(), client.Client.RemoteEndPoint, "", () =>
+                client.Connected
+            );
         }
     }
 }

@@ -11,8 +11,7 @@ public sealed class SimulationTests
     private static readonly int Seeds = int.Parse(Environment.GetEnvironmentVariable("PAXOSSTORE_AKKA_SEEDS") ?? "50");
 
     [Fact]
-    public void The_larger_side_of_a_partition_survives() =>
-        WithCluster(minSize: 3, (world, nodes) =>
+    public void The_larger_side_of_a_partition_survives() => WithCluster(minSize: 3, (world, nodes) =>
         {
             var minority = world.Random.Next(1, (nodes.Length + 1) / 2);
             world.Cut(nodes[..minority], nodes[minority..]);
@@ -28,8 +27,7 @@ public sealed class SimulationTests
         });
 
     [Fact]
-    public void One_of_several_equal_sides_survives() =>
-        WithCluster(minSize: 2, (world, nodes) =>
+    public void One_of_several_equal_sides_survives() => WithCluster(minSize: 2, (world, nodes) =>
         {
             var sides = nodes.Chunk(nodes.Length / 2).ToArray();
             Array.ForEach(sides, side => world.Partition(side, [.. nodes.Except(side)]));
@@ -39,8 +37,7 @@ public sealed class SimulationTests
         });
 
     [Fact]
-    public void A_broken_link_downs_one_of_its_ends() =>
-        WithCluster(minSize: 2, (world, nodes) =>
+    public void A_broken_link_downs_one_of_its_ends() => WithCluster(minSize: 2, (world, nodes) =>
         {
             world.Cut([nodes[0]], [nodes[1]]);
             world.Run(Settle);
@@ -48,8 +45,7 @@ public sealed class SimulationTests
         });
 
     [Fact]
-    public void A_node_with_several_broken_links_is_downed_alone() =>
-        WithCluster(minSize: 4, (world, nodes) =>
+    public void A_node_with_several_broken_links_is_downed_alone() => WithCluster(minSize: 4, (world, nodes) =>
         {
             world.Cut([nodes[0]], nodes[1..3]);
             world.Run(Settle);
@@ -85,8 +81,7 @@ public sealed class SimulationTests
         });
 
     [Fact]
-    public void A_node_that_wakes_from_a_long_pause_downs_only_itself() =>
-        WithCluster(minSize: 2, (world, nodes) =>
+    public void A_node_that_wakes_from_a_long_pause_downs_only_itself() => WithCluster(minSize: 2, (world, nodes) =>
         {
             var pause = world.Seconds(45, 300);
             nodes[0].PausedUntil = world.Now + pause;
@@ -97,8 +92,7 @@ public sealed class SimulationTests
         });
 
     [Fact]
-    public void Store_outages_short_pauses_and_joins_down_nobody() =>
-        WithCluster(minSize: 1, (world, nodes) =>
+    public void Store_outages_short_pauses_and_joins_down_nobody() => WithCluster(minSize: 1, (world, nodes) =>
         {
             var all = nodes.ToList();
             for (var round = 0; round < 4; round++)
@@ -116,8 +110,7 @@ public sealed class SimulationTests
         });
 
     [Fact]
-    public void A_pause_of_all_nodes_downs_nobody() =>
-        WithCluster(minSize: 2, (world, nodes) =>
+    public void A_pause_of_all_nodes_downs_nobody() => WithCluster(minSize: 2, (world, nodes) =>
         {
             Array.ForEach(nodes, node => node.PausedUntil = world.Now + world.Seconds(120, 125));
             world.Run(125 + Settle);
@@ -125,8 +118,7 @@ public sealed class SimulationTests
         });
 
     [Fact]
-    public void Crashes_in_a_row_down_no_healthy_node() =>
-        WithCluster(minSize: 3, (world, nodes) =>
+    public void Crashes_in_a_row_down_no_healthy_node() => WithCluster(minSize: 3, (world, nodes) =>
         {
             foreach (var _ in Enumerable.Range(0, world.Random.Next(2, nodes.Length)))
             {
@@ -156,8 +148,7 @@ public sealed class SimulationTests
         });
 
     [Fact]
-    public void A_node_that_joins_the_losing_side_is_downed_too() =>
-        WithCluster(minSize: 3, (world, nodes) =>
+    public void A_node_that_joins_the_losing_side_is_downed_too() => WithCluster(minSize: 3, (world, nodes) =>
         {
             world.Partition(nodes[..1], nodes[1..]);
             nodes[0].HasStore = false;
@@ -191,8 +182,7 @@ public sealed class SimulationTests
         });
 
     [Fact]
-    public void A_cluster_that_died_completely_starts_again() =>
-        WithCluster(minSize: 2, (world, nodes) =>
+    public void A_cluster_that_died_completely_starts_again() => WithCluster(minSize: 2, (world, nodes) =>
         {
             // The others may die in the middle of a roll call.
             nodes[0].IsCrashed = true;
@@ -269,8 +259,7 @@ public sealed class SimulationTests
     }
 
     [Fact]
-    public void After_any_mix_of_faults_exactly_one_cluster_lives() =>
-        WithCluster(minSize: 3, (world, _) =>
+    public void After_any_mix_of_faults_exactly_one_cluster_lives() => WithCluster(minSize: 3, (world, _) =>
         {
             var restore = world.Backup();
             for (var step = 0; step < 20 && world.Alive.Length > 0; step++)
