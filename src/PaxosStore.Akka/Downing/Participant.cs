@@ -18,7 +18,7 @@ internal sealed class Participant(string self, DowningSettings settings)
 
     /// <summary>Returns what the node does next.</summary>
     /// <param name="now">The node's monotonic clock, after the read.</param>
-    /// <param name="members">The active members that the node knows, each with whether it can reach that member.</param>
+    /// <param name="members">The active members that the node knows, and whether it can reach each.</param>
     /// <param name="roster">The roster in the store.</param>
     /// <param name="answers">The answers in the store.</param>
     public Plan Step(

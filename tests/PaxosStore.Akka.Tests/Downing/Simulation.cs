@@ -164,7 +164,7 @@ internal sealed class Simulation(int seed)
         node.Downed.UnionWith(node.Known.Where(member => plan.Down.Contains(member.Name)));
         if (plan.Roster is not null || plan.Answer is not null)
         {
-            // A write that has timed out may still be applied much later.
+            // Some writes are slow, and land after the node has read again.
             var isLate = Random.Next(200) == 0;
             _writes.Add((isLate ? Now + Seconds(1, 3) : Now, node, roster, plan));
         }

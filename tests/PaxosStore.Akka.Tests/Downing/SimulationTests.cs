@@ -2,7 +2,7 @@ using PaxosStore.AkkaNet.Downing;
 
 namespace PaxosStore.AkkaNet.Tests.Downing;
 
-/// <summary>Runs each story with many seeds and the default settings. PAXOSSTORE_AKKA_SEEDS sets their number.</summary>
+/// <summary>Runs each story with the default settings. PAXOSSTORE_AKKA_SEEDS sets the number of seeds.</summary>
 public sealed class SimulationTests
 {
     // Seconds that are enough for a node to notice a fault and for two roll calls that wait in vain.
@@ -118,6 +118,17 @@ public sealed class SimulationTests
         });
 
     [Fact]
+    public void A_short_pause_during_the_decision_about_a_crash_downs_only_the_crashed_node() =>
+        WithCluster(minSize: 3, (world, nodes) =>
+        {
+            nodes[0].IsCrashed = true;
+            world.Run(world.Seconds(8, 16));
+            nodes[1].PausedUntil = world.Now + world.Seconds(5, 9);
+            world.Run(Settle);
+            world.AssertCluster(nodes[1..]);
+        });
+
+    [Fact]
     public void Crashes_in_a_row_down_no_healthy_node() => WithCluster(minSize: 3, (world, nodes) =>
         {
             foreach (var _ in Enumerable.Range(0, world.Random.Next(2, nodes.Length)))
@@ -198,7 +209,11 @@ public sealed class SimulationTests
     public void A_second_cluster_with_the_same_name_downs_itself_even_if_it_is_larger() =>
         WithCluster(minSize: 1, (world, nodes) =>
         {
+            // The recorded cluster may be slow to answer.
             world.StartCluster(world.Random.Next(1, 9));
+            SetStore(nodes, false);
+            world.Run(world.Seconds(0, 18));
+            SetStore(nodes, true);
             world.Run(Settle);
             world.AssertCluster(nodes);
         });
@@ -240,7 +255,7 @@ public sealed class SimulationTests
         var nodes = world.StartCluster(3);
         world.Run(20);
         nodes[0].PausedUntil = TimeSpan.MaxValue;
-        while (world.Roster.Forgotten < 20)
+        for (var round = 0; round < 12; round++)
         {
             var visitors = Enumerable.Range(0, 10).Select(_ => world.Start(nodes[1])).ToList();
             world.Run(10);

@@ -41,8 +41,8 @@ internal sealed class FaultRound(SampleCluster cluster, Fault fault, bool killsL
         await (cluster.Servers?.StartAllAsync() ?? Task.CompletedTask);
         var survivors = cluster.Healthy.Length;
         await cluster.RecoverAsync();
-        return $"{cluster.Sample}: {fault} of {(victim == holder ? "the singleton's" : "another")} node"
-            + $"{(killsLeader ? " and the store's leader" : "")}: {survivors} survived{_takeover}";
+        return $"{cluster.Sample}: {fault}, victim has the singleton: {victim == holder}, "
+            + $"store's leader hit: {killsLeader}; {survivors} survived{_takeover}";
     }
 
     private async Task<SampleNode> EmbeddedVictimAsync(SampleNode holder)

@@ -6,7 +6,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.AkkaNet.Tests.Samples;
 
-/// <summary>One process of a sample. It gets only addresses and a log level, so it runs with the guide's settings.</summary>
+/// <summary>One process of a sample. It gets only addresses and a log level, and no other settings.</summary>
 internal sealed class SampleNode(string sample, string name, string directory) : IDisposable
 {
     private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(5) };
