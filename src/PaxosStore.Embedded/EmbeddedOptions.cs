@@ -38,9 +38,9 @@ public sealed class EmbeddedOptions
     public string? User { get; set; }
 
     /// <summary>
-    /// How long the store keeps old revisions. The default is one hour; zero disables timed compaction.
+    /// How long old revisions stay readable. Null keeps a day, within an eighth of the quota. Zero keeps all.
     /// </summary>
-    public TimeSpan HistoryRetention { get; set; } = TimeSpan.FromHours(1);
+    public TimeSpan? HistoryRetention { get; set; }
 
     /// <summary>
     /// Further options under the names of the server's flags, such as <c>election-timeout</c>,

@@ -77,7 +77,7 @@ public class ModelTests
             Assert.Equal(model.KeysOf(id), view.Lease(id)!.Keys.Select(Bytes.Text));
         }
 
-        Assert.Equal(model.At(long.MaxValue).Values.Sum(kv => kv.Key.Length + kv.Value.Length + 64L), view.DataBytes);
+        Assert.Equal(model.At(long.MaxValue).Values.Sum(kv => kv.Key.Length + kv.Value.Length + 200L), view.DataBytes);
     }
 
     /// <summary>After a compaction, an old view may refuse to answer, but must not change its answers.</summary>

@@ -6,7 +6,7 @@ namespace PaxosStore.Api.Common;
 /// <summary>
 /// Holds requests until a forming or starting member has its state. Some clients treat an early error as final, for
 /// example when they sign in again to resume a watch. Each held request is a pending read of the store, which bounds
-/// their number, and the <see cref="UnauthenticatedBudget"/> bounds their memory.
+/// their number, and the memory account bounds their memory.
 /// </summary>
 internal sealed class StartupGate(IKvStore store, TimeProvider time)
 {

@@ -66,6 +66,7 @@ internal sealed class Handshake(
 
     private async Task HandleAsync(ConnectionContext connection)
     {
+        using var account = connection.Features.GetRequiredFeature<ConnectionAccount>().OpenRequest();
         using var cancellation = new CancellationTokenSource(ConnectTimeout, time);
         try
         {
@@ -75,13 +76,19 @@ internal sealed class Handshake(
             {
                 await ConnectAsync(
                     connection,
+                    account,
                     ConnectRequest.Decode(await ReadAsync(connection.Transport.Input, (int)length, cancellation.Token)),
                     cancellation
                 );
             }
-            else if (commands.Word(Encoding.Latin1.GetString(first)) is { } answer)
+            else
             {
-                await connection.Transport.Output.WriteAsync(Encoding.UTF8.GetBytes(answer), cancellation.Token);
+                await commands.AnswerAsync(
+                    Encoding.Latin1.GetString(first),
+                    connection.Transport.Output,
+                    account,
+                    cancellation.Token
+                );
             }
         }
         catch (Exception e) when (e is KvException or FormatException or IOException or OperationCanceledException)
@@ -114,6 +121,7 @@ internal sealed class Handshake(
 
     private async Task ConnectAsync(
         ConnectionContext connection,
+        RequestAccount account,
         ConnectRequest request,
         CancellationTokenSource cancellation
     )
@@ -130,7 +138,7 @@ internal sealed class Handshake(
         await using var _ = outage.Token.Register(cancellation.Cancel);
 
         var lease = new SessionLease(store, options, time, cancellation);
-        var output = new JuteWriter();
+        var output = new JuteWriter(account.ChargeReply);
         var password = request.SessionId == 0 ? RandomNumberGenerator.GetBytes(PasswordBytes) : request.Password;
         if (
             !await HasReachedAsync(request.LastZxid, connection, cancellation.Token)
@@ -143,7 +151,7 @@ internal sealed class Handshake(
         }
 
         output.Connected(request, lease.TimeoutMs, lease.Session.Id, password);
-        await ServeAsync(connection, lease, output, cancellation.Token);
+        await ServeAsync(connection, account, lease, output, cancellation.Token);
     }
 
     /// <summary>
@@ -171,6 +179,7 @@ internal sealed class Handshake(
 
     private async Task ServeAsync(
         ConnectionContext connection,
+        RequestAccount account,
         SessionLease lease,
         JuteWriter output,
         CancellationToken cancellation
@@ -188,14 +197,15 @@ internal sealed class Handshake(
             new Traffic(time, clients.Total),
             connection.Abort
         );
-        using var responder = new Responder(store, watches, lease.Session.Id, identity, output);
+        var memory = connection.Features.GetRequiredFeature<ConnectionAccount>();
+        using var responder = new Responder(store, watches, lease.Session.Id, identity, output, memory);
         clients.Add(client);
         try
         {
             var caller = guarded.For(() => identity.Credentials, isLong: true, connection.Features, cancellation);
-            var account = connection.Features.GetRequiredFeature<ConnectionAccount>();
             await new Connection(
                 connection.Transport,
+                memory,
                 account,
                 client,
                 caller,

@@ -15,13 +15,13 @@ public sealed class AuthState
     /// </summary>
     public const string Root = "root";
 
-    /// <summary>The maximum number of tokens. At the limit, a new token evicts the one that expires first.</summary>
-    public const int MaxTokens = 100_000;
+    /// <summary>The memory of one token.</summary>
+    internal const int TokenBytes = 320;
 
     internal const int MaxExpiriesPerBatch = 1_000;
 
     // The quota cost of a user, a role, a permission or a grant, besides its names and keys.
-    private const long RecordBytes = 64;
+    private const long RecordBytes = 256;
 
     internal static readonly ImmutableSortedSet<string> NoNames = ImmutableSortedSet.Create<string>(
         StringComparer.Ordinal

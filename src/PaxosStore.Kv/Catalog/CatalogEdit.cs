@@ -29,6 +29,7 @@ internal sealed class CatalogEdit
 
     private readonly KvState? _state;
     private readonly WorkBudget _budget;
+    private readonly MvccReader _reader;
     private bool _isIncomplete;
 
     public CatalogEdit(KvState state)
@@ -41,6 +42,7 @@ internal sealed class CatalogEdit
     private CatalogEdit(MvccReader reader, ApiSettings apis, WorkBudget budget)
     {
         _budget = budget;
+        _reader = reader;
         Apis = apis;
         Keys = new Edit(reader, budget);
     }
@@ -75,8 +77,15 @@ internal sealed class CatalogEdit
         return isAmplified && !State.Quota.Fits(Keys.GrowthBytes) ? KvErrorCode.NoSpace : KvErrorCode.None;
     }
 
-    /// <summary>Charges reply bytes to the budget, because the member builds a reply in memory.</summary>
-    public void ChargeReply(long bytes) => _budget.ChargeBytes(bytes);
+    /// <summary>Charges a record of the reply, because the member builds a reply in memory.</summary>
+    public void ChargeReply(long bytes)
+    {
+        _budget.ChargeBytes(bytes);
+        _reader.ChargeRecords(1, bytes);
+    }
+
+    /// <summary>Returns whether a result of so many records is allowed. A read has its own budget instead.</summary>
+    public bool AllowsResult(int records) => _state is null || records <= WorkBudget.MaxResultRecords;
 
     public CatalogNode? Node(string name) => Find(CatalogKeys.Of(CatalogKeys.Nodes, name), CatalogNode.Read);
 

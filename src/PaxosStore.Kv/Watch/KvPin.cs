@@ -1,60 +1,74 @@
+using System.Collections.Immutable;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
+using PaxosStore.Kv.Mvcc;
 
 namespace PaxosStore.Kv.Watch;
 
 /// <summary>
-/// Keeps a view's history in memory. Dispose it promptly, because it prevents later compactions from freeing memory.
+/// Keeps a view and its history readable. Dispose it promptly, because it keeps them in memory after a compaction.
 /// </summary>
-public sealed class KvPin : IDisposable
+public sealed class KvPin : MemoryHolder
 {
     private readonly ViewPins _pins;
     private readonly CancellationTokenSource _cancellation = new();
 
-    internal KvPin(ViewPins pins, KvView view)
+    internal KvPin(MemoryAccount account, ViewPins pins, WatchHub hub, bool isOptional)
+        : base(account)
     {
         _pins = pins;
-        View = view;
-        Cancelled = _cancellation.Token;
+        Owner = "(backups)";
+        View = pins.Add(this, hub);
+        if (isOptional)
+        {
+            RetainState(true);
+            Open();
+        }
     }
 
     /// <summary>The pinned view.</summary>
     public KvView View { get; }
 
-    /// <summary>Signals that the pin retained too much history and has lost it. Its holder must stop.</summary>
-    public CancellationToken Cancelled { get; }
+    /// <summary>Signals that the member needed the memory and the pin has lost its history. Its user must stop.</summary>
+    public CancellationToken Cancelled => _cancellation.Token;
 
-    /// <summary>Releases the history. A second call does nothing.</summary>
-    public void Dispose()
+    /// <summary>Runs the user's callbacks on another thread, so that they cannot delay or fail a batch.</summary>
+    protected internal override void OnCancelled()
     {
-        // The pins cancel only under their lock, so no cancellation follows the removal.
-        _pins.Remove(this);
-        _cancellation.Dispose();
+        _ = _cancellation.CancelAsync();
+        _pins.RecordCancellation();
+        OnDisposed();
     }
 
-    /// <summary>Runs the holder's callbacks on another thread, so that they cannot delay or fail a batch.</summary>
-    internal void Cancel() => _ = _cancellation.CancelAsync();
+    /// <inheritdoc/>
+    protected override void OnDisposed()
+    {
+        View.Trim.Through = long.MaxValue;
+        _pins.Remove(this);
+    }
 }
 
-/// <summary>The pins of one state machine. They limit how far its history may be trimmed.</summary>
+/// <summary>The pins of one state machine. They tell which versions trimming must leave linked.</summary>
 internal sealed class ViewPins
 {
     private readonly Lock _gate = new();
-    private readonly List<KvPin> _pins = [];
+    private readonly Dictionary<KvPin, PinnedRange> _ranges = [];
+    private long _cancellations;
 
     /// <summary>The number of pins that were cancelled.</summary>
-    public long Cancellations { get; private set; }
+    public long Cancellations => Volatile.Read(ref _cancellations);
 
     /// <summary>
-    /// Reads the view and adds the pin atomically with respect to <see cref="Floor"/>. A concurrent trim therefore
-    /// either sees the pin or uses a view that is no newer than the pinned view.
+    /// Copies the view and adds the pin atomically with respect to <see cref="GetRanges"/>. A concurrent trim therefore
+    /// either sees the pin, or stops at the compact revision of the pinned view.
     /// </summary>
-    public KvPin Pin(WatchHub hub)
+    public KvView Add(KvPin pin, WatchHub hub)
     {
         lock (_gate)
         {
-            var pin = new KvPin(this, hub.View);
-            _pins.Add(pin);
-            return pin;
+            var view = hub.View.WithOwnHistory();
+            _ranges.Add(pin, new PinnedRange(view.CompactRevision, view.Revision));
+            return view;
         }
     }
 
@@ -62,45 +76,26 @@ internal sealed class ViewPins
     {
         lock (_gate)
         {
-            _pins.Remove(pin);
+            _ranges.Remove(pin);
         }
     }
 
-    /// <summary>Cancels the pins that hold too much compacted history, such as that of a stalled backup.</summary>
-    public void CancelStalled(long compactedBytes, long maxBytes)
-    {
-        lock (_gate)
-        {
-            while (_pins.Count > 0 && compactedBytes - _pins[0].View.CompactedBytes > maxBytes)
-            {
-                _pins[0].Cancel();
-                _pins.RemoveAt(0);
-                Cancellations++;
-            }
-        }
-    }
+    public void RecordCancellation() => Interlocked.Increment(ref _cancellations);
 
     /// <summary>Drops the pins of a replaced state. Nothing trims that state, so their views stay complete.</summary>
     public void Clear()
     {
         lock (_gate)
         {
-            _pins.Clear();
+            _ranges.Clear();
         }
     }
 
-    /// <summary>Returns the oldest revision that a pin requires.</summary>
-    public long Floor()
+    public ImmutableArray<PinnedRange> GetRanges()
     {
         lock (_gate)
         {
-            var floor = long.MaxValue;
-            foreach (var pin in _pins)
-            {
-                floor = Math.Min(floor, pin.View.CompactRevision);
-            }
-
-            return floor;
+            return _ranges.Count == 0 ? [] : [.. _ranges.Values];
         }
     }
 }

@@ -51,6 +51,9 @@ public sealed class ConsulHost : IAsyncDisposable
         _app.MapConsulApi([Address.Port]);
     }
 
+    /// <summary>The services of the API.</summary>
+    public IServiceProvider Services => _app.Services;
+
     /// <summary>The store behind the API.</summary>
     public InMemoryKvStore Store { get; } = new();
 

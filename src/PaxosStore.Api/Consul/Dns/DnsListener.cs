@@ -3,7 +3,6 @@ using ARSoft.Tools.Net.Dns;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Formats;
-using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Dns;
 
@@ -72,10 +71,6 @@ internal sealed class DnsListener(
                 received.TransportProtocol,
                 received.RemoteEndpoint.Address
             );
-        }
-        catch (KvException e) when (e.Code == KvErrorCode.AuthFailed)
-        {
-            // The token of a prepared query is no longer valid. Consul answers SERVFAIL too.
         }
         catch (Exception e)
         {

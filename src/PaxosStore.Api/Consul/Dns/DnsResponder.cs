@@ -15,35 +15,67 @@ internal sealed class DnsResponder(
     StartupGate gate,
     DnsRecursors recursors,
     QueryExecutor queries,
+    ClientAccounts accounts,
     ConsulOptions options,
     TimeProvider time
 ) : IDnsResponder
 {
     private const int MaxAliasDepth = 3;
+    private const int QueryBytes = 8 << 10;
 
     // Resolvers repeat a query after a few seconds.
     private static readonly TimeSpan MaxHold = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxLookupTime = TimeSpan.FromSeconds(2);
 
     // Limits the lookups for one response. The client can resolve the remaining targets itself.
     private const int MaxResolvedTargets = 16;
 
     public async Task<DnsMessage> RespondAsync(DnsMessage query, TransportProtocol protocol, IPAddress client)
     {
-        var response = query.CreateResponseInstance();
-        response.IsRecursionAllowed = recursors.IsEnabled;
+        using var timeout = new CancellationTokenSource(MaxHold + MaxLookupTime, time);
+        using var sender = new ConnectionAccount(accounts, new IPEndPoint(client, 0), abort: static () => { });
+        using var account = sender.OpenRequest();
         try
         {
+            account.ChargeInput(QueryBytes);
             await gate.PassAsync(MaxHold, CancellationToken.None);
+            return await account.RunAsync(
+                () => AnswerAsync(query, protocol, client, account, timeout.Token),
+                timeout.Token
+            );
         }
-        catch (KvException)
+        catch (Exception e) when (e is KvException or OperationCanceledException)
         {
             // Resolvers try another server after SERVFAIL, and do not cache it as a missing name.
-            response.ReturnCode = ReturnCode.ServerFailure;
-            return response;
+            var failure = CreateResponse(query);
+            failure.ReturnCode = ReturnCode.ServerFailure;
+            return failure;
+        }
+    }
+
+    private DnsMessage CreateResponse(DnsMessage query)
+    {
+        var response = query.CreateResponseInstance();
+        response.IsRecursionAllowed = recursors.IsEnabled;
+        return response;
+    }
+
+    private async Task<DnsMessage> AnswerAsync(
+        DnsMessage query,
+        TransportProtocol protocol,
+        IPAddress client,
+        RequestAccount account,
+        CancellationToken timeout
+    )
+    {
+        if (account.IsLargeRead)
+        {
+            await account.WaitForTurnAsync(timeout);
         }
 
+        var response = CreateResponse(query);
         var question = query.Questions[0];
-        var view = store.View;
+        var view = account.Meter(store.View);
         var anonymous = view.Auth.IsOpen(ClientApi.Consul)
             ? new CallerView(view, Caller.Guest(ClientApi.Consul))
             : CallerView.Anonymous(view);

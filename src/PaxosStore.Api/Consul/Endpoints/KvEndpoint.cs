@@ -112,11 +112,16 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
         var range = KeyRange.Prefix(UnderRoot(state, prefix));
         var lastChange = state.View.LastChange(range);
         var index = lastChange > 0 ? lastChange : LastChangeOfAnyKey(state);
-        var entries = new CatalogView(state.View)
-            .Keys(prefix)
-            .Where(entry => state.Check(KeyRange.SingleKey(UnderRoot(state, entry.Key.Span))) == KvErrorCode.None)
-            .ToArray();
-        return Result(state, index, range, () => WriteListAsync(call, entries, prefix.Length));
+        return Result(state, index, range, () => WriteListAsync(call, ReadEntries(), prefix.Length));
+
+        ConsulEntry[] ReadEntries() =>
+            [
+                .. new CatalogView(state.View)
+                    .Keys(prefix)
+                    .Where(entry =>
+                        state.Check(KeyRange.SingleKey(UnderRoot(state, entry.Key.Span))) == KvErrorCode.None
+                    ),
+            ];
     }
 
     private static Task WriteListAsync(ConsulCall call, ConsulEntry[] entries, int prefixLength)
@@ -140,6 +145,7 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
         string CutAfterSeparator(ReadOnlySpan<byte> key)
         {
             var offset = separator.Length == 0 ? -1 : key[prefixLength..].IndexOf(separator);
+            call.Account?.Charge(2L * key.Length, 0);
             return Encoding.UTF8.GetString(offset < 0 ? key : key[..(prefixLength + offset + separator.Length)]);
         }
     }

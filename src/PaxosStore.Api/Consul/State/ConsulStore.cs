@@ -74,31 +74,15 @@ internal sealed class ConsulStore(
         var index = call.Number("index") ?? throw ConsulException.BadRequest("Invalid index");
         var wait = GetWaitTime(call);
         var consistency = GetConsistency(call);
-        var state = await ReadAsync(call, consistency);
-
-        // The client has seen a newer state on another server. Catch up, so that the returned index does not decrease.
-        if (index > (ulong)state.View.Revision && store.Status.LeaderId != 0)
+        if (index > 0 && !call.HasWaited)
         {
-            state = await ReadAsync(call, ReadConsistency.Linearizable);
+            var (watched, lastSeen) = await FindWatchAsync(call, index, consistency, query);
+            call.HasWaited = true;
+            await WaitForChangeAsync(call, watched, lastSeen, wait);
         }
 
-        var result = query(state);
-        if (index > 0)
-        {
-            // An unchanged result is watched from the current revision, because the index may have been compacted.
-            var lastSeen = (ulong)result.Index <= index ? state.View.Revision : (long)index;
-            KeyRange[] watched = result.DependsOnRoot
-                ? [result.WatchedKeys, CatalogTopic.KeyRoot.Range]
-                : [result.WatchedKeys];
-            var hasChanged = await WaitForChangeAsync(call, watched, lastSeen, wait);
-            var isTooStale = ExceedsMaxStale(call);
-            if (hasChanged || isTooStale)
-            {
-                var mode = isTooStale ? ReadConsistency.Linearizable : ReadConsistency.Serializable;
-                result = query(await ReadAsync(call, mode));
-            }
-        }
-
+        var modeAfterWait = ExceedsMaxStale(call) ? ReadConsistency.Linearizable : ReadConsistency.Serializable;
+        var result = query(await ReadAsync(call, call.HasWaited ? modeAfterWait : consistency));
         SetQueryHeaders(call, result.Index, consistency);
         await result.WriteAsync();
     }
@@ -117,9 +101,35 @@ internal sealed class ConsulStore(
         return hasChanged.Contains(true);
     }
 
+    /// <summary>Returns what a query waits for. It returns no result, which would keep its view during the wait.</summary>
+    private async ValueTask<(KeyRange[] Watched, long LastSeen)> FindWatchAsync(
+        ConsulCall call,
+        ulong index,
+        ReadConsistency consistency,
+        Func<CallerView, BlockingResult> query
+    )
+    {
+        var state = await ReadAsync(call, consistency);
+
+        // The client has seen a newer state on another server. Catch up, so that the returned index does not decrease.
+        if (index > (ulong)state.View.Revision && store.Status.LeaderId != 0)
+        {
+            state = await ReadAsync(call, ReadConsistency.Linearizable);
+        }
+
+        // An unchanged result is watched from the current revision, because the index may have been compacted.
+        var result = query(state);
+        var lastSeen = (ulong)result.Index <= index ? state.View.Revision : (long)index;
+        call.Account?.EndRead();
+        return (
+            result.DependsOnRoot ? [result.WatchedKeys, CatalogTopic.KeyRoot.Range] : [result.WatchedKeys],
+            lastSeen
+        );
+    }
+
     private async Task<bool> WatchAsync(WatchSpec watch, CancellationToken cancellation)
     {
-        using var watcher = store.Watch(watch);
+        using var watcher = store.Watch(watch with { FirstEventOnly = true });
         try
         {
             await watcher.ReadAsync(maxBytes: 1, cancellation);

@@ -1,3 +1,5 @@
+using System.IO.Pipelines;
+using System.Text;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using PaxosStore.Kv;
@@ -34,31 +36,70 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
         new("wchs", "watch_summary", reports.WatchSummary),
     ];
 
-    /// <summary>Returns the response to a four-letter word, or null if the word is unknown.</summary>
-    public string? Word(string word) =>
-        Array.Find(_commands, command => command.Word == word) is { } found ? Run(found).Text : null;
+    /// <summary>Responds to a four-letter word, unless the word is unknown.</summary>
+    public async Task AnswerAsync(
+        string word,
+        PipeWriter output,
+        RequestAccount account,
+        CancellationToken cancellation
+    )
+    {
+        if (Array.Find(_commands, command => command.Word == word) is { } found)
+        {
+            var reply = new ReplyBuffer(account);
+            Encoding.UTF8.GetBytes((await RunAsync(found, account, cancellation)).Text, reply);
+            await reply.SendAsync(output, cancellation);
+        }
+    }
 
     /// <summary>
     /// Handles <c>/commands</c> and <c>/commands/NAME</c>. As in ZooKeeper, errors also have status 200.
     /// </summary>
-    public Task HandleHttpAsync(HttpContext http)
+    public async Task HandleHttpAsync(HttpContext http)
     {
         if (http.Request.RouteValues["name"] is not string name)
         {
             http.Response.ContentType = "text/html";
-            return http.Response.WriteAsync(
+            await http.Response.WriteAsync(
                 string.Concat(
                     _commands.Select(command => $"<a href=\"/commands/{command.Name}\">{command.Name}</a><br/>\n")
                 )
             );
+            return;
         }
 
         var found = Array.Find(_commands, command => command.Name == name || command.Word == name);
-        var fields = (found is null ? Report.Failure($"Unknown command: {name}") : Run(found)).Fields;
+        var account = RequestAccount.Current;
+        var report = found is null
+            ? Report.Failure($"Unknown command: {name}")
+            : await RunAsync(found, account, http.RequestAborted);
+        var fields = report.Fields;
         fields["command"] = found?.Name ?? name;
         fields.TryAdd("error", null);
         http.Response.ContentType = "application/json";
-        return http.Response.WriteAsync(JsonSerializer.Serialize(fields, Indented));
+        var reply = new ReplyBuffer(account);
+        try
+        {
+            Encoding.UTF8.GetBytes(JsonSerializer.Serialize(fields, Indented), reply);
+        }
+        catch (KvException e)
+        {
+            await PlainText.WriteAsync(http, StatusCodes.Status503ServiceUnavailable, e.Message);
+            return;
+        }
+
+        await reply.SendAsync(http.Response.BodyWriter, http.RequestAborted);
+    }
+
+    /// <summary>The commands that reveal paths list all watches or all ephemeral znodes, so they take turns.</summary>
+    private async Task<Report> RunAsync(Command command, RequestAccount? account, CancellationToken cancellation)
+    {
+        if (command.IsPrivate && account is not null)
+        {
+            await account.WaitForTurnAsync(cancellation);
+        }
+
+        return Run(command);
     }
 
     private Report Run(Command command)

@@ -1,0 +1,263 @@
+using System.Buffers.Binary;
+using System.Text;
+using Etcdserverpb;
+using Google.Protobuf;
+using Grpc.Core;
+using PaxosStore.Api.Common;
+using PaxosStore.Api.Tests.Consul;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Memory;
+using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
+using static PaxosStore.Testing.Expect;
+
+namespace PaxosStore.Api.Tests.Common;
+
+/// <summary>The clients of all three APIs share one memory account, and large reads take turns.</summary>
+public sealed class MemoryTests : IAsyncLifetime, IDisposable
+{
+    private const int MiB = 1 << 20;
+    private const int ManyKeys = 30_000;
+
+    private ConsulHost _consul = null!;
+    private ZooKeeperHost _others = null!;
+    private EtcdClient _etcd = null!;
+
+    private MemoryAccount Memory => _consul.Store.Memory;
+
+    private ConsulClient Consul => new(_consul.Address);
+
+    private static RangeRequest AllKeys => new() { Key = Bytes("consul/"), RangeEnd = Bytes("consul0") };
+
+    public async Task InitializeAsync()
+    {
+        _consul = await ConsulHost.StartAsync();
+        _others = await ZooKeeperHost.StartAsync(_consul.Store);
+        _etcd = new EtcdClient(_others.Http.ToString());
+
+        // The clients get 24 MiB of it.
+        Memory.LimitBytes = 128 * MiB;
+    }
+
+    public async Task DisposeAsync()
+    {
+        await _others.DisposeAsync();
+        await _consul.DisposeAsync();
+    }
+
+    public void Dispose() => _etcd.Dispose();
+
+    [Fact]
+    public async Task A_reply_that_can_never_fit_gets_an_error_that_says_so()
+    {
+        await PutAsync(keys: 30, valueBytes: MiB);
+        using var json = new EtcdClient(_others.Http.GetLeftPart(UriPartial.Authority), overJson: true);
+
+        foreach (var client in new[] { _etcd, json })
+        {
+            var error = await Assert.ThrowsAsync<RpcException>(async () => await client.Kv.RangeAsync(AllKeys));
+            Assert.Contains("read fewer keys at once", error.Status.Detail, StringComparison.Ordinal);
+        }
+
+        Assert.Contains(
+            "Read less at once",
+            (await Consul.SendAsync("GET kv/?recurse")).Body,
+            StringComparison.Ordinal
+        );
+        Assert.Equal(10, (await _etcd.Kv.RangeAsync(new RangeRequest(AllKeys) { Limit = 10 })).Kvs.Count);
+        await WaitUntilReleasedAsync();
+    }
+
+    [Fact]
+    public async Task A_client_that_does_not_read_its_reply_gives_way_to_one_that_does()
+    {
+        await PutAsync(keys: 15, valueBytes: MiB);
+        using var stalled = await ZkClient.DialAsync(_consul.Address.Port);
+        await stalled.SendBytesAsync("GET /v1/kv/?recurse HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n"u8.ToArray());
+        await Poll.UntilAsync("the reply waits", () => Task.FromResult(Memory.HeldBytes > 20 * MiB));
+
+        await Poll.UntilAsync("the range is answered", async () =>
+        {
+            var error = await Record.ExceptionAsync(async () => await _etcd.Kv.RangeAsync(AllKeys));
+            Assert.True(error is null or RpcException { StatusCode: StatusCode.ResourceExhausted }, $"{error}");
+            return error is null;
+        });
+
+        Assert.Contains(_consul.Warnings, line => line.Contains("closed the connection", StringComparison.Ordinal));
+        await WaitUntilReleasedAsync();
+    }
+
+    [Fact]
+    public async Task Watches_are_refused_when_the_account_is_full_and_released_with_their_stream()
+    {
+        var create = new WatchRequest { CreateRequest = new() { Key = ByteString.CopyFrom(new byte[100_000]) } };
+        using (var stream = _etcd.Watch.Watch())
+        {
+            var created = 0;
+            do
+            {
+                await stream.RequestStream.WriteAsync(create);
+                Assert.True(await stream.ResponseStream.MoveNext());
+            } while (!stream.ResponseStream.Current.Canceled && ++created < 1_000);
+
+            Assert.InRange(created, 50, 100);
+            Assert.Contains("too many requests", stream.ResponseStream.Current.CancelReason, StringComparison.Ordinal);
+        }
+
+        await WaitUntilReleasedAsync();
+    }
+
+    [Fact]
+    public async Task Znode_watches_close_their_connection_when_the_account_is_full()
+    {
+        using var client = await ZkClient.ConnectAsync(_others.Port);
+        var path = "/" + new string('p', 500_000);
+
+        await Assert.ThrowsAnyAsync<IOException>(async () =>
+        {
+            for (var i = 0; i < 40; i++)
+            {
+                await client.AskAsync(ZkRequest.Exists(path + i, watch: true));
+            }
+        });
+
+        await WaitUntilReleasedAsync();
+    }
+
+    [Fact]
+    public async Task Unfinished_requests_without_credentials_do_not_displace_that_of_a_user()
+    {
+        await _etcd.Auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "secret" });
+        await _etcd.Auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" });
+        await _etcd.Auth.AuthEnableAsync(new AuthEnableRequest());
+        using var user = await ZkClient.ConnectAsync(_others.Port);
+        await user.DoAsync(ZkRequest.Auth("root:secret"), ZkRequest.Exists("/"));
+        await user.SendBytesAsync(UnfinishedRequest(1_000_000));
+
+        var flood = await Task.WhenAll(Enumerable.Range(0, 100).Select(_ => ZkClient.ConnectAsync(_others.Port)));
+        await Task.WhenAll(
+            flood.Select(client => Record.ExceptionAsync(() => client.SendBytesAsync(UnfinishedRequest(MiB / 2))))
+        );
+        await Task.WhenAny(flood.Select(client => Record.ExceptionAsync(client.ReceiveFrameAsync)));
+
+        await user.SendBytesAsync(new byte[4]);
+        Assert.NotNull(await user.ReceiveFrameAsync());
+        Array.ForEach(flood, client => client.Dispose());
+
+        static byte[] UnfinishedRequest(int bytes)
+        {
+            var frame = new byte[bytes];
+            BinaryPrimitives.WriteInt32BigEndian(frame, bytes);
+            BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(8), (int)ZkOp.Ping);
+            return frame;
+        }
+    }
+
+    [Fact]
+    public async Task A_request_of_many_empty_fields_is_refused_before_it_is_decoded()
+    {
+        var txn = new TxnRequest { Compare = { Enumerable.Repeat(new Compare(), 500_000) } };
+
+        await AssertRpcErrorAsync(
+            StatusCode.ResourceExhausted,
+            "etcdserver: too many requests",
+            _etcd.Kv.TxnAsync(txn)
+        );
+    }
+
+    [Fact]
+    public async Task A_large_read_that_starts_again_returns_the_whole_result_once()
+    {
+        await PutAsync(ManyKeys, valueBytes: 1);
+
+        Assert.Equal(ManyKeys, (await _etcd.Kv.RangeAsync(AllKeys)).Kvs.Count);
+        Assert.Equal(ManyKeys, (await Consul.OkAsync("GET kv/?recurse&index=99&wait=10ms")).Json.AsArray().Count);
+        var tree = await Consul.OkAsync("""PUT txn [{"KV":{"Verb":"get-tree","Key":"k"}}]""");
+        Assert.Equal(ManyKeys, tree.Json["Results"]!.AsArray().Count);
+        using var stream = _etcd.Watch.Watch();
+        await stream.RequestStream.WriteAsync(
+            new()
+            {
+                CreateRequest = new()
+                {
+                    Key = AllKeys.Key,
+                    RangeEnd = AllKeys.RangeEnd,
+                    StartRevision = 1,
+                },
+            }
+        );
+        Assert.True(await stream.ResponseStream.MoveNext() && await stream.ResponseStream.MoveNext());
+        Assert.Equal(ManyKeys, stream.ResponseStream.Current.Events.Count);
+        await WaitUntilReleasedAsync();
+    }
+
+    [Fact]
+    public async Task Callers_take_turns_with_large_reads_and_a_client_that_leaves_loses_its_turn()
+    {
+        var queue = new LargeReadQueue(maxThreads: 1);
+        var order = new List<string>();
+        using var release = new ManualResetEventSlim();
+        using var leaves = new CancellationTokenSource();
+        var running = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        // A read that finds the queue idle may continue on its own thread.
+        while (!running.Task.IsCompleted)
+        {
+            await Task.WhenAny(running.Task, Task.Run(OccupyAsync));
+        }
+
+        Task[] reads = [ReadAsync("a"), ReadAsync("a"), ReadAsync("a"), ReadAsync("b")];
+        var left = queue.WaitAsync("c", leaves.Token);
+        await leaves.CancelAsync();
+        release.Set();
+        await Task.WhenAll(reads);
+
+        Assert.Equal(["a", "b", "a", "a"], order);
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => left);
+
+        async Task OccupyAsync()
+        {
+            await queue.WaitAsync("first", CancellationToken.None);
+            if (!Thread.CurrentThread.IsThreadPoolThread)
+            {
+                running.SetResult();
+                release.Wait();
+            }
+        }
+
+        async Task ReadAsync(string caller)
+        {
+            await queue.WaitAsync(caller, CancellationToken.None).ConfigureAwait(false);
+            order.Add(caller);
+        }
+    }
+
+    [Fact]
+    public async Task A_znode_write_that_fails_never_reaches_the_log()
+    {
+        using var client = await ZkClient.ConnectAsync(_others.Port);
+        await client.DoAsync(ZkRequest.Create("/read-only", acl: [ZkAcl.World(ZkAcl.Read)]));
+        var writes = 0;
+        _consul.Store.BeforeCommand = command =>
+            writes += command is Kv.Znodes.ZnodeWriteCommand or Kv.SequenceCommand ? 1 : 0;
+
+        Assert.Equal(ZkError.NoAuth, (await client.AskAsync(ZkRequest.SetData("/read-only", "x"))).Error);
+        Assert.Equal(ZkError.NoAuth, (await client.AskAsync(ZkRequest.Create("/read-only/child"))).Error);
+        Assert.Equal(ZkError.NoNode, (await client.AskAsync(ZkRequest.Delete("/missing"))).Error);
+        Assert.Equal(0, writes);
+
+        await client.DoAsync(ZkRequest.Delete("/read-only"));
+        Assert.Equal(1, writes);
+    }
+
+    private async Task PutAsync(int keys, int valueBytes)
+    {
+        var value = new byte[valueBytes];
+        var puts = Enumerable.Range(0, keys).Select(i => new PutOp(Encoding.UTF8.GetBytes($"consul/k{i}"), value));
+        await _consul.Store.ExecuteAsync(new WriteCommand(new TxnOp([], [.. puts], [])), CancellationToken.None);
+    }
+
+    /// <summary>Only the fixed cost of the open connections may remain.</summary>
+    private Task WaitUntilReleasedAsync() =>
+        Poll.UntilAsync("the memory is released", () => Task.FromResult(Memory.HeldBytes < MiB / 2));
+}
