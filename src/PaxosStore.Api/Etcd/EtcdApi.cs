@@ -29,7 +29,7 @@ public static class EtcdApi
     private const int MaxStreamsPerConnection = 1 << 20;
 
     // Some clients send their whole list of endpoints, or long tokens. A connection keeps buffers of this size.
-    private const int MaxHeaderBytes = 64 << 10;
+    private const int MaxHeaderBytes = 256 << 10;
 
     // Patroni prints this response in its log.
     private const string NoV2Api =

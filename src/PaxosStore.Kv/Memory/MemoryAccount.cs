@@ -109,11 +109,16 @@ public sealed class MemoryAccount
         return fits;
     }
 
-    /// <summary>Old views share the discarded history, so together they keep no more than was discarded.</summary>
+    /// <summary>
+    /// Old views share the discarded history, so together they keep no more than was discarded. It first takes the room
+    /// that the state does not use.
+    /// </summary>
     private void UpdateRetained()
     {
         var discardedBytes = _holders.Select(holder => holder.DiscardedBytes).DefaultIfEmpty().Max();
-        Volatile.Write(ref _retainedBytes, Math.Min(discardedBytes, _holders.Sum(holder => holder.RetainedBytes)));
+        var retainedBytes = Math.Min(discardedBytes, _holders.Sum(holder => holder.RetainedBytes));
+        var unusedQuotaBytes = Math.Max(0, MaxQuotaBytes - StateBytes);
+        Volatile.Write(ref _retainedBytes, Math.Max(0, retainedBytes - unusedQuotaBytes));
     }
 
     /// <summary>

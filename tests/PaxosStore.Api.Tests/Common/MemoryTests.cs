@@ -113,6 +113,29 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    public async Task Watchers_whose_events_do_not_fit_at_once_wait_for_their_turn()
+    {
+        var clients = Enumerable.Range(0, 10).Select(_ => new EtcdClient(_others.Http.ToString())).ToList();
+        var streams = clients.ConvertAll(client => client.Watch.Watch());
+        foreach (var stream in streams)
+        {
+            await stream.RequestStream.WriteAsync(
+                new()
+                {
+                    CreateRequest = new() { Key = AllKeys.Key, RangeEnd = AllKeys.RangeEnd },
+                }
+            );
+            Assert.True(await stream.ResponseStream.MoveNext());
+        }
+
+        await PutAsync(keys: 8, valueBytes: MiB);
+
+        await Task.WhenAll(streams.Select(stream => stream.ResponseStream.MoveNext()));
+        Assert.All(streams, stream => Assert.Equal(8, stream.ResponseStream.Current.Events.Count));
+        clients.ForEach(client => client.Dispose());
+    }
+
+    [Fact]
     public async Task Watches_are_refused_when_the_account_is_full_and_released_with_their_stream()
     {
         var create = new WatchRequest { CreateRequest = new() { Key = ByteString.CopyFrom(new byte[100_000]) } };

@@ -87,7 +87,7 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
     /// <summary>Opens <see cref="RequestAccount.Current"/> for each HTTP request.</summary>
     internal sealed class RequestFilter : IStartupFilter
     {
-        private const int RequestBytes = 8 << 10;
+        private const int RequestBytes = 14 << 10;
 
         public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) =>
             app => next(app.Use(ServeAsync));

@@ -15,7 +15,7 @@ internal sealed class ConnectionAccount : MemoryHolder
     private const int ConnectionBytes = ReadAheadBytes + (16 << 10);
 
     // Pings and flow control belong to no request, so they must not add up on an idle connection.
-    private const int MaxControlBytes = 64;
+    private const int MaxControlBytes = 256;
 
     private static readonly TimeSpan StallTime = TimeSpan.FromSeconds(2);
 

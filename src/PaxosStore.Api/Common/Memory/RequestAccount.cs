@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.IO.Pipelines;
+using System.Security.Cryptography;
 using Microsoft.AspNetCore.Http;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
@@ -212,6 +213,33 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
         Grow(ref _reply, bytes);
     }
 
+    /// <summary>Waits until a reply would fit. A stream uses this, because its client could not repeat a refusal.</summary>
+    /// <exception cref="KvException"><see cref="KvErrorCode.ReplyTooLarge"/>.</exception>
+    public async ValueTask WaitForRoomAsync(long bytes, CancellationToken disconnected)
+    {
+        if (bytes <= UnchargedBytes)
+        {
+            return;
+        }
+
+        if (!CanEverFit(bytes))
+        {
+            throw new KvException(KvErrorCode.ReplyTooLarge);
+        }
+
+        var withMargin = bytes + (bytes / 8);
+        while (!TryCharge(withMargin))
+        {
+            await BackOffAsync(disconnected);
+        }
+
+        Release(withMargin);
+    }
+
+    /// <summary>Waits a random time, so that the streams that one write has woken do not retry together.</summary>
+    public static Task BackOffAsync(CancellationToken disconnected) =>
+        Task.Delay(RandomNumberGenerator.GetInt32(50, 250), disconnected);
+
     /// <summary>Reports that the reply now waits for the client.</summary>
     public void BeginSending()
     {
@@ -248,6 +276,10 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
         _disconnected = disconnected;
     }
 
+    // The connection, its input and the other clients always take a part.
+    private bool CanEverFit(long bytes) =>
+        _read.Bytes + _reply.Bytes + bytes <= connection.Account.CapacityBytes / 8 * 7;
+
     private void CountWork(long bytes)
     {
         _work += bytes;
@@ -266,7 +298,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
 
     private void Grow(ref Part part, long bytes)
     {
-        var canEverFit = _read.Bytes + _reply.Bytes + bytes <= connection.Account.CapacityBytes;
+        var canEverFit = CanEverFit(bytes);
         if (canEverFit && TryResize(ref part, part.Bytes + bytes))
         {
             return;

@@ -10,7 +10,7 @@ using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Api.Etcd.Metrics;
 using PaxosStore.Api.Etcd.Watching;
 using PaxosStore.Kv;
-using PaxosStore.Kv.Memory;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Services;
 
@@ -52,7 +52,7 @@ internal sealed class WatchService(
         context.ReportIncarnation(store);
         using var end = streams.Begin(context);
         var account = RequestAccount.Current;
-        var sink = new FrameSink(writer, flush, FlushBytes, account);
+        var sink = new FrameSink(writer, flush, FlushBytes, account, isJson: context is GatewayCall);
         try
         {
             await new WatchStream(store, context.Store(), headers, options.Value, sink, account).RunAsync(
@@ -60,6 +60,11 @@ internal sealed class WatchService(
                 time,
                 end
             );
+        }
+        catch (RpcException e) when (e.Status.Detail == EtcdErrors.FromStore(KvErrorCode.Overloaded).Status.Detail)
+        {
+            // Clients resume their watches only after the code Unavailable.
+            throw new RpcException(new Status(StatusCode.Unavailable, e.Status.Detail));
         }
         catch (OperationCanceledException) when (end.Reason() is null)
         {
@@ -94,9 +99,7 @@ internal sealed class WatchService(
     // The JSON writer needs a generated message, so parse one from the frame's bytes.
     private static void WriteJson(IBufferWriter<byte> to, WatchFrame frame)
     {
-        var size = WatchFrameWriter.GetSize(frame);
-        GrpcMessages.ChargeReply((2L * size) + ((long)frame.Events.Length * IReadBudget.RecordBytes));
-        var bytes = new ArrayBufferWriter<byte>(size);
+        var bytes = new ArrayBufferWriter<byte>(WatchFrameWriter.GetSize(frame));
         WatchFrameWriter.Write(frame, bytes);
         JsonWriter.Write(to, WatchResponse.Parser.ParseFrom(bytes.WrittenSpan));
     }

@@ -1,5 +1,6 @@
 using Grpc.Core;
 using PaxosStore.Api.Etcd.Json;
+using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Api.Etcd.Watching;
 
@@ -11,7 +12,8 @@ internal sealed class FrameSink(
     IServerStreamWriter<WatchFrame> writer,
     StreamFlush flush,
     int flushBytes,
-    RequestAccount? account
+    RequestAccount? account,
+    bool isJson
 )
 {
     private static readonly WriteOptions Buffered = new(WriteFlags.BufferHint);
@@ -20,9 +22,17 @@ internal sealed class FrameSink(
 
     internal async ValueTask WriteAsync(WatchFrame frame, CancellationToken cancellation)
     {
+        var size = WatchFrameWriter.GetSize(frame);
+        if (account is not null)
+        {
+            // JSON needs the frame twice and an object for each event, beside the text.
+            var bytes = isJson ? (4L * size) + ((long)frame.Events.Length * IReadBudget.RecordBytes) : size;
+            await account.WaitForRoomAsync(bytes, cancellation);
+        }
+
         writer.WriteOptions = Buffered;
         await writer.WriteAsync(frame, cancellation);
-        _bufferedBytes += WatchFrameWriter.GetSize(frame);
+        _bufferedBytes += size;
         if (_bufferedBytes >= flushBytes)
         {
             await FlushAsync(cancellation);

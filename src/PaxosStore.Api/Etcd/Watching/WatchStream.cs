@@ -268,28 +268,54 @@ internal sealed class WatchStream(
     // not caught up.
     private async ValueTask<long> DeliverAsync(StreamWatcher watcher, CancellationToken cancellation)
     {
-        WatchBatch batch;
-        var before = watcher.DeliveredThrough;
         try
         {
-            batch = account is null
-                ? watcher.Read(budget: null)
-                : await account.ReadAsync(watcher, static (watcher, budget) => watcher.Read(budget), cancellation);
+            var before = watcher.DeliveredThrough;
+            return await SendAsync(watcher, await ReadAsync(watcher, cancellation), before, cancellation);
         }
-        catch (KvException e) when (e.Code == KvErrorCode.Compacted)
+        catch (KvException e) when (e.Code is KvErrorCode.Compacted or KvErrorCode.ReplyTooLarge)
         {
+            account?.EndRead();
             Close(watcher, reservesId: true);
 
-            // As in etcd, the frame carries the compact revision but no header revision.
+            // As in etcd, the frame carries the compact revision but no header revision. A revision that is too large
+            // to send counts as compacted, so that the client reads the keys again.
             var compacted = CreateFrame(watcher.Id, revision: 0) with
             {
                 Canceled = true,
-                CompactRevision = e.CompactRevision,
+                CompactRevision = e.Code == KvErrorCode.Compacted ? e.CompactRevision : store.View.Revision + 1,
             };
             await sink.WriteAsync(compacted, cancellation);
             return -1;
         }
+    }
 
+    /// <summary>Reads the next events. The cursor keeps its place while the member has no memory for them.</summary>
+    private async ValueTask<WatchBatch> ReadAsync(StreamWatcher watcher, CancellationToken cancellation)
+    {
+        while (account is not null)
+        {
+            try
+            {
+                return await account.ReadAsync(watcher, static (watcher, budget) => watcher.Read(budget), cancellation);
+            }
+            catch (KvException e) when (e.Code == KvErrorCode.Overloaded)
+            {
+                account.EndRead();
+                await RequestAccount.BackOffAsync(cancellation);
+            }
+        }
+
+        return watcher.Read(budget: null);
+    }
+
+    private async ValueTask<long> SendAsync(
+        StreamWatcher watcher,
+        WatchBatch batch,
+        long before,
+        CancellationToken cancellation
+    )
+    {
         if (batch.Events.Count > 0)
         {
             var refusal = batch.Auth is { } auth ? await watcher.CheckAsync(auth, caller) : KvErrorCode.None;
