@@ -1,4 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
+using System.IO.Pipelines;
+using System.Security.Cryptography;
+using Microsoft.AspNetCore.Http;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
@@ -87,6 +90,9 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
         }
     }
 
+    /// <summary>Returns a reader that charges the request's input.</summary>
+    public MeteredBody Meter(PipeReader input, HttpContext http) => new(input, http, connection, this);
+
     /// <summary>Releases the input, for a stream that knows that it keeps none.</summary>
     public void EndInput() => TryResize(ref _input, 0);
 
@@ -102,6 +108,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
         {
             BeginRead(ReadMode.Large, disconnected);
             EndReply();
+            await WaitForTurnAsync(disconnected);
             return await handler();
         }
         finally
@@ -117,6 +124,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
         CancellationToken disconnected
     )
     {
+        var (outerMode, hasWritten) = (_mode, _hasWritten);
         T result;
         try
         {
@@ -131,7 +139,8 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
         }
         finally
         {
-            _mode = ReadMode.None;
+            // The read may be one step of a request that has written, such as a lock.
+            (_mode, _hasWritten) = (outerMode, hasWritten && outerMode != ReadMode.None);
         }
 
         await YieldIfDueAsync();
@@ -173,6 +182,21 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
         Grow(ref _read, allocatedBytes);
     }
 
+    /// <summary>Charges an object that is slow to build, and that the request keeps until it ends.</summary>
+    /// <exception cref="KvException">The member has no memory for it.</exception>
+    public void ChargeCompilation(long bytes)
+    {
+        if (_mode != ReadMode.None)
+        {
+            CountWork(bytes);
+        }
+
+        if (!TryCharge(bytes))
+        {
+            throw new KvException(KvErrorCode.Overloaded, _hasWritten ? KvOutcome.Unknown : KvOutcome.DidNotHappen);
+        }
+    }
+
     /// <summary>Releases the result of a read, after the reply has copied it.</summary>
     public void EndRead() => TryResize(ref _read, 0);
 
@@ -188,6 +212,33 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
 
         Grow(ref _reply, bytes);
     }
+
+    /// <summary>Waits until a reply would fit. A stream uses this, because its client could not repeat a refusal.</summary>
+    /// <exception cref="KvException"><see cref="KvErrorCode.ReplyTooLarge"/>.</exception>
+    public async ValueTask WaitForRoomAsync(long bytes, CancellationToken disconnected)
+    {
+        if (bytes <= UnchargedBytes)
+        {
+            return;
+        }
+
+        if (!CanEverFit(bytes))
+        {
+            throw new KvException(KvErrorCode.ReplyTooLarge);
+        }
+
+        var withMargin = bytes + (bytes / 8);
+        while (!TryCharge(withMargin))
+        {
+            await BackOffAsync(disconnected);
+        }
+
+        Release(withMargin);
+    }
+
+    /// <summary>Waits a random time, so that the streams that one write has woken do not retry together.</summary>
+    public static Task BackOffAsync(CancellationToken disconnected) =>
+        Task.Delay(RandomNumberGenerator.GetInt32(50, 250), disconnected);
 
     /// <summary>Reports that the reply now waits for the client.</summary>
     public void BeginSending()
@@ -225,6 +276,10 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
         _disconnected = disconnected;
     }
 
+    // The connection, its input and the other clients always take a part.
+    private bool CanEverFit(long bytes) =>
+        _read.Bytes + _reply.Bytes + bytes <= connection.Account.CapacityBytes / 8 * 7;
+
     private void CountWork(long bytes)
     {
         _work += bytes;
@@ -243,7 +298,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
 
     private void Grow(ref Part part, long bytes)
     {
-        var canEverFit = _read.Bytes + _reply.Bytes + bytes <= connection.Account.CapacityBytes;
+        var canEverFit = CanEverFit(bytes);
         if (canEverFit && TryResize(ref part, part.Bytes + bytes))
         {
             return;

@@ -29,6 +29,7 @@ internal sealed class WatchStream(
 {
     // The account covers only a few decoded requests of a stream.
     private const int MaxPendingRequests = 1;
+    private const int MaxProgressRounds = 8;
 
     private readonly Dictionary<long, StreamWatcher> _watchers = [];
 
@@ -46,6 +47,7 @@ internal sealed class WatchStream(
     );
 
     private long _nextId;
+    private long _newestEvent;
     private int _progressDue;
 
     /// <summary>Serves the stream until it is cancelled. It does not end when the client closes its side.</summary>
@@ -266,28 +268,54 @@ internal sealed class WatchStream(
     // not caught up.
     private async ValueTask<long> DeliverAsync(StreamWatcher watcher, CancellationToken cancellation)
     {
-        WatchBatch batch;
-        var before = watcher.DeliveredThrough;
         try
         {
-            batch = account is null
-                ? watcher.Read(budget: null)
-                : await account.ReadAsync(watcher, static (watcher, budget) => watcher.Read(budget), cancellation);
+            var before = watcher.DeliveredThrough;
+            return await SendAsync(watcher, await ReadAsync(watcher, cancellation), before, cancellation);
         }
-        catch (KvException e) when (e.Code == KvErrorCode.Compacted)
+        catch (KvException e) when (e.Code is KvErrorCode.Compacted or KvErrorCode.ReplyTooLarge)
         {
+            account?.EndRead();
             Close(watcher, reservesId: true);
 
-            // As in etcd, the frame carries the compact revision but no header revision.
+            // As in etcd, the frame carries the compact revision but no header revision. A revision that is too large
+            // to send counts as compacted, so that the client reads the keys again.
             var compacted = CreateFrame(watcher.Id, revision: 0) with
             {
                 Canceled = true,
-                CompactRevision = e.CompactRevision,
+                CompactRevision = e.Code == KvErrorCode.Compacted ? e.CompactRevision : store.View.Revision + 1,
             };
             await sink.WriteAsync(compacted, cancellation);
             return -1;
         }
+    }
 
+    /// <summary>Reads the next events. The cursor keeps its place while the member has no memory for them.</summary>
+    private async ValueTask<WatchBatch> ReadAsync(StreamWatcher watcher, CancellationToken cancellation)
+    {
+        while (account is not null)
+        {
+            try
+            {
+                return await account.ReadAsync(watcher, static (watcher, budget) => watcher.Read(budget), cancellation);
+            }
+            catch (KvException e) when (e.Code == KvErrorCode.Overloaded)
+            {
+                account.EndRead();
+                await RequestAccount.BackOffAsync(cancellation);
+            }
+        }
+
+        return watcher.Read(budget: null);
+    }
+
+    private async ValueTask<long> SendAsync(
+        StreamWatcher watcher,
+        WatchBatch batch,
+        long before,
+        CancellationToken cancellation
+    )
+    {
         if (batch.Events.Count > 0)
         {
             var refusal = batch.Auth is { } auth ? await watcher.CheckAsync(auth, caller) : KvErrorCode.None;
@@ -299,6 +327,7 @@ internal sealed class WatchStream(
             }
 
             watcher.HasSentEvents = true;
+            _newestEvent = Math.Max(_newestEvent, batch.Events[^1].Kv.ModRevision);
             await SendEventsAsync(watcher, batch, cancellation);
         }
 
@@ -375,10 +404,29 @@ internal sealed class WatchStream(
         return events.Length;
     }
 
-    // A progress reply applies to all watchers, so it is sent only if all of them have caught up to its revision.
+    // A progress reply applies to all watchers, so it is sent only if all of them have caught up to its revision. That
+    // must not lie below an event that was sent, because the client would resume there and see the event again.
     private async ValueTask SendProgressAsync(CancellationToken cancellation)
     {
-        var revision = store.View.Revision;
+        for (var round = 0; round < MaxProgressRounds; round++)
+        {
+            if (await CatchUpAsync(cancellation) is not { } revision)
+            {
+                return;
+            }
+
+            if (revision >= _newestEvent)
+            {
+                await sink.WriteAsync(CreateFrame(-1, revision), cancellation);
+                return;
+            }
+        }
+    }
+
+    /// <summary>Returns a revision that all watchers have reached, or null if one of them is behind.</summary>
+    private async ValueTask<long?> CatchUpAsync(CancellationToken cancellation)
+    {
+        long? reached = null;
         foreach (var watcher in _watchers.Values.ToArray())
         {
             var through = await DeliverAsync(watcher, cancellation);
@@ -389,18 +437,15 @@ internal sealed class WatchStream(
 
             if (through < 0 || through < watcher.StartRevision - 1)
             {
-                return;
+                return null;
             }
 
-            revision = Math.Min(revision, through);
+            reached = Math.Min(reached ?? through, through);
         }
 
-        if (_watchers.Values.Any(w => revision < w.StartRevision - 1))
-        {
-            return;
-        }
+        var revision = reached ?? store.View.Revision;
 
-        await sink.WriteAsync(CreateFrame(-1, revision), cancellation);
+        return _watchers.Values.Any(w => revision < w.StartRevision - 1) ? null : revision;
     }
 
     private async ValueTask SendPeriodicProgressAsync(CancellationToken cancellation)
