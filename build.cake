@@ -4,6 +4,7 @@
 //   Test      run every test project, two at a time          Cluster  start three nodes on this machine
 //   Simulate  run the simulator (--seeds=N)                  Publish  publish the server and paxosctl
 //   Pack      make the NuGet packages and both tools         Release  Pack, and archives with checksums (docs/install.md)
+//   Native    compile both to native executables; needs a C compiler (experimental: nothing ships them yet)
 //   Ci        run all pre-merge checks; the last line is "N passed, N failed, N skipped"
 
 #load "scripts/release.cake"
@@ -84,6 +85,13 @@ Task("Publish")
         CopyFileToDirectory("./scripts/etcd", published);
     });
 
+Task("Native")
+    .Does(() =>
+    {
+        PublishNative(control, "paxosctl", "paxosctl");
+        PublishNative(server, "PaxosStore.Server", "paxosstore");
+    });
+
 Task("Pack").Does(() => PackRelease());
 
 Task("Release")
@@ -160,6 +168,23 @@ void Publish(FilePath project) => DotNetPublish(project.FullPath, new DotNetPubl
     SelfContained = false,
     OutputDirectory = published,
 });
+
+// The publish directory also receives symbols and the unused SQLite library. The executable needs neither.
+void PublishNative(FilePath project, string assembly, string program)
+{
+    var extension = IsRunningOnWindows() ? ".exe" : "";
+    var work = artifacts + Directory("native-build") + Directory(program);
+    var output = artifacts + Directory("native");
+    DotNetPublish(project.FullPath, new DotNetPublishSettings
+    {
+        Configuration = configuration,
+        Runtime = PortableRuntime(),
+        OutputDirectory = work,
+        MSBuildSettings = new DotNetMSBuildSettings().WithProperty("Native", "true"),
+    });
+    CreateDirectory(output);
+    CopyFile(work + File(assembly + extension), output + File(program + extension));
+}
 
 // A distribution's .NET build reports a distribution-specific runtime identifier, which has no NuGet packages.
 string PortableRuntime()

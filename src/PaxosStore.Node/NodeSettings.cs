@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using System.Text;
 using Akka.Configuration;
@@ -39,6 +40,12 @@ public static class NodeDefaults
 /// <param name="Connection">The connection string; may hold a password.</param>
 public sealed record SqlStorage(string Provider, string Connection)
 {
+    /// <summary>
+    /// The SQL journal generates code at run time, which a native executable cannot. The native compiler evaluates this
+    /// property and leaves out the code behind it, with the database libraries.
+    /// </summary>
+    internal static bool IsSupported => RuntimeFeature.IsDynamicCodeSupported;
+
     internal bool IsPostgres => Provider == "PostgreSQL.15";
 }
 
@@ -255,6 +262,9 @@ public sealed record NodeSettings
             (false, false) => null,
             (false, true) => throw new NodeStartupException(
                 "storage-connection is given, but storage is files: set storage to sql or remove storage-connection"
+            ),
+            (true, _) when !SqlStorage.IsSupported => throw new NodeStartupException(
+                "the native executable has no SQL storage: run this member with the .NET tool PaxosStore.Server"
             ),
             (true, true) => new SqlStorage(provider, connection),
             (true, false) => throw new NodeStartupException(

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Server.Tests;
 
@@ -39,12 +40,13 @@ internal sealed class ServerProcess : IAsyncDisposable
     internal string Log => string.Join('\n', _log);
 
     internal static ServerProcess Start(Dictionary<string, string> environment, params string[] flags) =>
-        Launch("dotnet", [Program, .. flags], environment);
+        Launch(Program, flags, environment);
 
     /// <summary>Starts the server as a service manager does: with only these variables and the search path.</summary>
     internal static ServerProcess Launch(string program, string[] arguments, Dictionary<string, string> environment)
     {
-        var start = new ProcessStartInfo(program, arguments);
+        var command = Programs.GetCommand(program);
+        var start = new ProcessStartInfo(command[0], [.. command[1..], .. arguments]);
         foreach (var name in start.Environment.Keys.Where(name => name is not ("PATH" or "DOTNET_ROOT")).ToArray())
         {
             start.Environment.Remove(name);

@@ -99,7 +99,7 @@ internal static class DashboardApp
     [UnconditionalSuppressMessage(
         "Trimming",
         "IL2026",
-        Justification = "Blazor finds components and their parameters by reflection. No build trims the dashboard."
+        Justification = "The server's NativeRoots.xml keeps what Blazor finds by reflection."
     )]
     private static void AddBlazor(ServiceCollection services)
     {

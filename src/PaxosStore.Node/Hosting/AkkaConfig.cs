@@ -45,7 +45,7 @@ internal static class AkkaConfig
             PeerLinkLog.Hide(new LogFilterBuilder()).Build(),
             new NodeSetup(tls, log, metrics) { Links = links }
         );
-        if (settings.Sql is { } sql)
+        if (SqlStorage.IsSupported && settings.Sql is { } sql)
         {
             (config, setup) = WithDatabase(config, setup, sql);
         }

@@ -110,7 +110,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
     private static JournalContents ReadJournal(NodeSettings settings, DirectoryIdentity identity, Slot covered)
     {
         var inFiles = JournalContents.ReadFiles(DataDirectory.GetJournalPath(settings.DataDirectory), covered);
-        if (inFiles.Exists || settings.Sql is null || identity.Storage != JournalKind.Sql)
+        if (!SqlStorage.IsSupported || inFiles.Exists || settings.Sql is null || identity.Storage != JournalKind.Sql)
         {
             return inFiles;
         }

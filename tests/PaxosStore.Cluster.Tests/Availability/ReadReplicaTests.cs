@@ -199,7 +199,7 @@ public sealed class ReadReplicaTests : IDisposable
     private static async Task<string> PaxosctlAsync(NodeProcess endpoint, params string[] arguments)
     {
         string[] options = ["--endpoints", endpoint.ClientUrl, "--timeout=30"];
-        var result = await Programs.RunAsync("dotnet", [Target.ControlAssembly(), .. options, .. arguments]);
+        var result = await Programs.RunAsync(Target.ControlProgram(), [.. options, .. arguments]);
         Assert.True(result.ExitCode == 0, result.ToString());
         return result.Output;
     }

@@ -34,8 +34,8 @@ public class CertificateHintTests
 
         string[] tls = isRequired ? ["--cacert", certificates.At("ca.crt")] : certificates.ClientArguments;
         var run = await Programs.RunAsync(
-            "dotnet",
-            [Target.ControlAssembly(), "get", "key", "--endpoints", cluster.Nodes[0].ClientUrl, .. tls]
+            Target.ControlProgram(),
+            ["get", "key", "--endpoints", cluster.Nodes[0].ClientUrl, .. tls]
         );
 
         Assert.Contains(hint, run.ToString(), StringComparison.Ordinal);

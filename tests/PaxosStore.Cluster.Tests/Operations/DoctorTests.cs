@@ -146,7 +146,7 @@ public sealed class DoctorTests : IDisposable
     /// <summary>Copies the server, changes the first digit of its version, and returns the program's path.</summary>
     private string CopyServerWithOtherVersion()
     {
-        var program = Target.UnderTest.FirstArguments[0];
+        var program = Target.UnderTest.Executable;
         var copy = Directory.CreateDirectory(At("server")).FullName;
         foreach (var file in Directory.GetFiles(Path.GetDirectoryName(program)!))
         {
@@ -207,7 +207,7 @@ public sealed class DoctorTests : IDisposable
     }
 
     private Task<ProgramResult> RunAsync(string[] arguments, string? input = null) =>
-        Programs.RunAsync("dotnet", [Target.ControlAssembly(), .. arguments], input, _environment, Timeout);
+        Programs.RunAsync(Target.ControlProgram(), arguments, input, _environment, Timeout);
 
     private string At(string name) => Path.Combine(_folder, name);
 

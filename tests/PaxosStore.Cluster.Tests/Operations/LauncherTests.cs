@@ -79,7 +79,7 @@ public sealed class LauncherTests : IDisposable
     }
 
     private static Dictionary<string, string> Environment() =>
-        new() { ["PAXOSSTORE_SERVER_DLL"] = Target.PaxosStore.FirstArguments[0] };
+        new() { ["PAXOSSTORE_SERVER_DLL"] = Target.PaxosStore.Executable };
 
     private static async Task WaitAsync(int port)
     {

@@ -44,8 +44,7 @@ public sealed class MigrationTests
                 foreach (var node in paxos.Nodes)
                 {
                     await RunAsync(
-                        "dotnet",
-                        Target.ControlAssembly(),
+                        Target.ControlProgram(),
                         "snapshot",
                         "restore",
                         toPaxos,
@@ -149,9 +148,8 @@ public sealed class MigrationTests
 
             Task<ProgramResult> RestoreAsync(string directory, params string[] more) =>
                 Programs.RunAsync(
-                    "dotnet",
+                    Target.ControlProgram(),
                     [
-                        Target.ControlAssembly(),
                         "snapshot",
                         "restore",
                         node.DataDirectory,

@@ -17,7 +17,7 @@ public class OperationsDocumentTests
     public async Task Every_procedure_works_as_it_is_written()
     {
         Skip.IfNot(
-            Target.UnderTest.IsEtcd || Programs.Found(File.Exists(Target.ControlAssembly()), Target.ControlAssembly()),
+            Target.UnderTest.IsEtcd || Programs.Found(File.Exists(Target.ControlProgram()), Target.ControlProgram()),
             "paxosctl is not built"
         );
         await using var runner = DocumentRunner.Open("operations.md");

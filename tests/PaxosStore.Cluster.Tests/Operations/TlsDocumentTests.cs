@@ -16,7 +16,7 @@ public class TlsDocumentTests
         }
 
         Skip.IfNot(
-            Programs.Found(File.Exists(Target.ControlAssembly()), Target.ControlAssembly()),
+            Programs.Found(File.Exists(Target.ControlProgram()), Target.ControlProgram()),
             "paxosctl is not built"
         );
         await using var runner = DocumentRunner.Open("tls.md");

@@ -43,9 +43,8 @@ public class TlsTests
 
             await AssertClientsAreRefusedAsync(certificates, cluster.Nodes[0]);
             var status = await Programs.RunAsync(
-                "dotnet",
+                Target.ControlProgram(),
                 [
-                    Target.ControlAssembly(),
                     "status",
                     "--endpoints",
                     cluster.Nodes[0].ClientUrl,

@@ -91,7 +91,7 @@ public sealed class GeneratedIdTests
 
     private static async Task PaxosctlAsync(params string[] arguments)
     {
-        var result = await Programs.RunAsync("dotnet", [Target.ControlAssembly(), .. arguments]);
+        var result = await Programs.RunAsync(Target.ControlProgram(), arguments);
         Assert.True(result.ExitCode == 0, result.ToString());
     }
 

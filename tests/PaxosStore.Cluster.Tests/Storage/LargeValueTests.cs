@@ -103,7 +103,7 @@ public sealed class LargeValueTests
 
     private static async Task PaxosctlAsync(params string[] arguments)
     {
-        var result = await Programs.RunAsync("dotnet", [Target.ControlAssembly(), .. arguments]);
+        var result = await Programs.RunAsync(Target.ControlProgram(), arguments);
         Assert.True(result.ExitCode == 0, result.ToString());
     }
 }

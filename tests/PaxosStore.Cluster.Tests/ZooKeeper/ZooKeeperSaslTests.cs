@@ -59,9 +59,8 @@ public sealed class ZooKeeperSaslTests
         );
 
         var copy = await Programs.RunAsync(
-            "dotnet",
+            Target.ControlProgram(),
             [
-                Target.ControlAssembly(),
                 "zookeeper",
                 "copy",
                 $"127.0.0.1:{from}",

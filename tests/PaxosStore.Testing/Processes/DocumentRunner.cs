@@ -72,8 +72,8 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
         {
             ["WORLD"] = _root,
             ["TARGET"] = Target.UnderTest.Name,
-            ["SERVER"] = string.Join(' ', [Target.UnderTest.Executable, .. Target.UnderTest.FirstArguments]),
-            ["PAXOSCTL"] = $"dotnet {Target.ControlAssembly()}",
+            ["SERVER"] = string.Join(' ', Target.UnderTest.Command),
+            ["PAXOSCTL"] = string.Join(' ', Programs.GetCommand(Target.ControlProgram())),
         };
         var result = await Programs.RunAsync(
             "bash",

@@ -117,8 +117,7 @@ internal sealed class NodeProcess : IDisposable
                     "exec \"$@\" >>\"$0\" 2>&1 </dev/null",
                     LogFile,
                     .. Wrapper,
-                    _target.Executable,
-                    .. _target.FirstArguments,
+                    .. _target.Command,
                     .. _flags,
                 ]
         )

@@ -29,6 +29,10 @@ internal static class Programs
             ? found
             : throw new InvalidOperationException($"{what} is missing and PAXOSSTORE_REQUIRE_ALL=1");
 
+    /// <summary>Returns the words that start a program, which is a .NET assembly or an executable.</summary>
+    public static string[] GetCommand(string program) =>
+        program.EndsWith(".dll", StringComparison.Ordinal) ? ["dotnet", program] : [program];
+
     /// <summary>Runs a program to completion. The default output encoding is UTF-8.</summary>
     public static async Task<ProgramResult> RunAsync(
         string program,
@@ -104,7 +108,8 @@ internal static class Programs
         Encoding? encoding
     )
     {
-        var start = new ProcessStartInfo(program, arguments)
+        var command = GetCommand(program);
+        var start = new ProcessStartInfo(command[0], [.. command[1..], .. arguments])
         {
             RedirectStandardOutput = true,
             RedirectStandardError = true,

@@ -4,16 +4,16 @@ namespace PaxosStore.Testing.Processes;
 /// The server that the tests run. Set <c>PAXOSSTORE_TEST_TARGET=etcd</c> to validate the harness against etcd instead
 /// of PaxosStore.
 /// </summary>
-internal sealed record Target(string Name, string Executable, IReadOnlyList<string> FirstArguments)
+internal sealed record Target(string Name, string Executable)
 {
     /// <summary>Gets the server of this repository.</summary>
-    public static Target PaxosStore { get; } = new("paxosstore", "dotnet", [ServerAssembly()]);
+    public static Target PaxosStore { get; } = new("paxosstore", ServerProgram());
 
     /// <summary>Gets the etcd 3.4 server.</summary>
-    public static Target Etcd { get; } = new("etcd", "etcd", []);
+    public static Target Etcd { get; } = new("etcd", "etcd");
 
     /// <summary>Gets the etcd 3.5 server that scripts/install-test-tools.sh installs.</summary>
-    public static Target Etcd35 { get; } = new("etcd-3.5", "/opt/etcd-3.5/bin/etcd", []);
+    public static Target Etcd35 { get; } = new("etcd-3.5", "/opt/etcd-3.5/bin/etcd");
 
     /// <summary>Gets the server under test.</summary>
     public static Target UnderTest { get; } =
@@ -21,6 +21,9 @@ internal sealed record Target(string Name, string Executable, IReadOnlyList<stri
 
     /// <summary>Gets a value indicating whether the target is etcd.</summary>
     public bool IsEtcd => this != PaxosStore;
+
+    /// <summary>Gets the words that start the server.</summary>
+    public string[] Command => Programs.GetCommand(Executable);
 
     /// <summary>Returns the path of a program that belongs to this etcd, such as etcdctl.</summary>
     public string Tool(string name) => Path.Combine(Path.GetDirectoryName(Executable)!, name);
@@ -35,8 +38,8 @@ internal sealed record Target(string Name, string Executable, IReadOnlyList<stri
         else
         {
             Skip.IfNot(
-                Programs.Found(File.Exists(FirstArguments[0]), FirstArguments[0]),
-                $"{FirstArguments[0]} is not built"
+                Programs.Found(File.Exists(Executable), Executable),
+                $"{Executable} is not built"
             );
         }
     }
@@ -44,16 +47,16 @@ internal sealed record Target(string Name, string Executable, IReadOnlyList<stri
     /// <summary>
     /// Returns the path of paxosctl, from the same configuration as the tests unless PAXOSSTORE_CTL_DLL overrides it.
     /// </summary>
-    public static string ControlAssembly() => Assembly("PAXOSSTORE_CTL_DLL", "PaxosStore.Cli", "paxosctl.dll");
+    public static string ControlProgram() => Find("PAXOSSTORE_CTL_DLL", "PaxosStore.Cli", "paxosctl.dll");
 
     /// <summary>
     /// Returns the path of the server, from the same configuration as the tests unless PAXOSSTORE_SERVER_DLL overrides
     /// it.
     /// </summary>
-    private static string ServerAssembly() =>
-        Assembly("PAXOSSTORE_SERVER_DLL", "PaxosStore.Server", "PaxosStore.Server.dll");
+    private static string ServerProgram() =>
+        Find("PAXOSSTORE_SERVER_DLL", "PaxosStore.Server", "PaxosStore.Server.dll");
 
-    private static string Assembly(string variable, string project, string file)
+    private static string Find(string variable, string project, string file)
     {
         var configuration = new DirectoryInfo(AppContext.BaseDirectory).Parent!.Name;
         return Environment.GetEnvironmentVariable(variable)

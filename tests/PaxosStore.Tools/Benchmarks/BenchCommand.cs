@@ -18,7 +18,7 @@ internal static class BenchCommand
         var profile = SelectProfile(options);
         var systems = new Contestants(
             await ReferenceSystem.FindAsync(options.Against),
-            new PaxosStoreSystem("PaxosStore", Target.PaxosStore.FirstArguments[0], options.Against),
+            new PaxosStoreSystem("PaxosStore", Target.PaxosStore.Executable, options.Against),
             options.Before is null ? null : new PaxosStoreSystem("before", options.Before, options.Against)
         );
         var charts = options.Charts is null ? null : Directory.CreateDirectory(options.Charts);
