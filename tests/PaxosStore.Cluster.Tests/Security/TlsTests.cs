@@ -44,12 +44,7 @@ public class TlsTests
             await AssertClientsAreRefusedAsync(certificates, cluster.Nodes[0]);
             var status = await Programs.RunAsync(
                 Target.ControlProgram(),
-                [
-                    "status",
-                    "--endpoints",
-                    cluster.Nodes[0].ClientUrl,
-                    .. certificates.ClientArguments,
-                ]
+                ["status", "--endpoints", cluster.Nodes[0].ClientUrl, .. certificates.ClientArguments]
             );
             Assert.True(
                 status.ExitCode == 0

@@ -112,14 +112,7 @@ internal sealed class NodeProcess : IDisposable
         var start = new ProcessStartInfo("/bin/sh");
         foreach (
             var argument in (string[])
-                [
-                    "-c",
-                    "exec \"$@\" >>\"$0\" 2>&1 </dev/null",
-                    LogFile,
-                    .. Wrapper,
-                    .. _target.Command,
-                    .. _flags,
-                ]
+                ["-c", "exec \"$@\" >>\"$0\" 2>&1 </dev/null", LogFile, .. Wrapper, .. _target.Command, .. _flags]
         )
         {
             start.ArgumentList.Add(argument);

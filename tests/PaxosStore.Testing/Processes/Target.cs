@@ -37,10 +37,7 @@ internal sealed record Target(string Name, string Executable)
         }
         else
         {
-            Skip.IfNot(
-                Programs.Found(File.Exists(Executable), Executable),
-                $"{Executable} is not built"
-            );
+            Skip.IfNot(Programs.Found(File.Exists(Executable), Executable), $"{Executable} is not built");
         }
     }
 
