@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Net.WebSockets;
 using System.Text;
 using Etcdserverpb;
 using Google.Protobuf;
@@ -85,6 +86,53 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
 
         Assert.Contains(_consul.Warnings, line => line.Contains("closed the connection", StringComparison.Ordinal));
         await WaitUntilReleasedAsync();
+    }
+
+    [Fact]
+    public async Task A_reply_that_waits_in_a_WebSocket_stays_charged()
+    {
+        await PutAsync(keys: 15, valueBytes: MiB);
+        using var socket = new ClientWebSocket();
+        await socket.ConnectAsync(new Uri($"ws://{_others.Http.Authority}/v3/kv/range"), CancellationToken.None);
+        var request = Encoding.UTF8.GetBytes(JsonFormatter.Default.Format(AllKeys));
+        await socket.SendAsync(request, WebSocketMessageType.Text, endOfMessage: true, CancellationToken.None);
+
+        var first = await socket.ReceiveAsync(new byte[1], CancellationToken.None);
+
+        Assert.False(first.EndOfMessage);
+        Assert.InRange(Memory.HeldBytes, 20 * MiB, Memory.CapacityBytes);
+    }
+
+    [Fact]
+    public async Task The_patterns_of_a_filter_are_charged_before_they_are_compiled()
+    {
+        var clause = "Node matches \"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWX\"";
+        var filter = Uri.EscapeDataString(string.Join(" or ", Enumerable.Repeat(clause, 16)));
+
+        await Consul.FailsAsync($"GET catalog/nodes?filter={filter}", 500, "The store is overloaded");
+    }
+
+    [Fact]
+    public async Task Watchers_whose_events_do_not_fit_at_once_wait_for_their_turn()
+    {
+        var clients = Enumerable.Range(0, 10).Select(_ => new EtcdClient(_others.Http.ToString())).ToList();
+        var streams = clients.ConvertAll(client => client.Watch.Watch());
+        foreach (var stream in streams)
+        {
+            await stream.RequestStream.WriteAsync(
+                new()
+                {
+                    CreateRequest = new() { Key = AllKeys.Key, RangeEnd = AllKeys.RangeEnd },
+                }
+            );
+            Assert.True(await stream.ResponseStream.MoveNext());
+        }
+
+        await PutAsync(keys: 8, valueBytes: MiB);
+
+        await Task.WhenAll(streams.Select(stream => stream.ResponseStream.MoveNext()));
+        Assert.All(streams, stream => Assert.Equal(8, stream.ResponseStream.Current.Events.Count));
+        clients.ForEach(client => client.Dispose());
     }
 
     [Fact]
@@ -233,7 +281,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task A_znode_write_that_fails_never_reaches_the_log()
+    public async Task A_znode_write_that_changes_nothing_never_reaches_the_log()
     {
         using var client = await ZkClient.ConnectAsync(_others.Port);
         await client.DoAsync(ZkRequest.Create("/read-only", acl: [ZkAcl.World(ZkAcl.Read)]));
@@ -244,6 +292,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         Assert.Equal(ZkError.NoAuth, (await client.AskAsync(ZkRequest.SetData("/read-only", "x"))).Error);
         Assert.Equal(ZkError.NoAuth, (await client.AskAsync(ZkRequest.Create("/read-only/child"))).Error);
         Assert.Equal(ZkError.NoNode, (await client.AskAsync(ZkRequest.Delete("/missing"))).Error);
+        await client.DoAsync(ZkRequest.Multi(), ZkRequest.Multi(ZkRequest.Check("/read-only", 0)));
         Assert.Equal(0, writes);
 
         await client.DoAsync(ZkRequest.Delete("/read-only"));
