@@ -9,7 +9,7 @@ internal static class GoSyntax
     private const int MaxPatternLength = 1_024;
     private const int MaxPatternSets = 80;
     private const long MinRegexBytes = 128 << 10;
-    private const long RegexBytesPerSetPair = 2 << 10;
+    private const long RegexBytesPerSetPair = 3 << 10;
 
     /// <summary>Returns null if the text is not a Boolean.</summary>
     internal static bool? ParseBool(string text) =>

@@ -55,7 +55,10 @@ internal static class RangeQueries
         if (sorted)
         {
             reader.ChargeVisits(versions.Count * (long)int.Log2(versions.Count));
-            versions.Sort(new VersionOrder(op.Target, op.Order == SortOrder.Descend));
+
+            // With a limit, this selects the first keys without sorting the others. One more key shows that some remain.
+            var wanted = op.Limit is > 0 and < int.MaxValue ? (int)op.Limit + 1 : int.MaxValue;
+            versions = [.. versions.Order(new VersionOrder(op.Target, op.Order == SortOrder.Descend)).Take(wanted)];
         }
 
         var more = op.Limit > 0 && versions.Count > op.Limit;

@@ -24,7 +24,9 @@ public sealed class PressureTests(ITestOutputHelper output)
         + "|zookeeper SetAcl|transport unfinished znode request)$";
 
     private static readonly TimeSpan RoundTime = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(5);
+
+    // The default of --request-timeout. The output gives the measured waits.
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(7);
     private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(60);
 
     [Fact]

@@ -66,16 +66,14 @@ internal static class WatchFrameWriter
     /// <summary>Writes the frame.</summary>
     internal static void Write(WatchFrame frame, IBufferWriter<byte> target)
     {
-        var headSize = GetHeadSize(frame);
-        var head = new Cursor(target.GetSpan(headSize));
-        WriteHead(ref head, frame);
-        target.Advance(head.Position);
+        var cursor = new Cursor(target);
+        WriteHead(ref cursor, frame);
         foreach (var item in frame.Events.Span)
         {
-            var cursor = new Cursor(target.GetSpan(GetEventFieldSize(item, frame.PreviousKv)));
             WriteEvent(ref cursor, item, frame.PreviousKv);
-            target.Advance(cursor.Position);
         }
+
+        cursor.Commit();
     }
 
     private static void WriteHead(ref Cursor to, WatchFrame frame)
@@ -152,23 +150,42 @@ internal static class WatchFrameWriter
 
     private static int GetVarintSize(ulong value) => (System.Numerics.BitOperations.Log2(value | 1) / 7) + 1;
 
-    private ref struct Cursor(Span<byte> span)
+    /// <summary>Asks only for small buffers, because the shared array pool would keep large ones after the reply.</summary>
+    private ref struct Cursor(IBufferWriter<byte> target)
     {
-        private readonly Span<byte> _span = span;
+        private Span<byte> _span;
+        private int _position;
 
-        internal int Position { get; private set; }
+        internal void Commit()
+        {
+            if (_position > 0)
+            {
+                target.Advance(_position);
+            }
 
-        internal void Byte(byte value) => _span[Position++] = value;
+            _span = default;
+            _position = 0;
+        }
+
+        internal void Byte(byte value)
+        {
+            if (_position == _span.Length)
+            {
+                Commit();
+                _span = target.GetSpan();
+            }
+
+            _span[_position++] = value;
+        }
 
         internal void Varint(ulong value)
         {
-            while (value >= 0x80)
+            for (; value >= 0x80; value >>= 7)
             {
-                _span[Position++] = (byte)(value | 0x80);
-                value >>= 7;
+                Byte((byte)(value | 0x80));
             }
 
-            _span[Position++] = (byte)value;
+            Byte((byte)value);
         }
 
         internal void Field(byte tag, ulong value)
@@ -191,8 +208,14 @@ internal static class WatchFrameWriter
 
             Byte(tag);
             Varint((ulong)value.Length);
-            value.CopyTo(_span[Position..]);
-            Position += value.Length;
+            if (value.TryCopyTo(_span[_position..]))
+            {
+                _position += value.Length;
+                return;
+            }
+
+            Commit();
+            target.Write(value);
         }
     }
 }
