@@ -299,7 +299,7 @@ public sealed class Acceptor
     /// <param name="message">The message.</param>
     /// <param name="wasFoundedEmpty">False after a restore or a recovery, when the old cluster may still run.</param>
     public bool YieldsToOtherCluster(Message message, bool wasFoundedEmpty) =>
-        message is Probe or Prepare or Accept or Confirm
+        message is Probe or Prepare or Accept or Confirm or Fetch
         && (
             (Chosen == Slot.Zero && _admission.TryYield())
             || (wasFoundedEmpty && _log.LatestConfiguration is { Version: 0, Members.Length: 1 })

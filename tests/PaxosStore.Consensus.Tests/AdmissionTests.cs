@@ -345,6 +345,11 @@ public class AdmissionTests
     public void A_sole_founder_yields_to_another_cluster_even_after_it_has_voted() =>
         Assert.True(Founder(1, new AdmittedRecord()).YieldsToOtherCluster(new Probe(1), wasFoundedEmpty: true));
 
+    /// <summary>A member without a vote never campaigns. It only polls for entries.</summary>
+    [Fact]
+    public void A_founder_yields_to_a_non_voting_member_of_another_cluster() =>
+        Assert.True(Founder(1).YieldsToOtherCluster(new Fetch(new Slot(1), Count: 0), wasFoundedEmpty: true));
+
     /// <summary>The delay lets the members of an existing cluster contact the node.</summary>
     [Theory]
     [InlineData(1)]
