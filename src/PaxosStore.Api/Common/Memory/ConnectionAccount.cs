@@ -40,6 +40,9 @@ internal sealed class ConnectionAccount : MemoryHolder
         Open();
     }
 
+    /// <summary>Occurs when the member has closed the connection, and has given its memory to others.</summary>
+    public event Action? Cancelled;
+
     public EndPoint? Remote { get; }
 
     /// <summary>Gets the name under which large reads take turns: the user, or else the address.</summary>
@@ -144,6 +147,7 @@ internal sealed class ConnectionAccount : MemoryHolder
     {
         _accounts.Log.ConnectionClosedForMemory(Remote, Owner, Bytes + RetainedBytes, Account.CapacityBytes);
         Abort();
+        Cancelled?.Invoke();
     }
 
     protected override void OnDisposed() => _accounts.ForgetAnonymous(this);

@@ -10,7 +10,8 @@ internal sealed class ReplyBuffer(RequestAccount? account) : IBufferWriter<byte>
     private const int MinSegmentBytes = 1 << 10;
     private const int MaxSegmentBytes = 64 << 10;
 
-    private readonly List<ReadOnlyMemory<byte>> _written = [];
+    // Null after the member has closed the connection.
+    private volatile List<ReadOnlyMemory<byte>>? _written = [];
     private Memory<byte> _segment;
     private int _used;
 
@@ -43,10 +44,12 @@ internal sealed class ReplyBuffer(RequestAccount? account) : IBufferWriter<byte>
     {
         CloseSegment();
         account?.BeginSending();
+        var connection = account is { IsSending: true } ? account.Connection : null;
+        connection?.Cancelled += Drop;
         try
         {
             var unflushed = 0;
-            foreach (var segment in _written)
+            for (var index = 0; GetSegment(index) is { } segment; index++)
             {
                 for (var offset = 0; offset < segment.Length; offset += MaxSegmentBytes)
                 {
@@ -66,10 +69,11 @@ internal sealed class ReplyBuffer(RequestAccount? account) : IBufferWriter<byte>
                 }
             }
 
-            return !(await output.FlushAsync(cancellation)).IsCompleted;
+            return _written is not null && !(await output.FlushAsync(cancellation)).IsCompleted;
         }
         finally
         {
+            connection?.Cancelled -= Drop;
             Discard();
         }
     }
@@ -78,16 +82,22 @@ internal sealed class ReplyBuffer(RequestAccount? account) : IBufferWriter<byte>
     public void Discard()
     {
         CloseSegment();
-        _written.Clear();
+        _written?.Clear();
         Length = 0;
         account?.EndReply();
     }
+
+    /// <summary>Frees the reply at once. Others already use its charge, and the sender may wait long for a thread.</summary>
+    private void Drop() => _written = null;
+
+    private ReadOnlyMemory<byte>? GetSegment(int index) =>
+        _written is { } written && index < written.Count ? written[index] : default(ReadOnlyMemory<byte>?);
 
     private void CloseSegment()
     {
         if (_used > 0)
         {
-            _written.Add(_segment[.._used]);
+            _written?.Add(_segment[.._used]);
         }
 
         _segment = default;

@@ -48,6 +48,8 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
         set => Ambient.Value = value;
     }
 
+    public ConnectionAccount Connection => connection;
+
     /// <summary>Gets whether the request must call <see cref="WaitForTurnAsync"/> before it reads a view.</summary>
     public bool IsLargeRead => _mode == ReadMode.Large;
 
