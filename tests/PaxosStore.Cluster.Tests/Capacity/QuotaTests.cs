@@ -34,9 +34,11 @@ public class QuotaTests
 
             // The alarm is cluster-wide, so query a member that did not receive the writes.
             await CompareAsync(subject, reference, differences, endpoint: 1, OverQuotaSteps());
-            await Task.WhenAll(MakeRoomAsync(subject), MakeRoomAsync(reference));
+            await DeleteValuesAsync(subject);
+            var deletedAt = await DeleteValuesAsync(reference);
 
-            // Only etcd needs an operator to disarm the alarm.
+            // Only etcd needs an operator to compact and to disarm the alarm.
+            await reference.Clients[1].Kv.CompactAsync(new CompactionRequest { Revision = deletedAt, Physical = true });
             var etcd = new EtcdctlSession(reference, 1, Target.Etcd);
             await etcd.RunAsync(new(["defrag"], AllEndpoints: true));
             await etcd.RunAsync(new(["alarm", "disarm"]));
@@ -119,8 +121,8 @@ public class QuotaTests
         Assert.Equal("etcdserver: mvcc: database space exceeded", error.Status.Detail);
     }
 
-    /// <summary>Deletes the values and compacts, which the quota allows.</summary>
-    private static async Task MakeRoomAsync(TestCluster cluster)
+    /// <summary>Deletes the values, which the quota allows, and returns the revision.</summary>
+    private static async Task<long> DeleteValuesAsync(TestCluster cluster)
     {
         var kv = cluster.Clients[1].Kv;
         var deleted = await kv.DeleteRangeAsync(
@@ -131,6 +133,6 @@ public class QuotaTests
             }
         );
         Assert.True(deleted.Deleted > 10, $"only {deleted.Deleted} values fitted into the quota");
-        await kv.CompactAsync(new CompactionRequest { Revision = deleted.Header.Revision, Physical = true });
+        return deleted.Header.Revision;
     }
 }
