@@ -87,7 +87,10 @@ public class AlertTests
     public async Task The_low_space_alert_fires_until_history_is_compacted(string quota, params string[] alerts)
     {
         Programs.Require("promtool");
-        await using var cluster = await TestCluster.StartAsync("quota-alert", 1, "--quota-backend-bytes", quota);
+
+        // The default retention never lets history fill the quota.
+        string[] flags = ["--quota-backend-bytes", quota, "--auto-compaction-retention=0"];
+        await using var cluster = await TestCluster.StartAsync("quota-alert", 1, flags);
         await cluster.RunAsync(async () =>
         {
             var client = cluster.Clients[0];
