@@ -142,7 +142,8 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
         finally
         {
             // The read may be one step of a request that has written, such as a lock.
-            (_mode, _hasWritten) = (outerMode, hasWritten && outerMode != ReadMode.None);
+            _mode = outerMode;
+            _hasWritten = hasWritten && outerMode != ReadMode.None;
         }
 
         await YieldIfDueAsync();
