@@ -11,6 +11,9 @@ internal sealed class Leadership
 {
     private const int MaxVoteLag = 3;
 
+    // The host ticks once per heartbeat interval. A tick that is slightly early must not skip a heartbeat.
+    private const double EarlyHeartbeat = 0.9;
+
     // A voter that is more confirmations behind gets only the heartbeats, so that reads can't fill a slow link.
     private const int MaxConfirmLag = 256;
 
@@ -35,6 +38,16 @@ internal sealed class Leadership
     private int _inFlightBytes;
     private Slot _chosenSlot;
     private Slot _announcedSlot;
+
+    // The slot that each member's latest commands will probably get. The member waits for its watermark.
+    private readonly Dictionary<NodeId, Slot> _awaitedSlot = [];
+
+    // The leader is busy if it proposed its latest slot within the announce delay after the previous one was chosen.
+    private bool _isBusy;
+    private TimeSpan _busyUntil = TimeSpan.MinValue;
+
+    // The time at which all members get the watermark, unless a new slot carries it earlier.
+    private TimeSpan? _announceAt;
 
     // The last slot whose votes are also sent to the learners.
     private Slot _lastSentToLearners;
@@ -115,8 +128,8 @@ internal sealed class Leadership
     /// <summary>Returns whether this leadership has taken a member's recent batch.</summary>
     public bool HasReceived(NodeId from, long batch) => _queue.HasReceived(from, batch);
 
-    /// <summary>Returns the deadline of the current batch, or null if it is not waiting for more commands.</summary>
-    public TimeSpan? GetBatchDeadline(Instant now) => _queue.GetBatchDeadline(now.Elapsed);
+    /// <summary>Returns when a waiting batch or watermark must be sent, or null if none waits.</summary>
+    public TimeSpan? GetDeadline(Instant now) => _queue.GetBatchDeadline(now.Elapsed) ?? _announceAt;
 
     public void Start(Instant now, Effects effects)
     {
@@ -156,6 +169,7 @@ internal sealed class Leadership
             _isNoOpRequested = true;
         }
 
+        _awaitedSlot[from] = NextSlot;
         Flush(now, effects);
     }
 
@@ -211,6 +225,7 @@ internal sealed class Leadership
             return;
         }
 
+        _busyUntil = now.Elapsed + _options.AnnounceDelay;
         if (recipients != _recipients)
         {
             NotifyRemovedMembers(recipients, effects);
@@ -219,7 +234,7 @@ internal sealed class Leadership
         Flush(now, effects);
         if (_chosenSlot != _announcedSlot)
         {
-            Announce(effects);
+            Announce(mayDelay: _isBusy, effects);
         }
 
         StartReadRound(effects);
@@ -232,23 +247,38 @@ internal sealed class Leadership
     }
 
     /// <summary>
-    /// Sends the new watermark to the learners. Voters that count votes themselves receive it with the next message,
-    /// and members that have skipped the slot with the next heartbeat.
+    /// Sends the watermark to the learners. Voters that count votes themselves receive it with the next message, and
+    /// members that have skipped the slot with the next heartbeat.
     /// </summary>
-    private void Announce(Effects effects)
+    /// <param name="mayDelay">Whether members without a waiting client can expect it with the next slot.</param>
+    /// <param name="effects">Receives the messages.</param>
+    private void Announce(bool mayDelay, Effects effects)
     {
-        _announcedSlot = _chosenSlot;
         var chosen = new ChosenUpTo(Ballot, _chosenSlot);
         var areVotesCounted = _chosenSlot == _lastSentToLearners && HasVoted(_self, _chosenSlot);
+        _announceAt = null;
         foreach (var node in _recipients)
         {
             var hasCounted = areVotesCounted && HasVoted(node, _chosenSlot);
-            if (node == _self || (!hasCounted && _windows[node].Last >= _chosenSlot))
+            if (node != _self && (hasCounted || _windows[node].Last < _chosenSlot))
+            {
+                continue;
+            }
+
+            if (mayDelay && node != _self && !Awaits(node, _announcedSlot.Next))
+            {
+                _announceAt = _busyUntil;
+            }
+            else
             {
                 effects.Send(node, Role.Learner, chosen);
             }
         }
+
+        _announcedSlot = _chosenSlot;
     }
+
+    private bool Awaits(NodeId node, Slot from) => _awaitedSlot.GetValueOrDefault(node) >= from;
 
     private bool HasVoted(NodeId node, Slot slot) => _votedSlot.GetValueOrDefault(node) >= slot;
 
@@ -288,7 +318,7 @@ internal sealed class Leadership
     public void Tick(Instant now, Effects effects)
     {
         _stopwatch.Advance(now.Elapsed);
-        if (now.Elapsed - _heartbeatAt >= _options.HeartbeatInterval)
+        if (now.Elapsed >= _heartbeatAt + (_options.HeartbeatInterval * EarlyHeartbeat))
         {
             // Votes in doubt may have become valid.
             CountVotes(now, effects);
@@ -299,6 +329,10 @@ internal sealed class Leadership
         }
 
         Flush(now, effects);
+        if (now.Elapsed >= _announceAt)
+        {
+            Announce(mayDelay: false, effects);
+        }
     }
 
     /// <summary>Proposes another configuration; see <see cref="SafetyRules.MayReconfigure"/>.</summary>
@@ -466,6 +500,7 @@ internal sealed class Leadership
         foreach (var node in _windows.Keys.Except(_recipients).ToArray())
         {
             _windows.Remove(node);
+            _awaitedSlot.Remove(node);
         }
 
         // The local acceptor gets every value before any peer can vote for it; see Admission.
@@ -507,9 +542,12 @@ internal sealed class Leadership
     {
         var slot = NextSlot;
         _announcedSlot = _chosenSlot;
+        _announceAt = null;
+        _isBusy = now.Elapsed < _busyUntil;
         Track(value, now);
         var notifyLearners =
             value.Next is null
+            && _recipients.Any(node => node != _self && Awaits(node, slot))
             && value.Commands.Length < _options.NotifyLearnersBelow
             && _inFlight is [{ Configuration: { QuorumSize: 2 } voters }]
             && AreAllVotersCurrent(voters);

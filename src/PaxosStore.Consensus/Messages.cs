@@ -75,7 +75,7 @@ public sealed record PrepareRejected(Ballot Ballot, Ballot Promised) : Message;
 /// <param name="Chosen">The leader's chosen watermark, for the learner.</param>
 /// <param name="NotifyLearners">
 /// Whether the acceptors also send their votes to the learners, so that a follower can apply the value before the
-/// leader announces it. Set only when nothing else is in flight and two votes are a quorum.
+/// leader announces it. Set only when a follower waits, nothing else is in flight and two votes are a quorum.
 /// </param>
 public sealed record Accept(
     Ballot Ballot,

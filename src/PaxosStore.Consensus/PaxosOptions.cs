@@ -36,10 +36,15 @@ public sealed record PaxosOptions
     public int EagerSlots { get; init; } = 1;
 
     /// <summary>
-    /// Votes for a value with fewer commands than this also go to the learners if nothing else is in flight, so
-    /// followers reply to their clients sooner. For larger batches the extra messages cost more than they save.
+    /// Votes for a value with fewer commands than this also go to the learners if a follower waits for it and nothing
+    /// else is in flight, so that it replies sooner. For larger batches the extra messages cost more than they save.
     /// </summary>
     public int NotifyLearnersBelow { get; init; } = 5;
+
+    /// <summary>
+    /// How long a busy leader waits for its next slot to carry the watermark to members without a waiting client.
+    /// </summary>
+    public TimeSpan AnnounceDelay { get; init; } = TimeSpan.FromMilliseconds(2);
 
     /// <summary>
     /// Maximum time that a batch waits for more commands while nothing is in flight. Within this limit, it waits for

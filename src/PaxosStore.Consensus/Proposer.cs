@@ -129,8 +129,18 @@ public sealed class Proposer
     /// <summary>Gets the chosen watermark, or null if this node is not the leader.</summary>
     public Slot? Chosen => _leadership?.Chosen;
 
-    /// <summary>Returns when a waiting batch needs a <see cref="Tick"/>, or null if none waits.</summary>
-    public TimeSpan? GetTickDeadline(Instant now) => _leadership?.GetBatchDeadline(now);
+    /// <summary>
+    /// Returns when the proposer needs a <see cref="Tick"/> besides the one in each heartbeat interval, or null.
+    /// </summary>
+    public TimeSpan? GetTickDeadline(Instant now)
+    {
+        if (_leadership is not null)
+        {
+            return _leadership.GetDeadline(now);
+        }
+
+        return _deadline < now.Elapsed + _options.HeartbeatInterval ? _deadline : null;
+    }
 
     /// <summary>Handles one input and returns all its effects.</summary>
     /// <exception cref="InvariantViolationException">The node must stop.</exception>

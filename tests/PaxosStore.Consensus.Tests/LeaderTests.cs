@@ -95,6 +95,8 @@ public class LeaderTests
     private void Propose(params int[] sizes) =>
         Step(N1, new Propose(7, [.. sizes.Select(s => (ReadOnlyMemory<byte>)new byte[s])]));
 
+    private void ProposeFrom(NodeId member) => Step(member, new Propose(7, [new byte[1]]));
+
     private void Choose(long slot)
     {
         foreach (var voter in new[] { N1, N2 })
@@ -156,7 +158,7 @@ public class LeaderTests
             Step(voter, new Accepted(_leader.Ballot, new Slot(1), 1));
         }
 
-        Propose(1);
+        ProposeFrom(N2);
         Assert.True(Assert.Single(Sent(N2)).NotifyLearners);
         Assert.Equal(new Slot(1), Read());
         Step(N1, new Accepted(_leader.Ballot, new Slot(2), 1));
@@ -164,14 +166,53 @@ public class LeaderTests
 
         _notifiedNodes.Clear();
         Step(N2, new Accepted(_leader.Ballot, new Slot(2), 1));
-        Assert.Equal([N1, N3], _notifiedNodes);
+        Assert.Equal([N1], _notifiedNodes);
         for (var slot = 3; slot <= 6; slot++)
         {
-            Propose(1);
+            ProposeFrom(N2);
             Choose(slot);
         }
 
         Assert.Equal([true, true, true, false], Sent(N2).Select(a => a.NotifyLearners));
+    }
+
+    [Fact]
+    public void A_busy_leader_delays_the_watermark_for_members_that_do_not_wait()
+    {
+        Lead(new PaxosOptions { NotifyLearnersBelow = 0 });
+        Choose(1);
+        ProposeFrom(N3);
+        _notifiedNodes.Clear();
+        Choose(2);
+        Assert.Equal([N1, N3], _notifiedNodes);
+
+        // The next slot carries the watermark.
+        Propose(1);
+        Assert.Equal(new Slot(2), Sent(N2)[^1].Chosen);
+        Assert.Null(_leader.GetTickDeadline(Now));
+        _notifiedNodes.Clear();
+        Choose(3);
+        Assert.Equal([N1], _notifiedNodes);
+
+        Assert.Equal(TimeSpan.FromMilliseconds(2), _leader.GetTickDeadline(Now));
+        TickAt(2);
+        Assert.Equal([N1, N2, N3], _notifiedNodes.Distinct());
+        Assert.Null(_leader.GetTickDeadline(Now));
+    }
+
+    [Fact]
+    public void A_lone_write_at_the_leader_is_announced_at_once_and_sends_no_votes_to_learners()
+    {
+        Lead(new PaxosOptions());
+        Choose(1);
+        _ms = 50;
+        Propose(1);
+        Assert.False(Assert.Single(Sent(N2)).NotifyLearners);
+
+        _notifiedNodes.Clear();
+        Choose(2);
+        Assert.Equal([N1, N2, N3], _notifiedNodes);
+        Assert.Null(_leader.GetTickDeadline(Now));
     }
 
     private Slot Read()

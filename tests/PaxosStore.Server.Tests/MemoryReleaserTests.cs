@@ -24,6 +24,14 @@ public sealed class MemoryReleaserTests : IDisposable
         Assert.Equal([Collection.None, Collection.Background, Collection.Compacting, Collection.None], steps);
     }
 
+    [Fact]
+    public void A_node_that_stays_idle_never_collects()
+    {
+        var steps = Enumerable.Range(0, 100).Select(_ => Sample(allocates: 5, used: 40));
+
+        Assert.All(steps, step => Assert.Equal(Collection.None, step));
+    }
+
     [Theory]
     [InlineData(50, 40)]
     [InlineData(1, 150)]

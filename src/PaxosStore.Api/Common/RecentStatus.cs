@@ -3,7 +3,7 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Caches this node's status for up to <see cref="MaxAge"/>, because computing it can require system calls. Use it for
+/// Caches this node's status for up to <see cref="MaxAge"/>, because it describes all members. Use it for
 /// values that rarely change, such as whether the node is a voting member or has a leader.
 /// </summary>
 internal sealed class RecentStatus(IKvStore store, TimeProvider time)

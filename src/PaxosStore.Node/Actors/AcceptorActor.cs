@@ -18,7 +18,7 @@ internal sealed record NodeFailure(string Reason);
 /// because the content of the disk is then unknown. A full disk, or a database that is known to be down, only
 /// delays the write.
 /// </summary>
-internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
+internal sealed class AcceptorActor : UntypedPersistentActor
 {
     // The minimum free disk space for a write. A batch with a large value needs its own size.
     private const int MinFreeBytes = 2 << 20;
@@ -50,8 +50,6 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
     /// </summary>
     public override Recovery Recovery => Recovery.None;
 
-    public ITimerScheduler Timers { get; set; } = null!;
-
     protected override void OnRecover(object message)
     {
         if (message is RecoveryCompleted)
@@ -68,7 +66,6 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
                 _replica = m.Replica;
                 var journal = Journal;
                 _catchUp = Context.ActorOf(Props.Create(() => new CatchUpActor(_node, journal, _log)), "catch-up");
-                Timers.StartPeriodicTimer("tick", Tick.Instance, _node.Settings.HeartbeatInterval);
                 _node.MayVote = _replica.Acceptor.IsAdmitted;
                 if (_replica.Acceptor.Loss == JournalLoss.Possible)
                 {

@@ -25,9 +25,9 @@ internal sealed record ConfigurationDecided(Configuration Configuration, bool Is
 /// Drives the learner of a <see cref="Replica"/>, applies the chosen values to the key-value state, and requests
 /// snapshots of it.
 /// </summary>
-internal sealed class LearnerActor : UntypedActor, IWithTimers
+internal sealed class LearnerActor : UntypedActor
 {
-    private const int SlicesPerTick = 8;
+    private const int SlicesPerTick = 12;
     private static readonly TimeSpan WatchdogInterval = TimeSpan.FromSeconds(10);
 
     private readonly NodeContext _node;
@@ -89,11 +89,6 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     }
 
     private Learner Learner => _replica.Learner;
-
-    public ITimerScheduler Timers { get; set; } = null!;
-
-    protected override void PreStart() =>
-        Timers.StartPeriodicTimer("tick", Tick.Instance, _node.Settings.HeartbeatInterval / 2);
 
     protected override void PostStop() => _watchdogTimer.Cancel();
 

@@ -166,6 +166,20 @@ internal sealed class NodeContext
 
     public void Register(Role role, IActorRef actor) => _local[(int)role] = actor;
 
+    /// <summary>Ticks all roles at once, so that an idle node wakes only once per heartbeat interval.</summary>
+    public ITimer StartTicks()
+    {
+        var interval = Settings.HeartbeatInterval;
+        return _time.CreateTimer(_ => TickRoles(), null, interval, interval);
+    }
+
+    /// <summary>Creates a stopped timer that sends a <see cref="Tick"/> to an actor.</summary>
+    public ITimer CreateTickTimer(IActorRef actor)
+    {
+        var never = Timeout.InfiniteTimeSpan;
+        return _time.CreateTimer(_ => actor.Tell(Tick.Instance, ActorRefs.NoSender), null, never, never);
+    }
+
     public static string GetActorName(Role role) =>
         role switch
         {
@@ -180,18 +194,19 @@ internal sealed class NodeContext
     /// </summary>
     public void Send(IReadOnlyList<Outgoing> messages)
     {
-        foreach (var message in messages)
+        for (var i = 0; i < messages.Count; i++)
         {
-            if (message.To == Self)
+            if (messages[i].To == Self)
             {
-                Send(message);
+                Send(messages[i]);
             }
         }
 
         // The serializer encodes a PeerMessage once, so all receivers of a message share one.
         PeerMessage? last = null;
-        foreach (var message in messages)
+        for (var i = 0; i < messages.Count; i++)
         {
+            var message = messages[i];
             if (message.To == Self)
             {
                 continue;
@@ -245,6 +260,14 @@ internal sealed class NodeContext
                 message.Message is Probe or Fetch or Ping or SnapshotRequest or NotMember
                 && members.Routes.ContainsKey(message.From)
             );
+    }
+
+    private void TickRoles()
+    {
+        foreach (var role in _local)
+        {
+            role?.Tell(Tick.Instance, ActorRefs.NoSender);
+        }
     }
 
     private void Send(Outgoing message, PeerMessage wrapped)

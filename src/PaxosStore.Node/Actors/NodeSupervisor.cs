@@ -23,6 +23,7 @@ internal sealed class NodeSupervisor : UntypedActor
     private readonly NodeServices _services;
     private readonly SnapshotFiles _files;
     private readonly IActorRef _facade;
+    private readonly ITimer _ticks;
     private IActorRef? _acceptor;
     private bool _hasStarted;
 
@@ -37,11 +38,14 @@ internal sealed class NodeSupervisor : UntypedActor
         );
         services.Store.Attach(_facade);
         node.Register(Role.Facade, _facade);
+        _ticks = node.StartTicks();
     }
 
     protected override void PreStart() =>
         Task.Run(() => _services.Start.RunAsync(_node, _services.Stopping))
             .PipeTo(Self, ActorRefs.NoSender, prepared => prepared, StartFailed);
+
+    protected override void PostStop() => _ticks.Dispose();
 
     protected override SupervisorStrategy SupervisorStrategy() =>
         new OneForOneStrategy(e =>

@@ -12,7 +12,7 @@ internal sealed record LeaderChange(NodeId? Leader);
 /// Drives the proposer of a <see cref="Replica"/>. On the leader, it also advances the log time so that key leases
 /// expire.
 /// </summary>
-internal sealed class ProposerActor : UntypedActor, IWithTimers
+internal sealed class ProposerActor : UntypedActor
 {
     private readonly NodeContext _node;
     private readonly Replica _replica;
@@ -20,12 +20,13 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
     private readonly IActorRef _facade;
     private readonly ILogger _log;
     private readonly LogTimeTrigger _logTimeTrigger = new();
+    private readonly ITimer _deadlineTimer;
     private NodeId? _leader;
     private ProposerPhase _phase;
     private bool _isLagging;
 
-    // The deadline for which an extra tick is scheduled.
-    private TimeSpan? _tickDeadline;
+    // The time of the next extra tick. Later deadlines are scheduled when it arrives.
+    private TimeSpan _tickDeadline = TimeSpan.MaxValue;
 
     public ProposerActor(NodeContext node, Replica replica, NodeProgress progress, IActorRef facade, ILogger log)
     {
@@ -34,17 +35,14 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
         _progress = progress;
         _facade = facade;
         _log = log;
+        _deadlineTimer = node.CreateTickTimer(Self);
     }
-
-    public ITimerScheduler Timers { get; set; } = null!;
 
     private Proposer Proposer => _replica.Proposer;
 
-    protected override void PreStart()
-    {
-        Timers.StartPeriodicTimer("tick", Tick.Instance, _node.Settings.HeartbeatInterval / 4);
-        Self.Tell(Tick.Instance);
-    }
+    protected override void PreStart() => Self.Tell(Tick.Instance);
+
+    protected override void PostStop() => _deadlineTimer.Dispose();
 
     protected override void OnReceive(object message)
     {
@@ -66,7 +64,7 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
     private void OnTick()
     {
         var now = _node.Now;
-        _tickDeadline = null;
+        _tickDeadline = TimeSpan.MaxValue;
         Dispatch(_replica.Tick(Role.Proposer, now));
         var (view, appliedAt) = _progress.Applied;
         if (_logTimeTrigger.IsDue(Proposer.Chosen, view, appliedAt, now.Elapsed))
@@ -78,9 +76,9 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
     private void Dispatch(ReplicaOutput output)
     {
         _node.Send(output.MessagesToSend);
-        if (Proposer.GetTickDeadline(_node.Now) is { } until && until != _tickDeadline)
+        if (Proposer.GetTickDeadline(_node.Now) is { } deadline && deadline < _tickDeadline)
         {
-            TickAt(until);
+            TickAt(deadline);
         }
 
         if (Proposer.IsLagging && !_isLagging)
@@ -133,13 +131,10 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
         _facade.Tell(new LeaderChange(_leader), ActorRefs.NoSender);
     }
 
-    /// <summary>
-    /// Schedules an extra tick, because Akka's timers are too coarse for a delay of a few milliseconds.
-    /// </summary>
     private void TickAt(TimeSpan time)
     {
         _tickDeadline = time;
         var wait = Math.Max(1, Math.Ceiling((time - _node.Elapsed).TotalMilliseconds));
-        Task.Delay((int)wait).PipeTo(Self, ActorRefs.NoSender, () => Tick.Instance);
+        _deadlineTimer.Change(TimeSpan.FromMilliseconds(wait), Timeout.InfiniteTimeSpan);
     }
 }

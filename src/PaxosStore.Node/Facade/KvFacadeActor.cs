@@ -14,7 +14,7 @@ namespace PaxosStore.Node.Facade;
 /// The facade of a node as an actor: takes the requests of the APIs, talks to the leader, and completes requests once
 /// they are applied. <see cref="RequestTracker"/> and <see cref="ChangeTracker"/> make the decisions.
 /// </summary>
-internal sealed class KvFacadeActor : UntypedActor, IWithTimers
+internal sealed class KvFacadeActor : UntypedActor
 {
     private readonly NodeContext _node;
     private readonly PaxosKvStore _store;
@@ -39,11 +39,6 @@ internal sealed class KvFacadeActor : UntypedActor, IWithTimers
             (long)(NodeIdentity.CreateRandomId() >> 2)
         );
     }
-
-    public ITimerScheduler Timers { get; set; } = null!;
-
-    protected override void PreStart() =>
-        Timers.StartPeriodicTimer("tick", Tick.Instance, _node.Settings.HeartbeatInterval / 2);
 
     protected override void PostStop()
     {

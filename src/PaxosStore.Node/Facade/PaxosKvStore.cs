@@ -24,6 +24,8 @@ internal sealed record Submitted
 /// </summary>
 internal sealed class PaxosKvStore : IKvStore
 {
+    private static readonly TimeSpan StorageSizeMaxAge = TimeSpan.FromSeconds(1);
+
     private readonly NodeContext _node;
     private readonly KvStateMachine _state;
     private readonly NodeProgress _progress;
@@ -35,6 +37,7 @@ internal sealed class PaxosKvStore : IKvStore
     );
     private IActorRef _facade = ActorRefs.Nobody;
     private int _signalled;
+    private volatile StorageSize? _storageSize;
 
     public PaxosKvStore(NodeContext node, KvStateMachine state, NodeProgress progress, Func<long> storageBytes)
     {
@@ -113,7 +116,7 @@ internal sealed class PaxosKvStore : IKvStore
         BackupStatus? backups = _node.Settings.Backups is { } schedule
             ? new BackupStatus(schedule.Interval, _node.Elapsed - backupAt)
             : null;
-        return new MemberReport(AppliedView.AppliedSlot, _storageBytes(), backups);
+        return new MemberReport(AppliedView.AppliedSlot, GetStorageBytes(), backups);
     }
 
     /// <summary>Connects the facade actor and signals it to process requests that are already queued.</summary>
@@ -198,6 +201,19 @@ internal sealed class PaxosKvStore : IKvStore
 
     public IKvWatcher Watch(WatchSpec spec) => State.Watches.Open(spec);
 
+    /// <summary>Returns a recent size, because many requests read the status and a new size lists directories.</summary>
+    private long GetStorageBytes()
+    {
+        var now = _node.Elapsed;
+        var size = _storageSize;
+        if (size is null || size.Bytes == 0 || now - size.At >= StorageSizeMaxAge)
+        {
+            _storageSize = size = new StorageSize(_storageBytes(), now);
+        }
+
+        return size.Bytes;
+    }
+
     private void Submit<T>(ChannelWriter<T> channel, T item)
     {
         if (!channel.TryWrite(item))
@@ -240,4 +256,6 @@ internal sealed class PaxosKvStore : IKvStore
             Backups = report?.Backups,
         };
     }
+
+    private sealed record StorageSize(long Bytes, TimeSpan At);
 }

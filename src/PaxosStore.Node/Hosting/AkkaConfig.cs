@@ -95,6 +95,7 @@ internal static class AkkaConfig
 
     private static Config For(NodeSettings settings, bool throttler)
     {
+        var tickMs = Math.Clamp((int)(settings.ElectionTimeout / 3).TotalMilliseconds, 10, 500);
         var hocon = $$"""
             akka {
               loglevel = ERROR
@@ -107,12 +108,8 @@ internal static class AkkaConfig
               coordinated-shutdown.run-by-actor-system-terminate = off
               coordinated-shutdown.exit-clr = off
               coordinated-shutdown.run-by-clr-shutdown-hook = off
-              # No actor needs a timer shorter than a quarter of the heartbeat interval.
-              scheduler.tick-duration = {{Math.Clamp(
-                (int)(settings.HeartbeatInterval / 4).TotalMilliseconds,
-                10,
-                25
-            )}}ms
+              # The scheduler wakes for each of its ticks. The roles have their own timers, so it can be coarse.
+              scheduler.tick-duration = {{tickMs}}ms
               actor {
                 provider = remote
                 ask-timeout = 10s
@@ -138,7 +135,7 @@ internal static class AkkaConfig
                 # A stopping node has handed over, and Paxos tolerates lost messages.
                 flush-wait-on-shutdown = 100ms
                 # A connection that a proxy has reset must return within the election timeout.
-                retry-gate-closed-for = {{Math.Min((int)(settings.ElectionTimeout / 3).TotalMilliseconds, 500)}}ms
+                retry-gate-closed-for = {{tickMs / 2}}ms
                 # A failed machine closes no connection, and its member may return at another address. Only a new
                 # connection resolves the name again, so a silent one must end soon.
                 transport-failure-detector { heartbeat-interval = 1s, acceptable-heartbeat-pause = 6s }

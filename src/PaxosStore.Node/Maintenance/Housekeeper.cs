@@ -58,7 +58,7 @@ internal sealed partial class Housekeeper(
     /// <summary>Runs until the node stops.</summary>
     public async Task RunAsync(CancellationToken stopping)
     {
-        using var timer = new PeriodicTimer(node.Settings.HeartbeatInterval);
+        using var timer = new PeriodicTimer(node.Settings.ElectionTimeout);
         while (await timer.WaitForNextTickAsync(stopping))
         {
             var view = progress.View;

@@ -3,13 +3,13 @@ using Microsoft.Extensions.Hosting;
 namespace PaxosStore.Server.Hosting;
 
 /// <summary>
-/// Returns the memory of compacted history to the system. The runtime collects old objects only when the heap grows, so
-/// a node that becomes idle would keep its peak size.
+/// Returns memory to the system after a busy period. The runtime collects old objects only when the heap grows, so a
+/// node that becomes idle would keep its peak size. A node that stays idle never collects here.
 /// </summary>
 internal sealed class MemoryReleaser(TimeProvider time) : BackgroundService
 {
     private const long MaxIdleBytesPerPeriod = 6 << 20;
-    private const long MinBytesBetweenCollections = 64 << 20;
+    private const long MinBusyBytes = 64 << 20;
     private const long MinReleasedBytes = 32 << 20;
 
     // Only a compaction returns memory, and it stops all threads. Its pause must stay far below the election timeout.
@@ -18,7 +18,7 @@ internal sealed class MemoryReleaser(TimeProvider time) : BackgroundService
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(3);
 
     private long _allocated;
-    private long _allocatedAtCollection;
+    private long _busyBytes;
     private Collection _last;
 
     /// <summary>The kinds of full garbage collection.</summary>
@@ -40,10 +40,11 @@ internal sealed class MemoryReleaser(TimeProvider time) : BackgroundService
     internal Collection Sample(long allocated, long used, long committed)
     {
         var isIdle = allocated - _allocated <= MaxIdleBytesPerPeriod;
+        _busyBytes += isIdle ? 0 : allocated - _allocated;
         _allocated = allocated;
-        if (isIdle && allocated - _allocatedAtCollection >= MinBytesBetweenCollections)
+        if (isIdle && _busyBytes >= MinBusyBytes)
         {
-            _allocatedAtCollection = allocated;
+            _busyBytes = 0;
             return _last = Collection.Background;
         }
 

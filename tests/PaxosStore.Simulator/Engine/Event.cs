@@ -7,6 +7,7 @@ internal enum EventKind : byte
 {
     Deliver,
     Tick,
+    Deadline,
     WriteDone,
     Fault,
     Heal,

@@ -13,6 +13,7 @@ internal sealed partial class Simulation
         if (role == Role.Proposer)
         {
             RecordLeadership(node);
+            ScheduleDeadline(node);
             _workload.OnProposer(node);
         }
 

@@ -8,7 +8,7 @@ namespace PaxosStore.Simulator;
 /// </summary>
 internal sealed partial class Simulation
 {
-    private const long TickInterval = Plan.Heartbeat / 3;
+    private const long TickInterval = Plan.Heartbeat;
 
     private readonly Plan _plan;
     private readonly Defects _defects;
@@ -201,6 +201,10 @@ internal sealed partial class Simulation
                 case EventKind.Deliver:
                     Deliver(node, e);
                     break;
+                case EventKind.Deadline:
+                    node.TickDeadline = TimeSpan.MaxValue;
+                    Perform(node, Role.Proposer, node.Replica.Tick(Role.Proposer, node.Instant(_now)));
+                    break;
                 case EventKind.SnapshotDone:
                     OnSnapshotDone(node);
                     break;
@@ -272,6 +276,7 @@ internal sealed partial class Simulation
     {
         if (HasStarted(node, Role.Proposer))
         {
+            node.TickDeadline = TimeSpan.MaxValue;
             Perform(node, Role.Proposer, node.Replica.Tick(Role.Proposer, node.Instant(_now)));
         }
 
@@ -292,7 +297,19 @@ internal sealed partial class Simulation
 
         if (node.Up)
         {
-            After(TickInterval + _localRandom.Below((int)TickInterval / 4), e);
+            After((TickInterval * 19 / 20) + _localRandom.Below((int)TickInterval / 8), e);
+        }
+    }
+
+    /// <summary>Schedules the proposer's extra tick, as the proposer's actor does.</summary>
+    private void ScheduleDeadline(SimNode node)
+    {
+        var now = node.Instant(_now);
+        if (node.Proposer.GetTickDeadline(now) is { } deadline && deadline < node.TickDeadline)
+        {
+            node.TickDeadline = deadline;
+            var wait = Math.Max(1_000, (long)(deadline - now.Elapsed).TotalMicroseconds);
+            After(wait, new Event(EventKind.Deadline, Node: node.Index, Incarnation: node.Incarnation));
         }
     }
 

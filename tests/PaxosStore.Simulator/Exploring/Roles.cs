@@ -298,8 +298,9 @@ internal sealed class Roles
         return (machine, cause) switch
         {
             (Proposer p, Cause.Elect) => Elect(p, now),
+            // The leader notifies learners only of a follower's command.
             (Proposer p, Cause.Command) => p.Step(
-                new NodeId((ulong)state.Node + 1),
+                _start.Configurations.Voters().First(voter => voter.Value != (ulong)state.Node + 1),
                 new Propose(1, [new byte[] { 1 }]),
                 now
             ),

@@ -239,6 +239,9 @@ internal sealed class SimNode
 
     public TimeSpan Elapsed(long now) => TimeSpan.FromTicks((long)((_clock + ((now - _clockAt) * _rate)) * 10));
 
+    /// <summary>Gets or sets the node's time at which its proposer gets an extra tick.</summary>
+    public TimeSpan TickDeadline { get; set; } = TimeSpan.MaxValue;
+
     public Instant Instant(long now) => new(Elapsed(now), (now / 1000) + WallOffset);
 
     public void SetRate(double rate, long now)

@@ -10,6 +10,11 @@ namespace PaxosStore.Api.Common;
 /// <summary>Configures OpenTelemetry's Prometheus exporter with the metric names of Go's servers.</summary>
 internal static class PrometheusExport
 {
+    // The exporter reserves memory for all series in advance. A gauge has at most one series for each member, and a
+    // request metric one for each method and status.
+    private const int MaxGaugeSeries = 64;
+    private const int MaxRequestSeries = 1_000;
+
     private static readonly Dictionary<string, string> ProcessNames = new()
     {
         ["process.memory.usage"] = "process_resident_memory_bytes",
@@ -71,11 +76,19 @@ internal static class PrometheusExport
     {
         if (ProcessNames.TryGetValue(instrument.Name, out var name))
         {
-            return new MetricStreamConfiguration { Name = name };
+            return new MetricStreamConfiguration { Name = name, CardinalityLimit = 1 };
         }
 
         // Several hosts may share a process, and each exports only its own meters.
-        return instrument.Meter.Scope == meters ? null : MetricStreamConfiguration.Drop;
+        if (instrument.Meter.Scope != meters)
+        {
+            return MetricStreamConfiguration.Drop;
+        }
+
+        return new MetricStreamConfiguration
+        {
+            CardinalityLimit = instrument.IsObservable ? MaxGaugeSeries : MaxRequestSeries,
+        };
     }
 
     /// <summary>Adds three process metrics that dashboards expect and OpenTelemetry does not provide.</summary>

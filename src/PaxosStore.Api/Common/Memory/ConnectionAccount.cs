@@ -25,8 +25,8 @@ internal sealed class ConnectionAccount : MemoryHolder
     private long _unreadBytes;
     private long _maxHeaderLength = 2 << 10;
     private int _busyReaders;
-    private int _senders;
-    private long _sendingSince;
+    private int _waitingRequests;
+    private long _waitingSince;
     private long _usedAt;
 
     /// <param name="abort">Closes the connection. It must not block.</param>
@@ -48,7 +48,7 @@ internal sealed class ConnectionAccount : MemoryHolder
     /// <summary>Gets the name under which large reads take turns: the user, or else the address.</summary>
     public string Caller => Owner.Length > 0 ? Owner : (Remote as IPEndPoint)?.Address.ToString() ?? "";
 
-    protected override bool IsStalled => _senders > 0 && _accounts.Time.GetElapsedTime(_sendingSince) > StallTime;
+    protected override bool IsStalled => _waitingRequests > 0 && _accounts.Time.GetElapsedTime(_waitingSince) > StallTime;
 
     protected override TimeSpan IdleTime => _accounts.Time.GetElapsedTime(_usedAt);
 
@@ -120,23 +120,23 @@ internal sealed class ConnectionAccount : MemoryHolder
         }
     }
 
-    /// <summary>Reports that a large reply starts or stops waiting for the client. Its request may keep a view.</summary>
-    public void OnSending(bool isSending)
+    /// <summary>Reports that a request starts or stops waiting for its client. It may keep a view meanwhile.</summary>
+    public void OnWaitingForClient(bool isWaiting)
     {
         lock (_gate)
         {
-            var isProgress = !isSending || _senders == 0;
-            _senders += isSending ? 1 : -1;
+            var isProgress = !isWaiting || _waitingRequests == 0;
+            _waitingRequests += isWaiting ? 1 : -1;
             if (isProgress)
             {
-                _sendingSince = _accounts.Time.GetTimestamp();
-                RetainState(_senders > 0);
+                _waitingSince = _accounts.Time.GetTimestamp();
+                RetainState(_waitingRequests > 0);
             }
         }
     }
 
     /// <summary>Reports that the client has taken part of its replies.</summary>
-    public void OnSent() => _sendingSince = _accounts.Time.GetTimestamp();
+    public void OnSent() => _waitingSince = _accounts.Time.GetTimestamp();
 
     /// <summary>Logs that the member had no memory for a request of this connection.</summary>
     public void OnRefused() => _accounts.Log.RequestRefusedForMemory(Remote, Owner, Bytes, Account.CapacityBytes);

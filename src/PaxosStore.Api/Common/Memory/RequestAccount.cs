@@ -249,7 +249,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
         if (!IsSending && _reply.ChargedBytes > 0)
         {
             IsSending = true;
-            connection.OnSending(true);
+            connection.OnWaitingForClient(true);
         }
     }
 
@@ -260,7 +260,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
         if (IsSending)
         {
             IsSending = false;
-            connection.OnSending(false);
+            connection.OnWaitingForClient(false);
         }
     }
 

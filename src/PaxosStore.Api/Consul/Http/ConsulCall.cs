@@ -126,7 +126,19 @@ internal sealed partial class ConsulCall
 
     internal ValueTask<byte[]> ReadBodyAsync() => ReadBodyAsync(_maxBodyBytes);
 
-    internal async ValueTask<byte[]> ReadBodyAsync(int maxBytes) => _body ??= await ReceiveBodyAsync(maxBytes);
+    internal async ValueTask<byte[]> ReadBodyAsync(int maxBytes)
+    {
+        // A handler that has authorized its caller keeps that view while the body arrives.
+        Account?.Connection.OnWaitingForClient(true);
+        try
+        {
+            return _body ??= await ReceiveBodyAsync(maxBytes);
+        }
+        finally
+        {
+            Account?.Connection.OnWaitingForClient(false);
+        }
+    }
 
     private async ValueTask<byte[]> ReceiveBodyAsync(int maxBytes)
     {

@@ -95,28 +95,13 @@ internal sealed class KeyQueue(CallerStore store)
     {
         while (true)
         {
-            // The entry's lease may have expired during the wait. In that case the client must not acquire the lock
-            // (etcd #11408).
-            var view = await store.ReadAsync(Oldest(entry.Name), cancellation);
-            var own = view.Range(new RangeOp(KeyRange.SingleKey(entry.Key))).Kvs;
-            if (own is not [var current] || current.CreateRevision != entry.Created)
+            var (first, blocker, revision) = await CheckAsync(entry, cancellation);
+            if (blocker is null)
             {
-                return null;
+                return first;
             }
 
-            var before = new RangeOp(Keys(entry.Name))
-            {
-                Order = SortOrder.Descend,
-                Target = SortTarget.Create,
-                Limit = 1,
-                MaxCreateRevision = entry.Created - 1,
-            };
-            if (await FindAsync(view, before, cancellation) is not { } last)
-            {
-                return view;
-            }
-
-            await WaitDeletedAsync(last.Key, entry.Key, view.Revision + 1, cancellation);
+            await WaitDeletedAsync(blocker, entry.Key, revision + 1, cancellation);
         }
     }
 
@@ -132,6 +117,36 @@ internal sealed class KeyQueue(CallerStore store)
         {
             // The key is deleted when its lease expires.
         }
+    }
+
+    /// <summary>
+    /// Returns the view in which the entry is first, or the key before it, or neither if the entry was deleted. A wait
+    /// can last for days, so a waiter must keep no part of the state.
+    /// </summary>
+    private async ValueTask<(KvView? First, byte[]? Blocker, long Revision)> CheckAsync(
+        QueueEntry entry,
+        CancellationToken cancellation
+    )
+    {
+        // The entry's lease may have expired during the wait. In that case the client must not acquire the lock
+        // (etcd #11408).
+        var view = await store.ReadAsync(Oldest(entry.Name), cancellation);
+        var own = view.Range(new RangeOp(KeyRange.SingleKey(entry.Key))).Kvs;
+        if (own is not [var current] || current.CreateRevision != entry.Created)
+        {
+            return default;
+        }
+
+        var before = new RangeOp(Keys(entry.Name))
+        {
+            Order = SortOrder.Descend,
+            Target = SortTarget.Create,
+            Limit = 1,
+            MaxCreateRevision = entry.Created - 1,
+        };
+        return await FindAsync(view, before, cancellation) is { } last
+            ? (null, last.Key.ToArray(), view.Revision)
+            : (view, null, view.Revision);
     }
 
     private async ValueTask WaitDeletedAsync(
