@@ -2,9 +2,8 @@
 //
 //   Build     compile everything, warnings are errors        Bench    compare with etcd on this machine
 //   Test      run every test project, two at a time          Cluster  start three nodes on this machine
-//   Simulate  run the simulator (--seeds=N)                  Publish  publish the server and paxosctl
+//   Simulate  run the simulator (--seeds=N)                  Publish  make both native executables; needs a C compiler
 //   Pack      make the NuGet packages and both tools         Release  Pack, and archives with checksums (docs/install.md)
-//   Native    compile both to native executables; needs a C compiler (experimental: nothing ships them yet)
 //   Ci        run all pre-merge checks; the last line is "N passed, N failed, N skipped"
 
 #load "scripts/release.cake"
@@ -20,10 +19,8 @@ var artifacts = Directory("./artifacts");
 var testResults = artifacts + Directory("test-results");
 var tallyFile = artifacts + File("tally.txt");
 var simulator = File("./tests/PaxosStore.Simulator/PaxosStore.Simulator.csproj");
-var server = File("./src/PaxosStore.Server/PaxosStore.Server.csproj");
-var control = File("./src/PaxosStore.Cli/PaxosStore.Cli.csproj");
 var published = artifacts + Directory("publish");
-FilePath serverUnderTest = null;
+var programsUnderTest = new Dictionary<string, string>();
 var tally = new Tally();
 
 Task("Restore").Does(() => DotNetRestore("./PaxosStore.sln"));
@@ -76,21 +73,7 @@ Task("Bench").IsDependentOn("Build").Does(() => Script("./scripts/bench.sh"));
 
 Task("Cluster").IsDependentOn("Build").Does(() => Script("./scripts/cluster.sh", "up 3"));
 
-// A runtime-specific publish compiles the server with ReadyToRun, which speeds up startup.
-Task("Publish")
-    .Does(() =>
-    {
-        Publish(server);
-        Publish(control);
-        CopyFileToDirectory("./scripts/etcd", published);
-    });
-
-Task("Native")
-    .Does(() =>
-    {
-        PublishNative(control, "paxosctl", "paxosctl");
-        PublishNative(server, "PaxosStore.Server", "paxosstore");
-    });
+Task("Publish").Does(() => PublishNative(published, () => new DotNetMSBuildSettings()));
 
 Task("Pack").Does(() => PackRelease());
 
@@ -98,18 +81,18 @@ Task("Release")
     .IsDependentOn("Pack")
     .Does(() =>
     {
-        foreach (var runtime in Argument("runtimes", PortableRuntime()).Split(','))
-            ArchiveRelease(runtime);
+        ArchiveRelease();
         WriteChecksums();
     });
 
-// Tests use the published server, because it is the build that ships and it starts faster.
+// Akka.NET and Blazor do not promise to work natively, so the tests run the executables that ship.
 Task("TestPublished")
     .IsDependentOn("Build")
+    .IsDependentOn("Publish")
     .Does(() =>
     {
-        Publish(server);
-        serverUnderTest = MakeAbsolute(published + File("PaxosStore.Server.dll"));
+        programsUnderTest["PAXOSSTORE_SERVER_DLL"] = MakeAbsolute(published + File("paxosstore")).FullPath;
+        programsUnderTest["PAXOSSTORE_CTL_DLL"] = MakeAbsolute(published + File("paxosctl")).FullPath;
     });
 
 Task("CheckFormat").Does(() =>
@@ -140,7 +123,7 @@ Counts RunTests(FilePath project)
     {
         Arguments = $"test \"{project}\" -c {configuration} --no-build --nologo --filter \"Suite=Long|Suite!=Long\" --logger \"trx;LogFileName={name}.trx\" "
             + $"--logger \"console;verbosity=minimal\" --results-directory \"{MakeAbsolute(testResults)}\" --blame-hang-timeout 15m --blame-hang-dump-type none",
-        EnvironmentVariables = serverUnderTest is null ? [] : new Dictionary<string, string> { ["PAXOSSTORE_SERVER_DLL"] = serverUnderTest.FullPath },
+        EnvironmentVariables = programsUnderTest,
     });
     if (!FileExists(report))
         return new Counts(0, 1, 0) { Failures = [$"{name} left no report: exit code {exit}"] };
@@ -161,29 +144,25 @@ string Describe(XElement result)
     return $"{(string)result.Attribute("testName")}\n{(message.Length > 1500 ? message[..1500] + " ..." : message)}";
 }
 
-void Publish(FilePath project) => DotNetPublish(project.FullPath, new DotNetPublishSettings
-{
-    Configuration = configuration,
-    Runtime = PortableRuntime(),
-    SelfContained = false,
-    OutputDirectory = published,
-});
-
-// The publish directory also receives symbols and the unused SQLite library. The executable needs neither.
-void PublishNative(FilePath project, string assembly, string program)
+// The compiler's output directory also receives the SQLite library, which the executables do not use.
+void PublishNative(DirectoryPath output, Func<DotNetMSBuildSettings> properties)
 {
     var extension = IsRunningOnWindows() ? ".exe" : "";
-    var work = artifacts + Directory("native-build") + Directory(program);
-    var output = artifacts + Directory("native");
-    DotNetPublish(project.FullPath, new DotNetPublishSettings
+    var work = artifacts + Directory("native-build");
+    CleanDirectory(output);
+    foreach (var (project, assembly, program) in new[] { ("Cli", "paxosctl", "paxosctl"), ("Server", "PaxosStore.Server", "paxosstore") })
     {
-        Configuration = configuration,
-        Runtime = PortableRuntime(),
-        OutputDirectory = work,
-        MSBuildSettings = new DotNetMSBuildSettings().WithProperty("Native", "true"),
-    });
-    CreateDirectory(output);
-    CopyFile(work + File(assembly + extension), output + File(program + extension));
+        Information($"Compiling {program} to native code. This takes a few minutes.");
+        DotNetPublish($"./src/PaxosStore.{project}", new DotNetPublishSettings
+        {
+            Configuration = configuration,
+            Runtime = PortableRuntime(),
+            OutputDirectory = work,
+            Verbosity = DotNetVerbosity.Quiet,
+            MSBuildSettings = properties().WithProperty("Native", "true"),
+        });
+        CopyFile(work + File(assembly + extension), output.CombineWithFilePath(program + extension));
+    }
 }
 
 // A distribution's .NET build reports a distribution-specific runtime identifier, which has no NuGet packages.

@@ -1,6 +1,6 @@
 # Makes an image from the release archive for the image's platform:
 #
-#   dotnet tool restore && dotnet cake --target=Release    # on macOS or Windows, add --runtimes=linux-arm64 or linux-x64
+#   dotnet tool restore && dotnet cake --target=Release    # on Linux, with a glibc no newer than Debian 12's
 #   docker build -t paxosstore -f config/Dockerfile artifacts/release
 #   docker run -p 127.0.0.1:2379:2379 -v paxosstore:/var/lib/paxosstore paxosstore
 
@@ -11,9 +11,9 @@ RUN mkdir /opt/paxosstore \
     && tar -xzf /archives/paxosstore-*-"$runtime".tar.gz --strip-components=1 -C /opt/paxosstore
 
 FROM debian:12-slim
-# .NET needs OpenSSL and the C++ library. Health checks use curl.
+# The programs load OpenSSL. Health checks use curl.
 RUN apt-get update \
-    && apt-get install -y --no-install-recommends ca-certificates curl libssl3 libstdc++6 \
+    && apt-get install -y --no-install-recommends ca-certificates curl libssl3 \
     && rm -rf /var/lib/apt/lists/*
 RUN useradd --uid 10001 --user-group --home-dir /var/lib/paxosstore --shell /usr/sbin/nologin paxosstore \
     && install -d -o paxosstore -g paxosstore -m 700 /var/lib/paxosstore /var/backups/paxosstore \

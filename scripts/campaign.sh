@@ -53,7 +53,7 @@ seconds() {
 build() { dotnet build -c Release "$repo/tests/$1" --nologo -v q -nodeReuse:false </dev/null; }
 
 publish() {
-  PAXOSSTORE_SERVER_DLL=$("$repo/scripts/publish.sh")
+  PAXOSSTORE_SERVER_DLL=$("$repo/scripts/publish.sh" "$@")
   export PAXOSSTORE_SERVER_DLL
 }
 

@@ -31,7 +31,7 @@ Environment:
   PAXOSSTORE_FLAGS          more flags for every node, such as "--heartbeat-interval 50"
   PAXOSSTORE_CONSUL         1 enables the Consul API
   PAXOSSTORE_ZOOKEEPER      1 enables the ZooKeeper API
-  PAXOSSTORE_SERVER_DLL     run this server instead of building one
+  PAXOSSTORE_SERVER_DLL     run this executable or assembly instead of building one
   PAXOSSTORE_READY_SECONDS  how long "up" and "start" wait   ($ready_seconds)
 TEXT
 }
@@ -62,13 +62,14 @@ require_node() {
   [ "$1" -ge 1 ] && [ "$1" -le "$(size)" ] || die "there is no node $1; the cluster has $(size) node(s)"
 }
 
-server_dll() { echo "${PAXOSSTORE_SERVER_DLL:-$repo/artifacts/publish/PaxosStore.Server.dll}"; }
+server() { echo "${PAXOSSTORE_SERVER_DLL:-$(cat "$dir/server" 2>/dev/null)}"; }
+is_managed() { [[ $(server) == *.dll ]]; }
 
 build() {
   [ -n "${PAXOSSTORE_SERVER_DLL:-}" ] && return
   mkdir -p "$dir"
-  echo "building the server (the first time takes a minute: it is compiled ahead of time) ..."
-  "$repo/scripts/publish.sh" >"$dir/build.log" 2>&1 || { cat "$dir/build.log" >&2; die "the build failed"; }
+  echo "building the server (after a change, the native compiler takes a few minutes) ..."
+  "$repo/scripts/publish.sh" >"$dir/server" 2>"$dir/build.log" || { cat "$dir/build.log" >&2; die "the build failed"; }
 }
 
 # /health performs a linearizable read.
@@ -104,8 +105,8 @@ start_node() {
   done
   rotate "$dir/n$i.log"
   # The node must not hold the caller's files open: a pipe that reads this script's output would never end.
-  # shellcheck disable=SC2086
-  "$(command -v setsid || echo nohup)" dotnet "$(server_dll)" --name "n$i" --data-dir "$dir/n$i.data" \
+  # shellcheck disable=SC2046,SC2086
+  "$(command -v setsid || echo nohup)" $(is_managed && echo dotnet) "$(server)" --name "n$i" --data-dir "$dir/n$i.data" \
     --listen-client-urls "http://127.0.0.1:$(client_port "$i")" --advertise-client-urls "http://127.0.0.1:$(client_port "$i")" \
     --listen-peer-urls "http://127.0.0.1:$(peer_port "$i")" --initial-advertise-peer-urls "http://127.0.0.1:$(peer_port "$i")" \
     --initial-cluster "$members" --initial-cluster-token cluster.sh \
@@ -128,7 +129,7 @@ up() {
   [ "$(size)" = 0 ] || [ "$(size)" = "$n" ] || die "a cluster of $(size) exists already; run scripts/cluster.sh down first"
   # A build would replace files that running nodes use.
   any_runs || build
-  [ -f "$(server_dll)" ] || die "there is no server at $(server_dll); check PAXOSSTORE_SERVER_DLL"
+  [ -f "$(server)" ] || die "there is no server at $(server); check PAXOSSTORE_SERVER_DLL"
   mkdir -p "$dir"
   echo "$n" >"$dir/size"
   for ((i = 1; i <= n; i++)); do
@@ -136,6 +137,7 @@ up() {
   done
   for ((i = 1; i <= n; i++)); do wait_serving "$i"; done
   [ "$started" -gt 0 ] && echo "started $started of $n node(s), all are ready" || echo "all $n node(s) are already running"
+  is_managed && echo "  build: managed, $(server)" || echo "  build: native, $(server)"
   echo "  paxosctl --endpoints $(client_endpoints "$n") status"
   [ "${PAXOSSTORE_CONSUL:-}" != 1 ] || echo "  consul catalog nodes   (CONSUL_HTTP_ADDR is 127.0.0.1:8500 by default)"
   [ "${PAXOSSTORE_ZOOKEEPER:-}" != 1 ] || echo "  zkCli.sh -server 127.0.0.1:2181 ls /"
@@ -156,7 +158,7 @@ down() {
     done
   done
   for ((i = 1; i <= n; i++)); do rm -rf "$dir/n$i.data" "$dir/n$i.log" "$dir/n$i.log.old" "$dir/n$i.pid"; done
-  rm -f "$dir/size" "$dir/build.log"
+  rm -f "$dir/size" "$dir/server" "$dir/build.log"
   rmdir "$dir" 2>/dev/null || true
   echo "stopped $n node(s) and removed their data"
 }
@@ -187,7 +189,7 @@ signal_node() {
 start() {
   require_node "${1:-}"
   if pid_of "$1" >/dev/null; then echo "node $1 is already running"; return; fi
-  [ -f "$(server_dll)" ] || build
+  [ -f "$(server)" ] || build
   start_node "$1"
   wait_serving "$1"
   echo "node $1 is ready"

@@ -1,14 +1,26 @@
 #!/usr/bin/env bash
-# Publishes the server to artifacts/publish, compiled ahead of time for this machine, and prints its path.
-# If PAXOSSTORE_SERVER_DLL is set, the script builds nothing and prints that path.
+# Builds the server for this machine and prints its path: the native executable if there is a linker, or else an
+# assembly for "dotnet". --managed always builds the assembly. With PAXOSSTORE_SERVER_DLL set, it prints that path.
 set -euo pipefail
 
-if [ -z "${PAXOSSTORE_SERVER_DLL:-}" ]; then
-  repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
-  runtime=$(dotnet --info | awk '/ RID:/ { print $2; exit }')
-  # A distribution's SDK may report a distribution-specific runtime ID, for which no packages exist.
-  case "$runtime" in linux-* | osx-* | win-*) ;; *) runtime=linux-${runtime##*-} ;; esac
-  dotnet publish -c Release -r "$runtime" --self-contained false "$repo/src/PaxosStore.Server" -o "$repo/artifacts/publish" --nologo -v q -nodeReuse:false </dev/null >&2
-  PAXOSSTORE_SERVER_DLL=$repo/artifacts/publish/PaxosStore.Server.dll
+if [ -n "${PAXOSSTORE_SERVER_DLL:-}" ]; then
+  echo "$PAXOSSTORE_SERVER_DLL"
+  exit
 fi
-echo "$PAXOSSTORE_SERVER_DLL"
+
+repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+runtime=$(dotnet --info | awk '/ RID:/ { print $2; exit }')
+# A distribution's SDK may report a distribution-specific runtime ID, for which no packages exist.
+case "$runtime" in linux-* | osx-* | win-*) ;; *) runtime=linux-${runtime##*-} ;; esac
+
+publish() { dotnet publish -c Release -r "$runtime" "$repo/src/PaxosStore.Server" --nologo -v q -nodeReuse:false "$@" </dev/null >&2; }
+
+if [ "${1:-}" != --managed ] && { command -v clang || command -v gcc; } >/dev/null; then
+  publish -p:Native=true -o "$repo/artifacts/native-build"
+  mkdir -p "$repo/artifacts/publish"
+  cp -f "$repo/artifacts/native-build/PaxosStore.Server" "$repo/artifacts/publish/paxosstore"
+  echo "$repo/artifacts/publish/paxosstore"
+else
+  publish -o "$repo/artifacts/managed"
+  echo "$repo/artifacts/managed/PaxosStore.Server.dll"
+fi

@@ -72,10 +72,7 @@ for tool in dotnet ip ss unshare nsenter setpriv curl jq; do
   command -v "$tool" >/dev/null || die "$tool is not in the PATH; install it"
 done
 
-if [ -z "${PAXOSSTORE_SERVER_DLL:-}" ]; then
-  "$repo/scripts/publish.sh" >&2 || die "the build failed"
-  PAXOSSTORE_SERVER_DLL=$repo/artifacts/publish/PaxosStore.Server.dll
-fi
+PAXOSSTORE_SERVER_DLL=$("$repo/scripts/publish.sh") || die "the build failed"
 [ -f "$PAXOSSTORE_SERVER_DLL" ] || die "there is no server at $PAXOSSTORE_SERVER_DLL; check PAXOSSTORE_SERVER_DLL"
 PAXOSSTORE_SERVER_DLL=$(realpath "$PAXOSSTORE_SERVER_DLL")
 export PAXOSSTORE_SERVER_DLL

@@ -58,59 +58,39 @@ void PackRelease()
     });
 }
 
-// The paxosstore archive contains both programs, which share one runtime. The paxosctl archive is for other machines.
-void ArchiveRelease(string runtime)
+// The native compiler builds only for the system that it runs on. The paxosctl archive is for other machines.
+void ArchiveRelease()
 {
-    var isWindows = runtime.StartsWith("win");
-    var extension = isWindows ? ".exe" : "";
-    var controlFiles = PublishSelfContained("PaxosStore.Cli", runtime);
-    var serverFiles = PublishSelfContained("PaxosStore.Server", runtime);
-    MoveFile($"{serverFiles}/PaxosStore.Server{extension}", $"{serverFiles}/paxosstore{extension}");
+    var runtime = PortableRuntime();
+    var programs = releaseWork.Combine("programs");
+    PublishNative(programs, ReleaseProperties);
 
-    Archive("paxosctl", ["paxosctl"], root => CopyDirectory(controlFiles, $"{root}/lib"));
-    Archive("paxosstore", ["paxosstore", "paxosctl"], root =>
+    Archive("paxosctl", root => CopyFiles($"{programs}/paxosctl*", root));
+    Archive("paxosstore", root =>
     {
-        // The server's copies of the shared libraries come last, because they are compiled ahead of time.
-        CopyDirectory(controlFiles, $"{root}/lib");
-        CopyDirectory(serverFiles, $"{root}/lib");
+        CopyFiles($"{programs}/*", root);
+        CreateDirectory($"{root}/lib");
         CopyFileToDirectory("./scripts/etcd", $"{root}/lib");
         CopyDirectory("./config", $"{root}/config");
         CopyDirectory("./docs", $"{root}/docs");
         CopyFiles(new[] { "./README.md", "./CHANGELOG.md" }, root);
     });
 
-    void Archive(string product, string[] programs, Action<string> fill)
+    void Archive(string product, Action<string> fill)
     {
         var name = $"{product}-{releaseVersion.Value}-{runtime}";
         var stage = releaseWork.Combine("stage");
         var root = $"{stage}/{name}";
         CleanDirectory(stage);
+        CreateDirectory(root);
         fill(root);
         CopyFileToDirectory("./LICENSE", root);
-        foreach (var program in isWindows ? [] : programs)
-            System.IO.File.CreateSymbolicLink($"{root}/{program}", $"lib/{program}");
 
         // When root unpacks an archive, the files keep the recorded owner.
         var owner = IsRunningOnLinux() ? "--owner=0 --group=0" : "";
         if (StartProcess("tar", $"{owner} -czf \"{releaseOutput}/{name}.tar.gz\" -C \"{stage}\" {name}") != 0)
             throw new CakeException($"tar could not write {name}.tar.gz");
     }
-}
-
-DirectoryPath PublishSelfContained(string project, string runtime)
-{
-    var output = releaseWork.Combine($"self-contained/{project}");
-    CleanDirectory(output);
-    DotNetPublish($"./src/{project}", new DotNetPublishSettings
-    {
-        Configuration = "Release",
-        Runtime = runtime,
-        SelfContained = true,
-        OutputDirectory = output,
-        Verbosity = DotNetVerbosity.Quiet,
-        MSBuildSettings = ReleaseProperties(),
-    });
-    return output;
 }
 
 void WriteChecksums()

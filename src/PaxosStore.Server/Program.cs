@@ -4,12 +4,12 @@ using PaxosStore.Server.Agent;
 using PaxosStore.Server.Hosting;
 
 HomeDirectory.EnsureSet();
+MissingCodeReporter.Start(Console.Error);
 if (args is ["agent", .. var agentArguments])
 {
     return await AgentProgram.MainAsync(agentArguments, Console.Out, Console.Error);
 }
 
-ThreadPoolTuner.DisableHillClimbing();
 var environment = Environment
     .GetEnvironmentVariables()
     .Cast<DictionaryEntry>()

@@ -58,6 +58,16 @@ public sealed class MemoryAccountTests
     }
 
     [Fact]
+    public void Idle_connections_from_one_address_do_not_block_a_large_request_from_another()
+    {
+        var flood = Enumerable.Range(0, 5_000).Select(_ => Open(48 << 10, address: "10.0.0.66")).ToList();
+        using var request = Open(0, address: "10.0.0.1");
+
+        Assert.True(request.TryCharge(8 * MiB));
+        flood.ForEach(holder => holder.Dispose());
+    }
+
+    [Fact]
     public void Stalled_backups_are_cancelled_before_their_old_versions_exceed_the_account()
     {
         var backups = new List<KvBackup>();
@@ -80,9 +90,9 @@ public sealed class MemoryAccountTests
         backups.ForEach(backup => backup.Dispose());
     }
 
-    private Holder Open(long bytes, string owner = "")
+    private Holder Open(long bytes, string owner = "", string address = "")
     {
-        var holder = new Holder(Account, owner);
+        var holder = new Holder(Account, owner, address);
         Assert.True(holder.TryCharge(bytes));
         return holder;
     }
@@ -93,14 +103,17 @@ public sealed class MemoryAccountTests
         private static int _opened;
         private bool _isStalled;
 
-        public Holder(MemoryAccount account, string owner)
+        public Holder(MemoryAccount account, string owner, string address)
             : base(account)
         {
             Owner = owner;
+            Address = address;
             Open();
         }
 
         public bool IsCancelled { get; private set; }
+
+        protected internal override string Address { get; }
 
         protected internal override bool IsStalled => _isStalled;
 

@@ -93,6 +93,7 @@ internal sealed class ServerProcess : IAsyncDisposable
 
         await _process.WaitForExitAsync();
         _process.Dispose();
+        Programs.ThrowIfCodeIsMissing(_log);
     }
 
     private void Add(string line)

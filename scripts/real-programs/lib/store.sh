@@ -1,5 +1,8 @@
 # Runs the three members and the Consul agents.
 
+paxosstore=("$PAXOSSTORE_SERVER_DLL")
+[[ $PAXOSSTORE_SERVER_DLL != *.dll ]] || paxosstore=(dotnet "$PAXOSSTORE_SERVER_DLL")
+
 members=(m1 m2 m3)
 killed_member=
 
@@ -17,7 +20,7 @@ start_store() {
     cluster+=${cluster:+,}$member=http://${address[$member]}:2380
   done
   for member in "${members[@]}"; do
-    start member "$member" dotnet "$PAXOSSTORE_SERVER_DLL" --name "$member" --data-dir "$member.data" \
+    start member "$member" "${paxosstore[@]}" --name "$member" --data-dir "$member.data" \
       --listen-client-urls "http://${address[$member]}:2379" --listen-peer-urls "http://${address[$member]}:2380" \
       --initial-cluster "$cluster" --consul --auto-compaction-retention 0 "${member_flags[@]}"
   done
@@ -30,7 +33,7 @@ start_agents() {
   local host
   for host in "$@"; do
     mkdir -p "$host/consul.d"
-    start agent "$host" dotnet "$PAXOSSTORE_SERVER_DLL" agent \
+    start agent "$host" "${paxosstore[@]}" agent \
       --servers "$(member_urls 8500)" --config-dir "$host/consul.d"
   done
   for host in "$@"; do

@@ -16,6 +16,9 @@ internal sealed class ClientIdentity
     /// </summary>
     private const int MaxBytes = 8 << 10;
 
+    // Each check compares every identity with every entry of an ACL.
+    private const int MaxIds = 32;
+
     private readonly string? _superDigest;
 
     public ClientIdentity(IPAddress address, X509Certificate2? certificate, string? superDigest)
@@ -67,7 +70,7 @@ internal sealed class ClientIdentity
             Credentials = Credentials with { Login = new Login(user, password) };
         }
 
-        return Bytes <= MaxBytes;
+        return Bytes <= MaxBytes && Ids.Length <= MaxIds;
     }
 
     /// <summary>Adds a user who has proved the password through SASL.</summary>

@@ -49,16 +49,27 @@ internal readonly struct Authorizer(AuthState auth, ImmutableSortedDictionary<lo
             return cachedResult;
         }
 
-        foreach (var key in lease.Keys)
-        {
-            error = Check(access, KeyRange.SingleKey(key.AsMemory(1)) with { Space = (KeySpace)key[0] });
-            if (error != KvErrorCode.None)
-            {
-                break;
-            }
-        }
-
+        var isAllowed = lease.Keys.IsEmpty || AllowsAll(lease.Keys, 0, lease.Keys.Count - 1, access);
+        error = isAllowed ? KvErrorCode.None : KvErrorCode.PermissionDenied;
         _checkedLeases.Add((id, access), error);
         return error;
+    }
+
+    /// <summary>
+    /// Checks sorted keys as one range, and splits it only if no grant covers it. The work thus depends on the caller's
+    /// grants, which an administrator sets, and not on the number of keys.
+    /// </summary>
+    private bool AllowsAll(ImmutableSortedSet<byte[]> keys, int first, int last, Access access)
+    {
+        var (lowest, highest) = (keys[first], keys[last]);
+        ReadOnlyMemory<byte> end = (byte[])[.. highest.AsSpan(1), 0];
+        var range = new KeyRange(lowest.AsMemory(1), end) { Space = (KeySpace)lowest[0] };
+        if (lowest[0] == highest[0] && Check(access, range) == KvErrorCode.None)
+        {
+            return true;
+        }
+
+        var middle = first + ((last - first) / 2);
+        return first < last && AllowsAll(keys, first, middle, access) && AllowsAll(keys, middle + 1, last, access);
     }
 }

@@ -16,6 +16,7 @@ internal sealed class CatalogEdit
     private const int MaxEvents = 256;
     private const long MaxLifetimeTicks = 1_000 * 365 * TimeSpan.TicksPerDay;
     private const int MinCachedBytes = 256;
+    private const int CacheBytes = 512 << 10;
 
     // The staged deadlines by lease ID. Null removes the lease.
     private readonly SortedDictionary<long, TimeSpan?> _leases = [];
@@ -30,6 +31,8 @@ internal sealed class CatalogEdit
     private readonly KvState? _state;
     private readonly WorkBudget _budget;
     private readonly MvccReader _reader;
+    private long _cachedBytes;
+    private long _largestCachedBytes;
     private bool _isIncomplete;
 
     public CatalogEdit(KvState state)
@@ -194,14 +197,14 @@ internal sealed class CatalogEdit
             return;
         }
 
-        foreach (var service in ServicesOf(name).ToArray())
+        foreach (var id in ServicesOf(name).Select(service => service.Id).ToArray())
         {
-            RemoveService(name, service.Id);
+            RemoveService(name, id);
         }
 
-        foreach (var check in ChecksOf(name).ToArray())
+        foreach (var id in ChecksOf(name).Select(check => check.Id).ToArray())
         {
-            RemoveCheck(name, check.Id);
+            RemoveCheck(name, id);
         }
 
         EndSessions(CatalogKeys.Of(CatalogKeys.Bindings, name));
@@ -217,9 +220,9 @@ internal sealed class CatalogEdit
             return;
         }
 
-        foreach (var check in ChecksOf(node, id).ToArray())
+        foreach (var checkId in ChecksOf(node, id).Select(check => check.Id).ToArray())
         {
-            RemoveCheck(node, check.Id);
+            RemoveCheck(node, checkId);
         }
 
         Keys.Delete(CatalogKeys.Of(CatalogKeys.Services, node, id));
@@ -639,9 +642,26 @@ internal sealed class CatalogEdit
         var record = read(ref reader);
         if (isLarge)
         {
-            _decoded[key] = (content.Value, record);
+            Cache(key, content.Value, record);
         }
 
         return record;
+    }
+
+    /// <summary>
+    /// A decoded record can be many times its stored size, so the cache is small. It has room for the largest record
+    /// twice, so that decoding it again costs no more than the records that displaced it.
+    /// </summary>
+    private void Cache(byte[] key, ReadOnlyMemory<byte> bytes, object? record)
+    {
+        _largestCachedBytes = Math.Max(_largestCachedBytes, bytes.Length);
+        _cachedBytes += bytes.Length;
+        if (_cachedBytes > CacheBytes + (2 * _largestCachedBytes))
+        {
+            _decoded.Clear();
+            _cachedBytes = bytes.Length;
+        }
+
+        _decoded[key] = (bytes, record);
     }
 }

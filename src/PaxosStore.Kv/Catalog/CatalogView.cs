@@ -247,9 +247,10 @@ public sealed class CatalogView(KvView view)
 
     private Recorded<T> Of<T>(KeyVersion version, ByteReader.Item<T> read)
     {
-        view.Reader.ChargeDecoding(version);
         var reader = new ByteReader(version.Value);
-        return new Recorded<T>(read(ref reader), version.CreateRevision, version.ModRevision);
+        var record = read(ref reader);
+        view.Reader.ChargeDecoding(version, reader.TextCount);
+        return new Recorded<T>(record, version.CreateRevision, version.ModRevision);
     }
 }
 

@@ -122,23 +122,27 @@ public sealed class MemoryAccount
     }
 
     /// <summary>
-    /// Returns the holders in the order of cancellation: large ones that make no progress, then those of the owner that
-    /// holds the most, so that no caller can displace another. The requester counts double, because a refusal wastes
-    /// less work than a cancellation.
+    /// Returns the holders in the order of cancellation: large ones that make no progress, then those of the owner and
+    /// the address that hold the most, so that no caller can displace another. The requester counts double, because a
+    /// refusal wastes less work than a cancellation.
     /// </summary>
     private MemoryHolder[] Rank(MemoryHolder? requester)
     {
         var sizes = _holders
-            .Select(holder => (Holder: holder, holder.Owner, Bytes: holder.Bytes + holder.RetainedBytes))
+            .Select(holder => (Holder: holder, holder.Owner, holder.Address, Bytes: holder.Bytes + holder.RetainedBytes))
             .ToArray();
         var bytesByOwner = sizes
             .AggregateBy(entry => entry.Owner, 0L, (sum, entry) => sum + entry.Bytes)
+            .ToDictionary();
+        var bytesByAddress = sizes
+            .AggregateBy(entry => (entry.Owner, entry.Address), 0L, (sum, entry) => sum + entry.Bytes)
             .ToDictionary();
         return
         [
             .. sizes
                 .OrderByDescending(entry => entry.Bytes > SmallHolderBytes && entry.Holder.IsStalled)
                 .ThenByDescending(entry => bytesByOwner[entry.Owner])
+                .ThenByDescending(entry => bytesByAddress[(entry.Owner, entry.Address)])
                 .ThenByDescending(entry =>
                     Math.Max(entry.Bytes * (entry.Holder == requester ? 2 : 1), SmallHolderBytes)
                 )

@@ -27,6 +27,9 @@ public abstract class MemoryHolder(MemoryAccount account) : IDisposable
     /// <summary>The size of all that was discarded since the holder took its view.</summary>
     internal long DiscardedBytes => Math.Max(0, Account.DiscardedBytes - Volatile.Read(ref _retainsFrom));
 
+    /// <summary>The client's address. It tells apart the holders of one owner, such as callers without a user.</summary>
+    protected internal virtual string Address => "";
+
     /// <summary>Whether the holder waits for a client that does not read.</summary>
     protected internal virtual bool IsStalled => false;
 

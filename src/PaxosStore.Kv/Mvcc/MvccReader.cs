@@ -23,9 +23,9 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     /// <summary>Charges records that the read only visits.</summary>
     public void ChargeVisits(long count) => Budget?.Charge(0, count * IReadBudget.VisitBytes);
 
-    /// <summary>Charges a stored record that the read decodes. Its strings take more memory than its bytes.</summary>
-    public void ChargeDecoding(KeyVersion version) =>
-        Budget?.Charge(IReadBudget.RecordBytes + (4L * version.Value.Length), 0);
+    /// <summary>Charges a stored record that the read has decoded. Each of its strings is an object.</summary>
+    public void ChargeDecoding(KeyVersion version, int strings) =>
+        Budget?.Charge(IReadBudget.RecordBytes + (4L * version.Value.Length) + (32L * strings), 0);
 
     /// <summary>
     /// Returns an error if <paramref name="revision"/> is compacted or in the future; otherwise,

@@ -210,8 +210,12 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
         return rest;
     }
 
+    /// <summary>Gets the number of strings that the reader has created.</summary>
+    public int TextCount { get; private set; }
+
     public string Text()
     {
+        TextCount++;
         try
         {
             return ByteWriter.StrictUtf8.GetString(Bytes().Span);

@@ -184,19 +184,24 @@ public static class ZnodeAcl
         && (host.Address ^ subnet.Address) >> (32 - subnet.Bits) == 0;
 
     /// <summary>Parses <c>a.b.c.d</c> or <c>a.b.c.d/bits</c>; null for anything else.</summary>
-    private static (long Address, int Bits)? Network(string text)
+    private static (long Address, int Bits)? Network(ReadOnlySpan<char> text)
     {
-        var parts = text.Split('/', 2);
-        if (Array.ConvertAll(parts[0].Split('.', 5), Octet) is not [{ } a, { } b, { } c, { } d])
+        var slash = text.IndexOf('/');
+        var host = slash < 0 ? text : text[..slash];
+        if (host.Count('.') != 3 || (slash < 0 ? 32 : Octet(text[(slash + 1)..])) is not ({ } bits and <= 32))
         {
             return null;
         }
 
-        return (parts.Length == 1 ? 32 : Octet(parts[1])) is { } bits and <= 32
-            ? (((long)a << 24) + (b << 16) + (c << 8) + d, bits)
-            : null;
+        long? address = 0;
+        foreach (var part in host.Split('.'))
+        {
+            address = (address << 8) + Octet(host[part]);
+        }
 
-        static int? Octet(string digits) =>
+        return address is { } parsed ? (parsed, bits) : null;
+
+        static int? Octet(ReadOnlySpan<char> digits) =>
             byte.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var value) ? value : null;
     }
 }

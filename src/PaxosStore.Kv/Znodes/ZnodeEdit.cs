@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
@@ -112,6 +113,15 @@ internal sealed class ZnodeEdit
         }
 
         return node;
+    }
+
+    /// <summary>Checks a znode's ACL, and charges the comparison of each further entry with each identity.</summary>
+    public bool Allows(Znode node, ImmutableArray<AclId> ids, ZnodeRights rights)
+    {
+        var units = (node.Acl.Length - 1L) * (1 + (ids.Length / 8));
+        _budget.Charge(units);
+        _stored.ChargeVisits(units);
+        return node.Acl.Allows(ids, rights);
     }
 
     /// <summary>Adds a znode whose parent exists.</summary>

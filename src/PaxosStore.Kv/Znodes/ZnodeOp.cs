@@ -121,7 +121,7 @@ public sealed record ZnodeCreate(
             return new(ZnodeError.NoNode);
         }
 
-        if (!parent.Acl.Allows(command.Ids, ZnodeRights.Create))
+        if (!edit.Allows(parent, command.Ids, ZnodeRights.Create))
         {
             return new(ZnodeError.NoAuth);
         }
@@ -187,7 +187,7 @@ public sealed record ZnodeDelete(string Path, int Version = ZnodeOp.AnyVersion) 
             return new(ZnodeError.NoNode);
         }
 
-        if (!parent.Acl.Allows(command.Ids, ZnodeRights.Delete))
+        if (!edit.Allows(parent, command.Ids, ZnodeRights.Delete))
         {
             return new(ZnodeError.NoAuth);
         }
@@ -234,7 +234,7 @@ public sealed record ZnodeSetData(string Path, ReadOnlyMemory<byte>? Data, int V
             return new(ZnodeError.NoNode);
         }
 
-        if (!node.Acl.Allows(command.Ids, ZnodeRights.Write))
+        if (!edit.Allows(node, command.Ids, ZnodeRights.Write))
         {
             return new(ZnodeError.NoAuth);
         }
@@ -277,7 +277,7 @@ public sealed record ZnodeSetAcl(string Path, ImmutableArray<AclEntry> Acl, int 
             return new(ZnodeError.NoNode);
         }
 
-        if (!node.Acl.Allows(command.Ids, ZnodeRights.Admin))
+        if (!edit.Allows(node, command.Ids, ZnodeRights.Admin))
         {
             return new(ZnodeError.NoAuth);
         }
@@ -312,7 +312,7 @@ public sealed record ZnodeCheck(string Path, int Version) : ZnodeOp(Path)
             return new(ZnodeError.NoNode);
         }
 
-        if (!node.Acl.Allows(command.Ids, ZnodeRights.Read))
+        if (!edit.Allows(node, command.Ids, ZnodeRights.Read))
         {
             return new(ZnodeError.NoAuth);
         }
@@ -350,7 +350,7 @@ public sealed record ZnodeRestore(string Path, ZnodeStat Original) : ZnodeOp(Pat
             return new(ZnodeError.NoNode);
         }
 
-        if (!node.Acl.Allows(command.Ids, ZnodeRights.Admin))
+        if (!edit.Allows(node, command.Ids, ZnodeRights.Admin))
         {
             return new(ZnodeError.NoAuth);
         }

@@ -55,6 +55,14 @@ internal sealed class HttpAccessControl(ServerOptions options)
             return Task.CompletedTask;
         }
 
+        // A Consul client chooses a check's request and reads its reply, so a check must not reach the other APIs.
+        if (request.Headers.ContainsKey(BrowserPolicy.ProbeHeader) && request.Method is not ("GET" or "HEAD"))
+        {
+            return Results
+                .Text("A health check may only send GET to a member.\n", statusCode: StatusCodes.Status403Forbidden)
+                .ExecuteAsync(http);
+        }
+
         if (request.IsHttps || _whitelist.Contains(All) || IsGrpc(http) || _whitelist.Contains(request.Host.Host))
         {
             return next(http);

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
@@ -80,11 +81,12 @@ internal static class Lifecycle
             Array.Reverse(lines);
         }
 
+        var build = RuntimeFeature.IsDynamicCodeSupported ? "managed" : "native";
         return string.Join(
             '\n',
             [
                 .. lines,
-                $"Runtime: {RuntimeInformation.FrameworkDescription}",
+                $"Runtime: {RuntimeInformation.FrameworkDescription}, {build}",
                 $"OS/Arch: {RuntimeInformation.RuntimeIdentifier}",
                 "",
             ]
@@ -168,7 +170,6 @@ internal static class Lifecycle
             manager.Ready($"serving clients at {Join(options.Node.AdvertiseClientUrls)}");
         }
 
-        using var tuner = ThreadPoolTuner.Start();
         await Task.WhenAny(node.Failed, stopping);
         if (!node.Failed.IsCompleted)
         {

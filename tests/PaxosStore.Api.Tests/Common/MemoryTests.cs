@@ -70,6 +70,18 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    public async Task A_list_of_events_is_charged_for_one_filter_at_a_time()
+    {
+        for (var number = 0; number < 60; number++)
+        {
+            await Consul.SendAsync($"PUT event/fire/deploy?node=.*|web-server-{number}.prod");
+        }
+
+        Assert.Contains("web-server-59", (await Consul.SendAsync("GET event/list")).Body, StringComparison.Ordinal);
+        await WaitUntilReleasedAsync();
+    }
+
+    [Fact]
     public async Task A_client_that_does_not_read_its_reply_gives_way_to_one_that_does()
     {
         await PutAsync(keys: 15, valueBytes: MiB);

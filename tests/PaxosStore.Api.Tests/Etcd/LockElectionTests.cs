@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Etcdserverpb;
 using Grpc.Core;
 using PaxosStore.Kv.Keys;
@@ -103,6 +104,39 @@ public sealed class LockElectionTests : IAsyncLifetime
         await client.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 2 });
         await client.Lock.UnlockAsync(new UnlockRequest { Key = held.Key });
         await AssertRpcErrorAsync(StatusCode.Unknown, "mutex: session is expired", () => waiting.WaitAsync(MaxWait));
+    }
+
+    [Fact]
+    public async Task A_waiter_does_not_keep_the_state_in_which_it_joined()
+    {
+        var client = _api.Client;
+        await GrantAsync(client, 1, 2);
+        await LockAsync(client, 1);
+        var large = new PutRequest { Key = Bytes("large"), Value = Bytes(new string('x', 100_000)) };
+        await client.Kv.PutAsync(large);
+        var waiting = LockAsync(client, 2);
+        await WaitForKeysAsync(client, "lock/", 2);
+        var value = TrackValue();
+
+        var replaced = await client.Kv.PutAsync(new PutRequest { Key = large.Key });
+        await client.Kv.CompactAsync(new CompactionRequest { Revision = replaced.Header.Revision });
+
+        // The store frees compacted history with later writes.
+        for (var round = 0; round < 100 && value.IsAlive; round++)
+        {
+            await client.PutAsync("other");
+            GC.Collect();
+        }
+
+        Assert.False(value.IsAlive);
+        Assert.False(waiting.IsCompleted);
+
+        WeakReference TrackValue()
+        {
+            var stored = _api.Store.View.Range(new RangeOp(KeyRange.SingleKey(large.Key.Memory))).Kvs[0].Value;
+            Assert.True(MemoryMarshal.TryGetArray(stored, out var buffer));
+            return new WeakReference(buffer.Array);
+        }
     }
 
     [SkippableTheory, InlineData(false), InlineData(true)]

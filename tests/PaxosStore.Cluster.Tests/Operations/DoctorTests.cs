@@ -53,7 +53,8 @@ public sealed class DoctorTests : IDisposable
             third.Kill();
             await ExpectAsync([new("quorum", "n3 does not answer", "paxosctl member replace n3"), .. planted]);
 
-            third.Wrapper = ["bash", "-c", $"exec \"$1\" {CopyServerWithOtherVersion()} \"${{@:3}}\"", "bash"];
+            var firstFlag = Target.UnderTest.Command.Length + 1;
+            third.Wrapper = ["bash", "-c", $"exec dotnet {CopyServerWithOtherVersion()} \"${{@:{firstFlag}}}\"", "bash"];
             third.Start();
             await cluster.WaitServingAsync(third, Timeout);
             planted.Add(new("versions", "different versions", "Finish the upgrade"));
@@ -146,7 +147,7 @@ public sealed class DoctorTests : IDisposable
     /// <summary>Copies the server, changes the first digit of its version, and returns the program's path.</summary>
     private string CopyServerWithOtherVersion()
     {
-        var program = Target.UnderTest.Executable;
+        var program = Target.Managed.Executable;
         var copy = Directory.CreateDirectory(At("server")).FullName;
         foreach (var file in Directory.GetFiles(Path.GetDirectoryName(program)!))
         {

@@ -19,7 +19,7 @@ internal sealed class NodeProcess : IDisposable
 
     public NodeProcess(ClusterPlan plan, string name, string directory, NodePorts ports, IEnumerable<string> extraFlags)
     {
-        _target = plan.Target;
+        _target = plan.UsesSql ? Target.Managed : plan.Target;
         _clientScheme = plan.ClientScheme;
         _peerScheme = plan.PeerScheme;
         _securePort = plan.SecurePort;
@@ -117,8 +117,6 @@ internal sealed class NodeProcess : IDisposable
         {
             start.ArgumentList.Add(argument);
         }
-
-        start.Environment["DOTNET_gcServer"] = "0";
 
         // Keep the previous Process until Dispose, because another thread may still use it.
         _processes.Add(_process = Process.Start(start)!);

@@ -29,6 +29,15 @@ internal static class Programs
             ? found
             : throw new InvalidOperationException($"{what} is missing and PAXOSSTORE_REQUIRE_ALL=1");
 
+    /// <summary>Throws if a server's log reports code that the native executable lacks.</summary>
+    public static void ThrowIfCodeIsMissing(IEnumerable<string> log)
+    {
+        if (log.FirstOrDefault(l => l.Contains("native executable lacks code", StringComparison.Ordinal)) is { } line)
+        {
+            throw new InvalidOperationException($"NativeRoots.xml is incomplete: {line}");
+        }
+    }
+
     /// <summary>Returns the words that start a program, which is a .NET assembly or an executable.</summary>
     public static string[] GetCommand(string program) =>
         program.EndsWith(".dll", StringComparison.Ordinal) ? ["dotnet", program] : [program];

@@ -9,6 +9,9 @@ internal sealed record Target(string Name, string Executable)
     /// <summary>Gets the server of this repository.</summary>
     public static Target PaxosStore { get; } = new("paxosstore", ServerProgram());
 
+    /// <summary>Gets the server that was built with the tests. Unlike the native one, it has SQL storage.</summary>
+    public static Target Managed { get; } = new("paxosstore", GetBuiltPath("PaxosStore.Server", "PaxosStore.Server.dll"));
+
     /// <summary>Gets the etcd 3.4 server.</summary>
     public static Target Etcd { get; } = new("etcd", "etcd");
 
@@ -20,7 +23,7 @@ internal sealed record Target(string Name, string Executable)
         Environment.GetEnvironmentVariable("PAXOSSTORE_TEST_TARGET") == "etcd" ? Etcd : PaxosStore;
 
     /// <summary>Gets a value indicating whether the target is etcd.</summary>
-    public bool IsEtcd => this != PaxosStore;
+    public bool IsEtcd => Name != "paxosstore";
 
     /// <summary>Gets the words that start the server.</summary>
     public string[] Command => Programs.GetCommand(Executable);
@@ -44,19 +47,19 @@ internal sealed record Target(string Name, string Executable)
     /// <summary>
     /// Returns the path of paxosctl, from the same configuration as the tests unless PAXOSSTORE_CTL_DLL overrides it.
     /// </summary>
-    public static string ControlProgram() => Find("PAXOSSTORE_CTL_DLL", "PaxosStore.Cli", "paxosctl.dll");
+    public static string ControlProgram() => Environment.GetEnvironmentVariable("PAXOSSTORE_CTL_DLL") ?? GetBuiltPath("PaxosStore.Cli", "paxosctl.dll");
 
     /// <summary>
     /// Returns the path of the server, from the same configuration as the tests unless PAXOSSTORE_SERVER_DLL overrides
     /// it.
     /// </summary>
     private static string ServerProgram() =>
-        Find("PAXOSSTORE_SERVER_DLL", "PaxosStore.Server", "PaxosStore.Server.dll");
+        Environment.GetEnvironmentVariable("PAXOSSTORE_SERVER_DLL")
+        ?? GetBuiltPath("PaxosStore.Server", "PaxosStore.Server.dll");
 
-    private static string Find(string variable, string project, string file)
+    private static string GetBuiltPath(string project, string file)
     {
         var configuration = new DirectoryInfo(AppContext.BaseDirectory).Parent!.Name;
-        return Environment.GetEnvironmentVariable(variable)
-            ?? Path.Combine(Repository.Root, "src", project, "bin", configuration, "net10.0", file);
+        return Path.Combine(Repository.Root, "src", project, "bin", configuration, "net10.0", file);
     }
 }

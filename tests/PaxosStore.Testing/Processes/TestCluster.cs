@@ -238,6 +238,7 @@ internal sealed class TestCluster : IAsyncDisposable
             node.Dispose();
         }
 
+        Programs.ThrowIfCodeIsMissing(System.IO.Directory.GetFiles(Directory, "*.log").SelectMany(File.ReadLines));
         if (!_keepFiles)
         {
             System.IO.Directory.Delete(Directory, recursive: true);

@@ -12,7 +12,7 @@ internal sealed record Options
           scripts/bench.sh                                  three nodes, beside etcd
           scripts/bench.sh --against consul --charts out    beside Consul, with a chart
           scripts/bench.sh --profile million --keys 100000  one node with many keys
-          scripts/bench.sh --loads put:leader --before old/PaxosStore.Server.dll
+          scripts/bench.sh --loads put:leader --before old/paxosstore
 
         Options:
           --against NAME   etcd (default), consul or zookeeper. scripts/install-test-tools.sh installs them.
@@ -23,12 +23,12 @@ internal sealed record Options
                            zones and million compare with etcd only.
           --rounds N       Runs of each system (3). The systems take turns, A B B A, and start with empty data.
           --seconds S      Duration of each row (2; ZooKeeper 1.5; million 10).
-          --warm-up S      Duration of the warm-up between the cold and the warm rows (15). The servers
+          --warm-up S      Duration of the warm-up between the everyday and the warm rows (15). The servers
                            then get up to 5 s to finish compiling in the background.
           --loads LIST     The warm rows, such as put:100,put:leader. Each is OPERATION:N for N clients spread over
                            all nodes, or OPERATION:leader or OPERATION:follower for one client of that node.
           --keys N         Number of keys of the profile million (1000000).
-          --before DLL     Also measures this other build of PaxosStore.Server.dll.
+          --before FILE    Also measures this other build: an executable, or a PaxosStore.Server.dll.
           --charts DIR     Writes the throughput ratios to an SVG file in this directory.
 
         Operations, all with values of 256 bytes:
@@ -38,10 +38,12 @@ internal sealed record Options
           zookeeper  getData, setData, multi (a check and two setData), create (sequential). Each client has its own
                      session and znode.
 
-        Each client waits for a reply before it sends its next request. The cold rows run straight after the start. The
-        load generator shares the machine with the servers, so trust the ratios and the CPU time per request.
+        Each client waits for a reply before it sends its next request. The everyday rows come first: the
+        start, an idle cluster, 20 writes per second, and the first seconds at full speed. The load generator shares the
+        machine with the servers, so trust the ratios and the CPU time per request.
 
-        The script publishes the server of this working tree. Set PAXOSSTORE_SERVER_DLL to measure another build.
+        The script builds the server of this working tree, as a native executable if there is a linker. Set
+        PAXOSSTORE_SERVER_DLL to measure another build.
 
         Exit status: 0 if every request succeeded, 1 if the report lists errors, 2 for invalid usage.
         """;

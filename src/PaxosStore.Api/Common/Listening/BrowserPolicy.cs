@@ -10,6 +10,9 @@ namespace PaxosStore.Api.Common;
 /// </summary>
 public static class BrowserPolicy
 {
+    /// <summary>The header that names the member or the agent that sends an HTTP health check.</summary>
+    public const string ProbeHeader = "X-PaxosStore-Member";
+
     /// <summary>Refuses requests from other origins, and requests of browsers for unknown host names.</summary>
     /// <param name="app">The application.</param>
     /// <param name="hosts">The server's host names, besides <c>localhost</c> and IP addresses.</param>

@@ -46,7 +46,9 @@ internal sealed class ConnectionAccount : MemoryHolder
     public EndPoint? Remote { get; }
 
     /// <summary>Gets the name under which large reads take turns: the user, or else the address.</summary>
-    public string Caller => Owner.Length > 0 ? Owner : (Remote as IPEndPoint)?.Address.ToString() ?? "";
+    public string Caller => Owner.Length > 0 ? Owner : Address;
+
+    protected override string Address => field ??= (Remote as IPEndPoint)?.Address.ToString() ?? "";
 
     protected override bool IsStalled => _waitingRequests > 0 && _accounts.Time.GetElapsedTime(_waitingSince) > StallTime;
 

@@ -2,6 +2,7 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Consul.AgentSupport;
+using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Catalog;
@@ -36,7 +37,7 @@ internal sealed class CheckRunner(
     // A result that arrives this long after the probe's timeout comes from a paused process and is discarded.
     private static readonly TimeSpan MaxResultDelay = TimeSpan.FromSeconds(2);
 
-    private readonly List<Task> _runningProbes = [];
+    private readonly List<ScheduledCheck> _running = [];
     private readonly Counter<long> _probes = meters
         .CreateApiMeter()
         .Counter("paxosstore_consul_probes_total", "Probes that this server has made.");
@@ -99,15 +100,17 @@ internal sealed class CheckRunner(
             }
 
             RefreshSchedule();
-            _runningProbes.RemoveAll(task => task.IsCompleted);
+            _running.RemoveAll(check => check.Probe.IsCompleted);
 
             // The most overdue check goes first, so that slow targets cannot starve the others.
             var now = Now;
             var due = _schedule.Values.Where(check => check.Probe.IsCompleted && check.DueAt <= now);
-            foreach (var check in due.OrderBy(check => check.DueAt).Take(MaxConcurrentProbes - _runningProbes.Count))
+            var freeSlots = MaxConcurrentProbes - _running.Sum(check => check.Slots);
+            foreach (var check in due.OrderBy(check => check.DueAt).TakeWhile(_ => freeSlots > 0))
             {
                 check.Probe = ProbeAsync(check, stopping);
-                _runningProbes.Add(check.Probe);
+                _running.Add(check);
+                freeSlots -= check.Slots;
             }
         }
     }
@@ -124,10 +127,12 @@ internal sealed class CheckRunner(
         var member = store.Status.MemberId;
         var runners = catalog.Runners.ToArray();
         var self = Array.Find(runners, runner => runner.Member == member);
-        var checks = catalog.Checks.Select(check => check.Record).Where(check => IsProbed(catalog, check)).ToList();
+        var checks = catalog.Checks.Select(check => check.Record).Where(check => IsProbed(catalog, check));
         var schedule = new Dictionary<(string, string), ScheduledCheck>();
+        var hasChecks = false;
         foreach (var check in checks)
         {
+            hasChecks = true;
             var role = CheckAssignment.RoleOf(member, runners, check, catalog.SuspectedBy(check.Node, check.Id));
             if (role != CheckRole.None)
             {
@@ -141,7 +146,7 @@ internal sealed class CheckRunner(
 
         _schedule = schedule;
         _runnerCount = runners.Length;
-        _hasChecks = checks.Count > 0;
+        _hasChecks = hasChecks;
         _scheduleRevision = catalog.CheckAssignmentRevision;
         _refreshDueAt = start + new TimeSpan(Math.Min((Now - start).Ticks * RefreshDelayFactor, MaxRefreshDelay.Ticks));
     }
@@ -152,21 +157,21 @@ internal sealed class CheckRunner(
 
     private async Task ProbeAsync(ScheduledCheck scheduled, CancellationToken stopping)
     {
-        var check = scheduled.Check;
         try
         {
             var catalog = new CatalogView(store.View);
-            var deadline = Now + CheckProbe.TimeoutOf(scheduled.Definition) + MaxResultDelay;
-            var current = catalog.Check(check.Node, check.Id);
-            if (current is null || !IsProbed(catalog, current.Record) || current.Record.Definition != check.Definition)
+            var current = catalog.Check(scheduled.Node, scheduled.Id);
+            if (current?.Record is not { } check || !IsProbed(catalog, check) || !scheduled.Describes(check))
             {
                 return;
             }
 
+            var definition = CheckDefinition.Parse(check.Definition);
+            var deadline = Now + CheckProbe.TimeoutOf(definition) + MaxResultDelay;
             var result =
                 check.Kind == CheckKind.Alias
-                    ? AliasProbe.Run(catalog, check, scheduled.Definition)
-                    : await probe.RunAsync(scheduled.Definition, catalog.Node(check.Node)!.Record.Address, stopping);
+                    ? AliasProbe.Run(catalog, check, definition)
+                    : await probe.RunAsync(definition, catalog.Node(check.Node)!.Record.Address, stopping);
             _probes.Add(1);
             if (Now <= deadline && CreateReport(scheduled, current, result) is { } report)
             {
@@ -177,12 +182,12 @@ internal sealed class CheckRunner(
         catch (KvException e)
         {
             // No retry is needed, because the next probe writes a newer result.
-            logger.CheckNotWritten(check.Id, check.Node, e.Code);
+            logger.CheckNotWritten(scheduled.Id, scheduled.Node, e.Code);
         }
         catch (Exception e) when (!stopping.IsCancellationRequested)
         {
             // An error in one check must not stop the other checks.
-            logger.CheckFailed(e, check.Id, check.Node);
+            logger.CheckFailed(e, scheduled.Id, scheduled.Node);
         }
         finally
         {

@@ -77,7 +77,6 @@ internal sealed partial class HttpProbe(ProbeConnector connector, CheckDefinitio
             ["User-Agent"] = ["Consul Health Check"],
             ["Accept"] = ["text/plain, text/*, */*"],
             ["Connection"] = ["close"],
-            ["X-PaxosStore-Member"] = [Uri.EscapeDataString(runnerName)],
         };
         if (url.UserInfo.Length > 0)
         {
@@ -95,6 +94,8 @@ internal sealed partial class HttpProbe(ProbeConnector connector, CheckDefinitio
             }
         }
 
+        // A check cannot remove this header, so a member recognizes its own probes.
+        headers[BrowserPolicy.ProbeHeader] = [Uri.EscapeDataString(runnerName)];
         return headers;
     }
 

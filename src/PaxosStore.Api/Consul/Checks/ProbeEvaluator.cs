@@ -6,6 +6,10 @@ namespace PaxosStore.Api.Consul.Checks;
 /// <summary>Applies the thresholds of a check to one server's probe results. It has no clock and does no I/O.</summary>
 internal sealed class ProbeEvaluator(CheckRole role, CheckDefinition definition)
 {
+    private readonly long _failureThreshold = FailureThreshold(definition);
+    private readonly long _failuresBeforeCritical = definition.FailuresBeforeCritical;
+    private readonly long _successesBeforePassing = definition.SuccessBeforePassing;
+
     // The secondary starts one below the threshold, so a single failure confirms the primary's suspicion.
     private long _failures = role == CheckRole.Secondary ? FailureThreshold(definition) - 1 : 0;
     private long _successes;
@@ -20,8 +24,8 @@ internal sealed class ProbeEvaluator(CheckRole role, CheckDefinition definition)
         // A check without output has never been probed. Its first result is not subject to the thresholds.
         var isFirstResult = check.Output.Length == 0;
         var isBelowThreshold = hasFailed
-            ? _failures < FailureThreshold(definition)
-            : _successes < definition.SuccessBeforePassing;
+            ? _failures < _failureThreshold
+            : _successes < _successesBeforePassing;
         if (isBelowThreshold && !isFirstResult)
         {
             return null;
@@ -32,7 +36,7 @@ internal sealed class ProbeEvaluator(CheckRole role, CheckDefinition definition)
             return (ProbeVerdict.Suspected, new ProbeResult(check.Status, check.Output));
         }
 
-        var isOnlyWarning = hasFailed && !isFirstResult && _failures < definition.FailuresBeforeCritical;
+        var isOnlyWarning = hasFailed && !isFirstResult && _failures < _failuresBeforeCritical;
         if (isOnlyWarning && check.Status != CheckStatus.Critical)
         {
             result = result with { Status = CheckStatus.Warning };

@@ -3,34 +3,48 @@ using PaxosStore.Kv.Catalog;
 
 namespace PaxosStore.Api.Consul.Checks;
 
-/// <summary>A check that this server runs. While a probe is running, only that probe changes the object.</summary>
+/// <summary>
+/// A check that this server runs. It keeps neither the record nor the definition, which can be large. While a probe is
+/// running, only that probe changes the times.
+/// </summary>
 internal sealed class ScheduledCheck
 {
+    private const int CharactersPerSlot = 8 << 10;
+
     private static readonly TimeSpan MinInterval = TimeSpan.FromSeconds(1);
+
+    private readonly int _definitionHash;
 
     public ScheduledCheck(CatalogCheck check, CatalogRunner runner, CheckRole role, TimeSpan now)
     {
-        Check = check;
+        var definition = CheckDefinition.Parse(check.Definition);
+        _definitionHash = HashOf(check);
+        Node = check.Node;
+        Id = check.Id;
         Runner = runner;
         Role = role;
-        Definition = CheckDefinition.Parse(check.Definition);
-        Evaluator = new ProbeEvaluator(role, Definition);
+        Slots = CountSlots(check);
+        Interval = definition.Interval > MinInterval ? definition.Interval : MinInterval;
+        Evaluator = new ProbeEvaluator(role, definition);
 
         // A random delay spreads out the checks taken over from a failed server. A secondary probes immediately.
         DueAt = role == CheckRole.Secondary ? now : now + (Interval * Random.Shared.NextDouble());
     }
 
-    public CatalogCheck Check { get; }
+    public string Node { get; }
+
+    public string Id { get; }
 
     public CatalogRunner Runner { get; }
 
     public CheckRole Role { get; }
 
-    public CheckDefinition Definition { get; }
+    /// <summary>Gets the number of probes that this one counts as, because it keeps its record while it runs.</summary>
+    public int Slots { get; }
 
     public ProbeEvaluator Evaluator { get; }
 
-    public TimeSpan Interval => Definition.Interval > MinInterval ? Definition.Interval : MinInterval;
+    public TimeSpan Interval { get; }
 
     public Task Probe { get; set; } = Task.CompletedTask;
 
@@ -39,6 +53,13 @@ internal sealed class ScheduledCheck
     /// <summary>The earliest time at which a new output is written without a change of status.</summary>
     public TimeSpan OutputDueAt { get; set; }
 
+    public bool Describes(CatalogCheck check) => HashOf(check) == _definitionHash && CountSlots(check) == Slots;
+
     public bool Matches(CatalogCheck check, CatalogRunner runner, CheckRole role) =>
-        Check.Definition == check.Definition && Runner == runner && Role == role;
+        Describes(check) && Runner == runner && Role == role;
+
+    private static int HashOf(CatalogCheck check) => check.Definition.GetHashCode(StringComparison.Ordinal);
+
+    private static int CountSlots(CatalogCheck check) =>
+        1 + ((check.Name.Length + check.Notes.Length + check.Output.Length + check.Definition.Length) / CharactersPerSlot);
 }

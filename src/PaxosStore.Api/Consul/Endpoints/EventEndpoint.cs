@@ -34,8 +34,11 @@ internal sealed class EventEndpoint(ConsulStore store, ClientNodes nodes) : ICon
         var result = await store.ExecuteAsync(call, new FireEventCommand(fired));
         await call.WriteJsonAsync(new UserEvent(fired, store.View.Cluster.Incarnation, result.Revision));
 
-        string GetPattern(string parameter) =>
-            GoSyntax.ParseRegex(call.Parameter(parameter), $"Invalid {parameter} filter").ToString();
+        string GetPattern(string parameter)
+        {
+            using var validated = new GoPattern(call.Parameter(parameter), $"Invalid {parameter} filter");
+            return call.Parameter(parameter);
+        }
     }
 
     /// <summary>Lists the events whose filters match the client's node and its services.</summary>
@@ -45,28 +48,41 @@ internal sealed class EventEndpoint(ConsulStore store, ClientNodes nodes) : ICon
         var node = nodes.Find(catalog, call).Name;
         var services = catalog.Records.ServicesOf(node).Select(service => service.Record).ToList();
         var incarnation = store.View.Cluster.Incarnation;
+        var verdicts = new Dictionary<(string, string, string), bool>();
         var events = catalog
             .Records.Events.Select(fired => new UserEvent(fired.Record, incarnation, fired.CreateRevision)
             {
                 LTime = fired.CreateRevision,
             })
             .Where(fired => (name.Length == 0 || fired.Name == name) && catalog.CanRead(AclResource.Event, fired.Name))
-            .Where(fired => Compile(fired.NodeFilter)(node))
-            .Where(fired => fired.ServiceFilter.Length == 0 || TargetsAny(fired, services))
+            .Where(IsTargeted)
             .ToArray();
         var index = events.LastOrDefault()?.LTime ?? 0;
         return new BlockingResult(index, CatalogTopic.Events.Range, () => call.WriteJsonAsync(events));
+
+        // Compiling is slow, and events often repeat their filters.
+        bool IsTargeted(UserEvent fired)
+        {
+            var filters = (fired.NodeFilter, fired.ServiceFilter, fired.TagFilter);
+            if (!verdicts.TryGetValue(filters, out var verdict))
+            {
+                verdicts[filters] = verdict = Targets(fired, node, services);
+            }
+
+            return verdict;
+        }
     }
 
-    private static bool TargetsAny(UserEvent fired, List<CatalogService> services)
+    private static bool Targets(UserEvent fired, string node, List<CatalogService> services)
     {
-        var matchesName = Compile(fired.ServiceFilter);
-        var matchesTag = Compile(fired.TagFilter);
-        return services.Exists(service =>
-            matchesName(service.Name) && (fired.TagFilter.Length == 0 || service.Tags.Any(matchesTag))
-        );
+        using var nodeFilter = Compile(fired.NodeFilter);
+        using var serviceFilter = Compile(fired.ServiceFilter);
+        using var tagFilter = Compile(fired.TagFilter);
+        return nodeFilter?.IsMatch(node) != false && (serviceFilter is null || services.Exists(IsTargeted));
+
+        bool IsTargeted(CatalogService service) =>
+            serviceFilter.IsMatch(service.Name) && (tagFilter is null || service.Tags.Any(tagFilter.IsMatch));
     }
 
-    private static Func<string, bool> Compile(string pattern) =>
-        pattern.Length == 0 ? _ => true : GoSyntax.ParseRegex(pattern, "Invalid filter").IsMatch;
+    private static GoPattern? Compile(string pattern) => pattern.Length == 0 ? null : new(pattern, "Invalid filter");
 }

@@ -86,7 +86,7 @@ internal sealed record FilterComparison(string[] Selector, FilterOperator Operat
             case FilterOperator.In when type.ElementType == typeof(string):
                 return field => field is IEnumerable<string> list && list.Contains(Value);
             case FilterOperator.Matches when isText:
-                var pattern = GoSyntax.ParseRegex(
+                var pattern = new GoPattern(
                     Value,
                     $"{ErrorPrefix}Failed to compile regular expression \"{Value}\""
                 );

@@ -26,7 +26,7 @@ internal static partial class QueryTemplate
         var pattern = query.Template.Regexp;
         var match =
             pattern.Length > 0
-                ? GoSyntax.ParseRegex(pattern, "failed compiling template: Bad Regexp").Match(name)
+                ? new GoPattern(pattern, "failed compiling template: Bad Regexp").Match(name)
                 : Match.Empty;
         var variables = 0;
         var service = query.Service with

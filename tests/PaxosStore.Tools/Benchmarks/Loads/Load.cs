@@ -11,6 +11,9 @@ internal enum Placement
 /// <summary>An operation that a number of clients repeat.</summary>
 internal sealed record Load(string Operation, int Clients, Placement Placement = Placement.AllNodes)
 {
+    /// <summary>Gets the time that a client waits after each reply.</summary>
+    public TimeSpan Pause { get; init; }
+
     /// <summary>Parses a list such as <c>put:100,put:leader</c>. Throws <see cref="FormatException"/>.</summary>
     public static Load[] ParseList(string text, ClientApi api) =>
         [.. text.Split(',').Select(item => Parse(item, api)).Distinct()];

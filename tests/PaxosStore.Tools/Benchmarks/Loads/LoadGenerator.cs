@@ -71,6 +71,8 @@ internal sealed class LoadGenerator(BenchmarkCluster cluster, ClientApi api, Act
                     Interlocked.Increment(ref failures);
                     Interlocked.CompareExchange(ref firstFailure, e.Message, null);
                 }
+
+                await Task.Delay(load.Pause);
             }
 
             return latencies;

@@ -1,6 +1,6 @@
 namespace PaxosStore.Tools.Benchmarks;
 
-/// <summary>Measures three nodes: writes straight after the start, then a warm-up, then all loads.</summary>
+/// <summary>Measures three nodes: the everyday rows, the first writes, then a warm-up and all loads.</summary>
 internal sealed class ThreeNodeProfile : IProfile
 {
     private const int MaxWarmUpClients = 100;
@@ -81,6 +81,7 @@ internal sealed class ThreeNodeProfile : IProfile
             new(cluster, _api, error => results.AddError($"{system.Name}, {phase}, {error}"));
 
         await cluster.StartAsync();
+        await EverydayRows.MeasureAsync(system, cluster, Generator("everyday"), _cold[0].Operation, results);
         foreach (var load in _cold)
         {
             results.Add(system, ColdRow(load), await Generator("cold").RunAsync(load, _duration));
@@ -105,7 +106,7 @@ internal sealed class ThreeNodeProfile : IProfile
 
         string[] warm = [.. _warm.Select(load => $"{load}")];
         string[] cold = [.. _cold.Select(ColdRow)];
-        string[] rows = [.. warm, .. cold];
+        string[] rows = [.. cold, .. warm];
         var table = new Table<string>("load", rows)
             .Add($"{reference.Name} per s", "N0", row => Median(reference, row, s => s.PerSecond))
             .Add("PaxosStore per s", "N0", row => Median(ours, row, s => s.PerSecond))
@@ -129,11 +130,11 @@ internal sealed class ThreeNodeProfile : IProfile
             + $"({candidates.Min(Throughput):F2}), and \"{candidates.MaxBy(P99)}\" for p99 ({candidates.Max(P99):F2}).";
         var distance = RoundTrip is { } time ? $", round trip between members {time.TotalMilliseconds:F2} ms" : "";
         return new Report(
-            $"Three nodes each{distance}. Each row runs for {_duration.TotalSeconds} s: the cold rows straight after "
-                + $"the start, the others after {_warmUp.TotalSeconds} s of warm-up. Several clients are spread over "
+            $"Three nodes each{distance}. Each row runs for {_duration.TotalSeconds} s: the cold rows are the first "
+                + $"at full speed, the others after {_warmUp.TotalSeconds} s of warm-up. Several clients are spread over "
                 + $"all nodes. Ratios are PaxosStore's figure divided by {reference.Name}'s. Resident memory, CPU time "
                 + "per request and allocated bytes per request are the sums of the three servers.",
-            table.ToString(),
+            $"{EverydayRows.CreateTable(systems, results)}\n\n{table}",
             $"{Worst("warm", warm)} {Worst("cold", cold)}",
             new Chart($"Throughput relative to {reference.Title}{distance}", [.. rows.Select(r => (r, Throughput(r)))])
         );

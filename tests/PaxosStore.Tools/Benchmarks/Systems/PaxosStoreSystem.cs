@@ -1,12 +1,13 @@
 using System.Diagnostics;
 using System.Net.Http.Json;
 using System.Text.Json;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Tools.Benchmarks;
 
 /// <summary>A build of PaxosStore that serves the API <paramref name="api"/>: etcd, consul or zookeeper.</summary>
-internal sealed class PaxosStoreSystem(string name, string assembly, string api)
-    : StoreSystem(name, ReadCommit(assembly))
+internal sealed class PaxosStoreSystem(string name, string program, string api)
+    : StoreSystem(name, Describe(program))
 {
     private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false });
 
@@ -18,7 +19,7 @@ internal sealed class PaxosStoreSystem(string name, string assembly, string api)
             "zookeeper" => [$"--zookeeper-listen-urls=tcp://127.0.0.1:{node.ClientPort}"],
             _ => [],
         };
-        return ["dotnet", assembly, .. EtcdFlags(node, members, EtcdPort(node)), .. apiFlags];
+        return [.. Programs.GetCommand(program), .. EtcdFlags(node, members, EtcdPort(node)), .. apiFlags];
     }
 
     public override async Task<double> ReadAllocatedBytesAsync(NodePlan node)
@@ -29,17 +30,20 @@ internal sealed class PaxosStoreSystem(string name, string assembly, string api)
 
     private int EtcdPort(NodePlan node) => api == "etcd" ? node.ClientPort : node.ExtraPort;
 
-    private static string ReadCommit(string assembly)
+    /// <summary>Returns the version and the kind of build, such as "0.1.0 (native)".</summary>
+    private static string Describe(string program)
     {
-        if (!File.Exists(assembly))
+        if (!File.Exists(program))
         {
-            throw new FileNotFoundException($"there is no server at {assembly}; scripts/publish.sh builds one");
+            throw new FileNotFoundException($"there is no server at {program}; scripts/publish.sh builds one");
         }
 
-        // The SDK appends the commit to the version: 0.1.0+ecb6d0c8...
-        var version = FileVersionInfo.GetVersionInfo(Path.GetFullPath(assembly)).ProductVersion;
-        return version?.Split('+') is [_, { Length: >= 8 } commit]
-            ? $"(commit {commit[..8]})"
-            : version ?? throw new FormatException($"{assembly} is not a PaxosStore.Server.dll");
+        var command = Programs.GetCommand(program);
+        using var process = Process.Start(
+            new ProcessStartInfo(command[0], [.. command[1..], "--version"]) { RedirectStandardOutput = true }
+        )!;
+        return process.StandardOutput.ReadToEnd().Split('\n')[0].Split(": ") is ["PaxosStore Version", var version]
+            ? $"{version} ({(command.Length == 1 ? "native" : "managed")})"
+            : throw new FormatException($"{program} is not a PaxosStore server");
     }
 }

@@ -1,0 +1,93 @@
+using System.Diagnostics;
+using System.Text.RegularExpressions;
+
+namespace PaxosStore.Api.Consul;
+
+/// <summary>
+/// A client's regular expression. Like Go's, it never backtracks. Its automaton grows while it matches, so the request
+/// is charged for compiling and for each match, until the request ends or the pattern is disposed.
+/// </summary>
+internal sealed class GoPattern : IDisposable
+{
+    private const int MaxLength = 1_024;
+    private const int MaxSets = 80;
+    private const long MinBytes = 128 << 10;
+    private const long BytesPerSetPair = 3 << 10;
+
+    // A read scans about this many bytes in a microsecond.
+    private const long WorkPerMicrosecond = 200;
+
+    private static readonly TimeSpan MatchTimeout = TimeSpan.FromSeconds(1);
+
+    private readonly RequestAccount? _account = RequestAccount.Current;
+    private readonly string _errorPrefix;
+    private readonly Regex _regex;
+    private long _chargedBytes;
+
+    /// <exception cref="ConsulException">The pattern is invalid or too complex.</exception>
+    public GoPattern(string pattern, string errorPrefix)
+    {
+        _errorPrefix = errorPrefix;
+
+        // Compiling recurses into nested sets, and its cost grows steeply with the number of different sets.
+        var sets = pattern.Distinct().Count() + pattern.Count(character => character is '[' or '\\');
+        if (pattern.Length > MaxLength || sets > MaxSets)
+        {
+            throw Error(
+                $"the pattern is too complex; use at most {MaxLength} characters, "
+                    + $"and at most {MaxSets} different characters, classes and escapes"
+            );
+        }
+
+        Charge(MinBytes + (BytesPerSetPair * sets * sets));
+        try
+        {
+            _regex = new Regex(pattern, RegexOptions.NonBacktracking | RegexOptions.CultureInvariant, MatchTimeout);
+        }
+        catch (Exception e) when (e is ArgumentException or NotSupportedException)
+        {
+            throw Error(e.Message);
+        }
+    }
+
+    /// <exception cref="ConsulException">The match takes too long.</exception>
+    public bool IsMatch(string text) => Run(text, static (regex, text) => regex.IsMatch(text));
+
+    /// <inheritdoc cref="IsMatch"/>
+    public Match Match(string text) => Run(text, static (regex, text) => regex.Match(text));
+
+    public void Dispose()
+    {
+        _account?.Release(_chargedBytes);
+        _chargedBytes = 0;
+    }
+
+    // The cost of a match is not known in advance. The timeout bounds what one match takes before it is charged.
+    private T Run<T>(string text, Func<Regex, string, T> match)
+    {
+        var allocated = GC.GetAllocatedBytesForCurrentThread();
+        var start = Stopwatch.GetTimestamp();
+        try
+        {
+            var result = match(_regex, text);
+            Charge(GC.GetAllocatedBytesForCurrentThread() - allocated);
+            _account?.Charge(0, (long)(Stopwatch.GetElapsedTime(start).TotalMicroseconds * WorkPerMicrosecond));
+            return result;
+        }
+        catch (RegexMatchTimeoutException)
+        {
+            throw Error($"the pattern is too complex for a text of {text.Length} characters");
+        }
+    }
+
+    private void Charge(long bytes)
+    {
+        if (bytes > 0)
+        {
+            _account?.ChargeCompilation(bytes);
+            _chargedBytes += bytes;
+        }
+    }
+
+    private ConsulException Error(string reason) => ConsulException.ServerError($"{_errorPrefix}: {reason}");
+}

@@ -1,0 +1,65 @@
+namespace PaxosStore.Tools.Benchmarks;
+
+/// <summary>Measures a cluster as most users run it: just started, and nearly idle.</summary>
+internal static class EverydayRows
+{
+    private const string Name = "everyday";
+
+    private static readonly TimeSpan Settling = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan Duration = TimeSpan.FromSeconds(3);
+
+    private static readonly Row[] Rows =
+    [
+        new("start, CPU s", sample => sample.StartCpuSeconds),
+        new("idle, % of a core", sample => sample.IdleCpuShare * 100),
+        new("idle, resident MB", sample => sample.Idle.ResidentBytes / 1e6),
+        new("idle, private MB", sample => sample.Idle.PrivateBytes / 1e6),
+        new("20 writes per s, % of a core", sample => sample.Light.CpuMicroseconds * sample.Light.PerSecond / 1e4),
+        new("20 writes per s, p50 ms", sample => sample.Light.P50),
+        new("20 writes per s, p99 ms", sample => sample.Light.P99),
+    ];
+
+    /// <summary>Measures a cluster that has just started.</summary>
+    public static async Task MeasureAsync(
+        StoreSystem system,
+        BenchmarkCluster cluster,
+        LoadGenerator generator,
+        string write,
+        Results results
+    )
+    {
+        var started = await cluster.ReadUsageAsync();
+        await Task.Delay(Settling);
+        var settled = await cluster.ReadUsageAsync();
+        await Task.Delay(Duration);
+        var idle = await cluster.ReadUsageAsync();
+        var load = new Load(write, Clients: 1, Placement.Follower) { Pause = TimeSpan.FromMilliseconds(50) };
+        var light = await generator.RunAsync(load, Duration);
+        var idleShare = (idle.CpuSeconds - settled.CpuSeconds) / Duration.TotalSeconds;
+        results.Add(system, Name, new EverydaySample(started.CpuSeconds, idleShare, idle, light));
+    }
+
+    /// <summary>Returns the Markdown table. Less is better in every row.</summary>
+    public static string CreateTable(Contestants systems, Results results)
+    {
+        double Median(StoreSystem system, Row row) => results.Median(system, Name, row.Figure);
+        var table = new Table<Row>("everyday (less is better)", Rows);
+        foreach (var system in systems.All)
+        {
+            table.Add(system.Name, "F1", row => Median(system, row));
+        }
+
+        return table.Add("ratio", "F2", row => Median(systems.Ours, row) / Median(systems.Reference, row)).ToString();
+    }
+
+    private sealed record Row(string Title, Func<EverydaySample, double> Figure)
+    {
+        public override string ToString() => Title;
+    }
+
+    private sealed record EverydaySample(double StartCpuSeconds, double IdleCpuShare, Usage Idle, Sample Light)
+    {
+        public override string ToString() =>
+            $"start {StartCpuSeconds:F2} CPU s, idle {IdleCpuShare:P1} of a core, light load p50 {Light.P50:F2} ms";
+    }
+}
