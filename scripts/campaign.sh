@@ -121,7 +121,7 @@ main() {
   [ $# -eq 0 ] || shift
   case "$command" in
     blackbox | sim | nightly) "$command" "$@" ;;
-    broken) build PaxosStore.Tools; publish; (isolated dotnet "$program" campaign broken "$@") ;;
+    broken) build PaxosStore.Tools; publish --managed; (isolated dotnet "$program" campaign broken "$@") ;;
     judge | plan | report) build PaxosStore.Tools; dotnet "$program" campaign "$command" "$@" ;;
     -h | --help | help) usage ;;
     *) usage >&2; echo "campaign.sh: unknown command \"$command\"" >&2; exit 2 ;;

@@ -17,7 +17,12 @@ internal sealed partial class Script
     private readonly StringBuilder _out = new();
     private readonly List<(NodeId From, Outgoing Message)> _waiting = [];
     private readonly SortedDictionary<ulong, Node> _nodes = [];
-    private PaxosOptions _options = new() { SnapshotPause = TimeSpan.Zero, BootstrapListenTime = TimeSpan.Zero };
+    private PaxosOptions _options = new()
+    {
+        SnapshotPause = TimeSpan.Zero,
+        BootstrapListenTime = TimeSpan.Zero,
+        AnnounceDelay = TimeSpan.Zero,
+    };
     private int _alpha = Configuration.DefaultAlpha;
     private bool _fresh;
     private TimeSpan _now;

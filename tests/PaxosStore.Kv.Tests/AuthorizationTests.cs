@@ -72,6 +72,17 @@ public class AuthorizationTests
         Assert.True(IsAllowed(Put("w/n") with { Lease = 3 }));
     }
 
+    [Fact]
+    public void One_forbidden_key_among_the_many_of_a_lease_denies_it()
+    {
+        var keys = Enumerable.Range(0, 100).Select(number => $"{"bw"[number % 2]}/{number}");
+        ApplyAsNode([.. keys.Select(key => new WriteCommand(Put(key) with { Lease = 1 }))]);
+        Assert.True(IsAllowed(Put("w/n") with { Lease = 1 }));
+
+        ApplyAsNode(new WriteCommand(Put("c") with { Lease = 1 }));
+        Assert.False(IsAllowed(Put("w/n") with { Lease = 1 }));
+    }
+
     /// <summary>
     /// One forbidden operation in any position rejects the whole transaction, even if its branch does not run.
     /// </summary>

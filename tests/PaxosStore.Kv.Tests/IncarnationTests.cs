@@ -45,6 +45,28 @@ public class IncarnationTests
     }
 
     [Fact]
+    public void Two_restores_of_a_store_that_was_just_restored_issue_different_revisions()
+    {
+        const long Now = 1_800_000_000_000;
+        var restored = Restore(BackupTests.Write(new StateMachineHarness().State), Now);
+        var backup = BackupTests.Write(restored);
+
+        var first = Restore(backup, Now + 60_000).View.Revision;
+        var second = Restore(backup, Now + 120_000).View.Revision;
+
+        Assert.InRange(first, restored.View.Revision + 1_000_000, second - 1_000_000);
+        Assert.True(Restore(backup, Now - 60_000).View.Revision > restored.View.Revision + 1_000_000);
+
+        static KvStateMachine Restore(byte[] backup, long unixMs)
+        {
+            var state = BackupTests.Read(backup, new RestoreOptions());
+            var open = CommandCodec.Encode(OtherClient, 0, 0, new OpenClientSessionCommand());
+            state.Apply(new LogBatch(state.View.AppliedSlot + 1, 1, state.View.LogTime, unixMs, [open]));
+            return state;
+        }
+    }
+
+    [Fact]
     public void A_snapshot_keeps_the_incarnation_and_later_sessions_do_not_change_it()
     {
         var machine = new StateMachineHarness();

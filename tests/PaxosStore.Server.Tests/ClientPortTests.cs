@@ -191,6 +191,17 @@ public sealed class ClientPortTests : IDisposable
     }
 
     [Fact]
+    public async Task A_health_check_cannot_send_a_member_more_than_a_GET()
+    {
+        await using var host = await StartAsync("http");
+        using var client = new HttpClient();
+        client.DefaultRequestHeaders.Add("X-PaxosStore-Member", "n1");
+
+        Assert.Equal("nobody", await client.GetStringAsync(host.Url));
+        Assert.Equal(HttpStatusCode.Forbidden, (await client.PostAsync(host.Url, content: null)).StatusCode);
+    }
+
+    [Fact]
     public async Task CORS_allows_the_configured_origins()
     {
         await using var host = await StartAsync("http", "--cors=https://a.example");

@@ -1,7 +1,7 @@
 # Runs the three members and the Consul agents.
 
-paxosstore=("$PAXOSSTORE_SERVER_DLL")
-[[ $PAXOSSTORE_SERVER_DLL != *.dll ]] || paxosstore=(dotnet "$PAXOSSTORE_SERVER_DLL")
+paxosstore=("${PAXOSSTORE_SERVER_DLL:-}")
+[[ ${paxosstore[0]} != *.dll ]] || paxosstore=(dotnet "${paxosstore[0]}")
 
 members=(m1 m2 m3)
 killed_member=

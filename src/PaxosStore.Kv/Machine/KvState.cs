@@ -16,6 +16,9 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     private const long RevisionsPerMs = 250;
     private const long MaxUnixMs = (1L << 52) / RevisionsPerMs;
 
+    // No store writes this many revisions, so a higher one comes from the clock.
+    private const long MinClockRevision = 1L << 48;
+
     public MvccStore Store { get; private init; } = new();
 
     public ClientSessions Sessions { get; } = new();
@@ -126,6 +129,11 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         {
             Store.CompactAll(revision - Store.Revision);
         }
+        else if (Store.Revision > MinClockRevision)
+        {
+            // This clock is behind that of an earlier restore.
+            Store.CompactAll(RestoreOptions.DefaultRevisionBump);
+        }
     }
 
     /// <summary>
@@ -135,7 +143,10 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     {
         if (options.RevisionBump > 0)
         {
-            Store.CompactAll(options.RevisionBump);
+            // The default bump would put a recently restored store ahead of the clock, and prevent its next jump.
+            var followsClock =
+                options.RevisionBump == RestoreOptions.DefaultRevisionBump && Store.Revision > MinClockRevision;
+            Store.CompactAll(followsClock ? 1 : options.RevisionBump);
         }
 
         Store.Leases.Restart(LogTime);

@@ -129,7 +129,9 @@ public sealed class MemoryAccount
     private MemoryHolder[] Rank(MemoryHolder? requester)
     {
         var sizes = _holders
-            .Select(holder => (Holder: holder, holder.Owner, holder.Address, Bytes: holder.Bytes + holder.RetainedBytes))
+            .Select(holder =>
+                (Holder: holder, holder.Owner, holder.Address, Bytes: holder.Bytes + holder.RetainedBytes)
+            )
             .ToArray();
         var bytesByOwner = sizes
             .AggregateBy(entry => entry.Owner, 0L, (sum, entry) => sum + entry.Bytes)

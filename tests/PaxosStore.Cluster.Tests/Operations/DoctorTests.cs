@@ -54,7 +54,13 @@ public sealed class DoctorTests : IDisposable
             await ExpectAsync([new("quorum", "n3 does not answer", "paxosctl member replace n3"), .. planted]);
 
             var firstFlag = Target.UnderTest.Command.Length + 1;
-            third.Wrapper = ["bash", "-c", $"exec dotnet {CopyServerWithOtherVersion()} \"${{@:{firstFlag}}}\"", "bash"];
+            third.Wrapper =
+            [
+                "bash",
+                "-c",
+                $"exec dotnet {CopyServerWithOtherVersion()} \"${{@:{firstFlag}}}\"",
+                "bash",
+            ];
             third.Start();
             await cluster.WaitServingAsync(third, Timeout);
             planted.Add(new("versions", "different versions", "Finish the upgrade"));

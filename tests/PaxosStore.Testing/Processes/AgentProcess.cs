@@ -50,5 +50,6 @@ internal sealed class AgentProcess : IDisposable
         _process.WaitForExit();
         _process.Dispose();
         Client.Dispose();
+        Programs.ThrowIfCodeIsMissing(File.ReadLines(_logFile));
     }
 }

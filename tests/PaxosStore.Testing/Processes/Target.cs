@@ -10,7 +10,8 @@ internal sealed record Target(string Name, string Executable)
     public static Target PaxosStore { get; } = new("paxosstore", ServerProgram());
 
     /// <summary>Gets the server that was built with the tests. Unlike the native one, it has SQL storage.</summary>
-    public static Target Managed { get; } = new("paxosstore", GetBuiltPath("PaxosStore.Server", "PaxosStore.Server.dll"));
+    public static Target Managed { get; } =
+        new("paxosstore", GetBuiltPath("PaxosStore.Server", "PaxosStore.Server.dll"));
 
     /// <summary>Gets the etcd 3.4 server.</summary>
     public static Target Etcd { get; } = new("etcd", "etcd");
@@ -47,7 +48,8 @@ internal sealed record Target(string Name, string Executable)
     /// <summary>
     /// Returns the path of paxosctl, from the same configuration as the tests unless PAXOSSTORE_CTL_DLL overrides it.
     /// </summary>
-    public static string ControlProgram() => Environment.GetEnvironmentVariable("PAXOSSTORE_CTL_DLL") ?? GetBuiltPath("PaxosStore.Cli", "paxosctl.dll");
+    public static string ControlProgram() =>
+        Environment.GetEnvironmentVariable("PAXOSSTORE_CTL_DLL") ?? GetBuiltPath("PaxosStore.Cli", "paxosctl.dll");
 
     /// <summary>
     /// Returns the path of the server, from the same configuration as the tests unless PAXOSSTORE_SERVER_DLL overrides

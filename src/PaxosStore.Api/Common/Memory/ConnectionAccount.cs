@@ -50,7 +50,8 @@ internal sealed class ConnectionAccount : MemoryHolder
 
     protected override string Address => field ??= (Remote as IPEndPoint)?.Address.ToString() ?? "";
 
-    protected override bool IsStalled => _waitingRequests > 0 && _accounts.Time.GetElapsedTime(_waitingSince) > StallTime;
+    protected override bool IsStalled =>
+        _waitingRequests > 0 && _accounts.Time.GetElapsedTime(_waitingSince) > StallTime;
 
     protected override TimeSpan IdleTime => _accounts.Time.GetElapsedTime(_usedAt);
 

@@ -23,9 +23,7 @@ internal sealed class ProbeEvaluator(CheckRole role, CheckDefinition definition)
 
         // A check without output has never been probed. Its first result is not subject to the thresholds.
         var isFirstResult = check.Output.Length == 0;
-        var isBelowThreshold = hasFailed
-            ? _failures < _failureThreshold
-            : _successes < _successesBeforePassing;
+        var isBelowThreshold = hasFailed ? _failures < _failureThreshold : _successes < _successesBeforePassing;
         if (isBelowThreshold && !isFirstResult)
         {
             return null;

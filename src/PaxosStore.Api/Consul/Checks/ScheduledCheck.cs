@@ -61,5 +61,8 @@ internal sealed class ScheduledCheck
     private static int HashOf(CatalogCheck check) => check.Definition.GetHashCode(StringComparison.Ordinal);
 
     private static int CountSlots(CatalogCheck check) =>
-        1 + ((check.Name.Length + check.Notes.Length + check.Output.Length + check.Definition.Length) / CharactersPerSlot);
+        1
+        + (
+            (check.Name.Length + check.Notes.Length + check.Output.Length + check.Definition.Length) / CharactersPerSlot
+        );
 }

@@ -86,10 +86,7 @@ internal sealed record FilterComparison(string[] Selector, FilterOperator Operat
             case FilterOperator.In when type.ElementType == typeof(string):
                 return field => field is IEnumerable<string> list && list.Contains(Value);
             case FilterOperator.Matches when isText:
-                var pattern = new GoPattern(
-                    Value,
-                    $"{ErrorPrefix}Failed to compile regular expression \"{Value}\""
-                );
+                var pattern = new GoPattern(Value, $"{ErrorPrefix}Failed to compile regular expression \"{Value}\"");
                 return field => pattern.IsMatch(ToText(field));
             case FilterOperator.Empty when type.ElementType is not null:
                 return field => field is not ICollection { Count: > 0 };

@@ -6,8 +6,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Tools.Benchmarks;
 
 /// <summary>A build of PaxosStore that serves the API <paramref name="api"/>: etcd, consul or zookeeper.</summary>
-internal sealed class PaxosStoreSystem(string name, string program, string api)
-    : StoreSystem(name, Describe(program))
+internal sealed class PaxosStoreSystem(string name, string program, string api) : StoreSystem(name, Describe(program))
 {
     private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false });
 
