@@ -134,6 +134,7 @@ internal sealed class Connection(
         {
             if (Frames.Take(ref bytes) is not { } call)
             {
+                account.ChargeInput(_inputBytes + bytes.Length);
                 transport.Input.AdvanceTo(bytes.Start, bytes.End);
                 return read.IsCompleted || Frames.IsMalformed;
             }

@@ -11,6 +11,7 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity, MemoryHol
     // A watched path has an entry here, and a dictionary of its own in the table.
     private const int PathBytes = 384;
     private const int EventBytes = 128;
+    private const int MinTrimmedCapacity = 64;
 
     private readonly Lock _gate = new();
     private readonly HashSet<string> _paths = [];
@@ -37,6 +38,11 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity, MemoryHol
     public void RemovePath(string path)
     {
         _paths.Remove(path);
+        if (IsOversized(_paths.Count, _paths.Capacity))
+        {
+            _paths.TrimExcess();
+        }
+
         memory.Release(GetSize(PathBytes, path));
     }
 
@@ -113,8 +119,16 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity, MemoryHol
                 output.Event(next.Change, next.Path, next.Revision);
                 memory.Release(GetSize(EventBytes, _events.Dequeue().Path));
             }
+
+            if (IsOversized(_events.Count, _events.Capacity))
+            {
+                _events.TrimExcess();
+            }
         }
     }
+
+    // Only the elements of a collection are charged, so it must not keep its largest size.
+    private static bool IsOversized(int count, int capacity) => capacity > MinTrimmedCapacity && count < capacity / 4;
 
     private static long GetSize(int overhead, string path) => overhead + (2L * path.Length);
 }

@@ -19,6 +19,7 @@ internal sealed class Visitor : ClaimsIdentity
 
     private readonly CallerStore _store;
     private readonly SignIn? _signIn;
+    private readonly ConnectionAccount? _connection;
     private readonly CancellationToken _disconnected;
 
     public Visitor(GuardedStore guarded, HttpContext http, SignIn? signIn, ZooKeeperOptions? zooKeeper)
@@ -27,6 +28,7 @@ internal sealed class Visitor : ClaimsIdentity
         var certificate = ProxyHeaders.Any(http.Request.Headers.ContainsKey) ? null : http.Connection.ClientCertificate;
         var certified = new Credentials(CertifiedUser: certificate is null ? null : Credentials.GetUser(certificate));
         _signIn = signIn;
+        _connection = http.Features.Get<ConnectionAccount>();
         _disconnected = http.RequestAborted;
         _store = guarded.For(
             () => signIn is null ? certified : signIn.Credentials ?? new Credentials(),
@@ -77,6 +79,20 @@ internal sealed class Visitor : ClaimsIdentity
     /// <exception cref="KvException">The credentials are invalid, or the store is unavailable.</exception>
     public async Task<CallerView> ReadAsync(ReadConsistency consistency = ReadConsistency.Serializable) =>
         await TryIdentifyAsync(consistency) ?? throw new KvException(KvErrorCode.AuthFailed);
+
+    /// <summary>Builds a model from a view, and charges the read to the visitor's connection.</summary>
+    /// <exception cref="KvException">The read fails, or the member has no memory for it.</exception>
+    public async Task<T> LoadAsync<T>(CallerView state, Func<CallerView, T> load)
+    {
+        using var account = _connection?.OpenRequest();
+        return account is null
+            ? load(state)
+            : await account.ReadAsync(
+                state,
+                (_, budget) => load(state with { View = state.View.WithBudget(budget) }),
+                _disconnected
+            );
+    }
 
     /// <inheritdoc cref="CallerStore.ExecuteAsync"/>
     public ValueTask<KvResult> ExecuteAsync(KvCommand command) => _store.ExecuteAsync(command, _disconnected);

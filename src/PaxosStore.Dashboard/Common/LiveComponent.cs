@@ -73,7 +73,7 @@ public abstract class LiveComponent<TModel> : ComponentBase, IDisposable
             if (isDue || version.Access != _loaded?.Access)
             {
                 var start = Time.GetTimestamp();
-                Model = Load(state);
+                Model = await Visitor.LoadAsync(state, Load);
                 Error = null;
                 _loaded = version;
                 _loadedAt = Time.GetTimestamp();

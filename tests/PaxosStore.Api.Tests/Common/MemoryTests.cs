@@ -148,6 +148,37 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    public async Task Watchers_of_one_large_delete_do_not_wait_for_each_other_forever()
+    {
+        const int Keys = 20_000;
+        for (var first = 0; first < Keys; first += 100)
+        {
+            await _etcd.Kv.TxnAsync(Txn(Enumerable.Range(first, 100).Select(key => Put($"many/{key}"))));
+        }
+
+        var address = _others.Http.GetLeftPart(UriPartial.Authority);
+        var clients = Enumerable.Range(0, 5).Select(_ => new EtcdClient(address, overJson: true)).ToList();
+        var create = new WatchRequest
+        {
+            CreateRequest = new() { Key = Bytes("many/"), RangeEnd = Bytes("many0") },
+        };
+        var streams = clients.ConvertAll(client => client.Watch.Watch());
+        foreach (var stream in streams)
+        {
+            await stream.RequestStream.WriteAsync(create);
+            Assert.True(await stream.ResponseStream.MoveNext());
+        }
+
+        await _etcd.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("many/"), RangeEnd = Bytes("many0") });
+
+        await Task.WhenAll(streams.Select(stream => stream.ResponseStream.MoveNext()))
+            .WaitAsync(TimeSpan.FromMinutes(1));
+        Assert.All(streams, stream => Assert.Equal(Keys, stream.ResponseStream.Current.Events.Count));
+        streams.ForEach(stream => stream.Dispose());
+        clients.ForEach(client => client.Dispose());
+    }
+
+    [Fact]
     public async Task Watches_are_refused_when_the_account_is_full_and_released_with_their_stream()
     {
         var create = new WatchRequest { CreateRequest = new() { Key = ByteString.CopyFrom(new byte[100_000]) } };
@@ -254,7 +285,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     [Fact]
     public async Task Callers_take_turns_with_large_reads_and_a_client_that_leaves_loses_its_turn()
     {
-        var queue = new LargeReadQueue(maxThreads: 1);
+        var queue = new FairQueue("test", maxThreads: 1);
         var order = new List<string>();
         using var release = new ManualResetEventSlim();
         using var leaves = new CancellationTokenSource();

@@ -6,27 +6,24 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Hashes and verifies passwords. bcrypt is deliberately slow, so the concurrency and the queue length are limited. An
+/// Hashes and verifies passwords. bcrypt is deliberately slow, so callers take turns on a few threads. An
 /// HMAC of each recently verified password is cached to speed up repeated sign-ins.
 /// </summary>
-internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
+internal sealed class Passwords(IOptions<CommonOptions> options)
 {
     private const int MaxBytes = 72;
     private const int MaxCacheEntries = 1024;
-    private const int MaxWaiting = 256;
 
     // The key is random per process, so the cached digests are useless outside it.
     private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
-    private readonly SemaphoreSlim _slots = new(Math.Max(1, Environment.ProcessorCount - 1));
+    private readonly FairQueue _queue = new("passwords", Math.Max(1, Environment.ProcessorCount - 1));
     private readonly Lock _gate = new();
     private readonly Dictionary<string, byte[]> _cache = new(StringComparer.Ordinal);
     private readonly Queue<string> _order = new();
-    private int _waiting;
 
     /// <summary>Hashes a password for storage.</summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.RequestTooLarge"/>: the password has more than 72 bytes, and bcrypt ignores the rest.
-    /// <see cref="KvErrorCode.Overloaded"/>.
     /// </exception>
     internal Task<string> HashAsync(string password, CancellationToken cancellation)
     {
@@ -39,7 +36,6 @@ internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
     }
 
     /// <summary>Returns whether the password matches the hash.</summary>
-    /// <exception cref="KvException"><see cref="KvErrorCode.Overloaded"/>.</exception>
     internal async ValueTask<bool> VerifyAsync(string password, string hash, CancellationToken cancellation)
     {
         var bytes = Encoding.UTF8.GetBytes(password);
@@ -65,28 +61,13 @@ internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
 
     private async Task<T> RunAsync<T>(Func<T> work, CancellationToken cancellation)
     {
-        try
-        {
-            if (Interlocked.Increment(ref _waiting) > MaxWaiting)
-            {
-                throw new KvException(KvErrorCode.Overloaded);
-            }
+        var caller = RequestAccount.Current?.Connection.Caller ?? "";
+        await _queue.WaitAsync(caller, cancellation).ConfigureAwait(false);
+        var result = work();
 
-            await _slots.WaitAsync(cancellation);
-        }
-        finally
-        {
-            Interlocked.Decrement(ref _waiting);
-        }
-
-        try
-        {
-            return await Task.Run(work, cancellation);
-        }
-        finally
-        {
-            _slots.Release();
-        }
+        // The rest of the request must not occupy the queue's thread.
+        await Task.Yield();
+        return result;
     }
 
     private bool IsCached(string hash, byte[] digest)
@@ -114,6 +95,4 @@ internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
             }
         }
     }
-
-    public void Dispose() => _slots.Dispose();
 }

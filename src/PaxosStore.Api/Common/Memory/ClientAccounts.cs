@@ -24,7 +24,7 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
 
     public RefusalLog Log => log;
 
-    public LargeReadQueue LargeReads { get; } = new(maxThreads: Math.Max(1, Environment.ProcessorCount / 2));
+    public FairQueue LargeReads { get; } = new("large reads", maxThreads: Math.Max(1, Environment.ProcessorCount / 2));
 
     /// <summary>Serves a connection with a <see cref="ConnectionAccount"/> among its features.</summary>
     public async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)

@@ -12,10 +12,10 @@ namespace PaxosStore.Api.Common;
 /// Charges one request, or one stream of requests, to its connection: its input, what it reads from the store, and its
 /// reply. Each is charged before it is allocated, so a request that does not fit fails instead of the member.
 /// <para>It is also the budget of the request's reads. A read starts with a small budget on the caller's thread. If it
-/// needs more, it starts again from the <see cref="LargeReadQueue"/>, and stops when its client leaves.</para>
+/// needs more, it starts again from the <see cref="FairQueue"/>, and stops when its client leaves.</para>
 /// </summary>
 /// <remarks>One task may charge input while another one reads and replies.</remarks>
-internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueue largeReads) : IReadBudget, IDisposable
+internal sealed class RequestAccount(ConnectionAccount connection, FairQueue largeReads) : IReadBudget, IDisposable
 {
     private const long SmallReadBytes = 2 << 20;
 
@@ -28,6 +28,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
     private Part _input;
     private Part _read;
     private Part _reply;
+    private long _reservedBytes;
     private ReadMode _mode;
     private long _work;
     private long _workSinceYield;
@@ -153,7 +154,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
     /// <summary>Returns the view with this budget, unless the request is a stream that meters its own reads.</summary>
     public KvView Meter(KvView view) => _mode == ReadMode.None ? view : view.WithBudget(this);
 
-    /// <summary>Continues on a thread of the <see cref="LargeReadQueue"/>.</summary>
+    /// <summary>Continues on a thread of the <see cref="FairQueue"/>.</summary>
     public Task WaitForTurnAsync(CancellationToken disconnected)
     {
         _workSinceYield = SmallReadBytes;
@@ -201,7 +202,11 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
     }
 
     /// <summary>Releases the result of a read, after the reply has copied it.</summary>
-    public void EndRead() => TryResize(ref _read, 0);
+    public void EndRead()
+    {
+        _reservedBytes = 0;
+        TryResize(ref _read, 0);
+    }
 
     /// <summary>Charges more bytes of a reply.</summary>
     /// <exception cref="KvException">The member has no memory for them.</exception>
@@ -213,30 +218,22 @@ internal sealed class RequestAccount(ConnectionAccount connection, LargeReadQueu
             CountWork(bytes);
         }
 
+        var reserved = Math.Min(Math.Min(bytes, _reservedBytes), _read.ChargedBytes);
+        _reservedBytes -= reserved;
+        _read = new Part(_read.Bytes - reserved, _read.ChargedBytes - reserved);
+        _reply.ChargedBytes += reserved;
         Grow(ref _reply, bytes);
     }
 
-    /// <summary>Waits until a reply would fit. A stream uses this, because its client could not repeat a refusal.</summary>
-    /// <exception cref="KvException"><see cref="KvErrorCode.ReplyTooLarge"/>.</exception>
-    public async ValueTask WaitForRoomAsync(long bytes, CancellationToken disconnected)
+    /// <summary>
+    /// Charges a later reply as part of the running read. A stream's client could not repeat a refused reply, and a
+    /// stream that kept its read while it waited for room could wait forever.
+    /// </summary>
+    /// <exception cref="KvException">The member has no memory for it.</exception>
+    public void ReserveReply(long bytes)
     {
-        if (bytes <= UnchargedBytes)
-        {
-            return;
-        }
-
-        if (!CanEverFit(bytes))
-        {
-            throw new KvException(KvErrorCode.ReplyTooLarge);
-        }
-
-        var withMargin = bytes + (bytes / 8);
-        while (!TryCharge(withMargin))
-        {
-            await BackOffAsync(disconnected);
-        }
-
-        Release(withMargin);
+        Grow(ref _read, bytes);
+        _reservedBytes += bytes;
     }
 
     /// <summary>Waits a random time, so that the streams that one write has woken do not retry together.</summary>

@@ -20,16 +20,12 @@ internal sealed class FrameSink(
 
     private int _bufferedBytes;
 
+    /// <summary>Returns the memory that sending an event takes. JSON needs it twice and as an object, beside the text.</summary>
+    internal long GetSendingBytes(long eventBytes) => isJson ? (4 * eventBytes) + IReadBudget.RecordBytes : eventBytes;
+
     internal async ValueTask WriteAsync(WatchFrame frame, CancellationToken cancellation)
     {
         var size = WatchFrameWriter.GetSize(frame);
-        if (account is not null)
-        {
-            // JSON needs the frame twice and an object for each event, beside the text.
-            var bytes = isJson ? (4L * size) + ((long)frame.Events.Length * IReadBudget.RecordBytes) : size;
-            await account.WaitForRoomAsync(bytes, cancellation);
-        }
-
         writer.WriteOptions = Buffered;
         await writer.WriteAsync(frame, cancellation);
         _bufferedBytes += size;

@@ -31,6 +31,12 @@ internal sealed class WatchStream(
     private const int MaxPendingRequests = 1;
     private const int MaxProgressRounds = 8;
 
+    // One large delete wakes many watchers. They first wait for each other, but nobody can hold them up for long.
+    private const int YieldingAttempts = 40;
+
+    // The collections of a stream do not shrink, so this part of a watcher stays charged for their largest size.
+    private const int SlotBytes = 128;
+
     private readonly Dictionary<long, StreamWatcher> _watchers = [];
 
     // The IDs of watchers cancelled by a compaction. As in etcd, an ID stays reserved until the client also cancels it,
@@ -47,6 +53,7 @@ internal sealed class WatchStream(
     );
 
     private long _nextId;
+    private int _chargedSlots;
     private long _newestEvent;
     private int _progressDue;
 
@@ -211,10 +218,18 @@ internal sealed class WatchStream(
         return request.WatchId != 0 && IsIdInUse(request.WatchId) ? EtcdErrors.WatchDuplicateId : null;
     }
 
-    private string? Charge(WatchCreateRequest request) =>
-        account?.TryCharge(StreamWatcher.OverheadBytes + StreamWatcher.GetKeyBytes(GetRange(request))) == false
-            ? EtcdErrors.WatchRefused(EtcdErrors.FromStore(KvErrorCode.Overloaded))
-            : null;
+    private string? Charge(WatchCreateRequest request)
+    {
+        var newSlots = _watchers.Count + _compactedIds.Count < _chargedSlots ? 0 : 1;
+        var bytes = StreamWatcher.OverheadBytes + StreamWatcher.GetKeyBytes(GetRange(request)) + (newSlots * SlotBytes);
+        if (account?.TryCharge(bytes) == false)
+        {
+            return EtcdErrors.WatchRefused(EtcdErrors.FromStore(KvErrorCode.Overloaded));
+        }
+
+        _chargedSlots += newSlots;
+        return null;
+    }
 
     /// <summary>Closes a watcher. Its overhead stays charged while its ID is reserved.</summary>
     private void Close(StreamWatcher watcher, bool reservesId = false)
@@ -293,11 +308,15 @@ internal sealed class WatchStream(
     /// <summary>Reads the next events. The cursor keeps its place while the member has no memory for them.</summary>
     private async ValueTask<WatchBatch> ReadAsync(StreamWatcher watcher, CancellationToken cancellation)
     {
-        while (account is not null)
+        for (var attempt = 0; account is not null; attempt++)
         {
             try
             {
-                return await account.ReadAsync(watcher, static (watcher, budget) => watcher.Read(budget), cancellation);
+                return await account.ReadAsync(
+                    (watcher, account, sink, Yields: attempt < YieldingAttempts),
+                    static (read, _) => read.watcher.Read(new EventBudget(read.account, read.sink, read.Yields)),
+                    cancellation
+                );
             }
             catch (KvException e) when (e.Code == KvErrorCode.Overloaded)
             {

@@ -115,6 +115,10 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
         {
             return Report.Failure("This ZooKeeper instance is not currently serving requests");
         }
+        catch (KvException e) when (e.Code == KvErrorCode.ReplyTooLarge)
+        {
+            return Report.Failure($"{command.Word} is not executed because its report is too large for this member.");
+        }
     }
 
     /// <param name="IsPrivate">Whether the command reveals paths or resets statistics.</param>

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text.Json;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Api.ZooKeeper;
@@ -186,10 +187,10 @@ internal sealed class Reports(
     public Report Ephemerals()
     {
         var view = store.View;
-        var owners = ZnodeSession
+        var ephemerals = ZnodeSession
             .All(view)
-            .SelectMany(id => ZnodeSession.Ephemerals(view, id), (id, path) => (id, path))
-            .ToLookup(e => e.id, e => e.path);
+            .SelectMany(id => ZnodeSession.Ephemerals(view, id), (id, path) => (id, path));
+        var owners = Limit(ephemerals, e => e.path).ToLookup(e => e.id, e => e.path);
         var report = Groups("session_id_to_ephemeral_paths", owners, id => $"0x{id:x}:", path => path);
         return report with { Text = $"Sessions with Ephemerals ({owners.Count}):\n{report.Text}" };
     }
@@ -197,7 +198,7 @@ internal sealed class Reports(
     public Report WatchesBySession() =>
         Groups(
             "session_id_to_watched_paths",
-            watches.List().ToLookup(watch => watch.SessionId, watch => watch.Path),
+            Limit(watches.List(), watch => watch.Path).ToLookup(watch => watch.SessionId, watch => watch.Path),
             id => $"0x{id:x}",
             path => path
         );
@@ -205,7 +206,7 @@ internal sealed class Reports(
     public Report WatchesByPath() =>
         Groups(
             "path_to_session_ids",
-            watches.List().ToLookup(watch => watch.Path, watch => watch.SessionId),
+            Limit(watches.List(), watch => watch.Path).ToLookup(watch => watch.Path, watch => watch.SessionId),
             path => path,
             id => $"0x{id:x}"
         );
@@ -244,6 +245,19 @@ internal sealed class Reports(
 
     private static string FormatLines<T>(IEnumerable<T> items, Func<T, string> line) =>
         string.Concat(items.Select(item => line(item) + "\n"));
+
+    /// <summary>Stops a list of paths that would not fit into memory with the copies that a report makes.</summary>
+    private IEnumerable<T> Limit<T>(IEnumerable<T> items, Func<T, string> getPath)
+    {
+        var bytes = 0L;
+        foreach (var item in items)
+        {
+            bytes += 256 + (12L * getPath(item).Length);
+            yield return bytes <= store.Memory.CapacityBytes / 2
+                ? item
+                : throw new KvException(KvErrorCode.ReplyTooLarge);
+        }
+    }
 
     private static Report Groups<TKey, TItem>(
         string name,

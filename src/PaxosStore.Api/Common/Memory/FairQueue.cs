@@ -1,11 +1,11 @@
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Runs large reads on a few threads of their own, so that small requests never wait behind them. Callers take turns. A
-/// read occupies a thread from <see cref="WaitAsync"/> to its next wait, so a slow client cannot block the queue.
+/// Runs long work on a few threads of its own, so that small requests never wait behind it. Callers take turns. A
+/// request occupies a thread from <see cref="WaitAsync"/> to its next wait, so a slow client cannot block the queue.
 /// </summary>
-/// <remarks>Each waiting read is charged to the memory account, which bounds the queue.</remarks>
-internal sealed class LargeReadQueue(int maxThreads)
+/// <remarks>Each waiting request is charged to the memory account, which bounds the queue.</remarks>
+internal sealed class FairQueue(string name, int maxThreads)
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<string, LinkedList<TaskCompletionSource>> _byCaller = [];
@@ -21,7 +21,7 @@ internal sealed class LargeReadQueue(int maxThreads)
         Enqueue(caller, turn);
         try
         {
-            await turn.Value.Task.WaitAsync(cancellation);
+            await turn.Value.Task.WaitAsync(cancellation).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -53,7 +53,7 @@ internal sealed class LargeReadQueue(int maxThreads)
             _threads++;
         }
 
-        new Thread(Serve) { IsBackground = true, Name = "large reads" }.UnsafeStart();
+        new Thread(Serve) { IsBackground = true, Name = name }.UnsafeStart();
     }
 
     private void Serve()
@@ -64,7 +64,7 @@ internal sealed class LargeReadQueue(int maxThreads)
         }
     }
 
-    /// <summary>Returns the next read, or null if the thread must end.</summary>
+    /// <summary>Returns the next request, or null if the thread must end.</summary>
     private TaskCompletionSource? TakeNext()
     {
         lock (_gate)
