@@ -17,6 +17,8 @@ internal sealed class ConnectionAccount : MemoryHolder
     // Pings and flow control belong to no request, so they must not add up on an idle connection.
     private const int MaxControlBytes = 256;
 
+    private const int UnpacedRequests = 32;
+
     private static readonly TimeSpan StallTime = TimeSpan.FromSeconds(2);
 
     private readonly Lock _gate = new();
@@ -24,6 +26,7 @@ internal sealed class ConnectionAccount : MemoryHolder
     private readonly Action _abort;
     private long _unreadBytes;
     private long _maxHeaderLength = 2 << 10;
+    private int _openRequests;
     private int _busyReaders;
     private int _waitingRequests;
     private long _waitingSince;
@@ -74,8 +77,19 @@ internal sealed class ConnectionAccount : MemoryHolder
     public RequestAccount OpenRequest()
     {
         _usedAt = _accounts.Time.GetTimestamp();
+        Interlocked.Increment(ref _openRequests);
         return new RequestAccount(this, _accounts.LargeReads);
     }
+
+    /// <summary>Reports the end of a request.</summary>
+    public void OnRequestClosed() => Interlocked.Decrement(ref _openRequests);
+
+    /// <summary>
+    /// Makes a new stream wait for its turn if the connection has many. One packet can open hundreds of streams, which
+    /// would otherwise fill the thread pool ahead of all other clients.
+    /// </summary>
+    public Task PaceStreamAsync(CancellationToken disconnected) =>
+        _openRequests > UnpacedRequests ? _accounts.NewStreams.WaitAsync(Caller, disconnected) : Task.CompletedTask;
 
     /// <summary>Makes the connection's memory count for a user.</summary>
     public void SignIn(string user)

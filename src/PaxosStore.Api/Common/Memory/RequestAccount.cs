@@ -265,6 +265,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
     {
         EndReply();
         connection.Release(Interlocked.Exchange(ref _chargedBytes, 0));
+        connection.OnRequestClosed();
     }
 
     private void BeginRead(ReadMode mode, CancellationToken disconnected)
