@@ -278,7 +278,8 @@ internal sealed class Leadership
         _announcedSlot = _chosenSlot;
     }
 
-    private bool Awaits(NodeId node, Slot from) => _awaitedSlot.GetValueOrDefault(node) >= from;
+    // After an election, all members wait for the leader's first slot.
+    private bool Awaits(NodeId node, Slot from) => _awaitedSlot.GetValueOrDefault(node, FirstOwnSlot) >= from;
 
     private bool HasVoted(NodeId node, Slot slot) => _votedSlot.GetValueOrDefault(node) >= slot;
 
