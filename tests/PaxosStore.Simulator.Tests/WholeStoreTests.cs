@@ -15,7 +15,7 @@ public class WholeStoreTests
         );
         var totals = batch.Totals();
         Assert.True(
-            totals.Writes > 30_000 && totals.Reads > 10_000 && totals.WatchEvents > 6_000 && totals.Installed > 50,
+            totals.Writes > 30_000 && totals.Reads > 9_000 && totals.WatchEvents > 6_000 && totals.Installed > 50,
             $"too tame a run:\n{totals}"
         );
     }

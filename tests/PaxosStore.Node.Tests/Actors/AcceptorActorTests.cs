@@ -203,6 +203,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         Message<LeaderSeen>(_proposer);
         Assert.True(store.Status.LacksVote);
 
+        using var ticks = _node.StartTicks();
         disk.SetResult();
         AwaitAssert(() => Assert.False(store.Status.LacksVote));
     }
@@ -212,6 +213,8 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     public void The_backlog_is_bounded_on_a_full_disk_and_drains_when_space_is_freed()
     {
         var acceptor = Start();
+        _node.Register(Role.Acceptor, acceptor);
+        using var ticks = _node.StartTicks();
         Volatile.Write(ref _hasDiskSpace, false);
         var large = new byte[1 << 20];
         var bound = _node.Settings.Paxos.BacklogBytes;

@@ -99,6 +99,8 @@ public sealed class RoleActorTests : LongTimeoutTestKit
             Props.Create(() => new ProposerActor(node, replica, progress, facade.Ref, NullLogger.Instance))
         );
         node.Register(Role.Proposer, proposer);
+        var interval = node.Settings.HeartbeatInterval;
+        Sys.Scheduler.ScheduleTellRepeatedly(interval, interval, proposer, Tick.Instance, ActorRefs.NoSender);
         var prepare = (Prepare)acceptor.ExpectMsg<PeerMessage>().Message;
         proposer.Tell(
             TestNode.MessageToSelf(

@@ -34,6 +34,8 @@ public sealed class KvFacadeActorTests : LongTimeoutTestKit
         _facade = Sys.ActorOf(Props.Create(() => new KvFacadeActor(node, store)));
         _store = store;
         store.Attach(_facade);
+        _node.Register(Role.Facade, _facade);
+        Sys.RegisterOnTermination(_node.StartTicks().Dispose);
         _facade.Tell(new ServingChange(MayServe: true));
         _facade.Tell(new LeaderChange(_node.Self));
     }

@@ -49,10 +49,16 @@ internal sealed record Bounds
     public long MaxStates { get; init; } = long.MaxValue;
 
     /// <summary>
-    /// Gets the protocol options. The explorer controls time, so the default timeouts are sufficient.
+    /// Gets the protocol options. The explorer controls time, so the default timeouts are sufficient. It delays
+    /// any message, so the leader need not delay its watermark.
     /// </summary>
     public PaxosOptions Options =>
-        new() { MessageBytes = PromisesInParts ? 1 : 1 << 20, NotifyLearnersBelow = NotifyLearners ? 5 : 0 };
+        new()
+        {
+            MessageBytes = PromisesInParts ? 1 : 1 << 20,
+            NotifyLearnersBelow = NotifyLearners ? 5 : 0,
+            AnnounceDelay = TimeSpan.Zero,
+        };
 
     public override string ToString() =>
         $"{Nodes} nodes, {Slots} slots, {Ballots} ballots by "
