@@ -2,6 +2,7 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Users;
 using PaxosStore.Kv.Watch;
@@ -397,6 +398,34 @@ public class CatalogTests
         Assert.IsType<DoneResult>(_machine.Run(new CatalogDeregisterCommand("n1", "σ", "")));
     }
 
+    [Fact]
+    public void A_command_does_not_keep_all_records_that_it_has_decoded()
+    {
+        for (var number = 0; number < 10; number++)
+        {
+            Register("n1", $"s{number}", tags: 50_000);
+        }
+
+        var edit = new CatalogEdit(_machine.View);
+        var first = edit.Service("n1", "s0");
+        Assert.Same(first, edit.Service("n1", "s0"));
+
+        Assert.Equal(10, edit.ServicesOf("n1").Sum(service => service.Tags.Length / 50_000));
+
+        Assert.NotSame(first, edit.Service("n1", "s0"));
+    }
+
+    [Fact]
+    public void A_read_is_charged_for_each_string_that_it_decodes()
+    {
+        Register("n1", "web", tags: 10_000);
+        var budget = new CountingBudget();
+
+        Assert.Single(new CatalogView(_machine.View.WithBudget(budget)).ServicesOf("n1"));
+
+        Assert.InRange(budget.AllocatedBytes, 10_000 * 32, 10_000 * 64);
+    }
+
     // Helpers.
 
     private void Register(
@@ -404,7 +433,8 @@ public class CatalogTests
         string service,
         CatalogCheck? check = null,
         bool implied = false,
-        string? name = null
+        string? name = null,
+        int tags = 0
     ) =>
         Assert.IsType<DoneResult>(
             _machine.Run(
@@ -415,7 +445,7 @@ public class CatalogTests
                         Node: node,
                         Id: service,
                         Name: name ?? service,
-                        Tags: [],
+                        Tags: [.. Enumerable.Repeat("a", tags)],
                         Address: "",
                         Port: 80,
                         TaggedAddresses: Texts.Empty,
@@ -474,5 +504,12 @@ public class CatalogTests
         var result = (ConsulTxnResult)
             _machine.Run(new ConsulTxnCommand([new(ConsulVerb.Lock, Bytes.Of(key), Bytes.Of("v"), Session: session)]));
         return (result.Failures.IsEmpty, result.Entries.Select(entry => entry.LockIndex).FirstOrDefault());
+    }
+
+    private sealed class CountingBudget : IReadBudget
+    {
+        public long AllocatedBytes { get; private set; }
+
+        public void Charge(long allocatedBytes, long scannedBytes) => AllocatedBytes += allocatedBytes;
     }
 }

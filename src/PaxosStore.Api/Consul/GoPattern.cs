@@ -17,6 +17,10 @@ internal sealed class GoPattern : IDisposable
     // A read scans about this many bytes in a microsecond.
     private const long WorkPerMicrosecond = 200;
 
+    // One character can take several microseconds, so a longer text must not be matched on the thread pool.
+    private const int MaxShortText = 2 << 10;
+    private const long WorkPerCharacter = 5 * WorkPerMicrosecond;
+
     private static readonly TimeSpan MatchTimeout = TimeSpan.FromSeconds(1);
 
     private readonly RequestAccount? _account = RequestAccount.Current;
@@ -65,6 +69,11 @@ internal sealed class GoPattern : IDisposable
     // The cost of a match is not known in advance. The timeout bounds what one match takes before it is charged.
     private T Run<T>(string text, Func<Regex, string, T> match)
     {
+        if (text.Length > MaxShortText)
+        {
+            _account?.Charge(0, text.Length * WorkPerCharacter);
+        }
+
         var allocated = GC.GetAllocatedBytesForCurrentThread();
         var start = Stopwatch.GetTimestamp();
         try

@@ -244,6 +244,11 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
             {
                 _byPath.Remove(path);
             }
+            else if (Watcher.IsOversized(watchers.Count, watchers.Capacity))
+            {
+                // Trimming would end the enumeration in Collect.
+                _byPath[path] = new(watchers);
+            }
         }
     }
 }

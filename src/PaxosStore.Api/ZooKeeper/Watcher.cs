@@ -127,8 +127,8 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity, MemoryHol
         }
     }
 
-    // Only the elements of a collection are charged, so it must not keep its largest size.
-    private static bool IsOversized(int count, int capacity) => capacity > MinTrimmedCapacity && count < capacity / 4;
+    /// <summary>Only the elements of a collection are charged, so it must not keep its largest size.</summary>
+    public static bool IsOversized(int count, int capacity) => capacity > MinTrimmedCapacity && count < capacity / 4;
 
     private static long GetSize(int overhead, string path) => overhead + (2L * path.Length);
 }

@@ -138,11 +138,11 @@ public sealed record CatalogRegisterCommand(
         if (Service is not null && ReplacesChecks)
         {
             var kept = new SortedSet<byte[]>(Checks.Select(check => CatalogKeys.Of(0, check.Id)), ByteOrder.Instance);
-            foreach (var other in edit.ChecksOf(Service.Node, Service.Id).ToArray())
+            foreach (var id in edit.ChecksOf(Service.Node, Service.Id).Select(check => check.Id).ToArray())
             {
-                if (!kept.Contains(CatalogKeys.Of(0, other.Id)))
+                if (!kept.Contains(CatalogKeys.Of(0, id)))
                 {
-                    edit.RemoveCheck(other.Node, other.Id);
+                    edit.RemoveCheck(Service.Node, id);
                 }
             }
         }

@@ -16,6 +16,9 @@ public sealed record WatchSpec(KeyRange Range, long StartRevision, bool IncludeP
 
     /// <summary>Whether a read ends at its first event, for a caller that only waits for a change.</summary>
     public bool FirstEventOnly { get; init; }
+
+    /// <summary>Whether events lack their previous versions, which then count for no limit and no budget.</summary>
+    public bool OmitsPrevious { get; init; }
 }
 
 /// <summary>

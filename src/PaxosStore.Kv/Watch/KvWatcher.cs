@@ -254,10 +254,10 @@ internal sealed class KvWatcher : IKvWatcher
 
     private bool MatchesFilter(KeyVersion version) => version.IsTombstone ? _spec.IncludeDeletes : _spec.IncludePuts;
 
-    private static KvEvent ToEvent(KeyVersion version, long compactRevision)
+    private KvEvent ToEvent(KeyVersion version, long compactRevision)
     {
         KeyValue? previous = null;
-        if (version.ModRevision - 1 >= compactRevision)
+        if (!_spec.OmitsPrevious && version.ModRevision - 1 >= compactRevision)
         {
             var before = version.Previous;
             while (before is not null && before.ModRevision == version.ModRevision)

@@ -49,7 +49,8 @@ internal sealed class ProposerActor : UntypedActor
         switch (message)
         {
             case PeerMessage m when _node.Accepts(m):
-                Dispatch(_replica.Step(Role.Proposer, m.From, m.Message, _node.Now));
+                var now = _node.Now;
+                Dispatch(_replica.Step(Role.Proposer, m.From, m.Message, now), now);
                 break;
             // A probe from a non-member may show that this node has lost its journal. The acceptor decides that.
             case PeerMessage { Message: Probe } m:
@@ -65,18 +66,20 @@ internal sealed class ProposerActor : UntypedActor
     {
         var now = _node.Now;
         _tickDeadline = TimeSpan.MaxValue;
-        Dispatch(_replica.Tick(Role.Proposer, now));
+        Dispatch(_replica.Tick(Role.Proposer, now), now);
         var (view, appliedAt) = _progress.Applied;
         if (_logTimeTrigger.IsDue(Proposer.Chosen, view, appliedAt, now.Elapsed))
         {
-            Dispatch(_replica.Step(Role.Proposer, _node.Self, new Propose(0, []), now));
+            Dispatch(_replica.Step(Role.Proposer, _node.Self, new Propose(0, []), now), now);
         }
     }
 
-    private void Dispatch(ReplicaOutput output)
+    private void Dispatch(ReplicaOutput output, Instant now)
     {
         _node.Send(output.MessagesToSend);
-        if (Proposer.GetTickDeadline(_node.Now) is { } deadline && deadline < _tickDeadline)
+
+        // A new reading of the clock would miss a deadline that has passed since the step.
+        if (Proposer.GetTickDeadline(now) is { } deadline && deadline < _tickDeadline)
         {
             TickAt(deadline);
         }

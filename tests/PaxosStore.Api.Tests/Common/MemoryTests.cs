@@ -1,13 +1,21 @@
 using System.Buffers.Binary;
+using System.Net;
 using System.Net.WebSockets;
 using System.Text;
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
 using PaxosStore.Api.Common;
+using PaxosStore.Api.Consul;
 using PaxosStore.Api.Tests.Consul;
+using PaxosStore.Api.ZooKeeper;
+using PaxosStore.Formats.ZooKeeper;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Memory;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 using static PaxosStore.Testing.Expect;
@@ -125,6 +133,71 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    public void The_automaton_that_a_match_builds_is_charged_until_its_pattern_is_disposed()
+    {
+        using var connection = OpenConnection();
+        using var account = RequestAccount.Current = connection.OpenRequest();
+        var text = string.Concat(Enumerable.Range(0, 100).Select(number => $"{number:b8}"));
+        using (var pattern = new GoPattern("^[01]*1[01]{20}x", "filter"))
+        {
+            var compiledBytes = connection.Bytes;
+
+            Assert.False(pattern.IsMatch(text));
+
+            Assert.InRange(connection.Bytes - compiledBytes, 100 * text.Length, long.MaxValue);
+        }
+
+        Assert.Equal(0, connection.Bytes);
+    }
+
+    [Fact]
+    public async Task Matching_a_long_text_is_a_large_read()
+    {
+        using var connection = OpenConnection();
+        using var account = RequestAccount.Current = connection.OpenRequest();
+
+        Assert.True(await account.RunAsync(MatchAsync, CancellationToken.None));
+
+        Task<bool> MatchAsync()
+        {
+            using var pattern = new GoPattern("a", "filter");
+            return Task.FromResult(pattern.IsMatch(new string('a', 10_000)) && account.IsLargeRead);
+        }
+    }
+
+    [Fact]
+    public async Task A_flood_of_wrong_passwords_does_not_make_another_caller_fail()
+    {
+        var passwords = new Passwords(Options.Create(new CommonOptions { BcryptCost = 6 }));
+        var hash = await passwords.HashAsync("secret", CancellationToken.None);
+        using var leaves = new CancellationTokenSource();
+        var flood = Enumerable.Range(0, 1_000).Select(_ => passwords.VerifyAsync("guess", hash, leaves.Token).AsTask());
+        var guesses = Task.WhenAll(flood);
+        using var connection = OpenConnection();
+        using var account = RequestAccount.Current = connection.OpenRequest();
+
+        Assert.True(await passwords.VerifyAsync("secret", hash, CancellationToken.None));
+
+        await leaves.CancelAsync();
+        Assert.False(await Record.ExceptionAsync(() => guesses) is KvException);
+    }
+
+    [Fact]
+    public async Task A_watcher_is_not_charged_for_previous_values_that_it_does_not_receive()
+    {
+        await PutAsync(keys: 30, valueBytes: MiB);
+        using var stream = _etcd.Watch.Watch();
+        var create = new WatchCreateRequest { Key = AllKeys.Key, RangeEnd = AllKeys.RangeEnd };
+        await stream.RequestStream.WriteAsync(new() { CreateRequest = create });
+        Assert.True(await stream.ResponseStream.MoveNext());
+
+        await _etcd.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = AllKeys.Key, RangeEnd = AllKeys.RangeEnd });
+
+        Assert.True(await stream.ResponseStream.MoveNext());
+        Assert.Equal(30, stream.ResponseStream.Current.Events.Count);
+    }
+
+    [Fact]
     public async Task Watchers_whose_events_do_not_fit_at_once_wait_for_their_turn()
     {
         var clients = Enumerable.Range(0, 10).Select(_ => new EtcdClient(_others.Http.ToString())).ToList();
@@ -216,6 +289,59 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    public void A_znode_watcher_shrinks_its_collections_when_it_releases_their_charge()
+    {
+        using var connection = OpenConnection();
+        var watcher = new Watcher(1, new ClientIdentity(IPAddress.Loopback, null, null), connection);
+        var paths = Enumerable.Range(0, 1_000).Select(number => $"/{number}").ToList();
+        paths.ForEach(watcher.AddPath);
+        paths.ForEach(watcher.RemovePath);
+        Assert.InRange(Assert.IsType<HashSet<string>>(watcher.Paths).Capacity, 0, 100);
+
+        EnqueueEvents();
+        watcher.Send(new JuteWriter(), long.MaxValue);
+
+        // A queue that had kept its size would not grow again.
+        var allocated = GC.GetAllocatedBytesForCurrentThread();
+        EnqueueEvents();
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - allocated, 16 * paths.Count, long.MaxValue);
+
+        void EnqueueEvents() =>
+            paths.ForEach(path => watcher.Enqueue(new(1, ZnodeChange.Created, path, ZnodeAcl.Open)));
+    }
+
+    [Fact]
+    public async Task A_report_of_znode_paths_that_would_not_fit_is_refused()
+    {
+        using var client = await ZkClient.ConnectAsync(_others.Port);
+        for (var number = 0; number < 3; number++)
+        {
+            await client.DoAsync(ZkRequest.Create($"/{number}".PadRight(500_000, 'p'), mode: ZkMode.Ephemeral));
+        }
+
+        Assert.Contains("too large", await ZkClient.WordAsync(_others.Port, "dump"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_ZooKeeper_request_that_arrives_in_small_pieces_is_charged()
+    {
+        using var slow = await ZkClient.ConnectAsync(_others.Port);
+        using var other = await ZkClient.ConnectAsync(_others.Port);
+        var frame = UnfinishedRequest(50_000);
+        await Task.WhenAll(slow.DoAsync(ZkRequest.Ping()), other.DoAsync(ZkRequest.Ping()));
+        var before = Memory.HeldBytes;
+
+        foreach (var piece in frame.Chunk(200))
+        {
+            // The round trip keeps the pieces apart.
+            await slow.SendBytesAsync(piece);
+            await other.DoAsync(ZkRequest.Ping());
+        }
+
+        await Poll.UntilAsync("the pieces are charged", () => Task.FromResult(Memory.HeldBytes - before > 40_000));
+    }
+
+    [Fact]
     public async Task Unfinished_requests_without_credentials_do_not_displace_that_of_a_user()
     {
         await _etcd.Auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "secret" });
@@ -234,14 +360,6 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         await user.SendBytesAsync(new byte[4]);
         Assert.NotNull(await user.ReceiveFrameAsync());
         Array.ForEach(flood, client => client.Dispose());
-
-        static byte[] UnfinishedRequest(int bytes)
-        {
-            var frame = new byte[bytes];
-            BinaryPrimitives.WriteInt32BigEndian(frame, bytes);
-            BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(8), (int)ZkOp.Ping);
-            return frame;
-        }
     }
 
     [Fact]
@@ -329,8 +447,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         using var client = await ZkClient.ConnectAsync(_others.Port);
         await client.DoAsync(ZkRequest.Create("/read-only", acl: [ZkAcl.World(ZkAcl.Read)]));
         var writes = 0;
-        _consul.Store.BeforeCommand = command =>
-            writes += command is Kv.Znodes.ZnodeWriteCommand or Kv.SequenceCommand ? 1 : 0;
+        _consul.Store.BeforeCommand = command => writes += command is ZnodeWriteCommand or Kv.SequenceCommand ? 1 : 0;
 
         Assert.Equal(ZkError.NoAuth, (await client.AskAsync(ZkRequest.SetData("/read-only", "x"))).Error);
         Assert.Equal(ZkError.NoAuth, (await client.AskAsync(ZkRequest.Create("/read-only/child"))).Error);
@@ -341,6 +458,17 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         await client.DoAsync(ZkRequest.Delete("/read-only"));
         Assert.Equal(1, writes);
     }
+
+    private static byte[] UnfinishedRequest(int bytes)
+    {
+        var frame = new byte[bytes];
+        BinaryPrimitives.WriteInt32BigEndian(frame, bytes);
+        BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(8), (int)ZkOp.Ping);
+        return frame;
+    }
+
+    private ConnectionAccount OpenConnection() =>
+        new(_consul.Services.GetRequiredService<ClientAccounts>(), new IPEndPoint(IPAddress.Loopback, 1), () => { });
 
     private async Task PutAsync(int keys, int valueBytes)
     {

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Runtime.CompilerServices;
 using PaxosStore.Api.Consul;
 using PaxosStore.Api.Consul.Checks;
 using PaxosStore.Kv.Catalog;
@@ -119,6 +120,33 @@ public class CheckAssignmentTests
         var statuses = Enumerable.Range(0, 4).Select(_ => evaluator.Evaluate(Passing, Down)?.Result.Status).ToList();
 
         Assert.Equal([null, CheckStatus.Warning, CheckStatus.Warning, CheckStatus.Critical], statuses);
+    }
+
+    [Fact]
+    public void A_scheduled_check_does_not_keep_its_record()
+    {
+        var (scheduled, definition) = Schedule();
+
+        GC.Collect();
+
+        Assert.False(definition.IsAlive);
+        GC.KeepAlive(scheduled);
+
+        [MethodImpl(MethodImplOptions.NoInlining)]
+        static (ScheduledCheck, WeakReference) Schedule()
+        {
+            var check = Passing with { Definition = $$"""{"Body":"{{new string('x', 1_000)}}"}""" };
+            return (new(check, ThreeRunners[0], CheckRole.Sole, TimeSpan.Zero), new(check.Definition));
+        }
+    }
+
+    [Fact]
+    public void A_long_output_does_not_restart_a_scheduled_check()
+    {
+        var check = Passing with { Definition = "{}" };
+        var scheduled = new ScheduledCheck(check, ThreeRunners[0], CheckRole.Sole, TimeSpan.Zero);
+
+        Assert.True(scheduled.Matches(check with { Output = new('x', 10_000) }, ThreeRunners[0], CheckRole.Sole));
     }
 
     private static ProbeEvaluator Evaluator(CheckRole role, int successes, int failures) =>

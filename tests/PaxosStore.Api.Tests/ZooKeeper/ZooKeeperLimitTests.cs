@@ -20,6 +20,20 @@ public sealed class ZooKeeperLimitTests : ZooKeeperTest
     }
 
     [Fact]
+    public async Task A_multi_that_compares_many_identities_with_a_long_acl_too_often_is_rejected()
+    {
+        var client = await ConnectAsync();
+        var networks = Enumerable.Range(0, 250).Select(host => new ZkAcl(ZkAcl.All, "ip", $"10.0.0.{host}"));
+        await client.DoAsync(Create("/a", acl: [.. networks, ZkAcl.World()]));
+        await client.DoAsync([.. Enumerable.Range(0, 31).Select(user => Auth($"u{user}:p"))]);
+
+        var reply = await client.AskAsync(Multi([.. Enumerable.Repeat(Check("/a", 0), 1_000)]));
+
+        Assert.Single(reply.Results!, result => result.Error == ZkError.BadArguments);
+        Assert.Equal(ZkError.AuthFailed, (await client.AskAsync(Auth("one-too-many:p"))).Error);
+    }
+
+    [Fact]
     public async Task A_multi_that_recomputes_quota_usage_too_often_is_rejected()
     {
         const string stats = "/zookeeper/quota/zookeeper_stats";

@@ -45,24 +45,35 @@ internal sealed class Passwords(IOptions<CommonOptions> options)
         }
 
         var digest = HMACSHA256.HashData(_key, bytes);
-        if (IsCached(hash, digest))
-        {
-            return true;
-        }
+        return IsCached(hash, digest) || await RunAsync(Verify, cancellation);
 
-        if (!await RunAsync(() => BCrypt.Net.BCrypt.Verify(password, hash), cancellation))
+        // After a restart, many clients wait with the same password.
+        bool Verify()
         {
-            return false;
-        }
+            var isValid = IsCached(hash, digest) || BCrypt.Net.BCrypt.Verify(password, hash);
+            if (isValid)
+            {
+                AddToCache(hash, digest);
+            }
 
-        AddToCache(hash, digest);
-        return true;
+            return isValid;
+        }
     }
 
     private async Task<T> RunAsync<T>(Func<T> work, CancellationToken cancellation)
     {
-        var caller = RequestAccount.Current?.Connection.Caller ?? "";
-        await _queue.WaitAsync(caller, cancellation).ConfigureAwait(false);
+        // The request keeps its view while it waits.
+        var connection = RequestAccount.Current?.Connection;
+        connection?.OnWaitingForClient(true);
+        try
+        {
+            await _queue.WaitAsync(connection?.Caller ?? "", cancellation).ConfigureAwait(false);
+        }
+        finally
+        {
+            connection?.OnWaitingForClient(false);
+        }
+
         var result = work();
 
         // The rest of the request must not occupy the queue's thread.

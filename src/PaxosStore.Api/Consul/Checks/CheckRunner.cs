@@ -166,6 +166,7 @@ internal sealed class CheckRunner(
                 return;
             }
 
+            scheduled.CountSlots(check);
             var definition = CheckDefinition.Parse(check.Definition);
             var deadline = Now + CheckProbe.TimeoutOf(definition) + MaxResultDelay;
             var result =

@@ -23,7 +23,6 @@ internal sealed class ScheduledCheck
         Id = check.Id;
         Runner = runner;
         Role = role;
-        Slots = CountSlots(check);
         Interval = definition.Interval > MinInterval ? definition.Interval : MinInterval;
         Evaluator = new ProbeEvaluator(role, definition);
 
@@ -40,7 +39,7 @@ internal sealed class ScheduledCheck
     public CheckRole Role { get; }
 
     /// <summary>Gets the number of probes that this one counts as, because it keeps its record while it runs.</summary>
-    public int Slots { get; }
+    public int Slots { get; private set; } = 1;
 
     public ProbeEvaluator Evaluator { get; }
 
@@ -53,16 +52,17 @@ internal sealed class ScheduledCheck
     /// <summary>The earliest time at which a new output is written without a change of status.</summary>
     public TimeSpan OutputDueAt { get; set; }
 
-    public bool Describes(CatalogCheck check) => HashOf(check) == _definitionHash && CountSlots(check) == Slots;
+    public bool Describes(CatalogCheck check) => HashOf(check) == _definitionHash;
 
     public bool Matches(CatalogCheck check, CatalogRunner runner, CheckRole role) =>
         Describes(check) && Runner == runner && Role == role;
 
-    private static int HashOf(CatalogCheck check) => check.Definition.GetHashCode(StringComparison.Ordinal);
+    /// <summary>Sets <see cref="Slots"/> for the record that a probe keeps.</summary>
+    public void CountSlots(CatalogCheck check)
+    {
+        var characters = check.Name.Length + check.Notes.Length + check.Output.Length + check.Definition.Length;
+        Slots = 1 + (characters / CharactersPerSlot);
+    }
 
-    private static int CountSlots(CatalogCheck check) =>
-        1
-        + (
-            (check.Name.Length + check.Notes.Length + check.Output.Length + check.Definition.Length) / CharactersPerSlot
-        );
+    private static int HashOf(CatalogCheck check) => check.Definition.GetHashCode(StringComparison.Ordinal);
 }

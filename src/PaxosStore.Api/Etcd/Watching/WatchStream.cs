@@ -195,6 +195,7 @@ internal sealed class WatchStream(
         )
         {
             Progress = request.ProgressNotify,
+            OmitsPrevious = !request.PrevKv,
         };
         var watcher = new StreamWatcher(id, request, spec.Range, caller.Watch(spec), Enqueue);
         _watchers.Add(id, watcher);
