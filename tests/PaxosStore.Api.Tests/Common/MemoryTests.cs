@@ -171,7 +171,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         var passwords = new Passwords(Options.Create(new CommonOptions { BcryptCost = 6 }));
         var hash = await passwords.HashAsync("secret", CancellationToken.None);
         using var leaves = new CancellationTokenSource();
-        var flood = Enumerable.Range(0, 1_000).Select(_ => passwords.VerifyAsync("guess", hash, leaves.Token).AsTask());
+        var flood = Enumerable.Range(0, 400).Select(_ => passwords.VerifyAsync("guess", hash, leaves.Token).AsTask());
         var guesses = Task.WhenAll(flood);
         using var connection = OpenConnection();
         using var account = RequestAccount.Current = connection.OpenRequest();

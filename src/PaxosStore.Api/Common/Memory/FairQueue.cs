@@ -53,8 +53,11 @@ internal sealed class FairQueue(string name, int maxThreads)
             _threads++;
         }
 
-        new Thread(Serve) { IsBackground = true, Name = name }.UnsafeStart();
+        // Starting a thread waits for it. The turn would often come before the caller waits, and run on its thread.
+        ThreadPool.UnsafeQueueUserWorkItem(static queue => queue.StartThread(), this, preferLocal: false);
     }
+
+    private void StartThread() => new Thread(Serve) { IsBackground = true, Name = name }.UnsafeStart();
 
     private void Serve()
     {
