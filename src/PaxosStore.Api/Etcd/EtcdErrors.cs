@@ -187,13 +187,17 @@ internal static class EtcdErrors
             InvalidProtocolBufferException => BadMessage,
 
             // The gRPC library throws this when it reads a malformed frame. This store never throws it.
-            InvalidDataException { Source: "Grpc.AspNetCore.Server" } => BadFrame,
+            InvalidDataException when IsFromGrpc(exception) => BadFrame,
 
             // The gRPC library throws this on a write to a call that its client has cancelled.
-            InvalidOperationException { Source: "Grpc.AspNetCore.Server" }
-                when context.CancellationToken.IsCancellationRequested => Cancelled(context),
+            InvalidOperationException when context.CancellationToken.IsCancellationRequested && IsFromGrpc(exception) =>
+                Cancelled(context),
             _ => null,
         };
+
+    // Exception.Source needs metadata that the native executable lacks.
+    private static bool IsFromGrpc(Exception exception) =>
+        exception.StackTrace.AsSpan().TrimStart().StartsWith("at Grpc.", StringComparison.Ordinal);
 
     private static RpcException Cancelled(ServerCallContext context) =>
         context.Deadline <= DateTime.UtcNow ? DeadlineExceeded : RequestCanceled;

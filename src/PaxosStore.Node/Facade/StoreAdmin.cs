@@ -181,7 +181,8 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
     {
         var deadline = node.Elapsed + node.Settings.RequestTimeout;
 
-        // The leader's first refusal may be out of date: only later heartbeat replies show that a member has caught up.
+        // The leader's first refusal may be out of date: only later heartbeat replies show that a member is alive
+        // and has caught up.
         var catchUpDeadline = node.Elapsed + node.Settings.ElectionTimeout;
         for (var isRetry = false; ; isRetry = true)
         {
@@ -202,7 +203,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
                     return;
                 case ChangeOutcome.NotCaughtUp when node.Elapsed >= catchUpDeadline || node.Elapsed >= deadline:
                     throw new KvException(KvErrorCode.NonVotingNotReady);
-                case ChangeOutcome.TooFewAlive:
+                case ChangeOutcome.TooFewAlive when node.Elapsed >= catchUpDeadline || node.Elapsed >= deadline:
                     throw new KvException(KvErrorCode.UnhealthyCluster);
             }
 
