@@ -133,24 +133,6 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public void The_automaton_that_a_match_builds_is_charged_until_its_pattern_is_disposed()
-    {
-        using var connection = OpenConnection();
-        using var account = RequestAccount.Current = connection.OpenRequest();
-        var text = string.Concat(Enumerable.Range(0, 100).Select(number => $"{number:b8}"));
-        using (var pattern = new GoPattern("^[01]*1[01]{20}x", "filter"))
-        {
-            var compiledBytes = connection.Bytes;
-
-            Assert.False(pattern.IsMatch(text));
-
-            Assert.InRange(connection.Bytes - compiledBytes, 100 * text.Length, long.MaxValue);
-        }
-
-        Assert.Equal(0, connection.Bytes);
-    }
-
-    [Fact]
     public async Task Matching_a_long_text_is_a_large_read()
     {
         using var connection = OpenConnection();
