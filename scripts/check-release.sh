@@ -1,20 +1,23 @@
 #!/usr/bin/env bash
 # Checks the output of "dotnet cake --target=Release", the compose file and the Helm chart, without a container engine.
-#   sudo scripts/check-release.sh [archive] [tools] [compose] [helm]     (default: all)
+#   sudo scripts/check-release.sh [archive] [alone] [tools] [compose] [helm]     (default: all)
 # Network namespaces stand in for containers, and /etc/hosts for their DNS. The script runs in namespaces of its own, so
 # it uses no port of the machine and leaves no process behind.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 release=$root/artifacts/release
-[ $# -gt 0 ] || set -- archive tools compose helm
+[ $# -gt 0 ] || set -- archive alone tools compose helm
 
 die() { echo "check-release.sh: $*" >&2; exit 1; }
 
 if [ $$ != 1 ]; then
   [ "$(id -u)" = 0 ] || die "run this script as root, because it creates namespaces"
   [ -f "$release/SHA256SUMS" ] || die "there is no release; run 'dotnet cake --target=Release' first"
-  for program in dotnet helm docker-compose ip unshare setpriv openssl curl python3; do
-    command -v $program >/dev/null || die "$program is not on the PATH; install it"
+  programs=(dotnet ip unshare setpriv openssl curl python3)
+  [[ " $* " != *" helm "* ]] || programs+=(helm)
+  [[ " $* " != *" compose "* ]] || programs+=(docker-compose)
+  for program in "${programs[@]}"; do
+    command -v "$program" >/dev/null || die "$program is not on the PATH; install it"
   done
   python3 -c 'import yaml' || die "install PyYAML (Debian: python3-yaml)"
   exec unshare --net --mount --pid --fork --kill-child --mount-proc bash "$0" "$@"
@@ -75,6 +78,29 @@ check_archive() {
   tar -xzf "$release"/paxosctl-*-"$runtime".tar.gz --strip-components=1 -C "$work/control"
   eventually "the paxosctl archive works alone" env -i "$work/control/paxosctl" status
   eventually "the etcd launcher works" env -i PATH=/usr/bin:/bin "$work/install/lib/etcd" --version
+  stop_all
+  show_dotnet
+}
+
+# Each executable works without the rest of the archive.
+check_alone() {
+  local n tls=$work/alone/tls members=n1=https://127.0.0.1:12380,n2=https://127.0.0.1:22380,n3=https://127.0.0.1:32380
+  local credentials=(--cacert "$tls/ca.crt")
+  hide_dotnet
+  install -D "$work/install/paxosstore" "$work/alone/server/paxosstore"
+  install -D "$work/install/paxosctl" "$work/alone/client/paxosctl"
+  alone() { env -i -C "$work/alone" PAXOSCTL_ENDPOINTS=https://127.0.0.1:12379 PAXOSCTL_CACERT="$tls/ca.crt" client/paxosctl "$@"; }
+  alone tls init n1=127.0.0.1 n2=127.0.0.1 n3=127.0.0.1 >/dev/null
+  for n in 1 2 3; do
+    env -i -C "$work/alone" server/paxosstore --name n$n --listen-client-urls https://127.0.0.1:${n}2379 \
+      --initial-cluster $members --cert-file tls/n$n.crt --key-file tls/n$n.key --peer-cert-file tls/n$n.crt \
+      --peer-key-file tls/n$n.key --peer-trusted-ca-file tls/ca.crt 2>"$work/alone-$n.log" &
+    pids[n]=$!
+  done
+  eventually "three members serve with TLS" round_trip https://127.0.0.1:12379 https://127.0.0.1:32379
+  eventually "the dashboard answers" curl -fsS "${credentials[@]}" https://127.0.0.1:22379/ui/
+  eventually "paxosctl saves a backup" alone snapshot save first.snapshot
+  eventually "the backup is intact" alone snapshot status first.snapshot
   stop_all
   show_dotnet
 }
@@ -229,8 +255,8 @@ echo "ok: checksums; $(env -i "$work/install/paxosstore" --version | sed -n 1p)"
 for check; do
   echo "== $check"
   case $check in
-    archive | tools | compose | helm) "check_$check" ;;
-    *) die "unknown check '$check'; choose from archive, tools, compose and helm" ;;
+    archive | alone | tools | compose | helm) "check_$check" ;;
+    *) die "unknown check '$check'; choose from archive, alone, tools, compose and helm" ;;
   esac
 done
 echo "All checks passed."
