@@ -22,7 +22,7 @@ public sealed class NativeCodeTests
         var image = File.ReadAllBytes(ServerProcess.Program);
         var starts = ReadMethodStarts(image);
 
-        var unsafeMethods = starts.Zip(starts.Skip(1)).Where(method => JumpsToStart(method.First, method.Second));
+        var unsafeMethods = starts.SkipLast(1).Where((start, index) => JumpsToStart(start, starts[index + 1]));
 
         Assert.NotEmpty(starts);
         Assert.Empty(unsafeMethods);
