@@ -506,7 +506,7 @@ public sealed class Acceptor
         void SendPart(Slot last)
         {
             var entries = part.ToImmutable();
-            var promise = new Promise(m.Ballot, _log.Chosen, first, last, entries, governing, _admission.VotesInDoubt);
+            var promise = new Promise(m.Ballot, _log.Chosen, first, last, entries, governing, _admission.Doubt);
             outbox.Add(new Outgoing(from, Role.Proposer, promise));
         }
     }
@@ -549,9 +549,9 @@ public sealed class Acceptor
         }
 
         var outbox = _rules.VoteWaitsForDisk ? _effects.AfterDurable : _effects.ImmediateMessages;
-        var accepted = new Accepted(m.Ballot, m.First, m.Values.Length, _admission.VotesInDoubt);
+        var accepted = new Accepted(m.Ballot, m.First, m.Values.Length, _admission.Doubt);
         outbox.Add(new Outgoing(from, Role.Proposer, accepted));
-        if (m.NotifyLearners && !accepted.IsInDoubt)
+        if (m.NotifyLearners && accepted.Loss == JournalLoss.None)
         {
             SendVoteToLearners(from, accepted, outbox);
         }
@@ -638,8 +638,8 @@ public sealed class Acceptor
             return;
         }
 
-        Slot? inDoubtUntil = _admission.VotesInDoubt ? _admission.Last : null;
-        _effects.Send(from, Role.Proposer, new Confirmed(m.Ballot, m.Number, _log.Chosen, inDoubtUntil));
+        var awaited = _admission.VotesInDoubt ? _admission.Last : Slot.Zero;
+        _effects.Send(from, Role.Proposer, new Confirmed(m.Ballot, m.Number, _log.Chosen, _admission.Doubt, awaited));
         if (m.Chosen > _log.Chosen)
         {
             _effects.Send(_self, Role.Learner, new ChosenUpTo(m.Ballot, m.Chosen));

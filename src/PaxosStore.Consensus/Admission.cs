@@ -38,8 +38,9 @@ namespace PaxosStore.Consensus;
 /// <para>
 /// The node is admitted once the slots that its peers reported are chosen. A power failure can leave all nodes in
 /// doubt, so they must be able to choose those slots themselves. After the second round a node therefore votes, but
-/// marks its replies as in doubt, and they count only if all voters reply (<see cref="SafetyRules.IsDecisive"/>). All
-/// voters together include the intact node of every quorum, so this is safe whatever the others have lost.
+/// marks its replies with its loss, and they count only if all voters reply and no quorum of them is damaged
+/// (<see cref="SafetyRules.IsDecisive"/>). The proposer checks this for each configuration, because the node may replay
+/// history that it does not know yet, such as a time when it was the only voter.
 /// </para>
 /// </summary>
 internal sealed class Admission(
@@ -98,6 +99,9 @@ internal sealed class Admission(
 
     /// <summary>Whether the node is not admitted yet, but promises and votes with replies that say so.</summary>
     public bool VotesInDoubt { get; private set; }
+
+    /// <summary>Gets the loss that the node's promises, votes and confirmations report.</summary>
+    public JournalLoss Doubt => VotesInDoubt ? Loss : JournalLoss.None;
 
     /// <summary>Gets the highest slot reported by any peer.</summary>
     public Slot Last { get; private set; }

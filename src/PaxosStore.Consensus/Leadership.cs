@@ -56,8 +56,9 @@ internal sealed class Leadership
     private readonly Dictionary<NodeId, Slot> _votedSlot = [];
     private readonly Dictionary<NodeId, SendWindow> _windows = [];
 
-    // The nodes that have voted in doubt, each with the latest confirmation number at the time of its last such vote.
-    private readonly Dictionary<NodeId, long> _inDoubt = [];
+    // The nodes that have voted in doubt, each with its worst loss and the latest confirmation number at the time of
+    // its last such vote.
+    private readonly Dictionary<NodeId, (JournalLoss Loss, long VotedAt)> _inDoubt = [];
 
     private readonly CommandQueue _queue;
     private bool _isNoOpRequested;
@@ -192,9 +193,10 @@ internal sealed class Leadership
             return;
         }
 
-        if (m.IsInDoubt)
+        if (m.Loss != JournalLoss.None)
         {
-            _inDoubt[from] = _reads.LastNumber;
+            var earlier = _inDoubt.GetValueOrDefault(from).Loss;
+            _inDoubt[from] = (m.Loss > earlier ? m.Loss : earlier, _reads.LastNumber);
         }
 
         _votedSlot[from] = Slot.Max(_votedSlot.GetValueOrDefault(from), m.First + (m.Count - 1));
@@ -290,23 +292,23 @@ internal sealed class Leadership
             return;
         }
 
-        if (m.InDoubtUntil is { } awaited)
+        if (m.Loss != JournalLoss.None)
         {
             // An idle cluster would otherwise never reach the slot that admits the node.
-            _fillThrough = Slot.Max(_fillThrough, awaited);
+            _fillThrough = Slot.Max(_fillThrough, m.Awaited);
         }
         else
         {
             _followers.Acknowledge(from, m.Chosen, m.Number);
 
             // The node has restored its promises since it voted, and none of them rules out this ballot.
-            if (_inDoubt.TryGetValue(from, out var votedAt) && m.Number > votedAt)
+            if (_inDoubt.TryGetValue(from, out var doubt) && m.Number > doubt.VotedAt)
             {
                 _inDoubt.Remove(from);
             }
         }
 
-        var quorumNumber = _reads.Confirm(from, m.Number, _activeConfigurations, effects, m.InDoubtUntil is not null);
+        var quorumNumber = _reads.Confirm(from, m.Number, _activeConfigurations, effects, m.Loss);
         if (quorumNumber > _quorumNumberSeen)
         {
             _quorumNumberSeen = quorumNumber;
@@ -463,14 +465,20 @@ internal sealed class Leadership
         new(Ballot, _stopwatch.Advance(now.Elapsed), now.WallClock, commands, next);
 
     private bool HasQuorum(InFlight slot) =>
-        _rules.IsDecisive(_rules.CountVoters(slot.Votes, slot.Messages), CountInDoubt(slot), slot.Configuration);
+        _rules.IsDecisive(
+            _rules.CountVoters(slot.Votes, slot.Messages),
+            CountInDoubt(slot, JournalLoss.Possible),
+            CountInDoubt(slot, JournalLoss.Certain),
+            slot.Configuration
+        );
 
-    private int CountInDoubt(InFlight slot)
+    private int CountInDoubt(InFlight slot, JournalLoss atLeast)
     {
         var count = 0;
-        foreach (var (node, _) in _inDoubt)
+        foreach (var (node, doubt) in _inDoubt)
         {
-            count += slot.Configuration.IsVoter(node) && slot.Votes.Contains(slot.Configuration.SetOf(node)) ? 1 : 0;
+            var hasVoted = slot.Configuration.IsVoter(node) && slot.Votes.Contains(slot.Configuration.SetOf(node));
+            count += hasVoted && doubt.Loss >= atLeast ? 1 : 0;
         }
 
         return count;

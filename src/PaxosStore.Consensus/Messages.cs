@@ -52,7 +52,7 @@ public sealed record Prepare(Ballot Ballot, Slot Held) : Message;
 /// <param name="Last">Last slot this part covers; <see cref="Slot.End"/> in the final part.</param>
 /// <param name="Entries">All of the acceptor's votes in the range.</param>
 /// <param name="Governing">The known configurations that govern the slots after <paramref name="Chosen"/>.</param>
-/// <param name="IsInDoubt">Whether the acceptor may have lost records and is not admitted again yet.</param>
+/// <param name="Loss">What the acceptor may have lost. Any loss puts the reply in doubt.</param>
 public sealed record Promise(
     Ballot Ballot,
     Slot Chosen,
@@ -60,7 +60,7 @@ public sealed record Promise(
     Slot Last,
     ImmutableArray<AcceptedEntry> Entries,
     ImmutableArray<EffectiveConfiguration> Governing,
-    bool IsInDoubt = false
+    JournalLoss Loss = JournalLoss.None
 ) : Message;
 
 /// <summary>Rejects a phase 1 request.</summary>
@@ -91,8 +91,8 @@ public sealed record Accept(
 /// <param name="Ballot">The ballot of the votes.</param>
 /// <param name="First">Slot of the first vote.</param>
 /// <param name="Count">Number of votes.</param>
-/// <param name="IsInDoubt">Whether the acceptor may have lost records and is not admitted again yet.</param>
-public sealed record Accepted(Ballot Ballot, Slot First, int Count, bool IsInDoubt = false) : Message;
+/// <param name="Loss">What the acceptor may have lost. Any loss puts the reply in doubt.</param>
+public sealed record Accepted(Ballot Ballot, Slot First, int Count, JournalLoss Loss = JournalLoss.None) : Message;
 
 /// <summary>Rejects a phase 2 request.</summary>
 public sealed record AcceptRejected(Ballot Ballot, Ballot Promised) : Message;
@@ -109,10 +109,15 @@ public sealed record Confirm(Ballot Ballot, long Number, Slot Chosen) : Message;
 /// <param name="Ballot">The ballot confirmed.</param>
 /// <param name="Number">The number of the confirmation.</param>
 /// <param name="Chosen">The acceptor's chosen watermark.</param>
-/// <param name="InDoubtUntil">
-/// For an acceptor that may have lost records, the slot that must be chosen before it is admitted again; else null.
-/// </param>
-public sealed record Confirmed(Ballot Ballot, long Number, Slot Chosen, Slot? InDoubtUntil = null) : Message;
+/// <param name="Loss">What the acceptor may have lost. Any loss puts the reply in doubt.</param>
+/// <param name="Awaited">For a reply in doubt, the slot that must be chosen before the acceptor is admitted.</param>
+public sealed record Confirmed(
+    Ballot Ballot,
+    long Number,
+    Slot Chosen,
+    JournalLoss Loss = JournalLoss.None,
+    Slot Awaited = default
+) : Message;
 
 /// <summary>The acceptor has promised a newer ballot.</summary>
 public sealed record ConfirmRejected(Ballot Ballot, Ballot Promised) : Message;

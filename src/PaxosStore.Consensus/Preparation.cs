@@ -12,7 +12,7 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
     private readonly HashSet<NodeId> _promised = [];
     private readonly HashSet<NodeId> _confirmed = [];
     private readonly Dictionary<NodeId, TimeSpan> _askedAt = [];
-    private readonly HashSet<NodeId> _inDoubt = [];
+    private readonly Dictionary<NodeId, JournalLoss> _inDoubt = [];
     private readonly Dictionary<NodeId, SortedDictionary<long, long>> _covered = [];
     private readonly SortedDictionary<long, AcceptedEntry> _votes = [];
     private int _messages;
@@ -35,15 +35,11 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
         && rules
             .ToPrepare(_activeConfigurations)
             .All(g =>
-                rules.IsDecisive(
-                    rules.CountVoters(g.Configuration.SetOf(_promised), _messages),
-                    CountInDoubt(_promised, g.Configuration),
-                    g.Configuration
-                )
+                IsDecisive(_promised, rules.CountVoters(g.Configuration.SetOf(_promised), _messages), g.Configuration)
             );
 
     /// <summary>Whether the local acceptor may have lost records.</summary>
-    public bool IsOwnPromiseInDoubt => _inDoubt.Contains(self);
+    public bool IsOwnPromiseInDoubt => _inDoubt.ContainsKey(self);
 
     /// <summary>
     /// Whether this node votes in every configuration that governs the suffix. Valid once there is a quorum.
@@ -84,11 +80,7 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
         _confirmed.Add(from);
         if (
             !_activeConfigurations.All(g =>
-                rules.IsDecisive(
-                    g.Configuration.SetOf(_confirmed).Count,
-                    CountInDoubt(_confirmed, g.Configuration),
-                    g.Configuration
-                )
+                IsDecisive(_confirmed, g.Configuration.SetOf(_confirmed).Count, g.Configuration)
             )
         )
         {
@@ -107,9 +99,9 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
             _fromHeld = m.Governing;
         }
 
-        if (m.IsInDoubt)
+        if (m.Loss > _inDoubt.GetValueOrDefault(from))
         {
-            _inDoubt.Add(from);
+            _inDoubt[from] = m.Loss;
         }
 
         if (!_covered.TryGetValue(from, out var covered))
@@ -163,8 +155,13 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
         _activeConfigurations = history.From(Held.Next);
     }
 
-    private int CountInDoubt(HashSet<NodeId> nodes, Configuration configuration) =>
-        _inDoubt.Count(node => nodes.Contains(node) && configuration.IsVoter(node));
+    private bool IsDecisive(HashSet<NodeId> replied, int voters, Configuration configuration)
+    {
+        return rules.IsDecisive(voters, Count(JournalLoss.Possible), Count(JournalLoss.Certain), configuration);
+
+        int Count(JournalLoss atLeast) =>
+            _inDoubt.Count(d => d.Value >= atLeast && replied.Contains(d.Key) && configuration.IsVoter(d.Key));
+    }
 
     /// <summary>Returns the slot through which the parts of a promise cover the suffix without a gap.</summary>
     private Slot GetCoveredThrough(SortedDictionary<long, long> covered)

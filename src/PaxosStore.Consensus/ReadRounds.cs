@@ -11,7 +11,10 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
     // Highest confirmation number that each node has answered.
     private readonly Dictionary<NodeId, long> _confirmed = [];
 
-    // The same, including the answers of nodes in doubt.
+    // The same, including the answers of nodes that may have lost records.
+    private readonly Dictionary<NodeId, long> _undamaged = [];
+
+    // The same, including the answers of nodes that have certainly lost records.
     private readonly Dictionary<NodeId, long> _answered = [];
     private readonly Queue<Round> _rounds = new();
     private List<(NodeId From, long Number)> _waiting = [];
@@ -59,11 +62,16 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
         long number,
         ImmutableArray<EffectiveConfiguration> governing,
         Effects effects,
-        bool isInDoubt = false
+        JournalLoss loss = JournalLoss.None
     )
     {
         _answered[from] = Math.Max(_answered.GetValueOrDefault(from), number);
-        if (!isInDoubt)
+        if (loss != JournalLoss.Certain)
+        {
+            _undamaged[from] = Math.Max(_undamaged.GetValueOrDefault(from), number);
+        }
+
+        if (loss == JournalLoss.None)
         {
             _confirmed[from] = Math.Max(_confirmed.GetValueOrDefault(from), number);
         }
@@ -97,27 +105,35 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
     /// <summary>
     /// Returns the highest number acknowledged by a quorum of every governing configuration. Any newer leader needs a
     /// quorum of the configuration of the first unchosen slot, and one of these quorums overlaps it. Answers in
-    /// doubt count only if all voters have answered; see <see cref="SafetyRules.IsDecisive"/>.
+    /// doubt count only if all voters have answered and no quorum is damaged; see <see cref="SafetyRules.IsDecisive"/>.
     /// </summary>
     private long GetQuorumNumber(ImmutableArray<EffectiveConfiguration> governing)
     {
         var min = long.MaxValue;
-        Span<long> numbers = stackalloc long[64];
         foreach (var (_, configuration) in governing)
         {
-            var sorted = numbers[..configuration.Voters.Length];
-            var unanimous = long.MaxValue;
-            for (var i = 0; i < sorted.Length; i++)
-            {
-                sorted[i] = _confirmed.GetValueOrDefault(configuration.Voters[i]);
-                unanimous = Math.Min(unanimous, _answered.GetValueOrDefault(configuration.Voters[i]));
-            }
-
-            sorted.Sort();
-            min = Math.Min(min, Math.Max(sorted[^configuration.QuorumSize], unanimous));
+            var (voters, quorum) = (configuration.Voters, configuration.QuorumSize);
+            var unanimous = Math.Min(
+                GetNumberReachedBy(voters.Length, voters, _answered),
+                GetNumberReachedBy(voters.Length - quorum + 1, voters, _undamaged)
+            );
+            min = Math.Min(min, Math.Max(GetNumberReachedBy(quorum, voters, _confirmed), unanimous));
         }
 
         return min;
+    }
+
+    /// <summary>Returns the highest number that <paramref name="count"/> of the voters have answered.</summary>
+    private static long GetNumberReachedBy(int count, ImmutableArray<NodeId> voters, Dictionary<NodeId, long> answers)
+    {
+        Span<long> numbers = stackalloc long[voters.Length];
+        for (var i = 0; i < numbers.Length; i++)
+        {
+            numbers[i] = answers.GetValueOrDefault(voters[i]);
+        }
+
+        numbers.Sort();
+        return numbers[^count];
     }
 
     private readonly record struct Round(long Number, Slot Barrier, List<(NodeId From, long Number)> Reads);

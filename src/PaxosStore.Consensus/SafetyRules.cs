@@ -83,11 +83,16 @@ internal class SafetyRules
     public virtual bool IsQuorum(int voters, Configuration configuration) => voters >= configuration.QuorumSize;
 
     /// <summary>
-    /// Replies decide if those that are not in doubt form a quorum, or if all voters have replied. Either set shares a
-    /// node that has lost nothing with every earlier quorum.
+    /// Replies decide if those that are not in doubt form a quorum, or if all voters have replied and the damaged ones
+    /// form no quorum. Either set shares a node that has lost nothing with every earlier quorum.
     /// </summary>
-    public virtual bool IsDecisive(int voters, int inDoubt, Configuration configuration) =>
-        IsQuorum(voters - inDoubt, configuration) || voters == configuration.Voters.Length;
+    /// <param name="voters">The voters that have replied.</param>
+    /// <param name="inDoubt">Those of them that may have lost records.</param>
+    /// <param name="damaged">Those in doubt that have certainly lost records.</param>
+    /// <param name="configuration">The configuration whose quorum is needed.</param>
+    public virtual bool IsDecisive(int voters, int inDoubt, int damaged, Configuration configuration) =>
+        IsQuorum(voters - inDoubt, configuration)
+        || (voters == configuration.Voters.Length && !IsQuorum(damaged, configuration));
 
     /// <summary>A voter counts once, however often its vote arrives.</summary>
     public virtual int CountVoters(VoterSet voters, int messages) => voters.Count;

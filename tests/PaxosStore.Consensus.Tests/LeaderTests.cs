@@ -473,17 +473,34 @@ public class LeaderTests
     {
         Lead(new PaxosOptions());
         Step(N1, new Accepted(_leader.Ballot, new Slot(1), 1));
-        Step(N2, new Accepted(_leader.Ballot, new Slot(1), 1, IsInDoubt: true));
+        Step(N2, new Accepted(_leader.Ballot, new Slot(1), 1, JournalLoss.Possible));
         Assert.Equal(Slot.Zero, _leader.Chosen);
-        Step(N3, new Accepted(_leader.Ballot, new Slot(1), 1, IsInDoubt: true));
+        Step(N3, new Accepted(_leader.Ballot, new Slot(1), 1, JournalLoss.Possible));
         Assert.Equal(new Slot(1), _leader.Chosen);
 
         Step(N1, new ReadBarrierRequest(1));
         Step(N1, new Confirmed(_leader.Ballot, _confirmed, Slot.Zero));
-        Step(N2, new Confirmed(_leader.Ballot, _confirmed, Slot.Zero, InDoubtUntil: new Slot(1)));
+        Step(N2, new Confirmed(_leader.Ballot, _confirmed, Slot.Zero, JournalLoss.Possible, new Slot(1)));
         Assert.Empty(_toClients);
-        Step(N3, new Confirmed(_leader.Ballot, _confirmed, Slot.Zero, InDoubtUntil: new Slot(1)));
+        Step(N3, new Confirmed(_leader.Ballot, _confirmed, Slot.Zero, JournalLoss.Possible, new Slot(1)));
         Assert.IsType<ReadBarrier>(Assert.Single(_toClients));
+    }
+
+    [Theory]
+    [InlineData(JournalLoss.Possible, true)]
+    [InlineData(JournalLoss.Certain, false)]
+    public void All_voters_decide_only_if_no_quorum_of_them_is_damaged(JournalLoss third, bool decides)
+    {
+        (NodeId Node, JournalLoss Loss)[] voters = [(N1, JournalLoss.None), (N2, JournalLoss.Certain), (N3, third)];
+        Lead(new PaxosOptions());
+        Array.ForEach(voters, v => Step(v.Node, new Accepted(_leader.Ballot, new Slot(1), 1, v.Loss)));
+        Assert.Equal(decides, _leader.Chosen == new Slot(1));
+
+        Lead(new PaxosOptions());
+        Array.ForEach(voters, v => Step(v.Node, new Accepted(_leader.Ballot, new Slot(1), 1)));
+        Step(N1, new ReadBarrierRequest(1));
+        Array.ForEach(voters, v => Step(v.Node, new Confirmed(_leader.Ballot, _confirmed, Slot.Zero, v.Loss)));
+        Assert.Equal(decides, _toClients.OfType<ReadBarrier>().Any());
     }
 
     [Fact]

@@ -252,7 +252,15 @@ public class ProposerTests
 
         void AllPromise()
         {
-            var promise = new Promise(_proposer.Ballot, Slot.Zero, new Slot(1), Slot.End, [], Three, IsInDoubt: true);
+            var promise = new Promise(
+                _proposer.Ballot,
+                Slot.Zero,
+                new Slot(1),
+                Slot.End,
+                [],
+                Three,
+                JournalLoss.Possible
+            );
             Step(N1, promise);
             Step(N2, promise);
             Step(N3, promise);

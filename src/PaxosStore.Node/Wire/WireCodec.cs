@@ -43,7 +43,7 @@ internal static class WireCodec
                     Ballot = ToWire(b.Ballot),
                     First = b.First.Number,
                     Count = b.Count,
-                    IsInDoubt = b.IsInDoubt,
+                    Loss = (WireLoss)b.Loss,
                 };
                 break;
             case AcceptRejected b:
@@ -63,12 +63,9 @@ internal static class WireCodec
                     Ballot = ToWire(b.Ballot),
                     Number = b.Number,
                     Chosen = b.Chosen.Number,
+                    Loss = (WireLoss)b.Loss,
+                    Awaited = b.Awaited.Number,
                 };
-                if (b.InDoubtUntil is { } awaited)
-                {
-                    wire.Confirmed.InDoubtUntil = awaited.Number;
-                }
-
                 break;
             case ConfirmRejected b:
                 wire.ConfirmRejected = Rejected(b.Ballot, b.Promised);
@@ -234,7 +231,7 @@ internal static class WireCodec
                 FromWire(w.Accepted.Ballot),
                 new Slot(w.Accepted.First),
                 w.Accepted.Count,
-                w.Accepted.IsInDoubt
+                FromWire(w.Accepted.Loss)
             ),
             WirePeerMessage.BodyOneofCase.AcceptRejected => new AcceptRejected(
                 FromWire(w.AcceptRejected.Ballot),
@@ -249,7 +246,8 @@ internal static class WireCodec
                 FromWire(w.Confirmed.Ballot),
                 w.Confirmed.Number,
                 new Slot(w.Confirmed.Chosen),
-                w.Confirmed.HasInDoubtUntil ? new Slot(w.Confirmed.InDoubtUntil) : null
+                FromWire(w.Confirmed.Loss),
+                new Slot(w.Confirmed.Awaited)
             ),
             WirePeerMessage.BodyOneofCase.ConfirmRejected => new ConfirmRejected(
                 FromWire(w.ConfirmRejected.Ballot),
@@ -402,7 +400,7 @@ internal static class WireCodec
             Chosen = p.Chosen.Number,
             First = p.First.Number,
             Last = p.Last.Number,
-            IsInDoubt = p.IsInDoubt,
+            Loss = (WireLoss)p.Loss,
         };
         wire.Entries.AddRange(p.Entries.Select(ToWire));
         wire.Governing.AddRange(p.Governing.Select(ToWire));
@@ -417,8 +415,17 @@ internal static class WireCodec
             Last: new Slot(p.Last),
             Entries: [.. p.Entries.Select(FromWire)],
             Governing: [.. p.Governing.Select(FromWire)],
-            IsInDoubt: p.IsInDoubt
+            Loss: FromWire(p.Loss)
         );
+
+    // An unknown value counts as the worst loss.
+    private static JournalLoss FromWire(WireLoss loss) =>
+        loss switch
+        {
+            WireLoss.None => JournalLoss.None,
+            WireLoss.Possible => JournalLoss.Possible,
+            _ => JournalLoss.Certain,
+        };
 
     private static WireWelcome ToWire(Welcome w) =>
         new()

@@ -43,7 +43,7 @@ internal sealed partial class ProtocolChecker
                 facts.HasUnrecordedRepair = true;
                 break;
             case Promise m:
-                CheckMayAcknowledge(node, m.Ballot, m.IsInDoubt);
+                CheckMayAcknowledge(node, m.Ballot, m.Loss != JournalLoss.None);
                 var onDisk = _nodes[node].DurablePromise;
                 Check(onDisk >= m.Ballot, "said before durable", $"n{node + 1} promises {m.Ballot}, on disk {onDisk}");
                 break;
@@ -65,7 +65,7 @@ internal sealed partial class ProtocolChecker
                 OnAnnounced(node, m.Chosen);
                 break;
             case Accepted m:
-                CheckMayAcknowledge(node, m.Ballot, m.IsInDoubt);
+                CheckMayAcknowledge(node, m.Ballot, m.Loss != JournalLoss.None);
                 OnVoted(node, m);
                 break;
         }

@@ -92,6 +92,12 @@ internal sealed partial record Mutant
                 new DropsTail()
             ),
             CreateRuleMutant("doubtful-promise-counts", 48, "replies in doubt count like any other", new DoubtCounts()),
+            CreateRuleMutant(
+                "damaged-quorum-decides",
+                48,
+                "all voters decide although a quorum of them is damaged",
+                new DamagedQuorumDecides()
+            ),
             new(
                 "doubt-never-counts",
                 48,
@@ -169,13 +175,19 @@ internal sealed partial record Mutant
 
     private sealed class DoubtCounts : SafetyRules
     {
-        public override bool IsDecisive(int voters, int inDoubt, Configuration configuration) =>
+        public override bool IsDecisive(int voters, int inDoubt, int damaged, Configuration configuration) =>
             IsQuorum(voters, configuration);
+    }
+
+    private sealed class DamagedQuorumDecides : SafetyRules
+    {
+        public override bool IsDecisive(int voters, int inDoubt, int damaged, Configuration configuration) =>
+            base.IsDecisive(voters, inDoubt, 0, configuration);
     }
 
     private sealed class DoubtNeverCounts : SafetyRules
     {
-        public override bool IsDecisive(int voters, int inDoubt, Configuration configuration) =>
+        public override bool IsDecisive(int voters, int inDoubt, int damaged, Configuration configuration) =>
             IsQuorum(voters - inDoubt, configuration);
     }
 
