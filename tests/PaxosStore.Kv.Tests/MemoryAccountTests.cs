@@ -44,6 +44,25 @@ public sealed class MemoryAccountTests
     }
 
     [Fact]
+    public void A_large_request_takes_the_place_of_a_cancelled_holder_only_after_that_has_freed_its_memory()
+    {
+        using var stalled = Open(110 * MiB);
+        using var large = Open(0);
+        stalled.Stall();
+
+        Assert.False(large.TryCharge(110 * MiB));
+        Assert.True(stalled.IsCancelled);
+
+        stalled.Release(60 * MiB);
+        Assert.True(large.TryCharge(100 * MiB));
+        Assert.False(large.TryCharge(15 * MiB));
+        using var small = Open(1 * MiB);
+
+        stalled.Dispose();
+        Assert.True(large.TryCharge(15 * MiB));
+    }
+
+    [Fact]
     public void Many_small_connections_of_one_user_do_not_displace_a_large_one_of_another()
     {
         using var watches = Open(30 * MiB, "kubernetes");

@@ -4,7 +4,7 @@ namespace PaxosStore.Kv.Memory;
 /// Divides the memory of one member. After a fixed working set, a quarter is for the replicated state, which the quota
 /// bounds. A quarter is for its second copy, which exists during a snapshot or an install. Three eighths are for the
 /// <see cref="MemoryHolder"/>s: connections with their requests, replies and watches, and backups. When they need more,
-/// the account cancels some of them. The last eighth stays free, because the runtime collects a full heap constantly.
+/// the account cancels some of them. The last eighth is for cancelled holders until they have freed their memory.
 /// <para>The account is thread-safe and local to the member, and never affects a command's result.</para>
 /// </summary>
 public sealed class MemoryAccount
@@ -20,6 +20,7 @@ public sealed class MemoryAccount
     private readonly Lock _gate = new();
     private readonly HashSet<MemoryHolder> _holders = [];
     private long _chargedBytes;
+    private long _closingBytes;
     private long _retainedBytes;
     private long _stateBytes;
     private long _discardedBytes;
@@ -77,8 +78,18 @@ public sealed class MemoryAccount
 
     internal void Add(long bytes) => Interlocked.Add(ref _chargedBytes, bytes);
 
+    internal void AddClosing(long bytes) => Interlocked.Add(ref _closingBytes, bytes);
+
+    /// <summary>
+    /// Returns whether a holder may keep its latest charge, and cancels others if necessary. A cancelled holder frees
+    /// its memory only when its tasks end, so large holders cannot take all of its place before that.
+    /// </summary>
+    internal bool Admit(MemoryHolder requester) =>
+        (HeldBytes <= CapacityBytes || MakeRoom(requester))
+        && (requester.Bytes <= CapacityBytes / 32 || HeldBytes + Volatile.Read(ref _closingBytes) <= UsableBytes / 2);
+
     /// <summary>Cancels holders until the others fit. Returns false if the requester is next in line.</summary>
-    internal bool MakeRoom(MemoryHolder? requester)
+    private bool MakeRoom(MemoryHolder? requester)
     {
         var cancelled = new List<MemoryHolder>();
         bool fits;

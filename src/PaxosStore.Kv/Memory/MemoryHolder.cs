@@ -11,6 +11,7 @@ public abstract class MemoryHolder(MemoryAccount account) : IDisposable
     private long _retainsFrom = RetainsNothing;
     private long _retainedStateBytes;
     private bool _isClosed;
+    private bool _isDisposed;
 
     /// <summary>The account that this holder is charged to.</summary>
     public MemoryAccount Account => account;
@@ -47,7 +48,7 @@ public abstract class MemoryHolder(MemoryAccount account) : IDisposable
             return false;
         }
 
-        if (Account.HeldBytes <= Account.CapacityBytes || Account.MakeRoom(this))
+        if (Account.Admit(this))
         {
             return true;
         }
@@ -57,17 +58,33 @@ public abstract class MemoryHolder(MemoryAccount account) : IDisposable
     }
 
     /// <summary>Takes back a charge.</summary>
-    public void Release(long bytes) => TryAdd(-bytes);
+    public void Release(long bytes)
+    {
+        lock (_gate)
+        {
+            if (!_isDisposed)
+            {
+                Add(-bytes);
+            }
+        }
+    }
 
     /// <summary>Takes back all charges. A second call does nothing.</summary>
     public void Dispose()
     {
         Close();
+        lock (_gate)
+        {
+            _isDisposed = true;
+            Add(-Bytes);
+        }
+
         OnDisposed();
         GC.SuppressFinalize(this);
     }
 
-    internal void Close()
+    /// <summary>Gives up the holder's place. Its charges count as closing until it releases them.</summary>
+    protected internal void Close()
     {
         Account.Close(this);
         lock (_gate)
@@ -76,6 +93,7 @@ public abstract class MemoryHolder(MemoryAccount account) : IDisposable
             {
                 _isClosed = true;
                 Account.Add(-Bytes);
+                Account.AddClosing(Bytes);
             }
         }
     }
@@ -102,11 +120,23 @@ public abstract class MemoryHolder(MemoryAccount account) : IDisposable
         {
             if (!_isClosed)
             {
-                Bytes += bytes;
-                Account.Add(bytes);
+                Add(bytes);
             }
 
             return !_isClosed;
+        }
+    }
+
+    private void Add(long bytes)
+    {
+        Bytes += bytes;
+        if (_isClosed)
+        {
+            Account.AddClosing(bytes);
+        }
+        else
+        {
+            Account.Add(bytes);
         }
     }
 }

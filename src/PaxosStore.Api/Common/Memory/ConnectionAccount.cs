@@ -116,7 +116,7 @@ internal sealed class ConnectionAccount : MemoryHolder
         }
         else
         {
-            Dispose();
+            Close();
             OnCancelled();
         }
     }

@@ -93,6 +93,22 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
         }
     }
 
+    /// <summary>
+    /// Charges the decoding of a body, and makes a large one wait for its turn. The decoder leaves pooled arrays with
+    /// its thread, which nobody is charged for; the threads of the <see cref="FairQueue"/> are few, and end.
+    /// </summary>
+    /// <exception cref="KvException">The member has no memory for it.</exception>
+    public async ValueTask BeginDecodingAsync(long bytes)
+    {
+        Charge(0, bytes);
+        if (IsLargeRead)
+        {
+            await WaitForTurnAsync(_disconnected);
+        }
+
+        ChargeInput(bytes);
+    }
+
     /// <summary>Returns a reader that charges the request's input.</summary>
     public MeteredBody Meter(PipeReader input, HttpContext http) => new(input, http, connection, this);
 

@@ -173,7 +173,11 @@ internal sealed partial class ConsulCall
         where T : class
     {
         var body = await ReadBodyAsync();
-        Account?.ChargeInput(2 * DecodingCost.OfJson(new ReadOnlySequence<byte>(body)));
+        if (Account is { } account)
+        {
+            await account.BeginDecodingAsync(2 * DecodingCost.OfJson(new ReadOnlySequence<byte>(body)));
+        }
+
         var json = body.AsSpan().Trim(" \t\r\n"u8);
         var isEmpty = json.IsEmpty || json.SequenceEqual("null"u8);
         return isEmpty ? null : RequestDecoder.Decode(json, ConsulJson.Contract<T>(), errorPrefix);
