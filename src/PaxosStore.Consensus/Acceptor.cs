@@ -107,6 +107,12 @@ public sealed class Acceptor
     /// <summary>Gets what the journal may have lost since the node was last admitted.</summary>
     public JournalLoss Loss => _admission.Loss;
 
+    /// <summary>Gets the members whose request for admission this node has answered.</summary>
+    public ImmutableArray<NodeId> KnownPeers => [.. _admission.Peers.Select(peer => peer.Node)];
+
+    /// <summary>Whether a founder that is not in <see cref="KnownPeers"/> is new, as far as this node can tell.</summary>
+    public bool VouchesForFounders => _admission.VouchesForFounders;
+
     /// <summary>Gets the positions of this journal and of the peers' journals.</summary>
     internal JournalPositions Positions => _admission.Positions;
 

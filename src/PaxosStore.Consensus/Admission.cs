@@ -110,6 +110,9 @@ internal sealed class Admission(
 
     public ImmutableArray<PeerIncarnationRecord> Peers => [.. _peers.Values];
 
+    /// <summary>Whether the lack of a record proves that this node has never met a founder.</summary>
+    public bool VouchesForFounders => !_hasLostRecords && !MayHaveLostJournal;
+
     /// <summary>Replays a record about admission or about a peer.</summary>
     public void Recover(JournalRecord record)
     {

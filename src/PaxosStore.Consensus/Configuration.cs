@@ -103,6 +103,10 @@ public sealed class Configuration : IEquatable<Configuration>
     /// <summary>Gets the size of a quorum: a strict majority, so that any two quorums overlap.</summary>
     public int QuorumSize => Voters.Length / 2 + 1;
 
+    /// <summary>Returns whether enough of the other founders vouch for a founder to admit it.</summary>
+    public static bool AreEnoughFounders(int vouching, int others) =>
+        SafetyRules.Paxos.HasEnoughWelcomes(vouching, others, hasLostRecords: false, isFounder: true);
+
     /// <summary>Whether <paramref name="node"/> votes.</summary>
     public bool IsVoter(NodeId node) => IndexOf(node) >= 0;
 

@@ -10,15 +10,15 @@ public sealed class EmbeddedOptions
     public string? DataDirectory { get; set; }
 
     /// <summary>
-    /// The peer URLs of all members by name, including this one. If it is empty, the member runs alone.
+    /// The peer URLs of all members by name, including this one. If it is empty, the member runs alone or joins.
     /// </summary>
     public IDictionary<string, string> Members { get; } = new Dictionary<string, string>();
 
     /// <summary>
-    /// Whether a member with an empty directory joins the running cluster of <see cref="Members"/> instead of founding
-    /// one. Add the member to that cluster first. A member that has data ignores this option.
+    /// The peer URL of a member of a running cluster. With an empty directory, this member adds itself to that cluster,
+    /// and needs only <see cref="ListenPeerUrl"/> instead of <see cref="Members"/>. A member with data ignores it.
     /// </summary>
-    public bool Join { get; set; }
+    public string? Join { get; set; }
 
     /// <summary>
     /// The URL to listen on for other members. Defaults to this member's entry in <see cref="Members"/>. Required if

@@ -18,7 +18,7 @@ internal static partial class HostOptionNames
         [NodeOptions.DataDir.Name] = nameof(EmbeddedOptions.DataDirectory),
         [NodeOptions.InitialCluster.Name] = nameof(EmbeddedOptions.Members),
         [NodeOptions.AdvertisePeerUrls.Name] = nameof(EmbeddedOptions.Members),
-        [NodeOptions.State.Name] = nameof(EmbeddedOptions.Join),
+        [NodeOptions.Join.Name] = nameof(EmbeddedOptions.Join),
         [NodeOptions.ListenPeerUrls.Name] = nameof(EmbeddedOptions.ListenPeerUrl),
         [NodeOptions.ListenClientUrls.Name] = nameof(EmbeddedOptions.ListenClientUrl),
     };
@@ -26,9 +26,6 @@ internal static partial class HostOptionNames
     internal static string Translate(string message)
     {
         var translated = Flag().Replace(message, Rename);
-        translated = translated
-            .Replace("Join existing", "Join=true", StringComparison.Ordinal)
-            .Replace("Join is 'existing'", "Join is true", StringComparison.Ordinal);
         return message.Contains("paxosctl member", StringComparison.Ordinal) ? translated + MembersInCode : translated;
     }
 

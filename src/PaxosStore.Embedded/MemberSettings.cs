@@ -32,7 +32,7 @@ internal static class MemberSettings
         Read(NodeOptions.InitialCluster, members, nameof(options.Members));
         Read(NodeOptions.ListenPeerUrls, options.ListenPeerUrl ?? peerUrl, nameof(options.ListenPeerUrl));
         Read(NodeOptions.AdvertisePeerUrls, peerUrl, nameof(options.Members));
-        Read(NodeOptions.State, options.Join ? "existing" : null, nameof(options.Join));
+        Read(NodeOptions.Join, options.Join, nameof(options.Join));
         foreach (var (name, text) in options.Settings)
         {
             Read(FindOption(name), text, $"Settings:{name}");

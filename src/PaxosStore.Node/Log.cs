@@ -104,6 +104,24 @@ internal static partial class Log
     public static partial void Joining(this ILogger log, string what);
 
     [LoggerMessage(
+        180,
+        LogLevel.Warning,
+        "replacing member={Member}, which is silent, by the node name={Name} peer={PeerUrl} with an empty directory"
+    )]
+    public static partial void ReplacingMember(this ILogger log, string member, string name, string peerUrl);
+
+    [LoggerMessage(181, LogLevel.Information, "adding the node name={Name} peer={PeerUrl} at its own request")]
+    public static partial void AddingMember(this ILogger log, string name, string peerUrl);
+
+    [LoggerMessage(
+        182,
+        LogLevel.Warning,
+        "the member list has this member's address; remove --members-moved once 'paxosctl member list' shows all new "
+            + "addresses"
+    )]
+    public static partial void MoveRecorded(this ILogger log);
+
+    [LoggerMessage(
         19,
         LogLevel.Warning,
         "the journal is damaged ({Reason}); it was set aside as {File}, and the node asks the other members "

@@ -33,6 +33,9 @@ internal sealed record NodeIdentity(
     /// <summary>Returns a random nonzero 64-bit ID.</summary>
     public static ulong CreateRandomId() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
 
+    /// <summary>Returns the ID for a member that is added.</summary>
+    public static NodeId CreateMemberId() => new(CreateRandomId() & long.MaxValue);
+
     /// <summary>The configuration that a new cluster starts with.</summary>
     public static Configuration FirstConfiguration(NodeSettings settings) =>
         new(

@@ -17,10 +17,10 @@ public sealed class NodeStartupException(string message) : Exception(message);
 /// <summary>Specifies how a node without a journal starts.</summary>
 public enum ClusterState
 {
-    /// <summary>The node forms a new cluster together with the other members.</summary>
+    /// <summary>The node founds a cluster with the other members, unless they have one.</summary>
     New,
 
-    /// <summary>The node joins a running cluster that has it as a member.</summary>
+    /// <summary>The node never founds a cluster.</summary>
     Existing,
 }
 
@@ -98,6 +98,15 @@ public sealed record NodeSettings
 
     /// <summary>Whether a node without a journal forms a cluster or joins one.</summary>
     public required ClusterState ClusterState { get; init; }
+
+    /// <summary>Peer URLs of a running cluster, to which a node without a journal adds itself.</summary>
+    public IReadOnlyList<Uri> JoinUrls { get; init; } = [];
+
+    /// <summary>Whether nodes without a journal may replace or add a member by themselves.</summary>
+    public bool AutoJoin { get; init; } = true;
+
+    /// <summary>Whether the peer URLs in <see cref="InitialCluster"/> override those in the member list.</summary>
+    public bool MembersMoved { get; init; }
 
     /// <summary>Maximum number of non-voting members.</summary>
     public required int MaxNonVoting { get; init; }
@@ -231,6 +240,9 @@ public sealed record NodeSettings
                 : ReadMembers([(name, advertisePeer)]),
             ClusterToken = values.Get(NodeOptions.ClusterToken),
             ClusterState = values.Get(NodeOptions.State),
+            JoinUrls = values.Get(NodeOptions.Join),
+            AutoJoin = values.Get(NodeOptions.AutoJoin),
+            MembersMoved = values.Get(NodeOptions.MembersMoved),
             MaxNonVoting = values.Get(NodeOptions.MaxNonVoting),
             QuotaBytes = ReadQuota(values.Get(NodeOptions.Quota)),
             MaxFeatureLevel = values.Has(NodeOptions.MaxFeatureLevel)
@@ -390,6 +402,13 @@ public sealed record NodeSettings
             );
         }
 
+        if (JoinUrls.FirstOrDefault(url => IsTls(url) != IsTls(ListenPeerUrl)) is { } member)
+        {
+            throw new NodeStartupException(
+                $"listen-peer-urls is {ListenPeerUrl}, but --join has {member}: peer URLs must be all http or all https"
+            );
+        }
+
         if (!IsTls(ListenPeerUrl))
         {
             return;
@@ -419,6 +438,7 @@ public sealed record NodeSettings
             NodeOptions.ListenClientUrls,
             NodeOptions.ListenPeerUrls,
             NodeOptions.AdvertisePeerUrls,
+            NodeOptions.Join,
         ];
         var urls = options
             .SelectMany(values.Get)

@@ -33,6 +33,7 @@ public sealed class PaxosNode : IAsyncDisposable
     private readonly bool _isThrottlingEnabled;
     private readonly KvStateMachine _state = new();
     private readonly PaxosKvStore _store;
+    private readonly StoreAdmin _admin;
     private readonly NodeProgress _progress;
     private readonly NodeContext _context;
     private readonly CancellationTokenSource _stopping = new();
@@ -55,7 +56,7 @@ public sealed class PaxosNode : IAsyncDisposable
         _context.SetIdentity(startup.Identity);
         _progress = new NodeProgress(_state.View);
         _store = new PaxosKvStore(_context, _state, _progress, () => directory.Bytes);
-        Admin = new StoreAdmin(_context, _store, _progress);
+        _admin = new StoreAdmin(_context, _store, _progress);
 
         _context.Links = new PeerLinks(_context, log);
         _system = CreateSystem(_context.Links);
@@ -78,7 +79,7 @@ public sealed class PaxosNode : IAsyncDisposable
     public IKvStore Store => _store;
 
     /// <summary>Gets the operations for membership, leadership and backups.</summary>
-    public IStoreAdmin Admin { get; }
+    public IStoreAdmin Admin => _admin;
 
     /// <summary>Completes when the node has served a first linearizable read.</summary>
     public Task Ready => _ready.Task;
@@ -277,6 +278,12 @@ public sealed class PaxosNode : IAsyncDisposable
             {
                 await housekeeper.SynchronizeAsync(_stopping.Token);
                 await SwitchAuthOffAsync();
+                if (_settings.MembersMoved)
+                {
+                    await _admin.RecordOwnAddressAsync(_stopping.Token);
+                    _log.MoveRecorded();
+                }
+
                 _ready.SetResult();
             }
             catch (KvException)

@@ -13,7 +13,7 @@ internal sealed class ReplyHeaders(IKvStore store)
 
     internal ulong MemberId => Identity.MemberId;
 
-    // Cached, because the IDs never change and computing the status can be expensive.
+    // Cached, because computing the status can be expensive. The IDs are final once the member knows a leader.
     private StoreStatus Identity
     {
         get
@@ -24,7 +24,7 @@ internal sealed class ReplyHeaders(IKvStore store)
             }
 
             var status = store.Status;
-            if (status.ClusterId != 0 && status.MemberId != 0)
+            if (status.LeaderId != 0)
             {
                 _identity = status;
             }

@@ -2,6 +2,7 @@ using Akka.Actor;
 using Akka.Persistence;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
+using PaxosStore.Node.Joining;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Wire;
 
@@ -92,6 +93,9 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
                 break;
             case PeerMessage m when _replica is not null && m.ClusterId != _node.ClusterId:
                 OnOtherCluster(m);
+                break;
+            case JoinRequest m when _replica is not null:
+                _parent.Forward(new JoinInquiry(m, JournalFacts.Of(_replica.Acceptor)));
                 break;
             case Tick:
                 Dispatch(_replica!.Tick(Role.Acceptor, _node.Now));

@@ -29,6 +29,9 @@ internal sealed class MemberHealth
 
     public void SetReport(NodeId member, MemberReport report, TimeSpan now) => _reports[member] = (report, now);
 
+    /// <summary>Returns the time of a peer's last report, or null if it has sent none.</summary>
+    public TimeSpan? GetReportTime(NodeId member) => _reports.TryGetValue(member, out var last) ? last.At : null;
+
     /// <summary>Returns a peer's last report, or null. Its backup keeps aging while it is silent.</summary>
     public MemberReport? GetReport(NodeId member, TimeSpan now)
     {

@@ -4,6 +4,7 @@ using Akka.Actor;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Diagnostics;
 using PaxosStore.Node.Messages;
+using PaxosStore.Node.Startup;
 using PaxosStore.Node.Transport;
 using PaxosStore.Node.Wire;
 
@@ -72,6 +73,20 @@ internal sealed class NodeContext
     public NodeMetrics Metrics { get; }
 
     public PeerLinks? Links { get; set; }
+
+    /// <summary>Overrides the members' addresses. Startup sets it before any role runs.</summary>
+    public MovedMembers Moved
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    } = MovedMembers.None;
+
+    /// <summary>Whether the identity and the members are final. Until then the node must not speak as a member.</summary>
+    public bool HasStarted
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
 
     public MemberHealth Health { get; } = new();
 
@@ -151,7 +166,7 @@ internal sealed class NodeContext
             var routes = _members.Routes;
             foreach (var member in governing.SelectMany(g => g.Configuration.Members))
             {
-                if (member.Id != Self && Uri.TryCreate(member.Address, UriKind.Absolute, out var url))
+                if (member.Id != Self && Uri.TryCreate(Moved.AddressOf(member), UriKind.Absolute, out var url))
                 {
                     routes = routes.SetItem(member.Id, [.. RolesAt(url)]);
                 }
@@ -163,6 +178,10 @@ internal sealed class NodeContext
 
     /// <summary>The root actor of the node at a peer URL.</summary>
     public IActorRef RootAt(Uri url) => _provider!.ResolveActorRef(Root(url).ToString());
+
+    /// <summary>The actor of a role of the node at a peer URL.</summary>
+    public IActorRef RoleAt(Uri url, Role role) =>
+        _provider!.ResolveActorRef((Root(url) / GetActorName(role)).ToString());
 
     public void Register(Role role, IActorRef actor) => _local[(int)role] = actor;
 
@@ -279,7 +298,7 @@ internal sealed class NodeContext
     }
 
     private IEnumerable<IActorRef> RolesAt(Uri url) =>
-        Enum.GetValues<Role>().Select(role => _provider!.ResolveActorRef((Root(url) / GetActorName(role)).ToString()));
+        Enum.GetValues<Role>().Select(role => RoleAt(url, role));
 
     private ActorPath Root(Uri url) =>
         new RootActorPath(new Address(_provider!.DefaultAddress.Protocol, AkkaNames.SystemName, url.Host, url.Port))

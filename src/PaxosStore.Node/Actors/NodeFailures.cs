@@ -7,8 +7,7 @@ internal static class NodeFailures
         new(
             $"member {node.Self} ('{node.Settings.Name}') has voted before, but {node.Settings.DataDirectory} "
                 + "does not contain the member's journal, so the member must not vote again. Restore the original "
-                + $"directory, or run 'paxosctl member replace {node.Settings.Name}' and start the node on an empty "
-                + "directory with --initial-cluster-state existing. If the "
+                + "directory, or move this one away and start the node again: it replaces itself. If the "
                 + "other members do not form a majority, first run 'paxosctl recover' on one of them. To create a "
                 + "separate cluster, use a different --initial-cluster-token"
         );
@@ -16,19 +15,16 @@ internal static class NodeFailures
     public static NodeFailure MemberOfOtherCluster(NodeContext node, ulong cluster) =>
         new(
             $"cluster {cluster:x} has a member at this node's peer URL, so the node does not found a new cluster in "
-                + $"{node.Settings.DataDirectory}. If the member lost its directory, run 'paxosctl member replace "
-                + $"{node.Settings.Name}' and start the node on an empty directory with --initial-cluster-state "
-                + "existing. To keep this directory's store, stop the other cluster or remove this URL from it. "
-                + "Founders of one cluster need empty directories and the same --initial-cluster and "
-                + "--initial-cluster-token"
+                + $"{node.Settings.DataDirectory}. If the member lost its directory, move this one away and start the "
+                + "node again: it replaces itself. To keep this directory's store, stop the other cluster or remove "
+                + "this URL from it. Founders of one cluster need the same --initial-cluster, "
+                + "--initial-cluster-token and backup"
         );
 
     public static NodeFailure Removed(NodeContext node) =>
         new(
             $"member {node.Self} ('{node.Settings.Name}') was removed from the cluster. To rejoin, move away "
-                + $"{node.Settings.DataDirectory}, which this start may have refilled, and start the node with "
-                + "--initial-cluster-state existing. If no replacement has been added yet ('paxosctl member replace' "
-                + "adds one), run 'paxosctl member add' before that start"
+                + $"{node.Settings.DataDirectory}, and start the node with --join and the peer URL of a member"
         );
 
     public static NodeFailure Corrupt(NodeContext node, long slot) =>
@@ -36,8 +32,7 @@ internal static class NodeFailures
             $"the log or state of member {node.Self} ('{node.Settings.Name}') differs from that of the other members "
                 + $"at slot {slot}, so it stops. Keep {node.Settings.DataDirectory}: it may hold the only copy of "
                 + "acknowledged writes. Save them with 'paxosctl log export FILE --data-dir "
-                + $"{node.Settings.DataDirectory}', and compare them with the cluster's data. Then run 'paxosctl "
-                + $"member replace {node.Settings.Name}', start the node on a new directory, and run 'paxosctl alarm "
-                + "disarm'"
+                + $"{node.Settings.DataDirectory}', and compare them with the cluster's data. Then start the node on "
+                + "a new directory, where it replaces itself, and run 'paxosctl alarm disarm'"
         );
 }

@@ -7,9 +7,9 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Facade;
+using PaxosStore.Node.Joining;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
-using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
 
@@ -24,7 +24,8 @@ internal sealed class NodeSupervisor : UntypedActor
     private readonly SnapshotFiles _files;
     private readonly IActorRef _facade;
     private IActorRef? _acceptor;
-    private bool _hasStarted;
+    private IActorRef? _joiner;
+    private JoinResponder? _responder;
 
     public NodeSupervisor(NodeContext node, NodeServices services)
     {
@@ -39,9 +40,17 @@ internal sealed class NodeSupervisor : UntypedActor
         node.Register(Role.Facade, _facade);
     }
 
-    protected override void PreStart() =>
-        Task.Run(() => _services.Start.RunAsync(_node, _services.Stopping))
-            .PipeTo(Self, ActorRefs.NoSender, prepared => prepared, StartFailed);
+    protected override void PreStart()
+    {
+        if (_services.Start.CreateJoinAttempt() is { } attempt)
+        {
+            _joiner = Context.ActorOf(Props.Create(() => new JoinActor(_node, attempt, _services.Log)), "join");
+        }
+        else
+        {
+            Load(joined: null);
+        }
+    }
 
     protected override SupervisorStrategy SupervisorStrategy() =>
         new OneForOneStrategy(e =>
@@ -67,6 +76,12 @@ internal sealed class NodeSupervisor : UntypedActor
     {
         switch (message)
         {
+            case JoinStep.GiveUp m:
+                _services.Fail(m.Reason);
+                break;
+            case JoinStep m:
+                Load(m as JoinStep.Enter);
+                break;
             case StartupState m:
                 Start(m);
                 break;
@@ -80,14 +95,21 @@ internal sealed class NodeSupervisor : UntypedActor
             case PeerDiffers m when _node.Newest.Find(m.Member) is not null:
                 RaiseCorrupt(m);
                 break;
-            case JoinRequest m when _hasStarted:
-                Sender.Tell(Answer(m));
+            case JoinRequest m:
+                (_acceptor ?? _joiner)?.Forward(m);
+                break;
+            case JoinInquiry m:
+                _responder!.Answer(m, Sender);
                 break;
             case Terminated m when m.ActorRef.Equals(_acceptor):
                 _services.Fail("the acceptor has stopped");
                 break;
         }
     }
+
+    private void Load(JoinStep.Enter? joined) =>
+        Task.Run(() => _services.Start.RunAsync(_node, joined, _services.Stopping))
+            .PipeTo(Self, ActorRefs.NoSender, prepared => prepared, StartFailed);
 
     private static NodeFailure StartFailed(Exception error) =>
         new(
@@ -164,41 +186,12 @@ internal sealed class NodeSupervisor : UntypedActor
                 )
             )
         );
-        _hasStarted = true;
+        _responder = new JoinResponder(_node, _services.Progress, log);
+        _node.HasStarted = true;
     }
 
     private void Register(Role role, Props props) =>
         _node.Register(role, Context.ActorOf(props, NodeContext.GetActorName(role)));
-
-    /// <summary>Looks up a joining node by its peer URL and returns its identity or a rejection.</summary>
-    private JoinAnswer Answer(JoinRequest request)
-    {
-        string? refusal = null;
-        var member = _node.Newest.Members.FirstOrDefault(m => m.Address == request.PeerUrl);
-        if (request.Token != _node.Settings.ClusterToken)
-        {
-            refusal = "the cluster has a different --initial-cluster-token: use the same token as the other members";
-        }
-        else if (member is null)
-        {
-            refusal =
-                $"no member of the cluster has the peer URL {request.PeerUrl}: add it first (paxosctl member "
-                + $"add {request.PeerUrl})";
-        }
-        else if (
-            _services.Progress.View.Members.TryGetValue(member.Id.Value, out var knownMember)
-            && knownMember.Incarnation != request.Incarnation
-        )
-        {
-            refusal =
-                $"member {member.Id} has run before with another data directory: restore that directory, or "
-                + "remove the member and add it again";
-        }
-
-        return refusal is null
-            ? new JoinAnswer(_node.ClusterId, member!.Id.Value, new LogBase(Slot.Zero, default, _node.Governing), "")
-            : new JoinAnswer(_node.ClusterId, 0, null, refusal);
-    }
 
     /// <summary>Raises the cluster-wide CORRUPT alarm for a member, and tries again until that succeeds.</summary>
     private void RaiseCorrupt(PeerDiffers difference)

@@ -46,7 +46,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
 
                     // Use a new ID for each attempt. A member added by an earlier attempt may have been removed since,
                     // and IDs must never be reused.
-                    added = new Member(new NodeId(NodeIdentity.CreateRandomId() & long.MaxValue), kind, address);
+                    added = new Member(NodeIdentity.CreateMemberId(), kind, address);
                     attempts.Add(added.Id);
                     return [.. current.Members, added];
                 },
@@ -89,6 +89,21 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
                 RequireFree(current, address, except: member.Id);
                 return current.Members.Select(m => m.Id == member.Id ? m with { Address = address } : m);
             },
+            cancellationToken
+        );
+    }
+
+    /// <summary>
+    /// Writes this member's own address into the member list. It may still be listed for another member that has moved.
+    /// </summary>
+    public ValueTask RecordOwnAddressAsync(CancellationToken cancellationToken)
+    {
+        var address = NodeSettings.FormatUrl(node.Settings.AdvertisePeerUrl);
+        return ChangeAsync(
+            (current, _) =>
+                current.Find(node.Self) is { } self && self.Address != address
+                    ? current.Members.Select(m => m == self ? m with { Address = address } : m)
+                    : null,
             cancellationToken
         );
     }

@@ -129,8 +129,8 @@ internal static class AkkaConfig
                 serializers.paxosstore = "PaxosStore.Node.Wire.PaxosSerializer, PaxosStore.Node"
                 serialization-bindings {
                   "PaxosStore.Node.Wire.PeerMessage, PaxosStore.Node" = paxosstore
-                  "PaxosStore.Node.Wire.JoinRequest, PaxosStore.Node" = paxosstore
-                  "PaxosStore.Node.Wire.JoinAnswer, PaxosStore.Node" = paxosstore
+                  "PaxosStore.Node.Joining.JoinRequest, PaxosStore.Node" = paxosstore
+                  "PaxosStore.Node.Joining.JoinAnswer, PaxosStore.Node" = paxosstore
                   "PaxosStore.Node.Journal.JournalBatch, PaxosStore.Node" = paxosstore
                 }
               }

@@ -113,8 +113,7 @@ public static class NodeOptions
         "initial-advertise-peer-urls",
         "URL",
         "URL at which peers reach this node. It must match this node's entry in --initial-cluster. Defaults to "
-            + "this node's URL in --initial-cluster, if there is one. "
-            + "The URL is part of the node's identity, so do not change it later.",
+            + "this node's URL in --initial-cluster, if there is one. To change it later, see --members-moved.",
         listens: false
     );
 
@@ -142,10 +141,37 @@ public static class NodeOptions
         Cluster,
         "initial-cluster-state",
         "STATE",
-        "'new' bootstraps a cluster. 'existing' joins a running cluster; run 'paxosctl member add' first. "
-            + "The node ignores this option once it has a journal.",
+        "A node with an empty directory first asks its peers for their cluster. With 'new' it founds one if they "
+            + "have none, and with 'existing' it waits. The node ignores this option once it has a journal.",
         ("new", ClusterState.New),
         ("existing", ClusterState.Existing)
+    );
+
+    /// <summary>Peer URLs of a running cluster that a node without a journal joins.</summary>
+    public static readonly ConfigOption<Uri[]> Join = Urls(
+        Cluster,
+        "join",
+        "URLS",
+        "Peer URL of a member of a running cluster, or several. A node with an empty directory adds itself to that "
+            + "cluster, and needs no --initial-cluster. The node ignores this option once it has a journal.",
+        listens: false
+    ) with
+    {
+        DerivedDefault = "none",
+    };
+
+    internal static readonly ConfigOption<bool> AutoJoin = Switch(
+        Cluster,
+        "auto-join",
+        "Let a node with an empty directory replace the silent member of its name, or add itself with --join. With "
+            + "false, only 'paxosctl member' changes the members. Use the same value on every node."
+    );
+
+    internal static readonly ConfigOption<bool> MembersMoved = Switch(
+        Cluster,
+        "members-moved",
+        "The members have new peer URLs: use those in --initial-cluster, and write this node's into the member list. "
+            + "Set it on every member, and remove it after the move. Never set it on a copy of a data directory."
     );
 
     internal static readonly ConfigOption<int> MaxNonVoting = Number<int>(
@@ -345,6 +371,9 @@ public static class NodeOptions
         InitialCluster,
         ClusterToken,
         State,
+        Join,
+        AutoJoin,
+        MembersMoved,
         MaxNonVoting,
         MaxFeatureLevel,
         PeerCertFile,

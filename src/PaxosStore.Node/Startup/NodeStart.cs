@@ -1,12 +1,11 @@
-using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Actors;
+using PaxosStore.Node.Joining;
 using PaxosStore.Node.Storage;
-using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Startup;
 
@@ -63,9 +62,30 @@ internal sealed class NodeStart
     /// <summary>The member's snapshots.</summary>
     public SnapshotFiles Files { get; }
 
+    /// <summary>Returns the attempt that must end before <see cref="RunAsync"/>, or null if the node has data.</summary>
+    public JoinAttempt? CreateJoinAttempt()
+    {
+        if (_pending?.Plan.Action is not ((StartAction.Found or StartAction.Join) and var action))
+        {
+            return null;
+        }
+
+        var peerUrl = NodeSettings.FormatUrl(Settings.AdvertisePeerUrl);
+        var request = new JoinRequest(Settings.ClusterToken, Settings.Name, peerUrl, NodeIdentity.CreateRandomId())
+        {
+            Founds = action == StartAction.Found ? Identity.ClusterId : null,
+            AllowsChange = Settings.AutoJoin,
+            WantsToBeAdded = Settings.JoinUrls.Count > 0,
+        };
+        var peers = Settings.InitialCluster.Values.Concat(Settings.JoinUrls).Select(NodeSettings.FormatUrl);
+        return new JoinAttempt(request, peers, Settings.Paxos);
+    }
+
     /// <summary>Makes the plan durable and builds the replica.</summary>
-    /// <exception cref="NodeStartupException">The cluster refuses a node that joins.</exception>
-    public async Task<StartupState> RunAsync(NodeContext node, CancellationToken cancellation)
+    /// <param name="node">Receives the identity.</param>
+    /// <param name="joined">The node's place in a running cluster, if it has just got one.</param>
+    /// <param name="cancellation">Ends the start.</param>
+    public async Task<StartupState> RunAsync(NodeContext node, JoinStep.Enter? joined, CancellationToken cancellation)
     {
         var (plan, survey) = _pending ?? throw new InvalidOperationException("The node has started before.");
         _pending = null;
@@ -76,9 +96,10 @@ internal sealed class NodeStart
             StartAction.Recover => RecoverState(survey, plan.Identity.Start),
             _ => null,
         };
-        if (plan.Action == StartAction.Join)
+        if (joined is not null)
         {
-            plan = plan with { Identity = await JoinAsync(node, plan.Identity, cancellation).ConfigureAwait(false) };
+            plan = StartDecision.Join(plan, joined, NodeIdentity.CreateRandomId());
+            _log.Joining($"this node is the new member {joined.Member} of cluster {joined.Cluster.Id:x}");
         }
 
         Files.DeleteUnfinished();
@@ -110,7 +131,17 @@ internal sealed class NodeStart
             Nonce = NodeIdentity.CreateRandomId(),
             Seed = NodeIdentity.CreateRandomId(),
         };
-        var replica = new Replica(start, Settings.Paxos);
+        if (Settings.MembersMoved)
+        {
+            var log = new LogOutline(plan.Identity.Start, plan.Journal.SelectMany(w => w.Records), start.Snapshot);
+            var published = (snapshots.State ?? new KvStateMachine()).View.Members;
+            node.Moved = MovedMembers.Find(Settings.InitialCluster, plan.Identity, published, log);
+        }
+
+        // A founder has just listened for an existing cluster, while it asked its peers.
+        var hasListened = plan.Action == StartAction.Found;
+        var options = hasListened ? Settings.Paxos with { BootstrapListenTime = TimeSpan.Zero } : Settings.Paxos;
+        var replica = new Replica(start, options);
         return new StartupState(replica, replica.LacksState ? null : snapshots.State, snapshots.Usable);
     }
 
@@ -140,7 +171,9 @@ internal sealed class NodeStart
             NodeIdentity.CreateRandomId()
         )
         {
-            Joins = settings.ClusterState == ClusterState.Existing,
+            Joins = settings.ClusterState == ClusterState.Existing || settings.JoinUrls.Count > 0,
+            HasPeers = settings.InitialCluster.Count > 1 || settings.JoinUrls.Any(u => u != settings.AdvertisePeerUrl),
+            MembersMoved = settings.MembersMoved,
             MaxFeatureLevel = settings.MaxFeatureLevel,
             PeerUrl = NodeSettings.FormatUrl(settings.AdvertisePeerUrl),
             PeerUrlIsGiven = !settings.AdvertisePeerUrlIsDefault,
@@ -156,7 +189,7 @@ internal sealed class NodeStart
         var overridden = settings with
         {
             ClusterToken = identity.Token,
-            InitialCluster = flagsOmitPeers ? identity.InitialCluster : settings.InitialCluster,
+            InitialCluster = flagsOmitPeers && !settings.MembersMoved ? identity.InitialCluster : settings.InitialCluster,
             AdvertisePeerUrl = peerUrl,
             ListenPeerUrl = listensAtPeerUrl ? peerUrl : settings.ListenPeerUrl,
         };
@@ -234,75 +267,6 @@ internal sealed class NodeStart
         {
             var aside = _directory.SetAside(file, isDamaged);
             _log.SetAside(aside);
-        }
-    }
-
-    /// <summary>
-    /// Joins a running cluster. A member looks this node up by its peer URL and returns its identity.
-    /// </summary>
-    private async Task<DirectoryIdentity> JoinAsync(
-        NodeContext node,
-        DirectoryIdentity identity,
-        CancellationToken cancellation
-    )
-    {
-        var request = new JoinRequest(
-            Settings.ClusterToken,
-            NodeSettings.FormatUrl(Settings.AdvertisePeerUrl),
-            identity.Node.Incarnation
-        );
-        var peers = Settings.InitialCluster.Values.Where(url => url != Settings.AdvertisePeerUrl).ToArray();
-        for (var round = 1; ; round++)
-        {
-            var refusal = "";
-            foreach (var peer in peers)
-            {
-                if (await AskAsync(node, peer, request).ConfigureAwait(false) is not { } answer)
-                {
-                    continue;
-                }
-
-                if (answer is { Base: { } start, Refusal: "" })
-                {
-                    return identity with
-                    {
-                        Node = identity.Node with { ClusterId = answer.ClusterId, Self = new NodeId(answer.MemberId) },
-                        Start = start,
-                        JoinedAt = start.Configurations[^1].Configuration.Version,
-                    };
-                }
-
-                refusal = answer.Refusal;
-            }
-
-            // A member that lags may not know this node yet, so only a repeated refusal counts.
-            if (refusal.Length > 0 && round >= 5)
-            {
-                throw new NodeStartupException(refusal);
-            }
-
-            if (round % 5 == 1)
-            {
-                _log.Joining(
-                    refusal.Length > 0
-                        ? refusal
-                        : $"no answer yet from {string.Join(", ", peers.Select(p => p.Authority))}"
-                );
-            }
-
-            await Task.Delay(TimeSpan.FromMilliseconds(500), cancellation).ConfigureAwait(false);
-        }
-    }
-
-    private static async Task<JoinAnswer?> AskAsync(NodeContext node, Uri peer, JoinRequest request)
-    {
-        try
-        {
-            return await node.RootAt(peer).Ask<JoinAnswer>(request, TimeSpan.FromSeconds(1)).ConfigureAwait(false);
-        }
-        catch (AskTimeoutException)
-        {
-            return null;
         }
     }
 }

@@ -4,16 +4,14 @@ namespace PaxosStore.Node.Startup;
 internal static class Refusals
 {
     private const string Replace =
-        "If the other members are a majority, replace this one (paxosctl member replace) and start it on an "
-        + "empty directory with --initial-cluster-state existing.";
+        "If the other members are a majority, move the directory away and start this member again: it replaces itself.";
 
     private const string Restore = "restore a backup into an empty directory (paxosctl snapshot restore)";
     private const string ReplaceOrRestore = $"{Replace} Otherwise {Restore}";
 
     public static StartRefusal NoPeerToJoin { get; } =
         new(
-            "initial-cluster-state is 'existing', but initial-cluster lists no other member: add name=url of "
-                + "a running member"
+            "this node must join a running cluster, but knows no other member: set --join to the peer URL of one"
         );
 
     public static StartRefusal FeatureLevel(StartFlags flags, DirectoryIdentity identity) =>
@@ -39,8 +37,7 @@ internal static class Refusals
         new(
             $"{flags.Directory} belongs to member {identity.Node.Self} ('{identity.Name}') at {address}, but "
                 + $"this node is '{flags.Founder.Name}' at {flags.PeerUrl}: start it with that --name and peer URL, "
-                + "or with another --data-dir. If the member has moved (paxosctl member update), keep its name and "
-                + "add --initial-cluster-state existing"
+                + "or with another --data-dir. If the member has moved, keep its name and add --members-moved"
         );
 
     public static StartRefusal IdentityLost(StartFlags flags) =>

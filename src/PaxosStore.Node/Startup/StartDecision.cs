@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Security.Cryptography;
 using System.Text;
 using PaxosStore.Consensus;
+using PaxosStore.Node.Joining;
 using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Node.Startup;
@@ -78,6 +79,24 @@ internal static class StartDecision
         return Reconcile(plan, log, flags);
     }
 
+    /// <summary>Completes the plan of a node without data that has got a place in a running cluster.</summary>
+    public static StartPlan Join(StartPlan plan, JoinStep.Enter place, ulong journalId) =>
+        plan with
+        {
+            Action = StartAction.Join,
+            Identity = plan.Identity with
+            {
+                Node = plan.Identity.Node with
+                {
+                    ClusterId = place.Cluster.Id,
+                    Self = place.Member,
+                    JournalId = journalId,
+                },
+                Start = place.Cluster.Start,
+                JoinedAt = place.Cluster.Newest.Version,
+            },
+        };
+
     private static StartOutcome WithoutIdentity(DiskFacts disk, StartFlags flags)
     {
         var founder = flags.Founder;
@@ -123,23 +142,18 @@ internal static class StartDecision
             return Refusals.NestedStore(flags, nested);
         }
 
-        if (flags.Joins)
+        // A journal in the database proves that this node's cluster has been founded.
+        if (!flags.Joins && !disk.Journal.Exists)
         {
-            if (founder.InitialCluster.Count == 1)
-            {
-                return Refusals.NoPeerToJoin;
-            }
-
-            var node = founder.Node with { JournalId = flags.RandomId };
-            return new StartPlan(StartAction.Join, founder with { Node = node }, flags.PeerUrl);
+            return new StartPlan(StartAction.Found, founder, flags.PeerUrl);
         }
 
-        if (disk.Journal.Exists)
+        if (flags.HasPeers)
         {
-            return Refusals.DatabaseInUse(flags);
+            return new StartPlan(StartAction.Join, founder, flags.PeerUrl);
         }
 
-        return new StartPlan(StartAction.Found, founder, flags.PeerUrl);
+        return flags.Joins ? Refusals.NoPeerToJoin : Refusals.DatabaseInUse(flags);
     }
 
     /// <summary>
@@ -257,6 +271,7 @@ internal static class StartDecision
                 founder.Token != identity.Token
                 || (
                     !log.MembersMayHaveChanged
+                    && !flags.MembersMoved
                     && !founder.InitialCluster.Values.SequenceEqual(identity.InitialCluster.Values)
                 );
             return plan with
@@ -278,8 +293,14 @@ internal static class StartDecision
             return plan with { PeerUrl = address, Warning = $"the peer URL stays {address}" };
         }
 
-        // A member that was moved while it was down knows its new address only from the flags.
-        var mayHaveMoved = isAlone || flags.Joins || log.MembersMayHaveChanged;
+        if (flags.MembersMoved)
+        {
+            return plan;
+        }
+
+        // A member that was moved while it was down knows its new address only from the flags. Without a sign of that,
+        // the directory may be a copy of one that is in use.
+        var mayHaveMoved = isAlone || flags.Joins;
         var moved = plan with
         {
             Warning = $"the member list here has {address}, not {flags.PeerUrl}; 'paxosctl member update' changes it",

@@ -8,8 +8,14 @@ namespace PaxosStore.Node.Startup;
 /// <param name="RandomId">A new random number, from which a new journal or cluster takes its id.</param>
 internal sealed record StartFlags(string Directory, DirectoryIdentity Founder, ulong RandomId)
 {
-    /// <summary>Whether a node without data joins a running cluster.</summary>
+    /// <summary>Whether a node without data must not found a cluster.</summary>
     public bool Joins { get; init; }
+
+    /// <summary>Whether the flags name another node.</summary>
+    public bool HasPeers { get; init; }
+
+    /// <summary>Whether the addresses in the flags override those in the member list.</summary>
+    public bool MembersMoved { get; init; }
 
     /// <summary>The highest feature level that the program understands.</summary>
     public int MaxFeatureLevel { get; init; } = 1;
@@ -24,10 +30,10 @@ internal sealed record StartFlags(string Directory, DirectoryIdentity Founder, u
 /// <summary>The ways in which a node starts.</summary>
 internal enum StartAction
 {
-    /// <summary>Forms a new, empty cluster with the other founders.</summary>
+    /// <summary>Asks the peers, and founds a cluster with them unless they have one.</summary>
     Found,
 
-    /// <summary>Asks a running cluster for the member's identity.</summary>
+    /// <summary>Asks the peers for a place in their cluster.</summary>
     Join,
 
     /// <summary>Continues from the journal and the newest usable snapshot.</summary>

@@ -11,22 +11,23 @@ namespace PaxosStore.Node.Transport;
 internal static class AkkaHandshake
 {
     /// <summary>Returns the address in a handshake if it differs from the dialed one, and null otherwise.</summary>
-    public static string? FindWrongOrigin(byte[] frame, Address dialed)
+    public static string? FindWrongOrigin(byte[] frame, Address dialed) =>
+        ReadOrigin(frame) is { } origin && !(origin.Port == dialed.Port && IsSameHost(origin.Host, dialed.Host))
+            ? $"{origin.Host}:{origin.Port}"
+            : null;
+
+    /// <summary>Returns the address that the sender advertises, or null if the frame is no handshake.</summary>
+    public static WireAkkaAddress? ReadOrigin(byte[] frame)
     {
-        WireAkkaAddress? origin;
         try
         {
-            origin = WireAkkaFrame.Parser.ParseFrom(frame).Instruction?.Handshake?.Origin;
+            return WireAkkaFrame.Parser.ParseFrom(frame).Instruction?.Handshake?.Origin;
         }
         catch (InvalidProtocolBufferException)
         {
             // Akka.Remote rejects the frame.
             return null;
         }
-
-        return origin is null || (origin.Port == dialed.Port && IsSameHost(origin.Host, dialed.Host))
-            ? null
-            : $"{origin.Host}:{origin.Port}";
     }
 
     private static bool IsSameHost(string a, string b) =>

@@ -4,6 +4,7 @@ using Google.Protobuf;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Actors;
+using PaxosStore.Node.Options;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Transport;
@@ -15,6 +16,7 @@ namespace PaxosStore.Node.Transport;
 internal sealed class PeerLinks(NodeContext node, ILogger log)
 {
     private const int MaxAkkaBytes = 64 << 10;
+    private const int MaxCallers = 64;
 
     // Akka.Remote buffers messages while it connects, so it then gets only a few small ones in each interval.
     private const int MaxUnconnectedBytes = 4 << 10;
@@ -22,6 +24,18 @@ internal sealed class PeerLinks(NodeContext node, ILogger log)
     private static readonly TimeSpan UnconnectedInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly ConcurrentDictionary<(string? Host, int? Port), Link> _links = new();
+    private readonly ConcurrentDictionary<string, bool> _callers = new();
+
+    /// <summary>The peer URLs of the first nodes that have connected to this one.</summary>
+    public IEnumerable<string> Callers => _callers.Keys;
+
+    public void AddCaller(string peerUrl)
+    {
+        if (_callers.Count < MaxCallers && OptionValue.ParseUrl(peerUrl) is { } url)
+        {
+            _callers[NodeSettings.FormatUrl(url)] = true;
+        }
+    }
 
     /// <summary>Uses an established outbound connection for all later messages to its peer.</summary>
     public void Attach(PeerConnection connection) => GetLink(connection.RemoteAddress).Connection = connection;

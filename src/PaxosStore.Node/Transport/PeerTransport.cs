@@ -180,6 +180,16 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         return false;
     }
 
+    private bool NoteCaller(byte[] handshake)
+    {
+        if (AkkaHandshake.ReadOrigin(handshake) is { } origin)
+        {
+            _links?.AddCaller($"{(_tls is null ? "http" : "https")}://{origin.Host}:{origin.Port}");
+        }
+
+        return true;
+    }
+
     private async Task AcceptAsync(Socket listener, Task<IAssociationEventListener> listening)
     {
         var associations = await listening.ConfigureAwait(false);
@@ -246,7 +256,9 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             }
 
             var remote = new Address(SchemeIdentifier, System.Name, caller.Address.ToString(), caller.Port);
-            associations.Notify(new InboundAssociation(Open(socket, secured, remote, RemoveConnection)));
+            var connection = Open(socket, secured, remote, RemoveConnection);
+            connection.AcceptsFirstMessage = NoteCaller;
+            associations.Notify(new InboundAssociation(connection));
         }
         catch (EndOfStreamException) when (!limit.IsCancellationRequested)
         {

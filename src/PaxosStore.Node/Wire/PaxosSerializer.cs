@@ -4,6 +4,7 @@ using Akka.Serialization;
 using Google.Protobuf;
 using PaxosStore.Node.Diagnostics;
 using PaxosStore.Node.Hosting;
+using PaxosStore.Node.Joining;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Messages;
 
@@ -36,8 +37,8 @@ internal sealed class PaxosSerializer(ExtendedActorSystem system) : SerializerWi
         {
             PeerMessage m => Counted(_metrics?.PeerBytesSent, m.Encoded ??= WireCodec.ToWire(m).ToByteArray()),
             JournalBatch b => JournalCodec.Encode(b),
-            JoinRequest r => WireCodec.ToWire(r).ToByteArray(),
-            JoinAnswer r => WireCodec.ToWire(r).ToByteArray(),
+            JoinRequest r => JoinCodec.ToWire(r).ToByteArray(),
+            JoinAnswer r => JoinCodec.ToWire(r).ToByteArray(),
             _ => throw new ArgumentException($"cannot serialize {obj.GetType()}", nameof(obj)),
         };
 
@@ -48,8 +49,8 @@ internal sealed class PaxosSerializer(ExtendedActorSystem system) : SerializerWi
                 WirePeerMessage.Parser.ParseFrom(Counted(_metrics?.PeerBytesReceived, bytes))
             ),
             JournalManifest => JournalCodec.Decode(bytes),
-            JoinRequestManifest => WireCodec.FromWire(WireJoinRequest.Parser.ParseFrom(bytes)),
-            JoinAnswerManifest => WireCodec.FromWire(WireJoinAnswer.Parser.ParseFrom(bytes)),
+            JoinRequestManifest => JoinCodec.FromWire(WireJoinRequest.Parser.ParseFrom(bytes)),
+            JoinAnswerManifest => JoinCodec.FromWire(WireJoinAnswer.Parser.ParseFrom(bytes)),
             _ => throw new ArgumentException(
                 $"unknown manifest '{manifest}': is a newer node talking to an older one?",
                 nameof(manifest)

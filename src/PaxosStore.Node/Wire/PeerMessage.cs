@@ -32,16 +32,3 @@ internal sealed record MemberStatus(bool IsDiskFull, MemberReport Report) : Mess
 /// <param name="StorageBytes">The size of the journal and the snapshots.</param>
 /// <param name="Backups">Null if the member has no schedule.</param>
 internal sealed record MemberReport(long AppliedSlot, long StorageBytes, BackupStatus? Backups);
-
-/// <summary>Asks a member for the identity of a node that joins a running cluster.</summary>
-/// <param name="Token">The cluster token of the joining node.</param>
-/// <param name="PeerUrl">The peer URL that identifies the joining node.</param>
-/// <param name="Incarnation">The random number of its new journal.</param>
-internal sealed record JoinRequest(string Token, string PeerUrl, ulong Incarnation);
-
-/// <summary>Answer to <see cref="JoinRequest"/>.</summary>
-/// <param name="ClusterId">Id of the cluster.</param>
-/// <param name="MemberId">Id of the joining node; 0 if refused.</param>
-/// <param name="Base">The current configurations. The node fetches the log separately.</param>
-/// <param name="Refusal">Reason for the operator; empty if the node may join.</param>
-internal sealed record JoinAnswer(ulong ClusterId, ulong MemberId, LogBase? Base, string Refusal);

@@ -372,28 +372,6 @@ internal static class WireCodec
 
     public static AcceptedEntry FromWire(WireVote v) => new(new Slot(v.Slot), FromWire(v.Ballot), FromWire(v.Value));
 
-    public static WireJoinRequest ToWire(JoinRequest r) =>
-        new()
-        {
-            Token = r.Token,
-            PeerUrl = r.PeerUrl,
-            Incarnation = r.Incarnation,
-        };
-
-    public static JoinRequest FromWire(WireJoinRequest r) => new(r.Token, r.PeerUrl, r.Incarnation);
-
-    public static WireJoinAnswer ToWire(JoinAnswer r) =>
-        new()
-        {
-            Cluster = r.ClusterId,
-            Member = r.MemberId,
-            Base = r.Base is null ? null : ToWire(r.Base),
-            Refusal = r.Refusal,
-        };
-
-    public static JoinAnswer FromWire(WireJoinAnswer r) =>
-        new(r.Cluster, r.Member, r.Base is null ? null : FromWire(r.Base), r.Refusal);
-
     private static WirePromise ToWire(Promise p)
     {
         var wire = new WirePromise

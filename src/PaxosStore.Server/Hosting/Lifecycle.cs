@@ -203,7 +203,8 @@ internal static class Lifecycle
             }
 
             maxWait = ReportInterval;
-            if (app.Services.GetRequiredService<IKvStore>().Status.Members.Count < 2)
+            var joinUrls = options.Node.JoinUrls;
+            if (app.Services.GetRequiredService<IKvStore>().Status.Members.Count < 2 && joinUrls.Count == 0)
             {
                 logger.Reading((long)watch.Elapsed.TotalSeconds);
                 manager.Starting("reading the journal", ReportInterval * 2);
@@ -212,7 +213,7 @@ internal static class Lifecycle
 
             var members = string.Join(
                 ',',
-                options.Node.InitialCluster.Select(member => $"{member.Key}@{member.Value.Authority}")
+                options.Node.InitialCluster.Select(member => $"{member.Key}@{member.Value.Authority}").Concat(joinUrls.Select(url => url.Authority))
             );
             logger.Waiting(members, (long)watch.Elapsed.TotalSeconds);
 

@@ -1,0 +1,67 @@
+using Akka.Actor;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Node.Actors;
+
+namespace PaxosStore.Node.Joining;
+
+/// <summary>Drives a <see cref="JoinAttempt"/>, sends its last step to the parent, and stops.</summary>
+internal sealed class JoinActor(NodeContext node, JoinAttempt attempt, ILogger log) : UntypedActor, IWithTimers
+{
+    // An ordinary first start ends before the first report.
+    private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(2);
+
+    private TimeSpan _reportAt;
+    private string _reported = "";
+
+    public ITimerScheduler Timers { get; set; } = null!;
+
+    protected override void PreStart()
+    {
+        _reportAt = node.Elapsed + ReportInterval;
+        Timers.StartPeriodicTimer("tick", Tick.Instance, TimeSpan.Zero, node.Settings.HeartbeatInterval);
+    }
+
+    protected override void OnReceive(object message)
+    {
+        switch (message)
+        {
+            case Tick:
+                OnTick(node.Elapsed);
+                break;
+            case JoinRequest m:
+                Sender.Tell(attempt.Answer(m), ActorRefs.NoSender);
+                break;
+            case JoinAnswer m:
+                attempt.OnAnswer(m, node.Elapsed);
+                break;
+        }
+    }
+
+    private void OnTick(TimeSpan now)
+    {
+        foreach (var caller in node.Links!.Callers)
+        {
+            attempt.AddPeer(caller, now);
+        }
+
+        var step = attempt.Tick(now);
+        if (step is not JoinStep.Ask ask)
+        {
+            Context.Parent.Tell(step);
+            Context.Stop(Self);
+            return;
+        }
+
+        foreach (var peer in ask.Peers)
+        {
+            node.RootAt(new Uri(peer)).Tell(ask.Request, Self);
+        }
+
+        if (now >= _reportAt && attempt.Describe(now) is { Length: > 0 } status && status != _reported)
+        {
+            _reportAt = now + ReportInterval;
+            _reported = status;
+            log.Joining(status);
+        }
+    }
+}

@@ -1,0 +1,53 @@
+using System.Collections.Immutable;
+using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+
+namespace PaxosStore.Node.Startup;
+
+/// <summary>
+/// The addresses that <c>--members-moved</c> puts in place of those in the member list. They let the members meet
+/// before a quorum can change the list.
+/// </summary>
+internal sealed class MovedMembers(ImmutableDictionary<(NodeId Member, string Listed), string> moves)
+{
+    public static MovedMembers None { get; } = new([]);
+
+    /// <summary>Matches the members with the given addresses by name.</summary>
+    /// <param name="addresses">The new peer URLs by name.</param>
+    /// <param name="identity">Names the founders, whose own names may not have reached this member.</param>
+    /// <param name="published">The names in the snapshot.</param>
+    /// <param name="log">The log after the snapshot.</param>
+    public static MovedMembers Find(
+        IReadOnlyDictionary<string, Uri> addresses,
+        DirectoryIdentity identity,
+        IEnumerable<KeyValuePair<ulong, MemberAttributes>> published,
+        LogOutline log
+    )
+    {
+        var names = published.ToDictionary(member => member.Key, member => member.Value.Name);
+        foreach (var command in log.Values().SelectMany(entry => entry.Value.Commands))
+        {
+            if (CommandCodec.Decode(command).Command is PublishMemberCommand member)
+            {
+                names[member.MemberId] = member.Name;
+            }
+        }
+
+        var moves = ImmutableDictionary.CreateBuilder<(NodeId, string), string>();
+        foreach (var member in log.Members.Members)
+        {
+            var name = names.GetValueOrDefault(member.Id.Value)
+                ?? identity.InitialCluster.FirstOrDefault(f => NodeSettings.FormatUrl(f.Value) == member.Address).Key;
+            if (name is not null && addresses.TryGetValue(name, out var url))
+            {
+                moves[(member.Id, member.Address)] = NodeSettings.FormatUrl(url);
+            }
+        }
+
+        return new MovedMembers(moves.ToImmutable());
+    }
+
+    /// <summary>Returns where a member runs. A change of its listed address ends the override.</summary>
+    public string AddressOf(Member member) => moves.GetValueOrDefault((member.Id, member.Address), member.Address);
+}
