@@ -35,35 +35,26 @@ public sealed class EmbeddedTests : IDisposable
         using var stranger = await StartAsync("e", [.. all[..2], $"Members:e={FreeUrl()}"]);
 
         await ChangeAsync(() => Store(a).Members.AddReplicaAsync(peers["d"]));
-        using var d = await StartAsync("d", [.. all, "Join=true"]);
+        using var d = await StartAsync("d", $"ListenPeerUrl={peers["d"]}", $"Join={peers["a"]}");
         await Member(d).Ready.WaitAsync(Limit);
         Assert.Equal("v", await Store(d).GetStringAsync("k"));
         await Store(d).PutAsync("through the replica", "v");
 
         await c.StopAsync();
-        var lostDisk = Path.Combine(_directory.FullName, "c");
-        Directory.Delete(lostDisk, recursive: true);
-        using (var refused = await StartAsync("c", all[..3]))
-        {
-            Assert.Matches("has voted before.*with Join=true", await Member(refused).Failed.WaitAsync(Limit));
-        }
-
-        Directory.Delete(lostDisk, recursive: true);
-        await RemoveAsync("c");
-        await ChangeAsync(() => Store(a).Members.AddAsync(peers["c"]));
-        using var replacement = await StartAsync("c", [.. all, "Join=true"]);
+        Directory.Delete(Path.Combine(_directory.FullName, "c"), recursive: true);
+        using var replacement = await StartAsync("c", all[..3]);
         await Member(replacement).Ready.WaitAsync(Limit);
         Assert.Equal("v", await Store(replacement).GetStringAsync("k"));
 
         await RemoveAsync("d");
         await CanceledAsync(d.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
         var reason = await Member(d).Failed;
-        Assert.Matches("was removed.*Join=true.*PaxosStoreClient.Members", reason);
+        Assert.Matches("was removed.*with Join and the peer URL", reason);
         Assert.Contains(_log.Lines, line => line.Contains(reason, Ordinal));
         Assert.DoesNotContain(_log.Lines, line => line.Contains(nameof(ObjectDisposedException), Ordinal));
 
         // Nobody has added this member, so it needs advice.
-        await UntilAsync(() => _log.Lines.Any(line => line.Contains("To join a running cluster instead", Ordinal)));
+        Assert.Matches("with Join http.*PaxosStoreClient.Members", await Member(stranger).Failed.WaitAsync(Limit));
 
         async Task RemoveAsync(string name)
         {

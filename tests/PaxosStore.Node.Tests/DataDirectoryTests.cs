@@ -49,7 +49,7 @@ public sealed class DataDirectoryTests : IDisposable
         var settings = TestNode.Settings($"data-dir = \"{_path}\"");
         var reason = Assert.Throws<NodeStartupException>(() => PaxosNode.Start(settings, NullLogger.Instance)).Message;
         Assert.Contains("'identity' is missing", reason, StringComparison.Ordinal);
-        Assert.Contains("paxosctl member replace", reason, StringComparison.Ordinal);
+        Assert.Contains("it replaces itself", reason, StringComparison.Ordinal);
         Assert.Equal(content, File.ReadAllBytes(file));
     }
 

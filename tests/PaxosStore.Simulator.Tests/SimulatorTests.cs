@@ -30,6 +30,18 @@ public class SimulatorTests
     }
 
     [Fact]
+    public void Hosts_that_lose_their_disks_heal_themselves()
+    {
+        var batch = new Batch(HealingPlans.First, 300, 2);
+        batch.Run();
+
+        Assert.True(batch.Failures.Count == 0, batch.Failures.Count == 0 ? "" : Runner.Report(batch.Failures[0]));
+        var totals = batch.Totals();
+        Assert.True(totals.Wiped > totals.Seeds && totals.Joined > totals.Seeds, $"too tame a run:\n{totals}");
+        Assert.InRange(totals.QuorumsLost, 1, totals.Seeds / 5);
+    }
+
+    [Fact]
     public void Equal_seeds_give_equal_traces_in_another_process()
     {
         var seeds = Enumerable.Range(500, 40).Select(i => (ulong)i).ToArray();

@@ -43,29 +43,36 @@ public class BlackboxTests(ITestOutputHelper output)
                 new PlannedFault(2.5, second, secondTarget, 2, Amount: second == "reset" ? 400 : 1),
             ],
         };
-        var options = new RunOptions
-        {
-            MinRate = TestSize.FromEnvironment("PAXOSSTORE_BLACKBOX_RATE", defaultValue: usesSql ? 5 : 20),
-            Failures = Path.Combine(Repository.Results, "blackbox"),
-        };
 
-        var outcome = await BlackboxRun.RunAsync(plan, options);
+        var outcome = await RunAsync(plan, $"{first} and {second}");
 
-        Measurements.Report(
-            output,
-            $"black box, {first} and {second}: {outcome.Acknowledged} of {outcome.Operations} answered, "
-                + $"{outcome.Rate:F0}/s before, {outcome.WatchEvents} watch events"
-        );
-        Assert.True(
-            outcome.Verdict == RunVerdict.Passed,
-            $"{outcome.Verdict} at {outcome.Rate:F0} operations/s; files in {outcome.Directory}\n"
-                + $"{string.Join('\n', outcome.Findings.Take(20))}"
-        );
         Assert.All((string[])[first, second], kind =>
             Assert.Contains(outcome.Faults, f =>
                 f.Key.Contains(Evidence(kind), StringComparison.Ordinal) && f.Value > 0
             )
         );
+    }
+
+    [SkippableFact]
+    public async Task Each_member_in_turn_loses_its_directory_and_replaces_itself()
+    {
+        Skip.If(Target.UnderTest.IsEtcd, "etcd needs an operator");
+        var plan = new RunPlan
+        {
+            Seed = 1,
+            Nodes = 3,
+            Flags = ["--snapshot-count", "500"],
+            Before = 2,
+            After = 1,
+
+            // The phase ends with its faults. The first replacement is cut off for a while.
+            Faulty = 180,
+            Faults = [new PlannedFault(0.2, "wipe", "all", 0.1), new PlannedFault(3, "isolate", "n1", 2)],
+        };
+
+        var outcome = await RunAsync(plan, "wipes");
+
+        Assert.Equal(3, outcome.Faults["wiped and replaced"]);
     }
 
     /// <summary><c>scripts/campaign.sh broken</c> builds servers with these deliberate bugs.</summary>
@@ -77,6 +84,27 @@ public class BlackboxTests(ITestOutputHelper output)
             var (file, broken) = mistake.ApplyTo(Repository.Root);
             Assert.NotEqual(File.ReadAllText(file), broken);
         }
+    }
+
+    private async Task<RunOutcome> RunAsync(RunPlan plan, string what)
+    {
+        var options = new RunOptions
+        {
+            MinRate = TestSize.FromEnvironment("PAXOSSTORE_BLACKBOX_RATE", defaultValue: plan.UsesSql ? 5 : 20),
+            Failures = Path.Combine(Repository.Results, "blackbox"),
+        };
+        var outcome = await BlackboxRun.RunAsync(plan, options);
+        Measurements.Report(
+            output,
+            $"black box, {what}: {outcome.Acknowledged} of {outcome.Operations} answered, "
+                + $"{outcome.Rate:F0}/s before, {outcome.WatchEvents} watch events"
+        );
+        Assert.True(
+            outcome.Verdict == RunVerdict.Passed,
+            $"{outcome.Verdict} at {outcome.Rate:F0} operations/s; files in {outcome.Directory}\n"
+                + $"{string.Join('\n', outcome.Findings.Take(20))}"
+        );
+        return outcome;
     }
 
     /// <summary>Returns the name of the counter that proves that a fault of this kind was injected.</summary>

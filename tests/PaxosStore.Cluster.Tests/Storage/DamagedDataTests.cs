@@ -7,7 +7,7 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Storage;
 
 /// <summary>
-/// Verifies that a node with damaged or missing data either recovers from its peers, or refuses to start and logs
+/// Verifies that a node with damaged data either recovers from its peers, or refuses to start and logs
 /// recovery instructions. It must never serve wrong data or vote without its earlier promises.
 /// </summary>
 [Collection(ProcessCollection.Name)]
@@ -20,8 +20,9 @@ public class DamagedDataTests(ITestOutputHelper output)
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(3);
 
     [SkippableFact]
-    public async Task A_node_with_damaged_or_missing_data_recovers_or_logs_recovery_instructions()
+    public async Task A_node_with_damaged_data_recovers_or_logs_recovery_instructions()
     {
+        Skip.If(Target.UnderTest.IsEtcd, "etcd uses different data files");
         var recorder = new HistoryRecorder();
         await using var cluster = await TestCluster.StartAsync("damage", 3, "--snapshot-count", "300");
         await cluster.RunAsync(async () =>
@@ -30,15 +31,10 @@ public class DamagedDataTests(ITestOutputHelper output)
             await using (var load = new LoadGenerator(cluster, recorder, seed: 41, clients: 4))
             {
                 await load.WaitAcknowledgedAsync(2_000, Timeout);
-                if (!cluster.Target.IsEtcd)
+                foreach (var file in (string[])[Journal, Snapshots])
                 {
-                    foreach (var file in (string[])[Journal, Snapshots])
-                    {
-                        await DamageAsync(cluster, membership, file, load);
-                    }
+                    await DamageAsync(cluster, membership, file, load);
                 }
-
-                await DeleteAsync(cluster, membership, load);
             }
 
             HistoryAssert.IsConsistent(recorder, await cluster.DumpAsync(), minAcknowledged: 2_100);
@@ -130,18 +126,6 @@ public class DamagedDataTests(ITestOutputHelper output)
         await load.WaitAcknowledgedAsync(100, Timeout);
     }
 
-    private async Task DeleteAsync(TestCluster cluster, Membership membership, LoadGenerator load)
-    {
-        var victim = cluster.Nodes[0];
-        await victim.StopAsync(Timeout);
-        Directory.Delete(victim.DataDirectory, recursive: true);
-        victim.Start();
-        Assert.False(await BecomesReadyAsync(cluster, victim), $"a node rejoined without its data\n{victim.LogTail}");
-        Measurements.Report(output, $"deleted data directory: refused: {GetLastError(victim)}");
-        await ReplaceAsync(membership, victim);
-        await load.WaitAcknowledgedAsync(100, Timeout);
-    }
-
     private static async Task<bool> BecomesReadyAsync(TestCluster cluster, NodeProcess node)
     {
         try
@@ -159,15 +143,11 @@ public class DamagedDataTests(ITestOutputHelper output)
     /// <summary>Replaces a node that refuses to start, following the instructions in its error message.</summary>
     private static async Task ReplaceAsync(Membership membership, NodeProcess victim)
     {
-        var code = await membership.RemoveAsync(victim);
-        if (!Target.UnderTest.IsEtcd)
-        {
-            Assert.NotEqual(0, code);
-        }
-
-        var expectedMessage = Target.UnderTest.IsEtcd ? "has already been bootstrapped" : "member replace";
-        Assert.Contains(expectedMessage, victim.LogSinceStart, StringComparison.Ordinal);
-        await membership.AddAsync();
+        Assert.Contains("it replaces itself", victim.LogSinceStart, StringComparison.Ordinal);
+        var old = await membership.MemberAsync(victim);
+        Directory.Delete(victim.DataDirectory, recursive: true);
+        victim.Start();
+        await membership.WaitReplacedAsync(victim, old.ID);
     }
 
     private static string GetLastError(NodeProcess node) =>

@@ -150,6 +150,19 @@ internal sealed class Fleet : IAsyncDisposable
         }
     }
 
+    /// <summary>Waits until the node has logged a text.</summary>
+    public Task LogsAsync(string name, string text) =>
+        EventuallyAsync($"{name} logs '{text}'", () =>
+            LogOf(name).Any(line => line.Contains(text, StringComparison.Ordinal))
+        );
+
+    /// <summary>Keeps a node from founding a cluster before its peers call, however slow the machine is.</summary>
+    public static NodeSettings ListenUntilCalled(NodeSettings settings) =>
+        settings with
+        {
+            Paxos = settings.Paxos with { BootstrapListenTime = TimeSpan.FromMinutes(2) },
+        };
+
     /// <summary>Evaluates a condition. Returns false if it reads from a node that is still starting.</summary>
     internal static bool Holds(Func<bool> condition)
     {

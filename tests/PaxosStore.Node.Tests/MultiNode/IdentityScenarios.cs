@@ -34,9 +34,9 @@ public sealed class IdentityScenarios
         Assert.NotEqual(first, fleet["a"].Store.View.Cluster.Incarnation);
     }
 
-    /// <summary>The flags do not give the ID of a recovered cluster, so the node takes it for a stranger.</summary>
+    /// <summary>The flags give neither the ID of a recovered cluster nor its other members.</summary>
     [Fact]
-    public async Task A_recovered_member_that_lost_its_directory_stops_before_it_serves()
+    public async Task A_recovered_member_that_lost_its_directory_waits_for_its_cluster()
     {
         await using var fleet = await Fleet.FormAsync("", "a");
         await fleet.PutAsync("a", "k", "v");
@@ -48,15 +48,9 @@ public sealed class IdentityScenarios
         await fleet.StopAsync("a");
         fleet.Wipe("a");
 
-        // The node listens until b reaches it, however slow the machine is.
-        var founder = fleet.Start("a", ["a"], adjust: settings =>
-            settings with
-            {
-                Paxos = settings.Paxos with { BootstrapListenTime = TimeSpan.FromMinutes(1) },
-            }
-        );
+        var founder = fleet.Start("a", ["a"], adjust: Fleet.ListenUntilCalled);
 
-        Assert.Contains("does not found a new cluster", await fleet.FailureAsync("a"), StringComparison.Ordinal);
+        await fleet.LogsAsync("a", "'b' has no leader");
         Assert.False(founder.Ready.IsCompletedSuccessfully);
         Assert.False(fleet["b"].Failed.IsCompleted);
     }

@@ -24,7 +24,7 @@ public sealed class LostWriteScenarios
 
         fleet.Start("b", Three);
         fleet.Start("c", Three);
-        await LogsAsync(fleet, "b", Unreadable);
+        await fleet.LogsAsync("b", Unreadable);
         Assert.True(fleet["b"].Store.Status.LacksVote);
 
         fleet.Start("a", Three);
@@ -48,7 +48,7 @@ public sealed class LostWriteScenarios
         foreach (var name in names)
         {
             fleet.Start(name, names);
-            await LogsAsync(fleet, name, Unreadable);
+            await fleet.LogsAsync(name, Unreadable);
         }
 
         await AllVoteAndHoldAsync(fleet, "precious");
@@ -74,7 +74,7 @@ public sealed class LostWriteScenarios
 
         fleet.Start("b", Three);
 
-        await LogsAsync(fleet, "b", "the journal is older than another member remembers");
+        await fleet.LogsAsync("b", "the journal is older than another member remembers");
         await AllVoteAndHoldAsync(fleet, "precious");
     }
 
@@ -88,11 +88,6 @@ public sealed class LostWriteScenarios
             .OfType<Consensus.PeerPositionRecord>()
             .Any(record => record.Node.Value == id && record.Position.Write >= write);
     }
-
-    private static Task LogsAsync(Fleet fleet, string name, string text) =>
-        fleet.EventuallyAsync($"{name} logs '{text}'", () =>
-            fleet.LogOf(name).Any(line => line.Contains(text, StringComparison.Ordinal))
-        );
 
     private static async Task AllVoteAndHoldAsync(Fleet fleet, string key)
     {

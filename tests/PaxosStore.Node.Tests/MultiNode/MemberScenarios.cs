@@ -26,7 +26,7 @@ public sealed class MemberScenarios
 
         var refusal = Assert.Throws<NodeStartupException>(() => fleet.Start("b", ["b"], existing: true));
         Assert.Contains(
-            "lists no other member: add name=url of a running member",
+            "knows no other member",
             refusal.Message,
             StringComparison.Ordinal
         );
@@ -192,44 +192,12 @@ public sealed class MemberScenarios
         Assert.InRange(await writing, 0, 1);
     }
 
-    [Fact]
-    public async Task A_node_that_lost_its_directory_does_not_vote_again()
-    {
-        await using var fleet = await Fleet.FormAsync("", Three);
-        await fleet.PutAsync("a", "key", "1");
-        await fleet.StopAsync("c");
-        fleet.Wipe("c");
-        fleet.Start("c", Three);
-        var reason = await fleet.FailureAsync("c");
-        Assert.Contains("has voted before", reason, StringComparison.Ordinal);
-        Assert.Contains("--initial-cluster-state existing", reason, StringComparison.Ordinal);
-        await fleet.StopAsync("c");
-
-        // It can't join the existing cluster under its old name either.
-        fleet.Wipe("c");
-        fleet.Start("c", Three, existing: true);
-        Assert.Contains(
-            "has run before with another data directory",
-            await fleet.FailureAsync("c"),
-            StringComparison.Ordinal
-        );
-        await fleet.StopAsync("c");
-
-        // Follow the instructions in the error message.
-        fleet.Wipe("c");
-        await fleet["a"].Admin.RemoveMemberAsync(Member(fleet, "a", "c"), fleet.End);
-        await fleet.JoinAsync("c", "a");
-        await fleet.ReadyAsync("c");
-        await WaitForVotersAsync(fleet, "c", 3);
-        Assert.Equal("1", fleet.Local("c", "key"));
-    }
-
     /// <summary>
     /// No remaining founding member knows this member. Two founding members with empty data directories could otherwise
     /// form a second cluster.
     /// </summary>
     [Fact]
-    public async Task Newer_members_detect_that_a_founding_member_lost_its_directory()
+    public async Task Newer_members_replace_a_founding_member_that_lost_its_directory()
     {
         string[] founders = ["a", "b"];
         await using var fleet = await Fleet.FormAsync("", founders);
@@ -246,35 +214,9 @@ public sealed class MemberScenarios
         await fleet.StopAsync("b");
         fleet.Wipe("b");
         fleet.Start("b", founders);
-        Assert.Contains("has voted before", await fleet.FailureAsync("b"), StringComparison.Ordinal);
         await fleet.PutAsync("c", "after", "1");
-    }
-
-    /// <summary>Only the added members still have the cluster's state, and they may not form a quorum.</summary>
-    [Theory]
-    [InlineData("b")]
-    [InlineData("b", "c")]
-    public async Task A_sole_founding_member_that_lost_its_directory_stops_if_members_were_added(params string[] added)
-    {
-        await using var fleet = await Fleet.FormAsync("", "a");
-        foreach (var name in added)
-        {
-            await fleet.JoinAsync(name, "a");
-            await fleet.ReadyAsync(name);
-            await WaitForVotersAsync(fleet, "a", 1 + Array.IndexOf(added, name) + 1);
-        }
-
-        var founder = Id(fleet, "a");
-        await fleet.StopAsync("a");
-        await fleet.EventuallyAsync("a new leader is elected only if a quorum remains", () =>
-        {
-            var leader = fleet["b"].Store.Status.LeaderId;
-            var hasQuorum = added.Length > 1;
-            return hasQuorum ? leader != 0 && leader != founder : leader == 0;
-        });
-        fleet.Wipe("a");
-        fleet.Start("a", ["a"]);
-        Assert.Contains("has voted before", await fleet.FailureAsync("a"), StringComparison.Ordinal);
+        await fleet.ReadyAsync("b");
+        await fleet.EventuallyAsync("b has the write", () => fleet.Local("b", "after") == "1");
     }
 
     [Fact]
@@ -410,9 +352,6 @@ public sealed class MemberScenarios
     }
 
     private static ulong Id(Fleet fleet, string name) => fleet[name].Store.Status.MemberId;
-
-    private static ulong Member(Fleet fleet, string via, string name) =>
-        fleet[via].Store.Status.Members.Single(m => m.Name == name).Id;
 
     private static string[] Others(string name) => [.. Three.Where(n => n != name)];
 

@@ -15,7 +15,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
     // Expected outcomes: the node serves, or its startup error contains one of the other strings.
     private const string Serves = "serves";
     private const string Restore = "paxosctl snapshot restore";
-    private const string Replace = "paxosctl member replace";
+    private const string Replace = "it replaces itself";
     private const string Upgrade = "start the version that wrote it";
 
     private static readonly bool RunsAll = Environment.GetEnvironmentVariable("PAXOSSTORE_DAMAGE_MATRIX") == "all";
@@ -73,7 +73,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
             (Flag: "initial cluster", Outcome: Serves),
             (Flag: "existing", Outcome: Serves),
             (Flag: "name", Outcome: Serves),
-            (Flag: "peer URL", Outcome: size == 1 ? Serves : "--initial-cluster-state existing"),
+            (Flag: "peer URL", Outcome: size == 1 ? Serves : "--members-moved"),
             (Flag: "name and peer URL", Outcome: "belongs to member"),
             (Flag: "storage", Outcome: "--storage files"),
             (Flag: "feature level", Outcome: Upgrade),

@@ -33,7 +33,9 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     [Fact]
     public async Task A_member_that_never_received_data_cannot_recover_as_a_new_cluster()
     {
-        _fleet.Start("a", ["a", "b", "c"]);
+        // b vouches for a, but does not found the cluster with it.
+        _fleet.Start("a", ["a", "b"]);
+        _fleet.Start("b", ["a", "b"], adjust: Fleet.ListenUntilCalled);
         var identity = Path.Combine(Home, "identity");
         await _fleet.EventuallyAsync("the journal is recorded", () =>
             File.Exists(identity) && File.ReadAllLines(identity).Contains("segment=1")

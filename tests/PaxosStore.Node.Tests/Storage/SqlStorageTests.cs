@@ -102,14 +102,18 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
     [Trait("Suite", "Long")]
     public async Task An_idle_node_reports_a_crash_of_the_database_and_continues_after_it()
     {
-        // Until its peer starts, the node writes only its first record, so the crash interrupts no write.
+        // Until its peer founds the cluster too, the node writes only its first record, so the crash
+        // interrupts no write.
         var sql = await DatabaseAsync("PostgreSQL.15");
         var (first, second) = (Settings(sql), Settings(sql));
         var members = new Dictionary<string, Uri> { ["a"] = first.ListenPeerUrl, ["b"] = second.ListenPeerUrl };
         using var log = new LogCounter();
         await using var node = PaxosNode.Start(Member(first, "a"), log);
         var identity = Path.Combine(_path, "a", DataDirectory.IdentityName);
-        await UntilAsync(() => File.Exists(identity) && IdentityFile.Decode(File.ReadAllText(identity))!.HasJournal);
+        await using (PaxosNode.Start(MultiNode.Fleet.ListenUntilCalled(Member(second, "b")), NullLogger.Instance))
+        {
+            await UntilAsync(() => File.Exists(identity) && IdentityFile.Decode(File.ReadAllText(identity))!.HasJournal);
+        }
 
         await server.CrashAsync();
         try

@@ -3,6 +3,7 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
+using PaxosStore.Node.Joining;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Wire;
 
@@ -174,8 +175,28 @@ internal static class Samples
 
     private static IEnumerable<(string, object)> Joining =>
         [
-            ("JoinRequest", new JoinRequest("token", "http://b:2", 0xEF)),
-            ("JoinAnswer", new JoinAnswer(0xAB, 0x3344, Base, "")),
-            ("JoinAnswer+Refusal", new JoinAnswer(0xAB, 0, null, "no")),
+            ("JoinRequest", new JoinRequest("token", "b", "http://b:2", 0xEF)),
+            (
+                "JoinRequest+Agreed",
+                new JoinRequest("", "", "", 0)
+                {
+                    SentAt = new TimeSpan(5),
+                    Founds = 0xAB,
+                    AllowsChange = true,
+                    WantsToBeAdded = true,
+                    AgreedVersion = 0,
+                }
+            ),
+            (
+                "JoinAnswer",
+                new JoinAnswer(0, default, "", JoinVerdict.Vacant, "")
+                {
+                    Cluster = new ClusterOutline(0xAB, new NodeId(0x3344), Base),
+                }
+            ),
+            (
+                "JoinAnswer+Empty",
+                new JoinAnswer(0xEF, new TimeSpan(5), "a", JoinVerdict.Empty, "no") { Vouches = true }
+            ),
         ];
 }

@@ -18,6 +18,8 @@ internal enum EventKind : byte
     IncomingSnapshotDone,
     OperatorTurn,
     Join,
+    HostTick,
+    HostMessage,
 }
 
 /// <summary>An event at a moment of virtual time.</summary>

@@ -117,7 +117,7 @@ internal sealed partial class Simulation
         _checker.OnApplied(node.Index, chosen, node.State, node.ExternalConfigurationVersion, _now);
         _trace.RecordApplied(_now, node.Index, chosen, node.State.Chain);
         _workload.OnApplied(node, chosen);
-        if (chosen.Next is { } next)
+        if (chosen.Next is { } next && !HasHosts)
         {
             ExpectJoiners(next);
         }
@@ -252,7 +252,7 @@ internal sealed partial class Simulation
         }
 
         Span<long> delays = stackalloc long[2];
-        var copies = _network.Route(from, to, delays);
+        var copies = _network.Route(PlaceOf(from), PlaceOf(to), delays);
         if (_network.HasBandwidth)
         {
             if (copies > 0 && _nodes[to].Up)

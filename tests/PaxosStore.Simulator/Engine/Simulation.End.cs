@@ -32,6 +32,7 @@ internal sealed partial class Simulation
         _trace.Note(_now, -1, "faults end");
         EndLateStarts();
         _core = _plan.Extras.CoreIsFound || _nodes.Any(IsUnderRepair) ? FindCore() : (ulong)_plan.Core;
+        _core = HasHosts ? Mask(_ => true) : _core;
         _healed = true;
         _network.StopFaults();
         _operator?.Stop();
@@ -49,7 +50,7 @@ internal sealed partial class Simulation
             }
         }
 
-        foreach (var node in _nodes.Where(n => n.Identity is null && InCore(n.Index)))
+        foreach (var node in _nodes.Where(n => n.Identity is null && InCore(n.Index) && !HasHosts))
         {
             Join(node);
         }
@@ -229,6 +230,11 @@ internal sealed partial class Simulation
         if (_defects.SafetyOnly)
         {
             return;
+        }
+
+        if (HasHosts)
+        {
+            CheckHostsHeal();
         }
 
         var began = _now;

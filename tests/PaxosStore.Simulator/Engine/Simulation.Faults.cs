@@ -22,6 +22,18 @@ internal sealed partial class Simulation
 
         var node = _nodes[target];
         _trace.Note(_now, target, $"fault {fault.Kind}");
+        if (HasHosts)
+        {
+            var host = fault.Node >= 0 ? _hosts[target] : _hostOf[target];
+            if (InjectHostFault(host, fault))
+            {
+                return;
+            }
+
+            target = host.Index;
+            node = host.Member ?? node;
+        }
+
         switch (fault.Kind)
         {
             case FaultKind.Crash when node.Up:
@@ -44,7 +56,7 @@ internal sealed partial class Simulation
             case FaultKind.Pause when node.Up:
                 Counters.Pauses++;
                 node.Paused = true;
-                After(fault.For, new Event(EventKind.Resume, Node: target, Incarnation: node.Incarnation));
+                After(fault.For, new Event(EventKind.Resume, Node: node.Index, Incarnation: node.Incarnation));
                 break;
             case FaultKind.Isolate
             or FaultKind.Mute

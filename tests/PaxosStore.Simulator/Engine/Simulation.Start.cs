@@ -73,6 +73,7 @@ internal sealed partial class Simulation
         }
 
         node.Gone = StopReason.None;
+        _processes[node.Id] = new MemberProcess(_now, _checker.AppliedAnywhere);
         Counters.Doubts += node.Journal.HasUnreadableTail ? 1 : 0;
         _trace.Note(
             _now,

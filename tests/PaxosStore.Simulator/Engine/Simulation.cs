@@ -45,7 +45,7 @@ internal sealed partial class Simulation
         _initialConfiguration = new Configuration(
             0,
             plan.Extras.Alpha,
-            kinds.Select((kind, i) => new Member(new NodeId((ulong)i + 1), kind))
+            kinds.Select((kind, i) => new Member(new NodeId((ulong)i + 1), kind, HasHosts ? Host.AddressOf(i) : ""))
         );
         _nodes = [.. Enumerable.Range(0, plan.Nodes).Select(i => new SimNode(i, plan, defects))];
         _checker = new ProtocolChecker(plan, _initialConfiguration, IsLeading);
@@ -67,7 +67,8 @@ internal sealed partial class Simulation
     /// <summary>Runs the plan: first the faults, then a healed core that must make progress.</summary>
     public void Run()
     {
-        foreach (var node in _nodes.Take(_plan.FirstNodes))
+        StartHosts();
+        foreach (var node in _nodes.Take(HasHosts ? 0 : _plan.FirstNodes))
         {
             StartFoundingMember(node);
         }
@@ -147,6 +148,12 @@ internal sealed partial class Simulation
             case EventKind.Join:
                 Join(_nodes[e.Node]);
                 return;
+            case EventKind.HostTick:
+                TickHost(_hosts[e.Node]);
+                return;
+            case EventKind.HostMessage:
+                DeliverToHost(_hosts[e.Node], _hosts[e.From], ((HostMessage)e.Message!).Content);
+                return;
             case EventKind.Restart:
                 if (!_nodes[e.Node].Up && _nodes[e.Node].Incarnation == e.Incarnation && !IsPermanentlyDown(e.Node))
                 {
@@ -159,7 +166,7 @@ internal sealed partial class Simulation
                 return;
         }
 
-        var node = _nodes[e.Node];
+        var node = FindReceiver(e);
         if (!node.Up || (e.Incarnation != 0 && e.Incarnation != node.Incarnation))
         {
             return;

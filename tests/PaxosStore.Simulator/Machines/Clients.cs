@@ -41,7 +41,7 @@ internal sealed class Clients : IWorkload
     /// <summary>Picks a random node. In runs with membership changes, picks a running node if there is one.</summary>
     private int PickHome()
     {
-        if (_plan.Extras.Churn == Churn.None)
+        if (_plan.Extras.Churn == Churn.None && _plan.Hosts == 0)
         {
             return _random.Below(_plan.Nodes);
         }

@@ -58,6 +58,9 @@ internal sealed class Network(Plan plan, Counters counters)
         }
     }
 
+    public bool IsCutAnywhere(int node) =>
+        Enumerable.Range(0, plan.Nodes).Any(other => _cuts[node, other] > 0 || _cuts[other, node] > 0);
+
     /// <summary>Heals all links and stops random faults. Links can still be cut or slowed explicitly.</summary>
     public void StopFaults()
     {

@@ -68,4 +68,7 @@ internal sealed record Defects
 
     /// <summary>A node does not report that it has lost journal records.</summary>
     public bool HidesLoss { get; init; }
+
+    /// <summary>Gets the bug injected into the answers to a node with an empty directory.</summary>
+    public JoinDefect Join { get; init; }
 }

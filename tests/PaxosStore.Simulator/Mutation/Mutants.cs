@@ -294,6 +294,7 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
         ),
         .. OfDriver,
         .. OfFlowControl,
+        .. OfJoining,
         .. OfWholeStore,
     ];
 

@@ -56,7 +56,7 @@ internal enum FaultKind
     /// </summary>
     SnapshotDamage,
 
-    /// <summary>The node loses its disks and starts again under its ID with empty ones.</summary>
+    /// <summary>The node loses its disks. It starts again under its ID, unless it runs on a <see cref="Host"/>.</summary>
     Wipe,
 
     /// <summary>Messages with values are dropped, others arrive, as on a path that drops large packets.</summary>
@@ -79,6 +79,12 @@ internal enum FaultKind
 
     /// <summary>The process crashes and starts again from the image of its journal.</summary>
     OldImage,
+
+    /// <summary>A host and the next one lose their disks at the same time.</summary>
+    WipeTwo,
+
+    /// <summary>A further host starts with an empty disk and the name of this one.</summary>
+    StartTwin,
 }
 
 /// <summary>One fault of a plan. Times are microseconds of virtual time.</summary>

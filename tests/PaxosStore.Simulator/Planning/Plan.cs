@@ -42,6 +42,9 @@ internal sealed record Plan
 
     public Load Load { get; init; }
 
+    /// <summary>Gets the number of hosts in a run of <see cref="HealingPlans"/>, and 0 in any other.</summary>
+    public int Hosts { get; init; }
+
     /// <summary>Gets the client steps of a whole-store run, or null in a protocol-only run.</summary>
     public List<FullSystem.Step>? Steps { get; init; }
 
@@ -50,8 +53,15 @@ internal sealed record Plan
 
     public int Nodes => FirstNodes + Extras.Spares;
 
-    public static Plan FromSeed(ulong seed) =>
-        seed < RarePlans.First && LoadPlans.Includes(seed) ? LoadPlans.From(DrawUsual(seed)) : DrawWithFaults(seed);
+    public static Plan FromSeed(ulong seed)
+    {
+        if (HealingPlans.Includes(seed))
+        {
+            return HealingPlans.From(DrawUsual(seed));
+        }
+
+        return seed < RarePlans.First && LoadPlans.Includes(seed) ? LoadPlans.From(DrawUsual(seed)) : DrawWithFaults(seed);
+    }
 
     public static Plan DrawWithFaults(ulong seed)
     {
@@ -276,7 +286,11 @@ internal sealed record Plan
             );
         }
 
-        if (Extras.CoreIsFound)
+        if (Hosts > 0)
+        {
+            text.Append($"end: all {Hosts} hosts must heal");
+        }
+        else if (Extras.CoreIsFound)
         {
             text.Append($"end: core found then, rest {Rest}");
         }

@@ -20,6 +20,8 @@ internal sealed class FaultContext(
     private readonly ConcurrentQueue<FaultMark> _marks = [];
     private readonly ConcurrentQueue<string> _violations = [];
     private readonly Random _random = new(seed);
+    private readonly Lock _memberChangesGate = new();
+    private Task _memberChanges = Task.CompletedTask;
 
     public TestCluster Cluster => cluster;
 
@@ -37,6 +39,21 @@ internal sealed class FaultContext(
 
     /// <summary>Gets the violations that the harness observed on nodes, even if no client noticed them.</summary>
     public IReadOnlyCollection<string> Violations => _violations;
+
+    /// <summary>Runs a change of the members after the earlier ones. Two at once could cost the quorum.</summary>
+    public Task ChangeMembersAsync(Func<Task> change)
+    {
+        lock (_memberChangesGate)
+        {
+            return _memberChanges = RunAfterAsync(_memberChanges);
+        }
+
+        async Task RunAfterAsync(Task earlier)
+        {
+            await earlier.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            await change();
+        }
+    }
 
     public void AddViolation(string what) => _violations.Enqueue(what);
 

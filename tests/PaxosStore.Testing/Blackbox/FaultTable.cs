@@ -16,6 +16,7 @@ internal static class FaultTable
         ["rolling"] = (NodeFaults.RollAsync, Always),
         ["clock"] = (NodeFaults.ShiftClockAsync, () => FaultTools.FakeTime is not null),
         ["members"] = (AdminFaults.ReplaceMemberAsync, Always),
+        ["wipe"] = (NodeFaults.WipeAsync, Always),
         ["auth"] = (AdminFaults.ToggleAuthAsync, Always),
         ["move-leader"] = (AdminFaults.MoveLeaderAsync, Always),
         ["isolate"] = (LinkFaults.IsolateAsync, Always),

@@ -26,6 +26,7 @@ internal static class PlanGenerator
         ("full-disk", 1),
         ("clock", 2),
         ("members", 2),
+        ("wipe", 3),
         ("rolling", 1),
         ("auth", 2),
         ("move-leader", 1),
@@ -39,6 +40,13 @@ internal static class PlanGenerator
         var faulty = 4 + random.NextDouble() * 8;
         var count = random.Next(1, 5);
         var faults = Enumerable.Range(0, count).Select(_ => DrawFault(random, faulty)).OrderBy(f => f.At).ToArray();
+
+        // A disk fault can leave a member in doubt. Its repair needs all voters, and so a wiped one too.
+        if (faults.Any(IsDiskFault))
+        {
+            faults = [.. faults.Where(fault => fault.Kind != "wipe")];
+        }
+
         return new RunPlan
         {
             Seed = seed,
@@ -96,6 +104,7 @@ internal static class PlanGenerator
             "full-disk" => new(at, "full-disk", Any(), Duration(2, 6)),
             "clock" => new(at, "clock", Any(), Duration(2, 6), (random.Next(2) == 0 ? 1 : -1) * random.Next(5, 7_200)),
             "members" => new(at, "members", Any()),
+            "wipe" => new(at, "wipe", random.Next(4) == 0 ? "all" : Any(), Duration(0.1, 2)),
             "rolling" => new(Math.Min(at, 1), "rolling", "all"),
             "auth" => new(at, "auth", "all", Duration(2, 6), random.Next(300, 1_500)),
             _ => new(at, "move-leader", "leader"),

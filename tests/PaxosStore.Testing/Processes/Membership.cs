@@ -76,6 +76,12 @@ internal sealed class Membership(TestCluster cluster)
         return node.WasStarted ? await node.WaitExitAsync(Timeout) : 0;
     }
 
+    /// <summary>Waits until a node that has lost its directory votes under another ID than its old one.</summary>
+    public Task WaitReplacedAsync(NodeProcess node, ulong oldId) =>
+        RetryUntilAsync($"see {node} replace itself", node, async _ =>
+            await MemberAsync(node) is { IsLearner: false, Name.Length: > 0 } member && member.ID != oldId
+        );
+
     /// <summary>Returns the node's entry in the list of members.</summary>
     public async Task<Member> MemberAsync(NodeProcess node) =>
         (await ListAsync(node)).Single(m => m.PeerURLs.Contains(node.PeerUrl));

@@ -17,7 +17,10 @@ internal static class AdminFaults
     /// Adds a learner, promotes it and removes another member. This may outlast the fault phase, because a membership
     /// change requires a quorum.
     /// </summary>
-    public static async Task ReplaceMemberAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
+    public static Task ReplaceMemberAsync(FaultContext context, PlannedFault fault, CancellationToken heal) =>
+        context.ChangeMembersAsync(() => AddAndRemoveAsync(context, fault));
+
+    private static async Task AddAndRemoveAsync(FaultContext context, PlannedFault fault)
     {
         var from = HistoryRecorder.Now;
         var membership = new Membership(context.Cluster);

@@ -3,7 +3,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Blackbox.Faults;
 
-/// <summary>Injects process faults: kills, pauses, restarts and clock shifts.</summary>
+/// <summary>Injects process faults: kills, wipes, pauses, restarts and clock shifts.</summary>
 internal static class NodeFaults
 {
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(20);
@@ -55,6 +55,33 @@ internal static class NodeFaults
         context.Release(nodes);
         context.Mark("cluster restart", string.Join(' ', nodes), from);
     }
+
+    /// <summary>
+    /// Kills each node in turn, deletes its directory, starts it with its old flags, and waits until it votes as a new
+    /// member. This may outlast the fault phase, because the replacement requires a quorum.
+    /// </summary>
+    public static Task WipeAsync(FaultContext context, PlannedFault fault, CancellationToken heal) =>
+        context.ChangeMembersAsync(async () =>
+        {
+            var membership = new Membership(context.Cluster);
+            foreach (var node in context.Find(fault.Target))
+            {
+                var old = await membership.MemberAsync(node);
+                if (heal.IsCancellationRequested || !context.TryReserve(node))
+                {
+                    continue;
+                }
+
+                var from = HistoryRecorder.Now;
+                node.Kill();
+                Directory.Delete(node.DataDirectory, recursive: true);
+                await FaultContext.WaitAsync(fault, heal);
+                context.Release([node]);
+                await membership.WaitReplacedAsync(node, old.ID);
+                context.Counts.Add("wiped and replaced", 1);
+                context.Mark("wipe", node.Name, from);
+            }
+        });
 
     /// <summary>Pauses nodes (SIGSTOP) and resumes them after the fault.</summary>
     public static async Task PauseAsync(FaultContext context, PlannedFault fault, CancellationToken heal)

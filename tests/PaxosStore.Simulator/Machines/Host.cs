@@ -1,0 +1,44 @@
+using PaxosStore.Consensus;
+using PaxosStore.Node.Joining;
+
+namespace PaxosStore.Simulator;
+
+/// <summary>A machine with a name and an address. After each loss of its disk it runs another member.</summary>
+/// <param name="index">Its place in the network.</param>
+/// <param name="name">The name in its flags.</param>
+internal sealed class Host(int index, string name)
+{
+    public int Index => index;
+
+    public string Name => name;
+
+    public string Address { get; } = AddressOf(index);
+
+    /// <summary>Gets or sets the member whose data is on the disk, or null if the disk is empty.</summary>
+    public SimNode? Member { get; set; }
+
+    /// <summary>Gets or sets the attempt of the process that runs on the empty disk, if one runs.</summary>
+    public JoinAttempt? Attempt { get; set; }
+
+    /// <summary>Gets or sets the time before which no process starts on the empty disk.</summary>
+    public long StartsAt { get; set; }
+
+    /// <summary>Gets or sets the node that leaders propose as this host's next member.</summary>
+    public SimNode? NextMember { get; set; }
+
+    /// <summary>Gets or sets the last time at which the member was down, paused or cut off from any host.</summary>
+    public long TroubledAt { get; set; }
+
+    public static string AddressOf(int index) => $"h{index + 1}";
+}
+
+/// <summary>Carries a <see cref="JoinRequest"/> or a <see cref="JoinAnswer"/> between hosts.</summary>
+internal sealed record HostMessage(object Content) : Message;
+
+/// <summary>What one process of a member knows for its <see cref="JoinPolicy"/>, beyond its replica.</summary>
+/// <param name="StartedAt">When the process started.</param>
+/// <param name="CaughtUpAt">The slot that it must apply before it serves.</param>
+internal sealed record MemberProcess(long StartedAt, long CaughtUpAt)
+{
+    public Dictionary<NodeId, long> HeardAt { get; } = [];
+}
