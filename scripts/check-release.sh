@@ -130,6 +130,13 @@ lose_member() {
   ip netns delete "m$1"
 }
 
+wipe_member() {
+  local source target
+  while read -r source target; do
+    [[ $target != /var/lib/paxosstore* ]] || rm -rf "$source"
+  done <"$deployment/$1.mounts"
+}
+
 probe() { curl -fsS --max-time 10 "http://10.77.0.${addresses[$1]}:$probe_port$2"; }
 all_ready() { probe 0 /readyz && probe 1 /readyz && probe 2 /readyz; }
 all_connected() {
@@ -178,6 +185,13 @@ check_deployment() {
   eventually "all members reach each other" all_connected
   lose_member 0
   eventually "the second and the third form a majority" member_round_trip 1 2
+
+  wipe_member 0
+  start_member 0 30
+  publish_names
+  eventually "the first replaces itself after it has lost its volume" all_ready
+  eventually "it reads what another wrote" member_round_trip 1 0
+  lose_member 0
 
   lose_member 1
   lose_member 2

@@ -105,13 +105,18 @@ internal sealed class JournalPositions(NodeId self, ulong run)
     {
         if (_peers.TryGetValue(peer, out var known))
         {
-            effects.Send(peer, Role.Acceptor, new JournalReceipt(known.Run, known.Position));
+            effects.Send(peer, Role.Acceptor, new JournalReceipt(peer, known.Run, known.Position));
         }
     }
 
     /// <summary>Handles a receipt. Returns true if it proves that this node's journal went back in time.</summary>
     public bool OnReceipt(NodeId from, JournalReceipt m)
     {
+        if (m.Member != self)
+        {
+            return false;
+        }
+
         if (m.Run != run)
         {
             return m.Position.IsAfter(_start);

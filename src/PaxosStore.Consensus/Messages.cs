@@ -220,10 +220,11 @@ public sealed record Welcome(
 /// <param name="Current">The position now.</param>
 public sealed record JournalReport(ulong Run, JournalPosition Start, JournalPosition Current) : Message;
 
-/// <summary>The highest position that the sender knows of the receiver's journal.</summary>
+/// <summary>The highest position that the sender knows of a member's journal.</summary>
+/// <param name="Member">That member. Its replacement may have the same address, and then receives the message.</param>
 /// <param name="Run">The process that reported it.</param>
 /// <param name="Position">The position.</param>
-public sealed record JournalReceipt(ulong Run, JournalPosition Position) : Message;
+public sealed record JournalReceipt(NodeId Member, ulong Run, JournalPosition Position) : Message;
 
 /// <summary>
 /// Reply to a <see cref="Fetch"/> from a removed node. The sender has recorded as chosen every slot that the node could

@@ -123,7 +123,7 @@ public sealed class EmbeddedTests : IDisposable
 
         var error = await Assert.ThrowsAnyAsync<Exception>(() => host.StartAsync());
 
-        Assert.Contains("empty directory with Join=true", error.Message, Ordinal);
+        Assert.Contains("it replaces itself", error.Message, Ordinal);
         Assert.Contains($"(paxosctl recover --data-dir {directory})", error.Message, Ordinal);
         Assert.StartsWith($"{directory} holds", error.Message, Ordinal);
     }

@@ -153,6 +153,19 @@ public class RepairTests
         Assert.DoesNotContain(cluster.All.SelectMany(id => cluster[id].Records), record => record is LossRecord);
     }
 
+    [Theory]
+    [InlineData(2, JournalLoss.Certain)]
+    [InlineData(9, JournalLoss.None)]
+    public void A_receipt_for_a_former_member_at_the_same_address_shows_no_loss(ulong member, JournalLoss loss)
+    {
+        var acceptor = new Cluster(3)[2].Replica!.Acceptor;
+        var receipt = new JournalReceipt(new NodeId(member), Run: 77, new JournalPosition(0, 1_000));
+
+        acceptor.Step(new NodeId(1), receipt, TimeSpan.Zero);
+
+        Assert.Equal(loss, acceptor.Loss);
+    }
+
     [Fact]
     public void An_idle_cluster_stops_reporting_and_writing()
     {

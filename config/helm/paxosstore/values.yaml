@@ -10,9 +10,6 @@ image:
 # does not change the membership.
 members: 3
 
-# "new" forms the cluster. "existing" lets a pod with an empty volume join as the replacement of a lost member.
-initialClusterState: new
-
 clusterDomain: cluster.local
 
 # Each member's data volume. It needs six times the quota, which is 2 GiB by default.

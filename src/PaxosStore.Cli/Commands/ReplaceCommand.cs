@@ -13,10 +13,6 @@ namespace PaxosStore.Cli.Commands;
 /// </summary>
 internal static class ReplaceCommand
 {
-    private const string EmptyDirectoryNote =
-        "Delete the old data directory first. A refused start may have refilled it:\n"
-        + "stop the service, and delete the directory again before the next start.";
-
     // Members give up on a ping after five seconds, so a node that just stopped still counts as reachable.
     private static readonly TimeSpan MaxPingDelay = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
@@ -32,7 +28,8 @@ internal static class ReplaceCommand
             "Replace a member that lost its disk, and print the command that starts the new one.",
             RunAsync,
             [MemberCommands.Member, PeerUrl, MemberCommands.Replica, .. StartCommand.Options],
-            "Removes the old member and adds a new one under the same name. It refuses a member that is running, and "
+            "A member replaces itself unless --auto-join is off. "
+                + "This command removes the old member and adds a new one under the same name. It refuses a member that is running, and "
                 + "needs a majority. It is safe to run again: a second run only does the steps that are missing. "
                 + "A read replica stays one; --replica is needed only to continue an interrupted run."
         );
@@ -92,7 +89,7 @@ internal static class ReplaceCommand
         var start = new StartCommand(session, name, added, others, keepsAddress ? old!.ClientUrls : []);
         steps.Add($"{verb} the new member {added.Id:x} at {peerUrl}; {start.Role}");
         session.Output.Result(
-            $"{string.Join('\n', steps)}\n\n{start.Instructions}\n\n{EmptyDirectoryNote}\n\n{start.NextStep}",
+            $"{string.Join('\n', steps)}\n\n{start.Instructions}\n\n{start.NextStep}",
             new JsonObject
             {
                 ["name"] = name,

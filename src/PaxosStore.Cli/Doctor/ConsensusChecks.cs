@@ -110,7 +110,7 @@ internal static class ConsensusChecks
             var replace =
                 tolerance < 0
                     ? ""
-                    : $" If its disk is lost, run 'paxosctl member replace {Format.Quote(member.Name)}'.";
+                    : " If its disk is lost, start it on an empty directory: it replaces itself.";
             return Finding.Problem(
                 $"{member.Name} does not answer ({member.Failure}){risk}",
                 $"Start it, or check its log and the route to {member.Endpoint?.Authority ?? "it"}.{replace}"

@@ -86,7 +86,7 @@ internal static class StorageChecks
                     alarm.Contains("NOSPACE", StringComparison.Ordinal)
                         ? "The store refuses new data. Delete keys and compact, or raise the quota. If a client raised "
                             + "the alarm, run 'paxosctl alarm disarm'."
-                        : "Replace the named member with 'paxosctl member replace', then run 'paxosctl alarm disarm'."
+                        : "Start the named member on a new directory, where it replaces itself. Then run 'paxosctl alarm disarm'."
                 )
             )
             .DefaultIfEmpty(Finding.Ok("no alarm is active"));

@@ -95,7 +95,7 @@ public sealed record ClusterReport(StoreStatus Status, IReadOnlyList<AlarmInfo> 
                 ? new Problem(
                     Severity.Warning,
                     $"{NameOf(member)} does not answer",
-                    "Start it, or check the network to its peer address. If it has lost its disk, replace it."
+                    "Start it, or check the network to its peer address. If its disk is lost, start it on an empty one."
                 )
                 : new Problem(
                     Severity.Warning,

@@ -67,6 +67,10 @@ internal sealed class LogOutline
     /// <summary>Whether the node has seen a membership change, chosen or not.</summary>
     public bool MembersMayHaveChanged { get; }
 
+    /// <summary>Returns whether a membership change, chosen or not, lists a member at an address.</summary>
+    public bool MayList(NodeId member, string address) =>
+        _values.Values.Any(value => value.Next?.Find(member)?.Address == address);
+
     /// <summary>The first chosen slot that neither the snapshot nor the journal holds; null if there is none.</summary>
     public Slot? FindMissingSlot()
     {

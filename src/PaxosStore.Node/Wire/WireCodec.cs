@@ -174,7 +174,7 @@ internal static class WireCodec
                 };
                 break;
             case JournalReceipt b:
-                wire.JournalReceipt = new WireJournalReceipt { Run = b.Run, Position = ToWire(b.Position) };
+                wire.JournalReceipt = new WireJournalReceipt { Member = b.Member.Value, Run = b.Run, Position = ToWire(b.Position) };
                 break;
             case NotMember b:
                 wire.NotMember = new WireNotMember { Version = b.Version };
@@ -334,6 +334,7 @@ internal static class WireCodec
                 FromWire(w.JournalReport.Current)
             ),
             WirePeerMessage.BodyOneofCase.JournalReceipt => new JournalReceipt(
+                new NodeId(w.JournalReceipt.Member),
                 w.JournalReceipt.Run,
                 FromWire(w.JournalReceipt.Position)
             ),

@@ -51,7 +51,7 @@ public sealed class DoctorTests : IDisposable
 
             var third = cluster.Nodes[2];
             third.Kill();
-            await ExpectAsync([new("quorum", "n3 does not answer", "paxosctl member replace n3"), .. planted]);
+            await ExpectAsync([new("quorum", "n3 does not answer", "it replaces itself"), .. planted]);
 
             third.Wrapper = ["bash", "-c", $"exec \"$1\" {CopyServerWithOtherVersion()} \"${{@:3}}\"", "bash"];
             third.Start();

@@ -36,16 +36,7 @@ public class OperationsDocumentTests
             await WaitServingAsync(runner.Client("10.0.0.1"));
             await WriteAsync(runner.Client("10.0.0.1"), "first");
 
-            runner.DestroyNode("n3");
-            await WaitServingAsync(runner.Client("10.0.0.1"));
-            await FollowAsync("replace");
-            await AssertVotersAsync(runner.Client("10.0.0.3"), "n1", "n2", "n3");
-            await AssertHasKeysAsync(runner.Client("10.0.0.3"), "first");
-            await FollowAsync("add");
-            await AssertVotersAsync(runner.Client("10.0.0.4"), "n1", "n2", "n3", "n4");
-            await AssertHasKeysAsync(runner.Client("10.0.0.4"), "first");
-            await FollowAsync("remove");
-            await AssertVotersAsync(runner.Client("10.0.0.1"), "n1", "n2", "n3");
+            await MembersAsync(runner, FollowAsync, left);
             await FollowAsync("rolling");
             await FollowAsync("nospace");
             await UsersAsync(runner, FollowAsync, left);
@@ -95,6 +86,27 @@ public class OperationsDocumentTests
                 await Task.Delay(50);
             }
         }
+    }
+
+    /// <summary>Runs the membership procedures. etcd's members can neither replace nor add themselves.</summary>
+    private static async Task MembersAsync(DocumentRunner runner, Func<string, Task> followAsync, HashSet<string> left)
+    {
+        left.ExceptWith(["replace", "add", "remove"]);
+        if (Target.UnderTest.IsEtcd)
+        {
+            return;
+        }
+
+        runner.DestroyNode("n3");
+        await WaitServingAsync(runner.Client("10.0.0.1"));
+        await followAsync("replace");
+        await AssertVotersAsync(runner.Client("10.0.0.3"), "n1", "n2", "n3");
+        await AssertHasKeysAsync(runner.Client("10.0.0.3"), "first");
+        await followAsync("add");
+        await AssertVotersAsync(runner.Client("10.0.0.4"), "n1", "n2", "n3", "n4");
+        await AssertHasKeysAsync(runner.Client("10.0.0.4"), "first");
+        await followAsync("remove");
+        await AssertVotersAsync(runner.Client("10.0.0.1"), "n1", "n2", "n3");
     }
 
     /// <summary>

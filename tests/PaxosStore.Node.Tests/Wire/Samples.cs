@@ -156,7 +156,7 @@ internal static class Samples
             ("Accepted in doubt", new Accepted(Ballot, new Slot(9), 1, IsInDoubt: true)),
             ("Confirmed in doubt", new Confirmed(Ballot, 12, new Slot(8), InDoubtUntil: Slot.Zero)),
             ("JournalReport", new JournalReport(4, new JournalPosition(2, 7), new JournalPosition(2, 9))),
-            ("JournalReceipt", new JournalReceipt(4, new JournalPosition(2, 9))),
+            ("JournalReceipt", new JournalReceipt(new NodeId(0x33), 4, new JournalPosition(2, 9))),
             ("Hello+Void", new Hello(0xEF, true, Void: Ballot)),
             ("Welcome", new Welcome(0xEF, Promised, new Slot(9), Configuration: 0)),
             ("Welcome of a changed cluster", new Welcome(0xEF, Promised, new Slot(9), Configuration: 3, Nonce: 4)),

@@ -232,9 +232,9 @@ internal sealed partial class Simulation
             return;
         }
 
-        if (HasHosts)
+        if (HasHosts && !CheckHostsHeal())
         {
-            CheckHostsHeal();
+            return;
         }
 
         var began = _now;

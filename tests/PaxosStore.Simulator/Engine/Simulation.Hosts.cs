@@ -230,16 +230,12 @@ internal sealed partial class Simulation
 
     private void ProposeChange(SimNode leader, JoinPolicy policy, Host host, JoinRequest request)
     {
-        if (request.AgreedVersion is null || ReserveNode(host) is not { } spare)
+        if (FindNextMember(host) is not { } spare || policy.GetChange(request, spare.Id) is not var (next, replaced))
         {
             return;
         }
 
-        if (policy.GetChange(request, spare.Id) is not var (next, replaced))
-        {
-            return;
-        }
-
+        _hostOf[spare.Index] = host;
         var old = replaced is null ? null : _hostOf[Node(replaced.Id).Index];
         var isCurrent = next.Version > _checker.Newest.Version;
         if (isCurrent && old?.Member is { } living && living.Id == replaced!.Id && _now - old.TroubledAt > MinSilence)
@@ -253,20 +249,9 @@ internal sealed partial class Simulation
         SendFromClient(leader, leader.Id, new Reconfigure(0, next));
     }
 
-    private SimNode? ReserveNode(Host host)
-    {
-        if (host.NextMember is null || _checker.WasMember(host.NextMember.Id, long.MaxValue))
-        {
-            host.NextMember = UnusedNodes.FirstOrDefault(n => !_hostOf.ContainsKey(n.Index));
-        }
-
-        if (host.NextMember is { } node)
-        {
-            _hostOf[node.Index] = host;
-        }
-
-        return host.NextMember;
-    }
+    /// <summary>A node that was once proposed for a host may still become its member, so no other host gets it.</summary>
+    private SimNode? FindNextMember(Host host) =>
+        UnusedNodes.FirstOrDefault(n => _hostOf.GetValueOrDefault(n.Index, host) == host);
 
     // Faults.
 
@@ -332,15 +317,28 @@ internal sealed partial class Simulation
 
     // Liveness.
 
-    /// <summary>Checks that each name has one running voter again, unless a quorum is lost.</summary>
-    private void CheckHostsHeal()
+    /// <summary>
+    /// Checks that each name gets one running voter again. Returns false if that is impossible, because a quorum is
+    /// lost or the run has no node left for a new member.
+    /// </summary>
+    private bool CheckHostsHeal()
     {
-        RunWhileApplying(60 * Plan.ElectionTimeout, AreHostsHealed);
-        if (!AreHostsHealed() && !QuorumIsLost() && UnusedNodes.Any(n => !_hostOf.ContainsKey(n.Index)))
+        RunFor(10 * Plan.ElectionTimeout, AreHostsHealed);
+        RunWhileApplying(60 * Plan.ElectionTimeout, () => AreHostsHealed() || LacksNodes());
+        if (AreHostsHealed())
         {
-            var waiting = _hosts.Where(h => h.Attempt is not null).Select(h => h.Attempt!.Describe(HostClock));
-            throw new ViolationException("not healed", $"{_checker.Newest}: {string.Join(" | ", waiting)}");
+            return true;
         }
+
+        if (LacksNodes() || NoteQuorumLost())
+        {
+            return false;
+        }
+
+        var waiting = _hosts.Where(h => h.Attempt is not null).Select(h => h.Attempt!.Describe(HostClock));
+        throw new ViolationException("not healed", $"{_checker.Newest}: {string.Join(" | ", waiting)}");
+
+        bool LacksNodes() => _hosts.Take(_plan.Hosts).Any(host => host.Member is null && FindNextMember(host) is null);
     }
 
     private bool AreHostsHealed() =>

@@ -99,7 +99,7 @@ internal sealed partial class Simulation
 
         node.HasHeardOfOldImage =
             HasStarted(node, role)
-            && receipt.Run != (ulong)node.Incarnation
+            && receipt.Run != node.Nonce
             && receipt.Position.IsAfter(node.StartPosition);
         return false;
     }

@@ -23,9 +23,6 @@ internal sealed class Host(int index, string name)
     /// <summary>Gets or sets the time before which no process starts on the empty disk.</summary>
     public long StartsAt { get; set; }
 
-    /// <summary>Gets or sets the node that leaders propose as this host's next member.</summary>
-    public SimNode? NextMember { get; set; }
-
     /// <summary>Gets or sets the last time at which the member was down, paused or cut off from any host.</summary>
     public long TroubledAt { get; set; }
 

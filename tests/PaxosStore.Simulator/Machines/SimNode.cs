@@ -79,6 +79,9 @@ internal sealed class SimNode
     /// <summary>Gets the number of times that the node has started.</summary>
     public int Incarnation { get; private set; }
 
+    /// <summary>Gets a number that no other process of any node has.</summary>
+    public ulong Nonce => ((ulong)Index << 16) + (ulong)Incarnation;
+
     /// <summary>
     /// Gets or sets the number of effects that the node executes before it crashes. Negative if no crash is scheduled.
     /// </summary>
@@ -178,7 +181,7 @@ internal sealed class SimNode
             var refusal => throw new ViolationException("start refused", $"n{Index + 1}: {refusal}"),
         };
         _startedAs = identity.Incarnation;
-        var start = plan.ToReplicaStart(snapshot?.Base) with { Nonce = (ulong)Incarnation, Seed = _seeds.Next() };
+        var start = plan.ToReplicaStart(snapshot?.Base) with { Nonce = Nonce, Seed = _seeds.Next() };
         if (snapshot is not null && _plan.Options.LogMemoryBytes < new PaxosOptions().LogMemoryBytes)
         {
             start = OmitCommands(start, snapshot.Slot);

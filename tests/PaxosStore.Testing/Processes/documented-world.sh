@@ -66,13 +66,6 @@ etcd_paxosctl() {
     "snapshot status") "${one[@]}" "$@" ;;
     "snapshot restore") echo "$3" >"$WORLD/$(basename "$5").restore" ;;
     "recover --data-dir") touch "$WORLD/$(basename "$3").recover" ;;
-    "member list") "${ctl[@]}" member list | awk -F', ' '{ print $1, ($3 == "" ? "-" : $3), $4, "-", ($6 == "false" ? "yes" : "no"), $2 }' ;;
-    "member add") "${ctl[@]}" member add "new$RANDOM" --peer-urls="$3" ;;
-    "member remove") "${ctl[@]}" member remove "$(etcd_paxosctl member list | awk -v name="$3" '$2 == name { print $1 }')" ;;
-    "member replace")
-      local url
-      url=$(etcd_paxosctl member list | awk -v name="$3" '$2 == name { print $3 }')
-      etcd_paxosctl member remove "$3" && etcd_paxosctl member add "$url" ;;
     put* | "alarm disarm") "${ctl[@]}" "$@" ;;
     "status ") "${ctl[@]}" endpoint health >/dev/null 2>&1 && echo header && "${one[@]}" endpoint status -w json | sed -E 's/.*"revision":([0-9]+).*/- - - - - - \1/' ;;
     compact*) "${ctl[@]}" compaction "$2" ;;

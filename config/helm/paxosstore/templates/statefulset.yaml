@@ -63,7 +63,6 @@ spec:
             - --listen-peer-urls={{ include "paxosstore.peerScheme" . }}://0.0.0.0:2380
             - --listen-metrics-urls=http://0.0.0.0:2381
             - --initial-cluster={{ include "paxosstore.initialCluster" . }}
-            - --initial-cluster-state={{ .Values.initialClusterState }}
             {{- if .Values.tls.secretName }}
             - --cert-file=/run/paxosstore/client-tls/tls.crt
             - --key-file=/run/paxosstore/client-tls/tls.key
