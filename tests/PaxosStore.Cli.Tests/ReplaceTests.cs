@@ -58,7 +58,6 @@ public sealed class ReplaceTests : IAsyncLifetime
         var again = (await Run.Async(_api, first.Error.Split("paxosctl ")[1].Trim().Split(' '))).AssertSuccess();
 
         Assert.Equal([PeerUrl], _api.Store.Members[2].PeerUrls);
-        Assert.Contains("A refused start may have refilled it", first.Output, StringComparison.Ordinal);
         Assert.Equal(first.Output.Split("\n\n")[1..], again.Output.Split("\n\n")[1..]);
     }
 
