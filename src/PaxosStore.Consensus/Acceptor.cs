@@ -110,7 +110,7 @@ public sealed class Acceptor
     /// <summary>Gets the members whose request for admission this node has answered.</summary>
     public ImmutableArray<NodeId> KnownPeers => [.. _admission.Peers.Select(peer => peer.Node)];
 
-    /// <summary>Whether a founder that is not in <see cref="KnownPeers"/> is new, as far as this node can tell.</summary>
+    /// <summary>Whether a founder that is not in <see cref="KnownPeers"/> counts as new.</summary>
     public bool VouchesForFounders => _admission.VouchesForFounders;
 
     /// <summary>Gets the positions of this journal and of the peers' journals.</summary>

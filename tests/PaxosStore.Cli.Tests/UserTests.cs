@@ -1,5 +1,7 @@
 using Etcdserverpb;
+using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Users;
 using PaxosStore.Testing;
 
@@ -24,6 +26,29 @@ public sealed class UserTests : IAsyncLifetime
     }
 
     public async Task DisposeAsync() => await _api.DisposeAsync();
+
+    /// <summary>Signing in needs a quorum, and an operator needs the applied slot to choose a survivor.</summary>
+    [Fact]
+    public async Task Status_shows_the_survivor_of_a_lost_quorum()
+    {
+        _api.Store.Members = [new MemberInfo(InMemoryKvStore.Self, "one", ["http://a:1"], [_api.Endpoint], false)];
+        _api.Store.LeaderId = 0;
+        _api.Store.Fault = new KvException(KvErrorCode.NoLeader);
+        var slot = _api.Store.Status.AppliedSlot;
+
+        var run = await Run.Async(_api, "status", "--user=root:p:w", "--timeout=2", "-w", "json");
+
+        run.AssertFailure(Ctl.Failure, $"one has the most data (slot {slot})");
+        var row = Assert.Single(run.Json.EnumerateArray());
+        Assert.Equal(
+            ("one", "waiting", slot),
+            (
+                row.GetProperty("name").GetString(),
+                row.GetProperty("role").GetString(),
+                row.GetProperty("applied").GetInt64()
+            )
+        );
+    }
 
     [Theory]
     [InlineData("status")]

@@ -1,6 +1,9 @@
+using System.Diagnostics.Metrics;
+using Microsoft.Extensions.DependencyInjection;
 using MudBlazor;
 using PaxosStore.Dashboard.Cluster;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Dashboard.Tests;
 
@@ -33,7 +36,45 @@ public class ClusterReportTests
         var report = Report(Member(1), Member(2), Member(3), replica);
 
         Assert.Equal("3 of 3 voting members work. 1 member may fail.", report.Tolerance);
-        Assert.Equal("n4 does not answer", Assert.Single(report.Problems()).Title);
+        Assert.Equal("member n4 does not answer (no reply on its peer port)", Assert.Single(report.Problems()).Title);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Advice_that_needs_a_quorum_is_given_only_with_one(bool hasQuorum)
+    {
+        var second = Member(2) with { IsUnreachable = !hasQuorum };
+        var pending = new MemberInfo(4, "", [], [], IsNonVoting: true);
+        var report = Report(Member(1, slot: 7), second, Member(3, slot: 9) with { IsUnreachable = true }, pending) with
+        {
+            Alarms = [new AlarmInfo(3, AlarmKind.Corrupt), new AlarmInfo(1, AlarmKind.NoSpace)],
+        };
+
+        var advice = string.Join('\n', report.Problems().Select(problem => $"{problem.Remedy} {problem.Command}"));
+
+        Assert.All(["replaces itself", "member remove 4", "paxosctl compact", "alarm disarm"], step =>
+            Assert.Equal(hasQuorum, advice.Contains(step, StringComparison.Ordinal))
+        );
+        Assert.Equal(!hasQuorum, advice.Contains("n1 has the most data (slot 7)", StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData(31, Severity.Success)]
+    [InlineData(1, Severity.Warning)]
+    public void A_certificate_that_expires_soon_needs_attention(int days, Severity expected)
+    {
+        using var services = new ServiceCollection().AddMetrics().BuildServiceProvider();
+        var meters = services.GetRequiredService<IMeterFactory>();
+        var expiry = TimeProvider.System.GetUtcNow().AddDays(days).ToUnixTimeSeconds();
+        meters.Create("test").CreateObservableGauge("paxosstore_peer_ca_expiry_timestamp_seconds", () => expiry);
+
+        var report = Report(Member(1)) with
+        {
+            Certificates = new CertificateMonitor(meters, TimeProvider.System).Read(),
+        };
+
+        Assert.Equal(expected, report.Verdict.Severity);
     }
 
     [Theory]

@@ -2,6 +2,7 @@ using System.CommandLine;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Client;
+using PaxosStore.Formats;
 
 namespace PaxosStore.Cli.Commands;
 
@@ -148,5 +149,5 @@ internal static class ChangeCommands
     private static string Preview(Bytes value) =>
         value.Length <= PreviewBytes
             ? Format.Escape(value.Memory.Span)
-            : $"{Format.Escape(value.Memory.Span[..PreviewBytes])}... ({Format.Size(value.Length)})";
+            : $"{Format.Escape(value.Memory.Span[..PreviewBytes])}... ({Units.Size(value.Length)})";
 }

@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Client;
+using PaxosStore.Formats;
 
 namespace PaxosStore.Cli.Commands;
 
@@ -222,7 +223,7 @@ internal static class KeyCommands
             .WaitAsync(session.Cancellation);
         return length < buffer.Length
             ? new Bytes(buffer.AsMemory(0, length))
-            : throw new CtlException($"the value has more than {Format.Size(MaxValueBytes)}: store a smaller value");
+            : throw new CtlException($"the value has more than {Units.Size(MaxValueBytes)}: store a smaller value");
     }
 
     private static async Task<int> DeleteAsync(Session session)
@@ -236,7 +237,7 @@ internal static class KeyCommands
 
         var result = await session.Client.DeleteAsync(range, session.Cancellation);
         session.Output.Result(
-            $"deleted {Format.Count(result.Deleted, "key")}",
+            $"deleted {Units.Count(result.Deleted, "key")}",
             new JsonObject { ["deleted"] = result.Deleted, ["revision"] = result.Revision }
         );
         return Ctl.Success;

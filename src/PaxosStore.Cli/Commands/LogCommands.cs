@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
-using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Snapshots;
 using PaxosStore.Formats;
@@ -53,7 +52,7 @@ internal static class LogCommands
             rows,
             new("slot", row => row.Slot),
             new("status", row => row.Status),
-            new("size", row => Format.Size(row.Bytes)),
+            new("size", row => Units.Size(row.Bytes)),
             new("commands", row => row.Commands)
         );
         return Task.FromResult(Ctl.Success);

@@ -28,10 +28,10 @@ internal static class ReplaceCommand
             "Replace a member that lost its disk, and print the command that starts the new one.",
             RunAsync,
             [MemberCommands.Member, PeerUrl, MemberCommands.Replica, .. StartCommand.Options],
-            "A member replaces itself unless --auto-join is off. "
-                + "This command removes the old member and adds a new one under the same name. It refuses a member that is running, and "
-                + "needs a majority. It is safe to run again: a second run only does the steps that are missing. "
-                + "A read replica stays one; --replica is needed only to continue an interrupted run."
+            "A member replaces itself unless --auto-join is off. This command removes the old member and adds a new "
+                + "one under the same name. It refuses a member that is running, and needs a majority. It is safe to "
+                + "run again: a second run only does the steps that are missing. A read replica stays one; --replica "
+                + "is needed only to continue an interrupted run."
         );
 
     private static async Task<int> RunAsync(Session session)

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using PaxosStore.Cli.Connections;
-using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Snapshots;
 using PaxosStore.Client.Administration;
@@ -68,7 +67,7 @@ internal static class SnapshotCommands
             var (revision, size) = Verify(part, member);
             Durable.Rename(part, file);
             session.Output.Result(
-                $"{file}: revision {revision}, {Format.Size(size)}, from {member}",
+                $"{file}: revision {revision}, {Units.Size(size)}, from {member}",
                 new JsonObject
                 {
                     ["file"] = file,
@@ -123,7 +122,7 @@ internal static class SnapshotCommands
             new("leases", row => row.Leases),
             new("users", row => row.Users),
             new("log index", row => row.LogIndex) { IsDetail = true },
-            new("size", row => Format.Size(row.Size)),
+            new("size", row => Units.Size(row.Size)),
             new("hash", row => row.Hash)
         );
         return Task.FromResult(Ctl.Success);
@@ -145,8 +144,8 @@ internal static class SnapshotCommands
     {
         public void Report(SnapshotProgress value) =>
             report(
-                $"{Format.Size(value.ReceivedBytes)} of about "
-                    + $"{Format.Size((double)value.ReceivedBytes + value.RemainingBytes)}"
+                $"{Units.Size(value.ReceivedBytes)} of about "
+                    + $"{Units.Size((double)value.ReceivedBytes + value.RemainingBytes)}"
             );
     }
 }

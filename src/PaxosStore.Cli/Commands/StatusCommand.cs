@@ -1,6 +1,8 @@
 using PaxosStore.Cli.Connections;
-using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Doctor;
 using PaxosStore.Cli.Parsing;
+using PaxosStore.Formats;
+using PaxosStore.Formats.Health;
 
 namespace PaxosStore.Cli.Commands;
 
@@ -14,15 +16,22 @@ internal static class StatusCommand
             RunAsync,
             [CommonOptions.WholeCluster],
             "Exits with code 1 if an endpoint is unreachable or reports an error. 'applied' is the last log slot that "
-                + "the member has applied. A member that keeps lagging is slow or disconnected. A narrow terminal "
-                + "shows fewer columns."
+                + "the member has applied. A member that keeps lagging is slow or disconnected. A member that runs but "
+                + "can't serve the request is 'waiting'. A narrow terminal shows fewer columns."
         );
 
     private static async Task<int> RunAsync(Session session)
     {
-        var probes = await MemberProbe.SendToAllAsync(session);
-        var directory = await MemberDirectory.ReadNamesAsync(session, probes);
-        var rows = await Task.WhenAll(probes.Select(probe => CreateRowAsync(session, probe, directory)));
+        var endpoints = await MemberProbe.GetEndpointsAsync(session);
+        var reading = Task.WhenAll(endpoints.Select(endpoint => ReadMetricsAsync(session, endpoint)));
+        var probes = await Task.WhenAll(endpoints.Select(endpoint => MemberProbe.SendAsync(session, endpoint)));
+        var pages = await reading;
+        var answers = probes.Any(probe => probe.Status is not null) || pages.Any(page => page is not null);
+        var directory =
+            answers && !probes.Any(probe => probe.Status is { LeaderId: not 0 })
+                ? await DiagnoseAsync(session)
+                : await MemberDirectory.ReadNamesAsync(session, probes);
+        var rows = probes.Zip(pages, (probe, page) => CreateRow(probe, page, directory)).ToArray();
         session.Output.Table(
             rows,
             new("endpoint", row => row.Endpoint),
@@ -34,11 +43,11 @@ internal static class StatusCommand
             new("revision", row => row.Revision),
             new("chosen", row => row.Chosen) { IsDetail = true },
             new("applied", row => row.Applied),
-            new("size", row => row.Size is { } size ? Format.Size(size) : null),
-            new("quota", row => row.Quota > 0 ? Format.Size(row.Quota.Value) : null) { IsDetail = true },
+            new("size", row => row.Size is { } size ? Units.Size(size) : null),
+            new("quota", row => row.Quota > 0 ? Units.Size(row.Quota.Value) : null) { IsDetail = true },
             new("errors", row => string.Join("; ", row.Errors))
         );
-        if (probes.All(probe => probe.Status is null))
+        if (!answers)
         {
             throw MemberProbe.CreateNoneAvailable(session, probes);
         }
@@ -46,19 +55,50 @@ internal static class StatusCommand
         return rows.All(row => row.Errors.Count == 0) ? Ctl.Success : Ctl.Failure;
     }
 
-    private static async Task<StatusRow> CreateRowAsync(Session session, MemberProbe probe, MemberDirectory directory)
+    /// <summary>The metrics have the version of PaxosStore, and answer when a member can't sign anybody in.</summary>
+    private static async Task<MetricsPage?> ReadMetricsAsync(Session session, Uri endpoint) =>
+        (
+            await MetricsPage.ReadAsync(session.Cluster.ConnectAnonymously([endpoint]), session.Cancellation).TryAsync()
+        ).Value;
+
+    /// <summary>Says why no endpoint has a leader, and returns the names of the members.</summary>
+    private static async Task<MemberDirectory> DiagnoseAsync(Session session)
+    {
+        var (directory, members) = await new Examination(session).ObserveMembersAsync();
+        var hasQuorum = members.Any(member => member.HasLeader);
+        var cluster = new ClusterCondition([.. members.Select(member => member.ToCondition())], hasQuorum);
+        foreach (var finding in Diagnosis.Of(cluster).Where(p => p.Topic == Topic.Quorum).Select(Finding.Of))
+        {
+            session.Output.Warn($"problem: {finding.Message}\n  -> {finding.Advice}");
+        }
+
+        return directory.Value ?? new MemberDirectory([]);
+    }
+
+    private static StatusRow CreateRowWithoutStatus(MemberProbe probe, MetricsPage? metrics, MemberDirectory directory)
+    {
+        var id = metrics?.GetLabel("etcd_server_id", "server_id");
+        var member = directory.Members.FirstOrDefault(m =>
+            id is null ? MemberDirectory.GetEndpoint(m) == probe.Endpoint : $"{m.Id:x}" == id
+        );
+        var role = metrics is null ? "unreachable" : "waiting";
+        return new StatusRow(probe.Endpoint.Authority, role, [probe.Failure!.Reason])
+        {
+            Id = id,
+            Name = member?.Name,
+            Version = metrics?.Version,
+            Revision = (long?)metrics?["etcd_debugging_mvcc_current_revision"],
+            Applied = (ulong?)metrics?.AppliedSlot,
+        };
+    }
+
+    private static StatusRow CreateRow(MemberProbe probe, MetricsPage? metrics, MemberDirectory directory)
     {
         if (probe.Status is not { } status)
         {
-            var member = directory.Members.FirstOrDefault(m => MemberDirectory.GetEndpoint(m) == probe.Endpoint);
-            return new StatusRow(probe.Endpoint.Authority, "unreachable", [probe.Failure!.Reason])
-            {
-                Name = member?.Name,
-            };
+            return CreateRowWithoutStatus(probe, metrics, directory);
         }
 
-        // The status has the version of the etcd API. Only the metrics have that of PaxosStore.
-        var (metrics, _) = await MetricsPage.ReadAsync(probe.Client, session.Cancellation).TryAsync();
         var role = status switch
         {
             { IsReplica: true } => "replica",
@@ -87,7 +127,7 @@ internal static class StatusCommand
     }
 
     /// <summary>Replaces the decimal member ID in the text of an alarm.</summary>
-    internal static string NameMembers(string error, MemberDirectory directory) =>
+    private static string NameMembers(string error, MemberDirectory directory) =>
         directory
             .Members.Aggregate(error, (text, member) =>
                 text.Replace(

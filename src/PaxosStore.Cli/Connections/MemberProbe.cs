@@ -30,7 +30,11 @@ internal sealed record MemberProbe(
     }
 
     /// <summary>Probes the endpoints concurrently. With <c>--cluster</c>, probes all members instead.</summary>
-    internal static async Task<MemberProbe[]> SendToAllAsync(Session session)
+    internal static async Task<MemberProbe[]> SendToAllAsync(Session session) =>
+        await Task.WhenAll((await GetEndpointsAsync(session)).Select(endpoint => SendAsync(session, endpoint)));
+
+    /// <summary>Returns the endpoints, or with <c>--cluster</c> those of all members.</summary>
+    internal static async Task<IReadOnlyList<Uri>> GetEndpointsAsync(Session session)
     {
         var endpoints = session.Cluster.Endpoints;
         if (session.Get(Parsing.CommonOptions.WholeCluster))
@@ -39,7 +43,7 @@ internal sealed record MemberProbe(
             endpoints = [.. directory.Members.Select(MemberDirectory.GetEndpoint).OfType<Uri>()];
         }
 
-        return await Task.WhenAll(endpoints.Select(endpoint => SendAsync(session, endpoint)));
+        return endpoints;
     }
 
     /// <summary>Returns the first endpoint that votes and has a leader, or else the first that answers.</summary>

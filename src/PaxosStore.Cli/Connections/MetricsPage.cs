@@ -31,6 +31,9 @@ internal sealed partial class MetricsPage
         }
     }
 
+    /// <summary>Gets the last slot that the member has applied, also before it has met a quorum.</summary>
+    internal long? AppliedSlot => (long?)this["paxosstore_applied_slot"];
+
     /// <summary>Gets the value of a metric that has one sample; null if the page lacks the metric.</summary>
     internal double? this[string name] => _samples[name].Select(sample => (double?)sample.Value).FirstOrDefault();
 

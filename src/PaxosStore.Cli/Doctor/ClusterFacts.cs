@@ -1,7 +1,11 @@
+using System.Globalization;
 using System.Security.Cryptography.X509Certificates;
 using PaxosStore.Cli.Connections;
 using PaxosStore.Client;
 using PaxosStore.Client.Administration;
+using PaxosStore.Formats.Health;
+using AlarmKind = PaxosStore.Kv.Machine.AlarmKind;
+using BackupStatus = PaxosStore.Kv.BackupStatus;
 
 namespace PaxosStore.Cli.Doctor;
 
@@ -23,6 +27,11 @@ internal sealed record ClusterFacts(
     DateTimeOffset Now
 )
 {
+    internal const string Size = "etcd_mvcc_db_total_size_in_bytes";
+
+    /// <summary>Gets the facts in the form that the shared diagnosis takes.</summary>
+    internal ClusterCondition Condition => field ??= CreateCondition();
+
     /// <summary>Gets the members that have run before. The others have nothing to check.</summary>
     internal IEnumerable<MemberFacts> Started => Members.Where(member => member.Entry is not { Name: "" });
 
@@ -31,6 +40,50 @@ internal sealed record ClusterFacts(
         Started.Where(member => member[metric] is not null).Select(member => (member, member[metric]!.Value));
 
     internal IEnumerable<MemberFacts> Without(string metric) => Started.Where(member => member[metric] is null);
+
+    internal IEnumerable<Finding> Problems(Topic topic) =>
+        Diagnosis.Of(Condition).Where(problem => problem.Topic == topic).Select(Finding.Of);
+
+    private ClusterCondition CreateCondition()
+    {
+        var lags = ConsensusChecks.FindLagging(Members).ToDictionary();
+        var hasQuorum = (Directory.Failure ?? ReadFailure) is not { Error: StoreError.Unavailable };
+        var quota = Started.Min(member => member["etcd_server_quota_backend_bytes"]);
+        var certificates = Started.SelectMany(m => CertificateCondition.FromMetrics(m.Name, name => m[name], Now));
+        if (OwnCertificate is { } own)
+        {
+            var timeLeft = new DateTimeOffset(own.NotAfter) - Now;
+            certificates = certificates.Append(new("--cert of paxosctl", IsAuthority: false, timeLeft));
+        }
+
+        return new([.. Members.Select(m => m.ToCondition() with { Lag = lags.GetValueOrDefault(m) })], hasQuorum)
+        {
+            Alarms = [.. ReadAlarms()],
+            UsedBytes = (long)(Started.Max(member => member[Size]) ?? 0),
+            QuotaBytes = quota < double.PositiveInfinity ? (long)quota.Value : null,
+            Revision = (long)(Started.Min(member => member["etcd_debugging_mvcc_current_revision"]) ?? 0),
+            Certificates = [.. certificates],
+        };
+    }
+
+    /// <summary>The status lists an alarm as "memberID:N alarm:KIND", without the ID if it has no member.</summary>
+    private IEnumerable<(AlarmKind, string)> ReadAlarms()
+    {
+        var directory = Directory.Value ?? new MemberDirectory([]);
+        foreach (var error in Status.Value?.Errors ?? [])
+        {
+            if (error.Split("alarm:") is not [var origin, var kind])
+            {
+                continue;
+            }
+
+            var hasId = ulong.TryParse(origin.Split(':')[^1], CultureInfo.InvariantCulture, out var id);
+            yield return (
+                kind.StartsWith("NOSPACE", StringComparison.Ordinal) ? AlarmKind.NoSpace : AlarmKind.Corrupt,
+                hasId ? directory.GetName(id) : "a member"
+            );
+        }
+    }
 }
 
 /// <summary>The observations of one member.</summary>
@@ -47,10 +100,36 @@ internal sealed record MemberFacts(
     string? Failure
 )
 {
+    internal const string BackupAge = "paxosstore_backup_age_seconds";
+
+    private const string BackupInterval = "paxosstore_backup_interval_seconds";
+
     /// <summary>Gets the metrics of at least one second before <see cref="Metrics"/>.</summary>
     internal MetricsPage? Earlier { get; init; }
 
     internal bool HasLeader => this["etcd_server_has_leader"] == 1;
 
+    /// <summary>Whether the first scheduled backup has neither ended nor become overdue.</summary>
+    internal bool AwaitsFirstBackup =>
+        !HasBackup
+        && (this["paxosstore_backup_failures_total"] ?? 0) == 0
+        && this[BackupAge] <= Diagnosis.MissedBackups * this[BackupInterval];
+
+    private bool HasBackup => this["paxosstore_has_backup"] != 0;
+
     internal double? this[string metric] => Metrics?[metric];
+
+    internal MemberCondition ToCondition() =>
+        new(Name)
+        {
+            IsVoter = Entry is { IsVoting: true },
+            IsPending = Entry is { Name: "" },
+            Failure = Failure,
+            LacksLeader = !HasLeader,
+            AppliedSlot = Metrics?.AppliedSlot,
+            Backups =
+                !AwaitsFirstBackup && this[BackupAge] is { } age && this[BackupInterval] is { } interval
+                    ? new BackupStatus(TimeSpan.FromSeconds(interval), HasBackup ? TimeSpan.FromSeconds(age) : null)
+                    : null,
+        };
 }

@@ -1,5 +1,6 @@
-using PaxosStore.Cli.Output;
 using PaxosStore.Client;
+using PaxosStore.Formats;
+using PaxosStore.Formats.Health;
 
 namespace PaxosStore.Cli.Doctor;
 
@@ -19,41 +20,22 @@ internal static class ConsensusChecks
             return [Finding.Problem($"no member answers: {failure.Reason}", Advice)];
         }
 
-        var voters = facts.Members.Where(member => member.Entry is { IsVoting: true }).ToArray();
-        var serving = voters.Count(member => member.HasLeader);
-        var tolerance = serving - ((voters.Length / 2) + 1);
-        var summary = $"{serving} of {Format.Count(voters.Length, "voting member")} with a leader";
-        var findings = facts.Members.Select(member => CheckMember(member, tolerance)).OfType<Finding>().ToList();
-        if ((facts.Directory.Failure ?? facts.ReadFailure) is { Error: StoreError.Unavailable } unavailable)
-        {
-            findings.Insert(
-                0,
-                Finding.Problem(
-                    $"the cluster has no quorum: a linearizable read failed ({unavailable.Reason})",
-                    "Start the stopped members and check the network between their peer ports. If a majority is "
-                        + "permanently lost, see 'paxosctl recover --help'."
-                )
-            );
-        }
-        else if (facts.Directory.Failure is { } refused)
+        var findings = facts.Problems(Topic.Quorum).ToList();
+        if (facts.Directory.Failure is { Error: not StoreError.Unavailable } refused)
         {
             findings.Add(Finding.Unknown("the member list is unavailable", refused));
         }
 
+        var cluster = facts.Condition;
+        var summary = $"{cluster.WorkingVoters} of {Units.Count(cluster.Voters, "voting member")} with a leader";
         return findings.DefaultIfEmpty(
-            Finding.Ok($"{summary}; the cluster tolerates {Format.Count(tolerance, "failure")}")
+            Finding.Ok($"{summary}; the cluster tolerates {Units.Count(cluster.Tolerance, "failure")}")
         );
     }
 
     internal static IEnumerable<Finding> CheckLag(ClusterFacts facts) =>
-        FindLagging(facts.Members)
-            .Select(lag =>
-                Finding.Problem(
-                    $"{lag.Member.Name} is {Format.Count(lag.Slots, "log slot")} behind",
-                    "A member that has just started catches up by itself. Otherwise check its CPU, its disk and its "
-                        + "connection to the leader."
-                )
-            )
+        facts
+            .Problems(Topic.Lag)
             .Concat(Finding.NotChecked(facts.Without(Applied)))
             .DefaultIfEmpty(Finding.Ok("every member keeps up with the log"));
 
@@ -87,41 +69,5 @@ internal static class ConsensusChecks
         return members
             .Where(member => member[Applied] < chosenEarlier)
             .Select(member => (member, (long)(chosen - member[Applied])!.Value));
-    }
-
-    private static Finding? CheckMember(MemberFacts member, int tolerance)
-    {
-        if (member.Entry is { Name: "" } pending)
-        {
-            return Finding.Problem(
-                $"the member {member.Name} at {pending.PeerUrls[0]} was added but has not joined",
-                $"Start it, or run 'paxosctl member remove {member.Name}'."
-            );
-        }
-
-        if (member.Metrics is null)
-        {
-            var risk = member.Entry switch
-            {
-                { IsReplica: true } => "; it is a read replica, so the quorum is not affected",
-                _ when tolerance == 0 => "; the cluster tolerates no further failure",
-                _ => "",
-            };
-            var replace =
-                tolerance < 0
-                    ? ""
-                    : " If its disk is lost, start it on an empty directory: it replaces itself.";
-            return Finding.Problem(
-                $"{member.Name} does not answer ({member.Failure}){risk}",
-                $"Start it, or check its log and the route to {member.Endpoint?.Authority ?? "it"}.{replace}"
-            );
-        }
-
-        return member.HasLeader
-            ? null
-            : Finding.Problem(
-                $"{member.Name} has no leader",
-                "Check that a majority runs, and that its peer ports are reachable both ways."
-            );
     }
 }

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
+using PaxosStore.Formats;
 using Spectre.Console;
 
 namespace PaxosStore.Cli.Doctor;
@@ -65,10 +66,10 @@ internal static class DoctorCommand
         else
         {
             Print(session, rows);
-            var incomplete = unknown > 0 ? $"; {Format.Count(unknown, "check")} incomplete" : "";
+            var incomplete = unknown > 0 ? $"; {Units.Count(unknown, "check")} incomplete" : "";
             var omitted = skipped.Length > 0 ? $"; skipped {string.Join(", ", skipped)}" : "";
             session.Output.Line(
-                $"\n{(problems > 0 ? Format.Count(problems, "problem") : "no problem")} found{incomplete}{omitted}"
+                $"\n{(problems > 0 ? Units.Count(problems, "problem") : "no problem")} found{incomplete}{omitted}"
             );
         }
 

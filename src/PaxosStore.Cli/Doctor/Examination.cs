@@ -13,8 +13,7 @@ internal sealed class Examination(Session session)
     internal async Task<ClusterFacts> RunAsync()
     {
         var endpoints = session.Cluster.Endpoints;
-        var directory = await MemberDirectory.ReadLocalAsync(session, endpoints).TryAsync();
-        var members = await FindMembersAsync(endpoints, directory.Value);
+        var (directory, members) = await ObserveMembersAsync();
         Uri[] answering =
         [
             .. members
@@ -42,6 +41,14 @@ internal sealed class Examination(Session session)
             usesTls ? session.Cluster.Tls.ClientCertificateContext?.TargetCertificate : null,
             TimeProvider.System.GetUtcNow()
         );
+    }
+
+    /// <summary>Samples all members once. This needs neither a quorum nor a user.</summary>
+    internal async Task<(Attempt<MemberDirectory> Directory, MemberFacts[] Members)> ObserveMembersAsync()
+    {
+        var endpoints = session.Cluster.Endpoints;
+        var directory = await MemberDirectory.ReadLocalAsync(session, endpoints).TryAsync();
+        return (directory, await FindMembersAsync(endpoints, directory.Value));
     }
 
     /// <summary>Finds each member by the ID in its metrics, because a forwarded port differs from its URL.</summary>

@@ -1,4 +1,5 @@
 using PaxosStore.Client;
+using PaxosStore.Formats.Health;
 
 namespace PaxosStore.Cli.Doctor;
 
@@ -22,6 +23,12 @@ internal sealed record Finding(Verdict Status, string Message, string? Advice)
     internal static Finding Ok(string message) => new(Verdict.Ok, message, null);
 
     internal static Finding Problem(string message, string advice) => new(Verdict.Problem, message, advice);
+
+    internal static Finding Of(Problem problem) =>
+        Problem(
+            problem.Title,
+            problem.Command is { } command ? $"{problem.Remedy} The command is '{command}'." : problem.Remedy
+        );
 
     internal static Finding Unknown(string message, string? advice = null) => new(Verdict.Unknown, message, advice);
 

@@ -1,6 +1,6 @@
 using PaxosStore.Cli.Commands;
-using PaxosStore.Cli.Output;
 using PaxosStore.Client.Administration;
+using PaxosStore.Formats.Health;
 
 namespace PaxosStore.Cli.Doctor;
 
@@ -9,63 +9,25 @@ internal static class SecurityChecks
 {
     private const string ClientCertificate = "paxosstore_client_certificate_expiry_timestamp_seconds";
     private const string PeerCertificate = "paxosstore_peer_certificate_expiry_timestamp_seconds";
-    private const string ClientAuthority = "paxosstore_client_ca_expiry_timestamp_seconds";
     private const string PeerAuthority = "paxosstore_peer_ca_expiry_timestamp_seconds";
-
-    private const string RenewAdvice =
-        "Renew it, for example with 'paxosctl tls renew', and copy it over the old file. Members need no restart.";
-
-    private const string RotateAdvice =
-        "Create a new CA, trust both CAs on every member, and then replace all certificates.";
-
-    private static readonly TimeSpan ExpiryWarning = TimeSpan.FromDays(30);
-
-    private static readonly (string Metric, string Flag, string Advice)[] Files =
-    [
-        (ClientCertificate, "--cert-file", RenewAdvice),
-        (PeerCertificate, "--peer-cert-file", RenewAdvice),
-        (ClientAuthority, "--trusted-ca-file", RotateAdvice),
-        (PeerAuthority, "--peer-trusted-ca-file", RotateAdvice),
-    ];
 
     internal static IEnumerable<Finding> CheckCertificates(ClusterFacts facts)
     {
-        var now = facts.Now.ToUnixTimeSeconds();
-        var certificates = Files
-            .SelectMany(file =>
-                facts
-                    .With(file.Metric)
-                    .Select(sample =>
-                        (Name: $"{file.Flag} of {sample.Member.Name}", Seconds: sample.Value - now, file.Advice)
-                    )
-            )
-            .ToList();
-        if (facts.OwnCertificate is { } own)
-        {
-            certificates.Add(
-                ("--cert of paxosctl", (new DateTimeOffset(own.NotAfter) - facts.Now).TotalSeconds, RenewAdvice)
-            );
-        }
-
-        var expiring = certificates
-            .Where(certificate => certificate.Seconds < ExpiryWarning.TotalSeconds)
-            .Select(certificate =>
-                Finding.Problem($"{certificate.Name} {DescribeExpiry(certificate.Seconds)}", certificate.Advice)
-            );
-
         // An expired certificate ends the handshake, so the member can't report its date.
         var expired = facts
             .Started.Where(member => member.Failure?.Contains("NotTimeValid", StringComparison.Ordinal) == true)
             .ToArray();
-        var summary =
-            certificates.Count == 0
-                ? "no member uses TLS"
-                : $"the first certificate {DescribeExpiry(certificates.Min(certificate => certificate.Seconds))}";
+        var summary = facts.Condition.Certificates.MinBy(certificate => certificate.TimeLeft) is { } first
+            ? $"the first certificate {first.Expiry}"
+            : "no member uses TLS";
         return expired
             .Select(member =>
-                Finding.Problem($"the certificate of {member.Name} is expired or not valid yet", RenewAdvice)
+                Finding.Problem(
+                    $"the certificate of {member.Name} is expired or not valid yet",
+                    Diagnosis.RenewCertificate
+                )
             )
-            .Concat(expiring)
+            .Concat(facts.Problems(Topic.Certificates))
             .Concat(Finding.NotChecked(facts.Started.Except(expired).Where(LacksExpiry)))
             .DefaultIfEmpty(Finding.Ok(summary));
     }
@@ -141,7 +103,4 @@ internal static class SecurityChecks
 
     private static bool IsCleartext(string url) =>
         Uri.TryCreate(url, UriKind.Absolute, out var address) && address is { Scheme: "http", IsLoopback: false };
-
-    private static string DescribeExpiry(double seconds) =>
-        seconds > 0 ? $"expires in {Format.Duration(seconds)}" : $"expired {Format.Duration(-seconds)} ago";
 }

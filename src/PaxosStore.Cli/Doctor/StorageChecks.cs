@@ -1,6 +1,6 @@
-using PaxosStore.Cli.Commands;
 using PaxosStore.Cli.Connections;
-using PaxosStore.Cli.Output;
+using PaxosStore.Formats;
+using PaxosStore.Formats.Health;
 
 namespace PaxosStore.Cli.Doctor;
 
@@ -8,15 +8,11 @@ namespace PaxosStore.Cli.Doctor;
 internal static class StorageChecks
 {
     private const string Flushes = "etcd_disk_wal_fsync_duration_seconds";
-    private const string Size = "etcd_mvcc_db_total_size_in_bytes";
-    private const string Quota = "etcd_server_quota_backend_bytes";
     private const string FreeBytes = "paxosstore_disk_free_bytes";
-    private const string BackupAge = "paxosstore_backup_age_seconds";
 
     // The limit of the alert etcdHighFsyncDurations. A few slow flushes, as during a start, are normal.
     private const double SlowFlushSeconds = 0.5;
     private const int MinSlowFlushes = 3;
-    private const double MaxQuotaShare = 0.8;
     private const long JournalBytes = 64 << 20;
 
     internal static IEnumerable<Finding> CheckFlushes(ClusterFacts facts)
@@ -29,29 +25,17 @@ internal static class StorageChecks
             .ToList();
         var slowest = measured.Max(sample => sample.Member[Flushes + "_sum"] / sample.Value) ?? 0;
         return findings.DefaultIfEmpty(
-            Finding.Ok($"a flush takes {Format.Duration(slowest)} on average on the slowest disk")
+            Finding.Ok($"a flush takes {Units.Duration(slowest)} on average on the slowest disk")
         );
     }
 
     internal static IEnumerable<Finding> CheckSpace(ClusterFacts facts)
     {
-        var findings = new List<Finding>();
-        var size = facts.Started.Max(member => member[Size]) ?? 0;
-        var quota = facts.Started.Min(member => member[Quota]) ?? double.PositiveInfinity;
+        var findings = facts.Problems(Topic.Space).ToList();
+        var (size, quota) = (facts.Condition.UsedBytes, facts.Condition.QuotaBytes);
         var usage =
-            $"the data takes {Format.Size(size)}"
-            + (double.IsFinite(quota) ? $" of a quota of {Format.Size(quota)}" : " and has no quota");
-        if (size > quota * MaxQuotaShare)
-        {
-            var revision = facts.Started.Min(member => member["etcd_debugging_mvcc_current_revision"]);
-            findings.Add(
-                Finding.Problem(
-                    usage,
-                    $"Delete keys and discard their history with 'paxosctl compact {revision:0}', set "
-                        + "--auto-compaction-retention, or raise --quota-backend-bytes on every member."
-                )
-            );
-        }
+            $"the data takes {Units.Size(size)}"
+            + (quota is { } bytes ? $" of a quota of {Units.Size(bytes)}" : " and has no quota");
 
         // A member needs room for its next snapshot and the log until then.
         var needed = (2 * size) + JournalBytes;
@@ -59,15 +43,15 @@ internal static class StorageChecks
         {
             findings.Add(
                 Finding.Problem(
-                    $"the disk of {member.Name} has only {Format.Size(free)} free",
-                    $"Free at least {Format.Size(needed - free)} on the disk of its data directory."
+                    $"the disk of {member.Name} has only {Units.Size(free)} free",
+                    $"Free at least {Units.Size(needed - free)} on the disk of its data directory."
                 )
             );
         }
 
-        findings.AddRange(Finding.NotChecked(facts.Without(FreeBytes).Union(facts.Without(Size))));
+        findings.AddRange(Finding.NotChecked(facts.Without(FreeBytes).Union(facts.Without(ClusterFacts.Size))));
         var leastFree = facts.Started.Min(member => member[FreeBytes]) ?? 0;
-        return findings.DefaultIfEmpty(Finding.Ok($"{usage}; every disk has at least {Format.Size(leastFree)} free"));
+        return findings.DefaultIfEmpty(Finding.Ok($"{usage}; every disk has at least {Units.Size(leastFree)} free"));
     }
 
     internal static IEnumerable<Finding> CheckAlarms(ClusterFacts facts)
@@ -77,25 +61,18 @@ internal static class StorageChecks
             return [Finding.Unknown("the alarms can't be read", failure)];
         }
 
-        var directory = facts.Directory.Value ?? new MemberDirectory([]);
-        return facts
-            .Status.Value!.Errors.Where(error => error.Contains("alarm:", StringComparison.Ordinal))
-            .Select(alarm =>
-                Finding.Problem(
-                    $"an alarm is active: {StatusCommand.NameMembers(alarm, directory)}",
-                    alarm.Contains("NOSPACE", StringComparison.Ordinal)
-                        ? "The store refuses new data. Delete keys and compact, or raise the quota. If a client raised "
-                            + "the alarm, run 'paxosctl alarm disarm'."
-                        : "Start the named member on a new directory, where it replaces itself. Then run 'paxosctl alarm disarm'."
-                )
-            )
-            .DefaultIfEmpty(Finding.Ok("no alarm is active"));
+        return facts.Problems(Topic.Alarms).DefaultIfEmpty(Finding.Ok("no alarm is active"));
     }
 
     internal static IEnumerable<Finding> CheckBackups(ClusterFacts facts)
     {
-        var scheduled = facts.With(BackupAge).ToArray();
-        var findings = scheduled.Select(sample => CheckBackup(sample.Member, sample.Value)).OfType<Finding>().ToList();
+        var scheduled = facts.With(MemberFacts.BackupAge).ToArray();
+        var findings = facts.Problems(Topic.Backup).ToList();
+        findings.AddRange(
+            facts
+                .Started.Where(member => member.AwaitsFirstBackup)
+                .Select(m => Finding.Unknown($"{m.Name} has not finished its first backup", "Run doctor again later."))
+        );
         findings.AddRange(Finding.NotChecked(facts.Started.Where(member => member.Metrics is null)));
         if (findings.Count > 0)
         {
@@ -110,7 +87,7 @@ internal static class StorageChecks
         }
 
         var (newest, age) = scheduled.MinBy(sample => sample.Value);
-        return [Finding.Ok($"the newest verified backup is {Format.Duration(age)} old, on {newest.Name}")];
+        return [Finding.Ok($"the newest verified backup is {Units.Duration(age)} old, on {newest.Name}")];
     }
 
     private static Finding? CheckFlushes(MemberFacts member, double count)
@@ -128,7 +105,7 @@ internal static class StorageChecks
 
         return Finding.Problem(
             $"{slow} of {count} flushes on {member.Name} since its start took more than "
-                + $"{Format.Duration(SlowFlushSeconds)}",
+                + $"{Units.Duration(SlowFlushSeconds)}",
             "Every write waits for a flush. Move its data directory to a local SSD that no busy program shares."
         );
     }
@@ -140,32 +117,5 @@ internal static class StorageChecks
             .Where(bucket => MetricsPage.ParseNumber(bucket.Label) >= SlowFlushSeconds)
             .Min(bucket => (double?)bucket.Value);
         return (metrics[Flushes + "_count"] - fast) ?? 0;
-    }
-
-    private static Finding? CheckBackup(MemberFacts member, double age)
-    {
-        const string Advice =
-            "Its log gives the reason after 'a scheduled backup failed'. Check that --backup-dir is writable and has "
-            + "room. Until then, run 'paxosctl snapshot save FILE'.";
-        var interval = member["paxosstore_backup_interval_seconds"] ?? 0;
-        var failures = (long)(member["paxosstore_backup_failures_total"] ?? 0);
-        var isOverdue = age > 2 * interval;
-        if (member["paxosstore_has_backup"] == 0)
-        {
-            return failures > 0 || isOverdue
-                ? Finding.Problem(
-                    $"{member.Name} has no backup, after {Format.Count(failures, "failed attempt")}",
-                    Advice
-                )
-                : Finding.Unknown($"{member.Name} has not finished its first backup", "Run doctor again later.");
-        }
-
-        return isOverdue
-            ? Finding.Problem(
-                $"the last backup of {member.Name} is {Format.Duration(age)} old, but its interval is "
-                    + $"{Format.Duration(interval)}",
-                Advice
-            )
-            : null;
     }
 }

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using System.CommandLine;
 using System.Text.Json.Nodes;
-using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
+using PaxosStore.Formats;
 using PaxosStore.Formats.ZooKeeper;
 using PaxosStore.Kv.Znodes;
 using PaxosStore.Node.Options;
@@ -95,7 +95,7 @@ internal sealed class TreeCopy(Session session, string? digest)
         var verb = isDryRun ? "would have copied" : "copied";
         var bytes = copy._nodes.Sum(node => (long)node.Stat.DataLength);
         session.Output.Result(
-            $"{verb} {copy._nodes.Count} znodes with {Format.Size(bytes)} from {copy._from} to {copy._to}; skipped "
+            $"{verb} {copy._nodes.Count} znodes with {Units.Size(bytes)} from {copy._from} to {copy._to}; skipped "
                 + $"{copy._ephemerals} ephemeral znodes, which their clients must recreate",
             new JsonObject
             {

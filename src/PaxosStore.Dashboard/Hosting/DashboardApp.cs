@@ -43,6 +43,10 @@ internal static class DashboardApp
         services.AddSingleton(provider =>
             ActivatorUtilities.CreateInstance<TrafficMonitor>(provider, server.GetRequiredService<IMeterFactory>())
         );
+        services.AddSingleton(provider => new CertificateMonitor(
+            server.GetRequiredService<IMeterFactory>(),
+            provider.GetRequiredService<TimeProvider>()
+        ));
         services.AddScoped(provider => Visitor.Of(provider.GetRequiredService<AuthenticationStateProvider>()));
         services.AddScoped<KeySource>();
         services.AddScoped<ZnodeSource>();

@@ -81,7 +81,7 @@ internal sealed class NodeContext
         set => Volatile.Write(ref field, value);
     } = MovedMembers.None;
 
-    /// <summary>Whether the identity and the members are final. Until then the node must not speak as a member.</summary>
+    /// <summary>Whether the identity is final. Until then the node must not speak as a member.</summary>
     public bool HasStarted
     {
         get => Volatile.Read(ref field);
@@ -297,8 +297,7 @@ internal sealed class NodeContext
             : null;
     }
 
-    private IEnumerable<IActorRef> RolesAt(Uri url) =>
-        Enum.GetValues<Role>().Select(role => RoleAt(url, role));
+    private IEnumerable<IActorRef> RolesAt(Uri url) => Enum.GetValues<Role>().Select(role => RoleAt(url, role));
 
     private ActorPath Root(Uri url) =>
         new RootActorPath(new Address(_provider!.DefaultAddress.Protocol, AkkaNames.SystemName, url.Host, url.Port))

@@ -62,7 +62,7 @@ internal sealed class NodeStart
     /// <summary>The member's snapshots.</summary>
     public SnapshotFiles Files { get; }
 
-    /// <summary>Returns the attempt that must end before <see cref="RunAsync"/>, or null if the node has data.</summary>
+    /// <summary>Returns the attempt that must end before <see cref="RunAsync"/>, or null if there is data.</summary>
     public JoinAttempt? CreateJoinAttempt()
     {
         if (_pending?.Plan.Action is not ((StartAction.Found or StartAction.Join) and var action))
@@ -189,7 +189,8 @@ internal sealed class NodeStart
         var overridden = settings with
         {
             ClusterToken = identity.Token,
-            InitialCluster = flagsOmitPeers && !settings.MembersMoved ? identity.InitialCluster : settings.InitialCluster,
+            InitialCluster =
+                flagsOmitPeers && !settings.MembersMoved ? identity.InitialCluster : settings.InitialCluster,
             AdvertisePeerUrl = peerUrl,
             ListenPeerUrl = listensAtPeerUrl ? peerUrl : settings.ListenPeerUrl,
         };

@@ -10,9 +10,7 @@ internal static class Refusals
     private const string ReplaceOrRestore = $"{Replace} Otherwise {Restore}";
 
     public static StartRefusal NoPeerToJoin { get; } =
-        new(
-            "this node must join a running cluster, but knows no other member: set --join to the peer URL of one"
-        );
+        new("this node must join a running cluster, but knows no other member: set --join to the peer URL of one");
 
     public static StartRefusal FeatureLevel(StartFlags flags, DirectoryIdentity identity) =>
         new(

@@ -174,7 +174,12 @@ internal static class WireCodec
                 };
                 break;
             case JournalReceipt b:
-                wire.JournalReceipt = new WireJournalReceipt { Member = b.Member.Value, Run = b.Run, Position = ToWire(b.Position) };
+                wire.JournalReceipt = new WireJournalReceipt
+                {
+                    Member = b.Member.Value,
+                    Run = b.Run,
+                    Position = ToWire(b.Position),
+                };
                 break;
             case NotMember b:
                 wire.NotMember = new WireNotMember { Version = b.Version };

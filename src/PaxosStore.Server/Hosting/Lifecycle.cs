@@ -213,7 +213,9 @@ internal static class Lifecycle
 
             var members = string.Join(
                 ',',
-                options.Node.InitialCluster.Select(member => $"{member.Key}@{member.Value.Authority}").Concat(joinUrls.Select(url => url.Authority))
+                options
+                    .Node.InitialCluster.Select(member => $"{member.Key}@{member.Value.Authority}")
+                    .Concat(joinUrls.Select(url => url.Authority))
             );
             logger.Waiting(members, (long)watch.Elapsed.TotalSeconds);
 

@@ -109,7 +109,11 @@ public sealed class HealingScenarios
         fleet.Move("c");
 
         // The first two are a majority only if a finds c.
-        string[][] groups = [["a", "c"], ["b"]];
+        string[][] groups =
+        [
+            ["a", "c"],
+            ["b"],
+        ];
         foreach (var group in groups)
         {
             Array.ForEach(group, name => fleet.Start(name, Three, adjust: s => s with { MembersMoved = true }));

@@ -25,11 +25,7 @@ public sealed class MemberScenarios
         Assert.Equal("v", fleet.Local("a", "k"));
 
         var refusal = Assert.Throws<NodeStartupException>(() => fleet.Start("b", ["b"], existing: true));
-        Assert.Contains(
-            "knows no other member",
-            refusal.Message,
-            StringComparison.Ordinal
-        );
+        Assert.Contains("knows no other member", refusal.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -112,7 +112,9 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
         var identity = Path.Combine(_path, "a", DataDirectory.IdentityName);
         await using (PaxosNode.Start(MultiNode.Fleet.ListenUntilCalled(Member(second, "b")), NullLogger.Instance))
         {
-            await UntilAsync(() => File.Exists(identity) && IdentityFile.Decode(File.ReadAllText(identity))!.HasJournal);
+            await UntilAsync(() =>
+                File.Exists(identity) && IdentityFile.Decode(File.ReadAllText(identity))!.HasJournal
+            );
         }
 
         await server.CrashAsync();

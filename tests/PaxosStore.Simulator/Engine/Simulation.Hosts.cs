@@ -197,7 +197,9 @@ internal sealed partial class Simulation
     private SimNode FindReceiver(in Event e)
     {
         var isRemote = e is { Kind: EventKind.Deliver, Incarnation: 0, Role: not Role.Facade };
-        return HasHosts && isRemote && _hostOf.GetValueOrDefault(e.Node)?.Member is { } member ? member : _nodes[e.Node];
+        return HasHosts && isRemote && _hostOf.GetValueOrDefault(e.Node)?.Member is { } member
+            ? member
+            : _nodes[e.Node];
     }
 
     private JoinPolicy CreatePolicy(Host host, SimNode member)
@@ -217,7 +219,8 @@ internal sealed partial class Simulation
                 _publishedAt.TryGetValue(id, out var slot) && slot <= member.State.Applied
                     ? _hostOf[Node(id).Index].Name
                     : null,
-            SilenceOf = id => TimeSpan.FromMicroseconds(_now - process.HeardAt.GetValueOrDefault(id, process.StartedAt)),
+            SilenceOf = id =>
+                TimeSpan.FromMicroseconds(_now - process.HeardAt.GetValueOrDefault(id, process.StartedAt)),
             MinSilence = TimeSpan.FromMicroseconds(MinSilence),
         };
         return _defects.Join switch
@@ -249,7 +252,7 @@ internal sealed partial class Simulation
         SendFromClient(leader, leader.Id, new Reconfigure(0, next));
     }
 
-    /// <summary>A node that was once proposed for a host may still become its member, so no other host gets it.</summary>
+    /// <summary>A node that was proposed for a host may still become its member, so no other gets it.</summary>
     private SimNode? FindNextMember(Host host) =>
         UnusedNodes.FirstOrDefault(n => _hostOf.GetValueOrDefault(n.Index, host) == host);
 

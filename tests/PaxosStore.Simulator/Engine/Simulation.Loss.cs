@@ -98,9 +98,7 @@ internal sealed partial class Simulation
         }
 
         node.HasHeardOfOldImage =
-            HasStarted(node, role)
-            && receipt.Run != node.Nonce
-            && receipt.Position.IsAfter(node.StartPosition);
+            HasStarted(node, role) && receipt.Run != node.Nonce && receipt.Position.IsAfter(node.StartPosition);
         return false;
     }
 

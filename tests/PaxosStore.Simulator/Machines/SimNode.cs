@@ -226,7 +226,11 @@ internal sealed class SimNode
             HasSnapshotFiles = Snapshots.Newest is not null,
             Snapshot = snapshot,
         };
-        var flags = new StartFlags(file.Name, file, (ulong)Incarnation) { Joins = identity.JoinedAt is not null, HasPeers = true };
+        var flags = new StartFlags(file.Name, file, (ulong)Incarnation)
+        {
+            Joins = identity.JoinedAt is not null,
+            HasPeers = true,
+        };
         return StartDecision.Decide(disk, flags);
     }
 

@@ -56,7 +56,7 @@ internal enum FaultKind
     /// </summary>
     SnapshotDamage,
 
-    /// <summary>The node loses its disks. It starts again under its ID, unless it runs on a <see cref="Host"/>.</summary>
+    /// <summary>The node loses its disks. It starts again under its ID, except in a run with hosts.</summary>
     Wipe,
 
     /// <summary>Messages with values are dropped, others arrive, as on a path that drops large packets.</summary>

@@ -60,7 +60,9 @@ internal sealed record Plan
             return HealingPlans.From(DrawUsual(seed));
         }
 
-        return seed < RarePlans.First && LoadPlans.Includes(seed) ? LoadPlans.From(DrawUsual(seed)) : DrawWithFaults(seed);
+        return seed < RarePlans.First && LoadPlans.Includes(seed)
+            ? LoadPlans.From(DrawUsual(seed))
+            : DrawWithFaults(seed);
     }
 
     public static Plan DrawWithFaults(ulong seed)

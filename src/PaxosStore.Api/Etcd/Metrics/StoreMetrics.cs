@@ -37,6 +37,9 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions o
         Flag("paxosstore_disk_full", "Whether a full disk stops writes.", status =>
             status is { DiskProblem: not null, IsDatabaseDown: false }
         );
+        meter.Gauge("paxosstore_applied_slot", "The last slot applied, also without a quorum.", () =>
+            store.Status.AppliedSlot
+        );
         meter.Gauge("paxosstore_storage_size_bytes", "Size of journal and snapshots.", () => store.Status.StorageBytes);
         meter.Gauge("paxosstore_client_memory_bytes", "Memory of connections and backups.", () =>
             store.Memory.HeldBytes
