@@ -7,7 +7,7 @@ namespace PaxosStore.Consensus;
 /// The Paxos acceptor. It stores promises, votes and chosen values, and sends a promise or a vote only after its
 /// journal record is durable.
 /// </summary>
-public sealed class Acceptor
+public sealed partial class Acceptor
 {
     private readonly NodeId _self;
     private readonly long? _joinedAt;
@@ -123,69 +123,6 @@ public sealed class Acceptor
 
     /// <summary>Gets the known configurations that govern the slots after <see cref="Chosen"/>.</summary>
     public ImmutableArray<EffectiveConfiguration> Configurations => _log.Configurations;
-
-    /// <summary>Replays the records of the journal, in the order written.</summary>
-    public void Recover(IReadOnlyList<JournalRecord> records)
-    {
-        // Apply the last base first, so that votes for truncated slots take no memory.
-        for (var i = records.Count - 1; i >= 0; i--)
-        {
-            if (records[i] is not BaseRecord last)
-            {
-                continue;
-            }
-
-            _log.Rebase(last.Base);
-            break;
-        }
-
-        foreach (var record in records)
-        {
-            Recover(record);
-        }
-    }
-
-    private void Recover(JournalRecord record)
-    {
-        switch (record)
-        {
-            case PromiseRecord r:
-                _promisedBallot = Max(_promisedBallot, r.Ballot);
-                break;
-            case AcceptRecord r:
-                _promisedBallot = _rules.PromiseRecovered(r.Ballot, _promisedBallot);
-                if (r.Slot > _log.Base)
-                {
-                    _log.Hold(r.Slot, r.Ballot, r.Value);
-                }
-
-                break;
-            case LearnRecord r:
-                if (r.Slot > _log.Base)
-                {
-                    _log.Hold(r.Slot, AcceptorLog.Decided, r.Value);
-                }
-
-                break;
-            case ChosenRecord r:
-                _log.MoveChosen(r.Chosen);
-                _chosenRecorded = _log.Chosen;
-                break;
-            case BaseRecord r:
-                _promisedBallot = Max(_promisedBallot, r.Promised);
-                _log.MoveChosen(r.Chosen);
-                _chosenRecorded = _log.Chosen;
-                foreach (var peer in r.Peers)
-                {
-                    _admission.Recover(peer);
-                }
-
-                break;
-            default:
-                _admission.Recover(record);
-                break;
-        }
-    }
 
     /// <summary>
     /// Returns, in order, the messages to replay to a learner that starts with the state at <paramref name="learned"/>.

@@ -39,7 +39,7 @@ internal sealed class JoinActor(NodeContext node, JoinAttempt attempt, ILogger l
 
     private void OnTick(TimeSpan now)
     {
-        foreach (var caller in node.Links!.Callers)
+        foreach (var caller in node.Links?.Callers ?? [])
         {
             attempt.AddPeer(caller, now);
         }

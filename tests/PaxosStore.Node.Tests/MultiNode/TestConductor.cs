@@ -34,8 +34,8 @@ public sealed class TestConductor : IAsyncDisposable
     public CancellationToken End => _end.Token;
 
     /// <summary>
-    /// Waits until every member votes, then runs the script for each role. Until then, the cluster cannot tolerate a
-    /// partition. The scenario fails as soon as one role fails.
+    /// Waits until every member serves and votes, then runs the script for each role. Until then, the cluster
+    /// tolerates no partition. The scenario fails as soon as one role fails.
     /// </summary>
     public static async Task RunAsync(MultiNodeConfig config, Func<MultiNode, Task> script, int limitSeconds = 90)
     {
@@ -47,7 +47,7 @@ public sealed class TestConductor : IAsyncDisposable
 
         conductor._end.CancelAfter(TimeSpan.FromSeconds(limitSeconds));
         var everyMemberVotes = conductor.EventuallyAsync("every member votes", () =>
-            conductor._nodes.Values.All(n => !n.Store.Status.LacksVote)
+            conductor._nodes.Values.All(n => n.Ready.IsCompleted && !n.Store.Status.LacksVote)
         );
         var failures = new ConcurrentQueue<Exception>();
         await Task.WhenAll(

@@ -1,0 +1,68 @@
+namespace PaxosStore.Consensus;
+
+// Rebuilds the acceptor from its journal.
+public sealed partial class Acceptor
+{
+    /// <summary>Replays the records of the journal, in the order written.</summary>
+    public void Recover(IReadOnlyList<JournalRecord> records)
+    {
+        // Apply the last base first, so that votes for truncated slots take no memory.
+        for (var i = records.Count - 1; i >= 0; i--)
+        {
+            if (records[i] is not BaseRecord last)
+            {
+                continue;
+            }
+
+            _log.Rebase(last.Base);
+            break;
+        }
+
+        foreach (var record in records)
+        {
+            Recover(record);
+        }
+    }
+
+    private void Recover(JournalRecord record)
+    {
+        switch (record)
+        {
+            case PromiseRecord r:
+                _promisedBallot = Max(_promisedBallot, r.Ballot);
+                break;
+            case AcceptRecord r:
+                _promisedBallot = _rules.PromiseRecovered(r.Ballot, _promisedBallot);
+                if (r.Slot > _log.Base)
+                {
+                    _log.Hold(r.Slot, r.Ballot, r.Value);
+                }
+
+                break;
+            case LearnRecord r:
+                if (r.Slot > _log.Base)
+                {
+                    _log.Hold(r.Slot, AcceptorLog.Decided, r.Value);
+                }
+
+                break;
+            case ChosenRecord r:
+                _log.MoveChosen(r.Chosen);
+                _chosenRecorded = _log.Chosen;
+                break;
+            case BaseRecord r:
+                _promisedBallot = Max(_promisedBallot, r.Promised);
+                _log.MoveChosen(r.Chosen);
+                _chosenRecorded = _log.Chosen;
+                foreach (var peer in r.Peers)
+                {
+                    _admission.Recover(peer);
+                }
+
+                break;
+            default:
+                _admission.Recover(record);
+                break;
+        }
+    }
+}
