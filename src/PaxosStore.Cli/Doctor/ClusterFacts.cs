@@ -53,7 +53,7 @@ internal sealed record ClusterFacts(
         if (OwnCertificate is { } own)
         {
             var timeLeft = new DateTimeOffset(own.NotAfter) - Now;
-            certificates = certificates.Append(new("--cert of paxosctl", IsAuthority: false, timeLeft));
+            certificates = certificates.Append(new CertificateCondition("--cert of paxosctl", false, timeLeft));
         }
 
         return new([.. Members.Select(m => m.ToCondition() with { Lag = lags.GetValueOrDefault(m) })], hasQuorum)
