@@ -49,6 +49,9 @@ internal sealed class JoinAttempt
     private TimeSpan _lastPeerAddedAt;
     private TimeSpan? _refusedSince;
 
+    // The change may remove the founder at any later time, so the node can no longer start as that founder.
+    private bool _hasAskedForChange;
+
     /// <param name="request">Describes the node.</param>
     /// <param name="peers">The configured peer URLs. For a founder, they are those of all other founders.</param>
     /// <param name="options">The timeouts.</param>
@@ -152,7 +155,13 @@ internal sealed class JoinAttempt
         }
 
         // A peer that has just become known gets time to object: it may be the member that this node would replace.
-        return Ask(now, now - _lastPeerAddedAt >= _options.ElectionTimeout ? cluster.Newest.Version : null);
+        if (now - _lastPeerAddedAt < _options.ElectionTimeout)
+        {
+            return Ask(now);
+        }
+
+        _hasAskedForChange = true;
+        return Ask(now, cluster.Newest.Version);
     }
 
     /// <summary>Tells the operator what the node waits for.</summary>
@@ -171,6 +180,7 @@ internal sealed class JoinAttempt
     {
         var vouching = Answers.Count(a => a.Vouches && _configured.Contains(a.PeerUrl));
         return _request.Founds is not null
+            && !_hasAskedForChange
             && Configuration.AreEnoughFounders(vouching, _configured.Count)
             && Answers.All(a => a.Vouches || a.Cluster is null)
             && _answers.All(peer => peer.Value is not null || _configured.Contains(peer.Key));

@@ -68,10 +68,13 @@ internal sealed record JoinPolicy
     public JoinAnswer Answer(JoinRequest request)
     {
         var (verdict, reason) = Judge(request);
+
+        // A later member knows only the first configuration while it catches up, but has met no founder's first run.
         var vouches =
             request.Founds == ClusterId
             && Journal.VouchesForFounders
             && Newest.Version == 0
+            && Newest.IsVoter(Self)
             && FindAt(request.PeerUrl) is { } founder
             && !Journal.Met.Contains(founder.Id);
         return new JoinAnswer(request.Run, request.SentAt, PeerUrl, verdict, reason)

@@ -103,6 +103,35 @@ public sealed class JoinTests
     }
 
     [Fact]
+    public void A_later_member_that_still_replays_the_first_configuration_vouches_for_no_founder()
+    {
+        RunEmpty("b");
+        RunMembers(Voters("a", "b", "c"), "a", policy =>
+            policy with
+            {
+                Self = NewId,
+                Journal = policy.Journal with { Met = [] },
+            }
+        );
+
+        Assert.IsType<JoinStep.Ask>(Run(Attempt(Founder)));
+    }
+
+    [Fact]
+    public void A_late_founder_that_has_asked_to_be_replaced_no_longer_founds()
+    {
+        RunMembers(Voters("a", "b", "c"), "ab", policy => policy with { Journal = policy.Journal with { Met = [] } });
+        var attempt = Attempt(Founder);
+        attempt.AddPeer("url-x", _now);
+        Run(attempt);
+        Assert.NotEmpty(_changes);
+
+        RunEmpty("x");
+
+        Assert.IsType<JoinStep.Ask>(Run(attempt));
+    }
+
+    [Fact]
     public void The_leader_alone_replaces_nobody()
     {
         RunMembers(Voters("a", "b", "c"), "a");
