@@ -174,7 +174,12 @@ internal static class WireCodec
                 };
                 break;
             case JournalReceipt b:
-                wire.JournalReceipt = new WireJournalReceipt { Run = b.Run, Position = ToWire(b.Position) };
+                wire.JournalReceipt = new WireJournalReceipt
+                {
+                    Member = b.Member.Value,
+                    Run = b.Run,
+                    Position = ToWire(b.Position),
+                };
                 break;
             case NotMember b:
                 wire.NotMember = new WireNotMember { Version = b.Version };
@@ -334,6 +339,7 @@ internal static class WireCodec
                 FromWire(w.JournalReport.Current)
             ),
             WirePeerMessage.BodyOneofCase.JournalReceipt => new JournalReceipt(
+                new NodeId(w.JournalReceipt.Member),
                 w.JournalReceipt.Run,
                 FromWire(w.JournalReceipt.Position)
             ),
@@ -371,28 +377,6 @@ internal static class WireCodec
         };
 
     public static AcceptedEntry FromWire(WireVote v) => new(new Slot(v.Slot), FromWire(v.Ballot), FromWire(v.Value));
-
-    public static WireJoinRequest ToWire(JoinRequest r) =>
-        new()
-        {
-            Token = r.Token,
-            PeerUrl = r.PeerUrl,
-            Incarnation = r.Incarnation,
-        };
-
-    public static JoinRequest FromWire(WireJoinRequest r) => new(r.Token, r.PeerUrl, r.Incarnation);
-
-    public static WireJoinAnswer ToWire(JoinAnswer r) =>
-        new()
-        {
-            Cluster = r.ClusterId,
-            Member = r.MemberId,
-            Base = r.Base is null ? null : ToWire(r.Base),
-            Refusal = r.Refusal,
-        };
-
-    public static JoinAnswer FromWire(WireJoinAnswer r) =>
-        new(r.Cluster, r.Member, r.Base is null ? null : FromWire(r.Base), r.Refusal);
 
     private static WirePromise ToWire(Promise p)
     {

@@ -51,7 +51,7 @@ public sealed class DoctorTests : IDisposable
 
             var third = cluster.Nodes[2];
             third.Kill();
-            await ExpectAsync([new("quorum", "n3 does not answer", "paxosctl member replace n3"), .. planted]);
+            await ExpectAsync([new("quorum", "n3 does not answer", "it replaces itself"), .. planted]);
 
             var firstFlag = Target.UnderTest.Command.Length + 1;
             third.Wrapper =

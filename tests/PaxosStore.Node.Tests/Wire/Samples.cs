@@ -3,6 +3,7 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
+using PaxosStore.Node.Joining;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Wire;
 
@@ -155,7 +156,7 @@ internal static class Samples
             ("Accepted in doubt", new Accepted(Ballot, new Slot(9), 1, IsInDoubt: true)),
             ("Confirmed in doubt", new Confirmed(Ballot, 12, new Slot(8), InDoubtUntil: Slot.Zero)),
             ("JournalReport", new JournalReport(4, new JournalPosition(2, 7), new JournalPosition(2, 9))),
-            ("JournalReceipt", new JournalReceipt(4, new JournalPosition(2, 9))),
+            ("JournalReceipt", new JournalReceipt(new NodeId(0x33), 4, new JournalPosition(2, 9))),
             ("Hello+Void", new Hello(0xEF, true, Void: Ballot)),
             ("Welcome", new Welcome(0xEF, Promised, new Slot(9), Configuration: 0)),
             ("Welcome of a changed cluster", new Welcome(0xEF, Promised, new Slot(9), Configuration: 3, Nonce: 4)),
@@ -174,8 +175,28 @@ internal static class Samples
 
     private static IEnumerable<(string, object)> Joining =>
         [
-            ("JoinRequest", new JoinRequest("token", "http://b:2", 0xEF)),
-            ("JoinAnswer", new JoinAnswer(0xAB, 0x3344, Base, "")),
-            ("JoinAnswer+Refusal", new JoinAnswer(0xAB, 0, null, "no")),
+            ("JoinRequest", new JoinRequest("token", "b", "http://b:2", 0xEF)),
+            (
+                "JoinRequest+Agreed",
+                new JoinRequest("", "", "", 0)
+                {
+                    SentAt = new TimeSpan(5),
+                    Founds = 0xAB,
+                    AllowsChange = true,
+                    WantsToBeAdded = true,
+                    AgreedVersion = 0,
+                }
+            ),
+            (
+                "JoinAnswer",
+                new JoinAnswer(0, default, "", JoinVerdict.Vacant, "")
+                {
+                    Cluster = new ClusterOutline(0xAB, new NodeId(0x3344), Base),
+                }
+            ),
+            (
+                "JoinAnswer+Empty",
+                new JoinAnswer(0xEF, new TimeSpan(5), "a", JoinVerdict.Empty, "no") { Vouches = true }
+            ),
         ];
 }
