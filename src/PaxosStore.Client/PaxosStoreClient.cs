@@ -52,6 +52,8 @@ public sealed class PaxosStoreClient : IPaxosStoreClient, IDisposable
     /// <summary>Gets the settings that keep the etcd, Consul and ZooKeeper APIs apart.</summary>
     public ApiClient Apis { get; }
 
+    internal Connection Connection => _connection;
+
     internal ILogger Logger => _connection.Logger;
 
     /// <inheritdoc/>

@@ -2,6 +2,7 @@ using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
 using PaxosStore.Kv.Users;
 using PaxosStore.Kv.Znodes;
 
@@ -62,6 +63,13 @@ internal static class CommandTable
             ForgetMemberCommand.Tag => ForgetMemberCommand.Read(ref reader),
             RegisterClientCommand.Tag => RegisterClientCommand.Read(ref reader),
             NumberedWriteCommand.Tag => NumberedWriteCommand.Read(ref reader),
+            RestoreBeginCommand.Tag => RestoreBeginCommand.Read(ref reader),
+            RestorePieceCommand.Tag => RestorePieceCommand.Read(ref reader),
+            RestoreCommitCommand.Tag => RestoreCommitCommand.Read(ref reader),
+            RestoreCancelCommand.Tag => RestoreCancelCommand.Read(ref reader),
+            SwitchCommand.Tag => SwitchCommand.Read(ref reader),
+            RaiseIndexCommand.Tag => RaiseIndexCommand.Read(ref reader),
+            StandbyCommand.Tag => new StandbyCommand(),
             _ => throw ByteReader.Malformed("command is unknown"),
         };
 

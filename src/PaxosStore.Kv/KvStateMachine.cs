@@ -19,7 +19,6 @@ public sealed class KvStateMachine
 
     private readonly ViewPins _pins = new();
     private KvState _state;
-    private MvccStore _store;
 
     /// <summary>True after the state has been installed in another state machine.</summary>
     private bool _isTransferred;
@@ -31,7 +30,6 @@ public sealed class KvStateMachine
     internal KvStateMachine(KvState state)
     {
         _state = state;
-        _store = state.Store;
         Watches = new WatchHub(state.TakeView());
         Memory.OnStateChanged(View.UsedBytes, discardedBytes: 0);
     }
@@ -50,6 +48,8 @@ public sealed class KvStateMachine
 
     /// <summary>A caller's share of a batch. The simulator lowers it on all nodes, for its small requests.</summary>
     internal long Share { get; set; } = BatchBudget.DefaultShare;
+
+    private MvccStore Store => _state.Store;
 
     /// <summary>Applies the next batch of the log and returns the result of each command, in their order.</summary>
     /// <exception cref="InvalidOperationException">The batch is out of order. The state is unchanged.</exception>
@@ -78,11 +78,17 @@ public sealed class KvStateMachine
             _state.LogTime = batch.LogTime;
         }
 
-        var firstEvent = _store.History.End;
-        var compactedBefore = _store.CompactedBytes;
-        _store.SetPins(_pins.GetRanges());
-        _store.BeginBatch(batch.WallClockUnixMs);
+        var storeBefore = Store;
+        var firstEvent = Store.History.End;
+        var compactedBefore = Store.CompactedBytes;
+        Store.SetPins(_pins.GetRanges());
+        Store.BeginBatch(batch.WallClockUnixMs);
         _state.CommandInBatch = KvState.NoCommand;
+        if (_state.Restore?.Deadline <= _state.LogTime)
+        {
+            _state.DropRestore();
+        }
+
         CompactAndExpire();
         _state.Sessions.Expire(_state.LogTime);
         _state.RetryClients.Expire(_state.LogTime);
@@ -95,8 +101,18 @@ public sealed class KvStateMachine
             applied[i] = ApplyOnce(envelopes[i], i);
         }
 
-        Watches.Publish(_state.TakeView(), firstEvent);
-        Memory.OnStateChanged(View.UsedBytes, _store.CompactedBytes - compactedBefore);
+        if (Store == storeBefore)
+        {
+            Watches.Publish(_state.TakeView(), firstEvent);
+        }
+        else
+        {
+            // A restore has replaced the keys and their history.
+            _pins.Clear();
+            Watches.Install(_state.TakeView());
+        }
+
+        Memory.OnStateChanged(View.UsedBytes, Store.CompactedBytes - compactedBefore);
         return applied;
     }
 
@@ -111,14 +127,14 @@ public sealed class KvStateMachine
             return false;
         }
 
-        _store.SetPins(_pins.GetRanges());
-        if (!_store.NeedsTrim)
+        Store.SetPins(_pins.GetRanges());
+        if (!Store.NeedsTrim)
         {
             return false;
         }
 
-        _store.BeginBatch(_store.WallClockUnixMs);
-        Watches.Publish(_state.TakeView(), _store.History.End);
+        Store.BeginBatch(Store.WallClockUnixMs);
+        Watches.Publish(_state.TakeView(), Store.History.End);
         return true;
     }
 
@@ -158,7 +174,6 @@ public sealed class KvStateMachine
 
         newer._isTransferred = true;
         _state = newer._state;
-        _store = newer._store;
         _pins.Clear();
         Watches.Install(incoming);
         Memory.OnStateChanged(incoming.UsedBytes, current.UsedBytes);
@@ -195,8 +210,8 @@ public sealed class KvStateMachine
 
     private void CompactAndExpire()
     {
-        // Freeze a possibly corrupt state for inspection. Overdue leases expire after the alarm is disarmed.
-        if (_state.Alarms.IsActive(AlarmKind.Corrupt))
+        // A possibly corrupt state stays for inspection. Overdue leases expire after the alarm is disarmed.
+        if (_state.IsFrozen)
         {
             return;
         }
@@ -205,7 +220,7 @@ public sealed class KvStateMachine
         _state.Quota.CompactUnderPressure();
         for (
             var i = 0;
-            i < MaxLeaseExpiriesPerBatch && _store.Leases.FindFirstExpired(_state.LogTime) is { } expiredLeaseId;
+            i < MaxLeaseExpiriesPerBatch && Store.Leases.FindFirstExpired(_state.LogTime) is { } expiredLeaseId;
             i++
         )
         {
@@ -219,14 +234,14 @@ public sealed class KvStateMachine
     {
         var client = envelope.ClientId;
         var number = envelope.RequestNumber;
-        var session = _state.Sessions.Use(client, _state.LogTime, _store.Edit);
+        var session = _state.Sessions.Use(client, _state.LogTime, Store.Edit);
         if (envelope.Command is OpenClientSessionCommand)
         {
             _state.Cluster = _state.Cluster.WithSession(client);
             _state.JumpRevision();
 
             // Opening a session is idempotent, so its result is not cached.
-            session ??= _state.Sessions.Open(client, envelope.AcknowledgedBelow, _state.LogTime, _store.Edit);
+            session ??= _state.Sessions.Open(client, envelope.AcknowledgedBelow, _state.LogTime, Store.Edit);
             session.Acknowledge(envelope.AcknowledgedBelow);
             return new AppliedCommand(client, number, Stamp(envelope.Command.Apply(_state)), Repeat: false);
         }
@@ -265,5 +280,5 @@ public sealed class KvStateMachine
         return new AppliedCommand(client, number, result, Repeat: false);
     }
 
-    private KvResult Stamp(KvResult result) => result with { Revision = _store.Revision, Term = _state.Term };
+    private KvResult Stamp(KvResult result) => result with { Revision = Store.Revision, Term = _state.Term };
 }

@@ -4,6 +4,7 @@ using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
 using PaxosStore.Kv.Users;
 using PaxosStore.Kv.Znodes;
 
@@ -146,6 +147,14 @@ public partial class ApplyCostTests
                 new CheckStatusCommand("n", "s0", CheckStatus.Critical, "", definition)
             );
         },
+        ["last piece of a restore"] = (machine, n) => BeginRestore(machine, n, isMove: false).Pieces().Single(),
+        ["commit a restore"] = (machine, n) => Upload(machine, n, isMove: false),
+        ["switch"] = (machine, n) =>
+        {
+            machine.Run(new StandbyCommand());
+            machine.Run(Upload(machine, n, isMove: true));
+            return new SwitchCommand(RestoreId: 1);
+        },
         ["rename service"] = After(
             (machine, n) => machine.Run(ManyChecks(n, "c")),
             _ => Registration("s") with { Service = Registration("s").Service! with { Name = "t" } }
@@ -165,7 +174,11 @@ public partial class ApplyCostTests
         typeof(RegisterClientCommand),
         typeof(QueryDeleteCommand),
         typeof(QueryPutCommand),
+        typeof(RaiseIndexCommand),
+        typeof(RestoreBeginCommand),
+        typeof(RestoreCancelCommand),
         typeof(RunnerAliveCommand),
+        typeof(StandbyCommand),
         typeof(SessionRenewCommand),
         typeof(ZnodeConnectCommand),
         typeof(ZnodeRenewCommand),
@@ -202,6 +215,26 @@ public partial class ApplyCostTests
 
         Assert.InRange(large.Allocated, 1, 15 * small.Allocated);
         Assert.InRange(large.Comparisons, 0, 15 * small.Comparisons);
+    }
+
+    private static RestoreImage BeginRestore(StateMachineHarness machine, int leases, bool isMove)
+    {
+        var source = new StateMachineHarness();
+        for (var id = 1; id <= leases; id++)
+        {
+            source.Run(new LeaseGrantCommand(id, 60));
+            source.Put($"k{id}", "v", lease: id);
+        }
+
+        var image = RestoreTests.ImageOf(source, id: 1, isMove);
+        machine.Run(new RestoreBeginCommand(image.Offer));
+        return image;
+    }
+
+    private static RestoreCommitCommand Upload(StateMachineHarness machine, int leases, bool isMove)
+    {
+        machine.RunAll([.. BeginRestore(machine, leases, isMove).Pieces()]);
+        return new RestoreCommitCommand(1);
     }
 
     private static (long Allocated, long Comparisons) Measure(string scenario, int n)

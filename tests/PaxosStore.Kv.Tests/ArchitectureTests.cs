@@ -8,7 +8,7 @@ public class ArchitectureTests
 {
     private const string Root = "PaxosStore.Kv";
 
-    // A layer may use only the layers before it.
+    // A layer may use only the layers before it. The command table lists the commands of all layers.
     private static readonly string[] Layers =
     [
         $"{Root}.Primitives",
@@ -37,6 +37,8 @@ public class ArchitectureTests
                 .InAssembly(Library)
                 .That()
                 .ResideInNamespaceMatching($"^{layer}$")
+                .And()
+                .DoNotHaveName(nameof(CommandTable))
                 .ShouldNot()
                 .HaveDependencyOnAny([.. Layers[(index + 1)..].SelectMany(TypesOf)])
                 .GetResult();

@@ -4,6 +4,7 @@ using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
 using PaxosStore.Kv.Users;
 using PaxosStore.Kv.Znodes;
 
@@ -115,6 +116,13 @@ public class GoldenBytesTests
         ("0A01", new AuthSwitchCommand(true)),
         ("650201", new ApiSwitchCommand(ClientApi.ZooKeeper, Close: true)),
         ("6602612F", new ConsulRootCommand("a/")),
+        ("6E03000000000000000A0C01", new RestoreBeginCommand(new RestoreOffer(3, 5, 6, IsMove: true))),
+        ("6F03000000000000000A0176", new RestorePieceCommand(3, 5, Bytes.Of("v"))),
+        ("700300000000000000", new RestoreCommitCommand(3)),
+        ("710300000000000000", new RestoreCancelCommand(3)),
+        ("72", new StandbyCommand()),
+        ("730300000000000000", new SwitchCommand(3)),
+        ("740A", new RaiseIndexCommand(5)),
         ("0B016E010168", new UserAddCommand("n", "h")),
         ("0B016E00", new UserAddCommand("n", null)),
         ("0C016E", new UserDeleteCommand("n")),

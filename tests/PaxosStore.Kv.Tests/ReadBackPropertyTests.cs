@@ -51,7 +51,9 @@ public class ReadBackPropertyTests
 
         Assert.All(Enumerable.Range(0, states / StatesPerHistory), seed => RunHistory(seed, accepted));
 
-        Assert.Empty(CommandTypes.Except(accepted));
+        // Random values make no snapshot. RestoreTests sends real ones.
+        Type[] needSnapshot = [typeof(RestorePieceCommand), typeof(RestoreCommitCommand), typeof(SwitchCommand)];
+        Assert.Empty(CommandTypes.Except(accepted).Except(needSnapshot));
         Assert.True(accepted.Count > states, $"Only {accepted.Count} commands were accepted.");
     }
 
@@ -63,7 +65,7 @@ public class ReadBackPropertyTests
         return restored;
     }
 
-    internal static void RunHistory(int seed, List<Type> accepted, List<LogBatch>? log = null)
+    internal static StateMachineHarness RunHistory(int seed, List<Type> accepted, List<LogBatch>? log = null)
     {
         var machine = new StateMachineHarness(log);
         var generator = new CommandGenerator(new Random(seed), machine);
@@ -90,6 +92,8 @@ public class ReadBackPropertyTests
                 AssertSnapshotReadsBack(restored);
             }
         }
+
+        return machine;
     }
 
     private static void Populate(StateMachineHarness machine) =>
@@ -129,7 +133,7 @@ public class ReadBackPropertyTests
         Assert.Equal(Bytes.Digest(view), Bytes.Digest(Bytes.Restore(Bytes.Snapshot(view)).View));
 
     // A backup drops client sessions, members, alarms, tokens, settings and timestamps, and restarts the leases.
-    private static IEnumerable<string> BackupContent(KvView view)
+    internal static IEnumerable<string> BackupContent(KvView view)
     {
         yield return $"counters {view.Revision} {view.CompactRevision} {view.DataBytes} {view.AppliedSlot} {view.Term}";
         yield return $"auth {view.Auth.Enabled} {view.Auth.Revision} {view.Auth.Apis}";

@@ -54,6 +54,7 @@ public static class ConsulApi
             .AddSingleton<IConsulEndpoint, QueryEndpoint>()
             .AddSingleton<IConsulEndpoint, UiEndpoint>()
             .AddSingleton<IConsulEndpoint, SnapshotEndpoint>()
+            .AddSingleton<IConsulEndpoint, SnapshotRestoreEndpoint>()
             .AddSingleton<IConsulEndpoint, UnsupportedEndpoint>();
         foreach (var endPoint in options.DnsEndPoints)
         {

@@ -92,6 +92,7 @@ public static class EtcdApi
         AddService<AuthService>(services, Auth.BindService);
         AddService<RetryService>(services, Paxosstorepb.Retry.BindService);
         AddService<ApisService>(services, Paxosstorepb.Apis.BindService);
+        AddService<RestoreService>(services, Paxosstorepb.Restore.BindService);
         AddService<HealthService>(services, Health.BindService);
         services.TryAddEnumerable(
             ServiceDescriptor.Singleton<IServiceMethodProvider<WatchService>, WatchService.Binding>()
@@ -165,6 +166,7 @@ public static class EtcdApi
         endpoints.MapGrpcService<BoundService<AuthService>>();
         endpoints.MapGrpcService<BoundService<RetryService>>();
         endpoints.MapGrpcService<BoundService<ApisService>>();
+        endpoints.MapGrpcService<BoundService<RestoreService>>();
         endpoints.MapGrpcService<BoundService<HealthService>>();
     }
 

@@ -157,8 +157,9 @@ internal static class EtcdErrors
     internal static string WatchRefused(RpcException error) =>
         $"rpc error: code = {error.StatusCode} desc = {error.Status.Detail}";
 
-    // An error that a member reports in its status.
+    // Errors that a member reports in its status.
     internal const string StatusNoLeader = "etcdserver: no leader";
+    internal const string StatusStandby = "etcdserver: the store is on standby until a migration ends";
 
     /// <summary>
     /// Returns the error for requests that a non-voting member does not serve. The code depends on the reported etcd
@@ -247,6 +248,16 @@ internal static class EtcdErrors
             KvErrorCode.InvalidAuthManagement => InvalidAuthManagement,
             KvErrorCode.LocksHeld => CreateError(StatusCode.FailedPrecondition, "Consul sessions hold locks"),
             KvErrorCode.KeysAreShared => CreateError(StatusCode.FailedPrecondition, "the API shares etcd's keys"),
+            KvErrorCode.RestoreNotFound => CreateError(
+                StatusCode.FailedPrecondition,
+                "the restore was cancelled, has expired, or was replaced by another one"
+            ),
+            KvErrorCode.RestoreInvalid => CreateError(
+                StatusCode.InvalidArgument,
+                "the data of the restore is damaged or incomplete"
+            ),
+            KvErrorCode.StoreInUse => CreateError(StatusCode.FailedPrecondition, "the store has been used"),
+            KvErrorCode.Standby => new RpcException(new Status(StatusCode.Unavailable, StatusStandby)),
             KvErrorCode.Overloaded => TooManyRequests,
             KvErrorCode.ReplyTooLarge => CreateError(
                 StatusCode.InvalidArgument,

@@ -260,6 +260,17 @@ public sealed class AuthState
         );
     }
 
+    /// <summary>
+    /// Returns these users and roles as a replacement for others. Every user counts as new, so each request and stream
+    /// that was authenticated before must authenticate again.
+    /// </summary>
+    internal AuthState Succeed(AuthState replaced)
+    {
+        var revision = Math.Max(Revision, replaced.Revision) + 1;
+        var users = Users.Values.Select(user => user with { AddedAt = revision });
+        return Restore(Enabled, Apis, revision, users, Roles.Values, AuthTokens.None);
+    }
+
     /// <summary>Removes expired tokens, a bounded number at a time.</summary>
     internal AuthState Expire(TimeSpan now) => With(Tokens.Expire(now, MaxExpiriesPerBatch));
 

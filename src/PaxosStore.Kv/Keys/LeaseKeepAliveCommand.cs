@@ -13,6 +13,9 @@ public sealed record LeaseKeepAliveCommand(ImmutableArray<long> Ids) : KvCommand
     /// <summary>Renewals are harmless, because leases do not expire while the alarm is active.</summary>
     internal override bool RunsWhenCorrupt => true;
 
+    /// <summary>The other store may still be thawed, and would then expire a lease that was renewed here.</summary>
+    internal override bool RunsOnStandby => false;
+
     internal static LeaseKeepAliveCommand Read(ref ByteReader reader) => new(reader.Numbers());
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Numbers(Ids);

@@ -59,6 +59,21 @@ public sealed record ClusterMetadata
     /// <summary>The incarnation that a move of this store hands on.</summary>
     internal ulong LastIncarnation => Incarnation != 0 ? Incarnation : MovedFrom;
 
+    /// <summary>The ID of the last restore that replaced the data of the running store; or 0.</summary>
+    public ulong RestoreId { get; internal init; }
+
+    /// <summary>
+    /// The lowest index that a blocking query of the Consul API reports. Any result may have changed at this revision,
+    /// by a restore or by a move from Consul.
+    /// </summary>
+    public long IndexFloor { get; internal init; }
+
+    /// <summary>How far this store is in taking the place of another one.</summary>
+    public MovePhase Move { get; internal init; }
+
+    /// <summary>Whether the store waits for the end of a move; see <see cref="MovePhase"/>.</summary>
+    public bool IsStandby => Move is MovePhase.Waiting or MovePhase.Copied;
+
     /// <summary>The settings in effect.</summary>
     public ClusterSettings Settings { get; internal init; } = new() { FeatureLevel = FeatureLevel.Initial };
 
@@ -75,7 +90,14 @@ public sealed record ClusterMetadata
     internal bool IsFull => RequiredFreeBytes > 0;
 
     internal bool IsInitial =>
-        LastIncarnation == 0 && Settings == Initial.Settings && Published.IsEmpty && !IsFull && !AwaitsRevisionJump;
+        LastIncarnation == 0
+        && Settings == Initial.Settings
+        && Published.IsEmpty
+        && !IsFull
+        && !AwaitsRevisionJump
+        && !HasImported;
+
+    private bool HasImported => RestoreId != 0 || IndexFloor != 0 || Move != MovePhase.None;
 
     /// <summary>Returns the highest feature level that all <paramref name="members"/> understand.</summary>
     public int SupportedLevel(IEnumerable<ulong> members) => CommonLevel(members, member => member.SupportedLevel);
@@ -109,6 +131,21 @@ public sealed record ClusterMetadata
     /// <summary>Returns the metadata for a restored cluster, which inherits only the feature level.</summary>
     internal ClusterMetadata ForNewCluster() => new() { Settings = new() { FeatureLevel = Settings.FeatureLevel } };
 
+    /// <summary>Returns the metadata after a restore into the running store, with a new incarnation.</summary>
+    internal ClusterMetadata AfterRestore(RestoreOffer offer, ulong movedFrom) =>
+        this with
+        {
+            Incarnation = BitMixer.Mix(Incarnation ^ BitMixer.Mix(offer.Id)) | 1,
+            MovedFrom = offer.IsMove ? movedFrom : 0,
+            RestoreId = offer.Id,
+            Move = (offer.IsMove, IsStandby) switch
+            {
+                (true, _) => MovePhase.Copied,
+                (false, true) => MovePhase.None,
+                (false, false) => Move,
+            },
+        };
+
     internal static ClusterMetadata Read(ref ByteReader reader)
     {
         var incarnation = reader.Fixed64();
@@ -125,6 +162,9 @@ public sealed record ClusterMetadata
             Incarnation = incarnation,
             MovedFrom = reader.Remaining > 0 ? reader.Fixed64() : 0,
             AwaitsRevisionJump = reader.Remaining > 0 && reader.Flag(),
+            RestoreId = reader.Remaining > 0 ? reader.Fixed64() : 0,
+            IndexFloor = reader.Remaining > 0 ? reader.Signed() : 0,
+            Move = reader.Remaining > 0 ? reader.Enum<MovePhase>() : MovePhase.None,
             Settings = settings,
             RequiredFreeBytes = requiredFreeBytes,
             Published = published,
@@ -140,9 +180,14 @@ public sealed record ClusterMetadata
             member.Write(writer.Fixed64(id));
         }
 
-        if (MovedFrom != 0 || AwaitsRevisionJump)
+        if (MovedFrom != 0 || AwaitsRevisionJump || HasImported)
         {
             writer.Fixed64(MovedFrom).Flag(AwaitsRevisionJump);
+        }
+
+        if (HasImported)
+        {
+            writer.Fixed64(RestoreId).Signed(IndexFloor).Byte((byte)Move);
         }
     }
 

@@ -42,6 +42,9 @@ public abstract record KvCommand
     /// </summary>
     internal virtual bool RunsWhenCorrupt => false;
 
+    /// <summary>Gets whether the command may run while the store is on standby; see <see cref="MovePhase"/>.</summary>
+    internal virtual bool RunsOnStandby => RunsWhenCorrupt;
+
     /// <summary>
     /// Writes the tag and the fields. When decoding, the command table reads the tag and the class reads the fields.
     /// </summary>
@@ -61,7 +64,7 @@ public abstract record KvCommand
     /// </summary>
     internal virtual KvErrorCode Validate(KvState state)
     {
-        var error = state.Alarms.Check(this);
+        var error = state.Cluster.IsStandby && !RunsOnStandby ? KvErrorCode.Standby : state.Alarms.Check(this);
         if (error == KvErrorCode.None)
         {
             error = Check(state.AuthorizerFor(Caller));

@@ -16,7 +16,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     private const long RevisionsPerMs = 250;
     private const long MaxUnixMs = (1L << 52) / RevisionsPerMs;
 
-    public MvccStore Store { get; private init; } = new();
+    public MvccStore Store { get; private set; } = new();
 
     public ClientSessions Sessions { get; } = new();
 
@@ -48,6 +48,15 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
 
     /// <summary>Users, roles and tokens.</summary>
     public AuthState Auth { get; set; } = AuthState.Initial;
+
+    /// <summary>The restore that is being received, or null.</summary>
+    public StagedRestore? Restore { get; set; }
+
+    /// <summary>Has read all pieces of <see cref="Restore"/>, from which it is derived.</summary>
+    public IRestoreLoader? RestoreLoader { get; set; }
+
+    /// <summary>Whether expiry and compaction are suspended, because the data must stay as it is.</summary>
+    public bool IsFrozen => Cluster.IsStandby || Alarms.IsActive(AlarmKind.Corrupt);
 
     public ulong Term { get; set; }
 
@@ -126,6 +135,40 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         {
             Store.CompactAll(revision - Store.Revision);
         }
+    }
+
+    /// <summary>Drops the unfinished restore, if there is one.</summary>
+    public void DropRestore()
+    {
+        RestoreLoader?.Dispose();
+        RestoreLoader = null;
+        Restore = null;
+    }
+
+    /// <summary>
+    /// Takes the keys, leases, users and roles of a restored state. The members, their settings and alarms, and the
+    /// results that clients may ask for again belong to the cluster, and stay.
+    /// </summary>
+    public void ReplaceData(KvState restored, RestoreOffer offer)
+    {
+        var replaced = Store;
+        Store = restored.Store;
+        Store.Succeed(replaced);
+        Store.Leases.Restart(LogTime);
+        Budget.Record(Store.Leases.Table.Count);
+        Cluster = Cluster.AfterRestore(offer, restored.Cluster.MovedFrom);
+        if (offer.IsMove)
+        {
+            Auth = restored.Auth;
+            return;
+        }
+
+        // A watcher resumes at the revision after its last one. That revision must be compacted too.
+        Auth = restored.Auth.Succeed(Auth);
+        Store.CompactAll(Math.Max(0, replaced.Revision - Store.Revision) + 2);
+        Cluster = Cluster with { AwaitsRevisionJump = true };
+        JumpRevision();
+        Cluster = Cluster with { IndexFloor = Store.Revision };
     }
 
     /// <summary>

@@ -30,7 +30,9 @@ public sealed class KvView
         _sum = store.Sum + store.Leases.Sum + state.Auth.Sum;
         Auth = state.Auth;
         Leases = store.Leases.Table;
-        NextLeaseDeadline = state.Alarms.IsActive(AlarmKind.Corrupt) ? null : store.Leases.NextDeadline;
+        Restore = state.Restore;
+        var leaseDeadline = state.IsFrozen ? null : store.Leases.NextDeadline;
+        NextLeaseDeadline = Restore is null || leaseDeadline < Restore.Deadline ? leaseDeadline : Restore.Deadline;
         History = store.History.View;
         WallClockUnixMs = store.WallClockUnixMs;
         DataBytes = store.DataBytes;
@@ -59,7 +61,7 @@ public sealed class KvView
     public TimeSpan LogTime { get; }
 
     /// <summary>
-    /// The earliest lease deadline in log time, or null if there is none or the Corrupt alarm suspends expiry.
+    /// The earliest log time at which a lease or an unfinished restore expires, or null if none can.
     /// </summary>
     public TimeSpan? NextLeaseDeadline { get; }
 
@@ -78,11 +80,20 @@ public sealed class KvView
     /// <summary>The part of <see cref="UsedBytes"/> that counts against the quota.</summary>
     public long ChargedBytes { get; }
 
+    /// <summary>The largest <see cref="RestoreOffer.ReservedBytes"/> that the quota has room for.</summary>
+    public long RestoreRoomBytes =>
+        Cluster.Settings.QuotaBytes > 0
+            ? Math.Max(0, Cluster.Settings.QuotaBytes - ChargedBytes + (Restore?.Offer.ReservedBytes ?? 0))
+            : long.MaxValue;
+
     /// <summary>
     /// A counter of applied work: one unit for each visited record and each 16 written bytes. Only the difference
     /// between consecutive views is meaningful.
     /// </summary>
     public long Work { get; }
+
+    /// <summary>The number of leases, including the sessions and timers of the other APIs.</summary>
+    public int LeaseCount => Leases.Count;
 
     /// <summary>The users, roles and tokens.</summary>
     public AuthState Auth { get; }
@@ -113,6 +124,9 @@ public sealed class KvView
 
     /// <inheritdoc cref="KvState.Alarms"/>
     internal ImmutableSortedSet<AlarmInfo> RaisedAlarms { get; }
+
+    /// <inheritdoc cref="KvState.Restore"/>
+    internal StagedRestore? Restore { get; }
 
     internal MvccReader Reader => _reader;
 
@@ -151,6 +165,10 @@ public sealed class KvView
     /// </summary>
     public long LastChange(in KeyRange range) =>
         Math.Max(KeyTree.GetMaxModRevision(Root, range.ToInternal()), Math.Max(0, CompactRevision));
+
+    /// <summary>Returns the number of live keys in a key space.</summary>
+    public long CountKeys(KeySpace space) =>
+        KeyTree.Count(Root, (KeyRange.Prefix(default) with { Space = space }).ToInternal(), Revision);
 
     /// <summary>Returns whether an alarm of a kind is up for any member.</summary>
     public bool HasAlarm(AlarmKind kind) => _alarms.IsActive(kind);

@@ -14,7 +14,7 @@ internal readonly struct Quota(KvState state)
     private const long MinCacheBytes = 4 << 20;
     private const long MaxCacheBytes = 32 << 20;
 
-    /// <summary>The size of live keys, leases, users, roles and readable history.</summary>
+    /// <summary>The size of live keys, leases, users, roles, readable history and an unfinished restore.</summary>
     public long UsedBytes => LiveBytes + state.Store.SupersededBytes;
 
     /// <summary>The size that counts against the quota. With automatic compaction, history does not.</summary>
@@ -34,7 +34,10 @@ internal readonly struct Quota(KvState state)
     private bool CompactsAutomatically => state.Cluster.Settings.Retention.IsAutomatic;
 
     private long LiveBytes =>
-        state.Store.DataBytes + ((long)state.Store.Leases.Table.Count * LeaseBytes) + state.Auth.Bytes;
+        state.Store.DataBytes
+        + ((long)state.Store.Leases.Table.Count * LeaseBytes)
+        + state.Auth.Bytes
+        + (state.Restore?.Offer.ReservedBytes ?? 0);
 
     private long FreeBytes => Limit - ChargedBytes;
 

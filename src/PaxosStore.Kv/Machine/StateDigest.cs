@@ -55,6 +55,13 @@ internal static class StateDigest
             Flush(writer, hash, FlushAt);
         }
 
+        view.Restore?.WriteHead(writer);
+        foreach (var piece in view.Restore?.Pieces ?? [])
+        {
+            writer.Bytes(piece.Span);
+            Flush(writer, hash, FlushAt);
+        }
+
         Flush(writer, hash, 0);
         return hash.GetHashAndReset();
     }

@@ -9,8 +9,10 @@ namespace PaxosStore.Kv.Mvcc;
 /// </summary>
 internal sealed class MvccStore
 {
+    /// <summary>The written bytes that count as one unit of <see cref="WorkBudget"/>.</summary>
+    public const int WrittenBytesPerUnit = 16;
+
     private const int MinTrimPerBatch = 512;
-    private const int WrittenBytesPerUnit = 16;
 
     private readonly PinnedVersions _pinned = new();
     private long _writing;
@@ -274,6 +276,18 @@ internal sealed class MvccStore
         live.Lease = 0;
         live.Hash = StateHash.Of(live);
         Sum += live.Hash;
+    }
+
+    /// <summary>Takes the place of another store in the middle of a batch, and continues its counters.</summary>
+    public void Succeed(MvccStore replaced)
+    {
+        Edit = replaced.Edit;
+        WallClockUnixMs = replaced.WallClockUnixMs;
+        WrittenUnits = replaced.WrittenUnits;
+        CompactedBytes = replaced.CompactedBytes + replaced.DataBytes + replaced.SupersededBytes;
+
+        // The loaded history is no burst of events that the next batch would have to trim at once.
+        _trimmingFrom = History.End;
     }
 
     /// <summary>Bumps the revision and compacts all history. The latest versions stay readable.</summary>

@@ -159,6 +159,19 @@ public enum KvErrorCode
     /// <summary>The API cannot be opened, because it reaches the keys of the etcd API.</summary>
     KeysAreShared = 86,
 
+    // Errors of restores and moves. The data is unchanged.
+    /// <summary>The restore was cancelled, has expired, or was replaced by another one.</summary>
+    RestoreNotFound = 110,
+
+    /// <summary>The snapshot of a restore is damaged or incomplete, or differs from its announcement.</summary>
+    RestoreInvalid = 111,
+
+    /// <summary>Another store cannot move into this one, because this one has been used.</summary>
+    StoreInUse = 112,
+
+    /// <summary>The store waits for the end of a move, and serves no clients yet.</summary>
+    Standby = 113,
+
     // Availability errors.
     /// <summary>A request queue is full. The request had no effect and can be retried later.</summary>
     Overloaded = 50,

@@ -215,6 +215,18 @@ public static class KvSnapshot
             client.Write(writer);
             yield return default;
         }
+
+        if (view.Restore is { } restore)
+        {
+            Begin(writer, SnapshotTag.Restore);
+            restore.WriteHead(writer);
+            yield return default;
+            foreach (var piece in restore.Pieces)
+            {
+                Begin(writer, SnapshotTag.RestorePiece);
+                yield return piece;
+            }
+        }
     }
 
     private static IEnumerable<ReadOnlyMemory<byte>> EnumerateAuthRecords(AuthState auth, ByteWriter writer)

@@ -29,6 +29,12 @@ public sealed class KvSnapshotReader : IDisposable
     /// <summary>Gets whether the entire snapshot has been read and verified.</summary>
     public bool IsComplete { get; private set; }
 
+    /// <summary>Whether the snapshot is that of a restore, and may hold nothing that belongs to a cluster.</summary>
+    internal bool TakesOnlyData { get; init; }
+
+    /// <summary>The state as far as it has been read; null before the header.</summary>
+    internal KvState? PartialState => _state ?? _builder?.State;
+
     /// <summary>Verifies that a snapshot can be loaded, without keeping its keys in memory.</summary>
     /// <param name="source">The pinned view that the snapshot was written from.</param>
     /// <param name="pieces">The bytes of the snapshot.</param>
@@ -136,7 +142,7 @@ public sealed class KvSnapshotReader : IDisposable
             }
 
             Header = KvSnapshotHeader.Parse(_buffer);
-            _builder = new StateBuilder(Header, _verifier);
+            _builder = new StateBuilder(Header, _verifier, TakesOnlyData);
             _hash.AppendData(_buffer, 0, KvSnapshotHeader.Length);
             position = KvSnapshotHeader.Length;
             _offset = position;

@@ -61,6 +61,12 @@ internal enum SnapshotTag : byte
     /// <summary>An application client with its remembered results, ordered by ID.</summary>
     RetryClient = 16,
 
+    /// <summary>An unfinished restore, followed by its pieces.</summary>
+    Restore = 17,
+
+    /// <summary>A piece of the unfinished restore.</summary>
+    RestorePiece = 18,
+
     /// <summary>
     /// A flag for Base, Put and Delete: the key is not a user key, and is prefixed with its key space.
     /// </summary>

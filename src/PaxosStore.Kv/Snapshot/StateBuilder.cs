@@ -7,7 +7,8 @@ namespace PaxosStore.Kv.Snapshot;
 /// <summary>Builds a state from snapshot records, and rejects inconsistent records.</summary>
 /// <param name="header">The header of the snapshot.</param>
 /// <param name="verifier">If not null, receives the key versions, which are then not added to the state.</param>
-internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? verifier)
+/// <param name="takesOnlyData">See <see cref="KvSnapshotReader.TakesOnlyData"/>.</param>
+internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? verifier, bool takesOnlyData)
 {
     private readonly KvState _state = new(LeaseEndings.End)
     {
@@ -25,6 +26,9 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
     private long _number;
     private long? _lease;
     private AuthBuilder? _auth;
+
+    /// <summary>The state so far. It is valid only after <see cref="Finish"/>.</summary>
+    public KvState State => _state;
 
     /// <summary>Processes the next record.</summary>
     /// <exception cref="FormatException">The record is damaged or out of order.</exception>
@@ -47,6 +51,7 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
             "the counters must appear exactly once, as the first record"
         );
         Require(Order(tag) >= Order(_last), "the record is out of order");
+        Require(!takesOnlyData || !BelongsToCluster(tag), "a restore holds the records of a running cluster");
         _last = tag;
         switch (tag)
         {
@@ -87,6 +92,12 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
                 break;
             case SnapshotTag.RetryClient:
                 _state.RetryClients.Set(RetryClient.Read(ref reader), maxBytes: long.MaxValue);
+                break;
+            case SnapshotTag.Restore:
+                Take(StagedRestore.ReadHead(ref reader));
+                break;
+            case SnapshotTag.RestorePiece:
+                TakeRestorePiece(reader.Rest());
                 break;
             default:
                 throw new FormatException($"record {(byte)tag} is unknown");
@@ -144,6 +155,29 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
             SnapshotTag.Result => (int)SnapshotTag.Session,
             _ => (int)tag,
         };
+
+    private static bool BelongsToCluster(SnapshotTag tag) =>
+        tag is (>= SnapshotTag.Session and <= SnapshotTag.Alarm) or SnapshotTag.Token or >= SnapshotTag.RetryClient;
+
+    private void Take(StagedRestore restore)
+    {
+        Require(_state.Restore is null, "the restore appears twice");
+        Require(restore.Offer.IsValid, "the restore is invalid");
+        _state.Restore = restore;
+        _state.RestoreLoader = verifier is null ? new RestoreLoader() : null;
+    }
+
+    private void TakeRestorePiece(ReadOnlyMemory<byte> piece)
+    {
+        Require(_state.Restore is not null, "a piece belongs to no restore");
+
+        // Verification keeps no data. The member has loaded these pieces once already.
+        if (_state.RestoreLoader is { } loader)
+        {
+            loader.Add(piece.Span);
+            _state.Restore = _state.Restore.Add(piece.ToArray());
+        }
+    }
 
     private void Take(KeyLease lease)
     {

@@ -179,7 +179,8 @@ internal sealed partial class Housekeeper(
     {
         // Every member keeps the schedule, so that a new leader continues where the last one stopped.
         var target = _compaction.Target(view.Cluster.Settings.Retention, node.Elapsed, view.Revision);
-        if (IsLeader && target > Math.Max(0, view.CompactRevision) && !view.HasAlarm(AlarmKind.Corrupt))
+        var isFrozen = view.Cluster.IsStandby || view.HasAlarm(AlarmKind.Corrupt);
+        if (IsLeader && target > Math.Max(0, view.CompactRevision) && !isFrozen)
         {
             await store.ExecuteAsync(new CompactCommand(target) { Caller = Caller.Node }, cancellation);
         }

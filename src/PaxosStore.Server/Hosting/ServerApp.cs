@@ -143,9 +143,13 @@ internal static class ServerApp
         SetHttp2Limits(kestrel.Limits.Http2, options);
         var tls = kestrel.ApplicationServices.GetRequiredService<ClientCertificates>();
 
-        foreach (var url in Cleartext(options.EtcdUrls))
+        var takenOver = options.Get(OptionTable.TakeOverUrls);
+        EndPoint GetEndPoint(Uri url) =>
+            takenOver.Contains(url) ? new TakeoverEndPoint(Ports.GetEndPoint(url)) : Ports.GetEndPoint(url);
+
+        foreach (var url in Cleartext([.. options.EtcdUrls, .. takenOver]))
         {
-            kestrel.ListenShared(Ports.GetEndPoint(url));
+            kestrel.ListenShared(GetEndPoint(url));
         }
 
         foreach (var url in Cleartext(CrossChecks.GetHttp1Urls(options)))
@@ -155,7 +159,7 @@ internal static class ServerApp
 
         foreach (var url in CrossChecks.GetTlsUrls(options).Except(options.ZooKeeperUrls))
         {
-            kestrel.Listen(Ports.GetEndPoint(url), tls.Use);
+            kestrel.Listen(GetEndPoint(url), tls.Use);
         }
 
         foreach (var url in options.ZooKeeperUrls)

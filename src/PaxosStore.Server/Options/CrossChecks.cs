@@ -11,11 +11,12 @@ internal static class CrossChecks
     /// <exception cref="NodeStartupException">Two options conflict, or a required TLS option is missing.</exception>
     internal static void Check(ServerOptions options, List<string> notices)
     {
-        CheckPorts(AllListenUrls(options));
+        var takenOver = options.Get(OptionTable.TakeOverUrls).Select(url => (OptionTable.TakeOverUrls.Flag, url));
+        CheckPorts([.. AllListenUrls(options), .. takenOver]);
         CheckTls(options, notices);
     }
 
-    /// <summary>Returns every listen URL and the flag that sets it.</summary>
+    /// <summary>Returns every URL that is bound at the start, and the flag that sets it.</summary>
     internal static IReadOnlyList<(string Flag, Uri Url)> AllListenUrls(ServerOptions options) =>
         [
             .. options.Node.ListenClientUrls.Select(url => (NodeOptions.ListenClientUrls.Flag, url)),
@@ -32,6 +33,7 @@ internal static class CrossChecks
             .Node.ListenClientUrls.Concat(GetHttp1Urls(options))
             .Concat(options.ZooKeeperUrls)
             .Concat(options.SocketUrls)
+            .Concat(options.Get(OptionTable.TakeOverUrls))
             .Where(NodeSettings.IsTls);
 
     /// <summary>Returns the URLs that serve HTTP/1.1 only.</summary>

@@ -48,6 +48,18 @@ internal static class OptionTable
         DerivedDefault = "none",
     };
 
+    internal static readonly ConfigOption<Uri[]> TakeOverUrls = Urls(
+        Clients,
+        "take-over-client-urls",
+        "URLS",
+        "Client URLs on which etcd still listens. The member serves them too, once 'paxosctl migrate etcd' has moved "
+            + "the data here and the ports are free.",
+        listens: true
+    ) with
+    {
+        DerivedDefault = "none",
+    };
+
     internal static readonly ConfigOption<bool> Ui = Switch(
         Clients,
         "ui",

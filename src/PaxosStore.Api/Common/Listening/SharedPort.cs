@@ -8,6 +8,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
+using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Common;
 
@@ -56,14 +57,15 @@ internal sealed class SharedPortTransport(
     IOptions<SocketTransportOptions> options,
     ILoggerFactory loggers,
     ConnectionLimit limit,
-    TimeProvider time
+    TimeProvider time,
+    IServiceProvider services
 ) : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
     private readonly SocketTransportFactory _sockets = new(options, loggers);
     private readonly ConcurrentDictionary<EndPoint, ProtocolRouter> _routers = new();
 
     /// <inheritdoc/>
-    public bool CanBind(EndPoint endpoint) => endpoint is SharedEndPoint or IPEndPoint or UnixDomainSocketEndPoint;
+    public bool CanBind(EndPoint endpoint) => endpoint is SharedEndPoint or TakeoverEndPoint or IPEndPoint or UnixDomainSocketEndPoint;
 
     /// <inheritdoc/>
     public async ValueTask<IConnectionListener> BindAsync(
@@ -71,6 +73,13 @@ internal sealed class SharedPortTransport(
         CancellationToken cancellationToken = default
     )
     {
+        if (endpoint is TakeoverEndPoint takeover)
+        {
+            // The store must not be created while the web server is configured.
+            var store = services.GetRequiredService<IKvStore>();
+            return new TakeoverListener(takeover, this, store, time, loggers.CreateLogger<TakeoverListener>());
+        }
+
         if (endpoint is not SharedEndPoint shared)
         {
             return limit.Apply(await _sockets.BindAsync(endpoint, cancellationToken));

@@ -17,6 +17,7 @@ internal sealed class OperatorEndpoint(ConsulStore store) : IConsulEndpoint
             new("GET", "/v1/status/peers", ListPeersAsync),
             new("GET", "/v1/operator/raft/configuration", GetConfigurationAsync),
             new("GET", "/v1/operator/autopilot/health", GetHealthAsync),
+            new("PUT", "/v1/operator/index", RaiseIndexAsync),
         ];
 
     /// <summary>Agents choose a server by this route, so a member that is still catching up names no leader.</summary>
@@ -57,6 +58,14 @@ internal sealed class OperatorEndpoint(ConsulStore store) : IConsulEndpoint
             health,
             health.Healthy ? StatusCodes.Status200OK : StatusCodes.Status429TooManyRequests
         );
+    }
+
+    /// <summary>Not one of Consul's routes: <c>paxosctl migrate</c> calls it, so that no index goes back.</summary>
+    private async Task RaiseIndexAsync(ConsulCall call)
+    {
+        var index = call.Number("above") ?? throw ConsulException.BadRequest("Invalid value for ?above");
+        await store.ExecuteAsync(call, new RaiseIndexCommand(long.CreateSaturating(index)));
+        await call.WriteJsonAsync(true);
     }
 
     private async ValueTask<bool> HasQuorumAsync(ConsulCall call)

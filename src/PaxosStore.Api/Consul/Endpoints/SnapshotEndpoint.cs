@@ -15,11 +15,10 @@ namespace PaxosStore.Api.Consul.Endpoints;
 /// </summary>
 internal sealed class SnapshotEndpoint(IStoreAdmin admin, ConsulStore store) : IConsulEndpoint
 {
-    private const string MetadataFile = "meta.json";
-    private const string StateFile = "state.bin";
+    internal const string MetadataFile = "meta.json";
+    internal const string StateFile = "state.bin";
 
-    public IEnumerable<ConsulRoute> Routes =>
-        [new("GET", "/v1/snapshot", SaveAsync), new("PUT", "/v1/snapshot", RestoreAsync)];
+    public IEnumerable<ConsulRoute> Routes => [new("GET", "/v1/snapshot", SaveAsync)];
 
     private async Task SaveAsync(ConsulCall call)
     {
@@ -55,13 +54,6 @@ internal sealed class SnapshotEndpoint(IStoreAdmin admin, ConsulStore store) : I
         );
         await tar.WriteEntryAsync(CreateEntry("SHA256SUMS", new MemoryStream(checksums)), call.Aborted);
     }
-
-    private static Task RestoreAsync(ConsulCall call) =>
-        throw ConsulException.ServerError(
-            $"A running cluster can't be restored. If PaxosStore saved the snapshot, extract {StateFile} and "
-                + "start a new cluster with paxosctl snapshot restore. If Consul saved it, restore it in Consul "
-                + "and move the keys with consul kv export and consul kv import"
-        );
 
     private static UstarTarEntry CreateEntry(string name, Stream content) =>
         new(TarEntryType.RegularFile, name)

@@ -124,6 +124,13 @@ internal sealed partial class ConsulCall
     /// <summary>Compiles <c>?filter=</c> for items of the given type.</summary>
     internal Func<T, bool> Filter<T>() => FilterParser.Parse(Parameter("filter"), ConsulJson.Contract<T>());
 
+    /// <summary>Returns the body as a stream of any length. The caller must charge what it keeps.</summary>
+    internal Stream OpenUnlimitedBody()
+    {
+        _http.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>().MaxRequestBodySize = null;
+        return _http.Request.Body;
+    }
+
     internal ValueTask<byte[]> ReadBodyAsync() => ReadBodyAsync(_maxBodyBytes);
 
     internal async ValueTask<byte[]> ReadBodyAsync(int maxBytes) => _body ??= await ReceiveBodyAsync(maxBytes);

@@ -84,7 +84,7 @@ internal sealed class ConsulStore(
         }
 
         var modeAfterWait = ExceedsMaxStale(call) ? ReadConsistency.Linearizable : ReadConsistency.Serializable;
-        var result = query(await ReadAsync(call, call.HasWaited ? modeAfterWait : consistency));
+        var result = Run(query, await ReadAsync(call, call.HasWaited ? modeAfterWait : consistency));
         SetQueryHeaders(call, result.Index, consistency);
         await result.WriteAsync();
     }
@@ -120,13 +120,20 @@ internal sealed class ConsulStore(
         }
 
         // An unchanged result is watched from the current revision, because the index may have been compacted.
-        var result = query(state);
+        var result = Run(query, state);
         var lastSeen = (ulong)result.Index <= index ? state.View.Revision : (long)index;
         call.Account?.EndRead();
         return (
             result.DependsOnRoot ? [result.WatchedKeys, CatalogTopic.KeyRoot.Range] : [result.WatchedKeys],
             lastSeen
         );
+    }
+
+    /// <summary>A restored record keeps its old revision, so without the floor its client would see no change.</summary>
+    private static BlockingResult Run(Func<CallerView, BlockingResult> query, CallerView state)
+    {
+        var result = query(state);
+        return result with { Index = Math.Max(result.Index, state.View.Cluster.IndexFloor) };
     }
 
     private async Task<bool> WatchAsync(WatchSpec watch, CancellationToken cancellation)

@@ -70,6 +70,8 @@ internal static class AccessRules
             .. Service("paxosstorepb.Retry", AccessRule.ByContent, "Register"),
             .. Service("paxosstorepb.Apis", AccessRule.Anyone, "Status"),
             .. Service("paxosstorepb.Apis", AccessRule.Root, "Switch", "SetConsulRoot"),
+            .. Service("paxosstorepb.Restore", AccessRule.Anyone, "Status"),
+            .. Service("paxosstorepb.Restore", AccessRule.Root, "Summary", "Step"),
             .. Service("v3lockpb.Lock", AccessRule.ByContent, "Lock", "Unlock"),
             .. Service(
                 "v3electionpb.Election",

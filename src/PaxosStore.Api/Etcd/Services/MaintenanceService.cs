@@ -61,6 +61,11 @@ internal sealed class MaintenanceService(
             reply.Errors.Add(problem);
         }
 
+        if (view.Cluster.IsStandby)
+        {
+            reply.Errors.Add(EtcdErrors.StatusStandby);
+        }
+
         reply.Errors.AddRange(view.Alarms.Select(Text));
         return Task.FromResult(reply);
     }

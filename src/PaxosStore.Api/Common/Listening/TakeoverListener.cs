@@ -1,0 +1,107 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>A client port of etcd, which the member takes after etcd's data has moved here.</summary>
+public sealed class TakeoverEndPoint(EndPoint port) : EndPoint
+{
+    internal EndPoint Port { get; } = port;
+
+    /// <inheritdoc/>
+    public override string? ToString() => Port.ToString();
+}
+
+/// <summary>
+/// Binds a port once the store has <see cref="MovePhase.Switched"/> and the port is free. A free port alone is no
+/// reason: etcd may only be restarting, and its clients would find an empty or an outdated store.
+/// </summary>
+internal sealed class TakeoverListener(
+    TakeoverEndPoint endpoint,
+    IConnectionListenerFactory ports,
+    IKvStore store,
+    TimeProvider time,
+    ILogger logger
+) : IConnectionListener
+{
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(50);
+
+    private readonly CancellationTokenSource _unbound = new();
+    private readonly Lock _gate = new();
+    private Task<IConnectionListener?>? _binding;
+
+    /// <inheritdoc/>
+    public EndPoint EndPoint => endpoint.Port;
+
+    private Task<IConnectionListener?> Binding
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _binding ??= BindWhenDueAsync();
+            }
+        }
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default) =>
+        await Binding.WaitAsync(cancellationToken) is { } port ? await port.AcceptAsync(cancellationToken) : null;
+
+    /// <inheritdoc/>
+    public async ValueTask UnbindAsync(CancellationToken cancellationToken = default)
+    {
+        await _unbound.CancelAsync();
+        if (await Binding is { } port)
+        {
+            await port.UnbindAsync(cancellationToken);
+        }
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _unbound.CancelAsync();
+        if (await Binding is { } port)
+        {
+            await port.DisposeAsync();
+        }
+
+        _unbound.Dispose();
+    }
+
+    private async Task<IConnectionListener?> BindWhenDueAsync()
+    {
+        logger.TakeoverWaits(EndPoint);
+        var hasWarned = false;
+        while (!_unbound.IsCancellationRequested)
+        {
+            try
+            {
+                if (store.HasState && store.View.Cluster.Move == MovePhase.Switched)
+                {
+                    var port = await ports.BindAsync(EndPoint);
+                    logger.TookOver(EndPoint);
+                    return port;
+                }
+            }
+            catch (Exception e) when (e is AddressInUseException or SocketException)
+            {
+                if (!hasWarned)
+                {
+                    logger.TakeoverFailed(EndPoint, e.Message);
+                }
+
+                hasWarned = true;
+            }
+
+            await Task.Delay(RetryInterval, time);
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,66 @@
+using Grpc.Core;
+using PaxosStore.Api.Etcd.Callers;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
+using Paxosstorepb;
+using StepKind = Paxosstorepb.RestoreStepRequest.StepOneofCase;
+
+namespace PaxosStore.Api.Etcd.Services;
+
+/// <summary>Passes the steps of a restore or a move to the log. See <c>restore.proto</c>.</summary>
+internal sealed class RestoreService(IKvStore store) : Restore.RestoreBase
+{
+    /// <inheritdoc/>
+    public override async Task<RestoreStatus> Status(RestoreStatusRequest request, ServerCallContext context) =>
+        Describe(await store.ReadAsync(ReadConsistency.Linearizable, context.CancellationToken));
+
+    /// <inheritdoc/>
+    public override Task<RestoreSummary> Summary(RestoreSummaryRequest request, ServerCallContext context)
+    {
+        // The check for the role root has made a linearizable read.
+        var view = store.View;
+        return Task.FromResult(
+            new RestoreSummary
+            {
+                Revision = view.Revision,
+                Keys = view.CountKeys(KeySpace.User),
+                CatalogRecords = view.CountKeys(KeySpace.Catalog),
+                ZnodeRecords = view.CountKeys(KeySpace.Znodes),
+                Leases = view.LeaseCount,
+                Users = view.Auth.Users.Count,
+                AuthEnabled = view.Auth.Enabled,
+                RoomBytes = view.RestoreRoomBytes,
+            }
+        );
+    }
+
+    /// <inheritdoc/>
+    public override async Task<RestoreStatus> Step(RestoreStepRequest request, ServerCallContext context)
+    {
+        await context.Store().ExecuteAsync(ToCommand(request), context.CancellationToken);
+        return Describe(store.View);
+    }
+
+    private static KvCommand ToCommand(RestoreStepRequest request) =>
+        request.StepCase switch
+        {
+            StepKind.Begin => new RestoreBeginCommand(
+                new RestoreOffer(request.RestoreId, request.Begin.Length, request.Begin.StateBytes, request.Begin.IsMove)
+            ),
+            StepKind.Piece when request.Piece.Data.Length <= RestorePieceCommand.MaxBytes => new RestorePieceCommand(
+                request.RestoreId,
+                request.Piece.Offset,
+                request.Piece.Data.Memory
+            ),
+            StepKind.Commit => new RestoreCommitCommand(request.RestoreId),
+            StepKind.Cancel => new RestoreCancelCommand(request.RestoreId),
+            StepKind.Standby => new StandbyCommand(),
+            StepKind.Switch => new SwitchCommand(request.RestoreId),
+            _ => throw new KvException(KvErrorCode.RestoreInvalid),
+        };
+
+    private static RestoreStatus Describe(KvView view) =>
+        new() { RestoreId = view.Cluster.RestoreId, Move = (RestoreStatus.Types.Move)view.Cluster.Move };
+}

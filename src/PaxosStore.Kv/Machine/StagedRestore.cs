@@ -1,0 +1,87 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Machine;
+
+/// <summary>Describes the snapshot that a restore sends through the log.</summary>
+/// <param name="Id">A random number other than 0, which all commands of the restore carry.</param>
+/// <param name="Length">The size of the snapshot in bytes.</param>
+/// <param name="StateBytes">The size of the state in it, as the quota counts.</param>
+/// <param name="IsMove">
+/// Whether the state comes from a frozen store, and keeps its revisions and leases. See <see cref="MovePhase"/>.
+/// </param>
+public readonly record struct RestoreOffer(ulong Id, long Length, long StateBytes, bool IsMove)
+{
+    private const long MaxBytes = 1L << 50;
+
+    /// <summary>The part of the quota that the restore takes until it ends: the pieces, and the state in them.</summary>
+    public long ReservedBytes => Length + StateBytes;
+
+    internal bool IsValid => Id != 0 && Length is > 0 and <= MaxBytes && StateBytes is >= 0 and <= MaxBytes;
+
+    internal static RestoreOffer Read(ref ByteReader reader) =>
+        new(reader.Fixed64(), reader.Signed(), reader.Signed(), reader.Flag());
+
+    internal ByteWriter Write(ByteWriter writer) => writer.Fixed64(Id).Signed(Length).Signed(StateBytes).Flag(IsMove);
+}
+
+/// <summary>
+/// A restore that has begun. Its pieces are part of the replicated state, so a member that restarts or catches up from
+/// a snapshot ends it like the others.
+/// </summary>
+/// <param name="Offer">The snapshot that is being sent.</param>
+/// <param name="Deadline">The log time at which the store drops the restore, unless another piece arrives.</param>
+internal sealed record StagedRestore(RestoreOffer Offer, TimeSpan Deadline)
+{
+    /// <summary>The time that a sender may stay silent.</summary>
+    public static readonly TimeSpan IdleTime = TimeSpan.FromMinutes(1);
+
+    public ImmutableList<ReadOnlyMemory<byte>> Pieces { get; private init; } = [];
+
+    public long ReceivedBytes { get; private init; }
+
+    public StagedRestore Add(ReadOnlyMemory<byte> piece) =>
+        this with
+        {
+            Pieces = Pieces.Add(piece),
+            ReceivedBytes = ReceivedBytes + piece.Length,
+        };
+
+    /// <summary>Writes all fields but the pieces.</summary>
+    public void WriteHead(ByteWriter writer) => Offer.Write(writer).Signed(Deadline.Ticks);
+
+    public static StagedRestore ReadHead(ref ByteReader reader) =>
+        new(RestoreOffer.Read(ref reader), new TimeSpan(reader.Signed()));
+}
+
+/// <summary>Builds the state of a <see cref="StagedRestore"/> piece by piece, so that no command decodes it all.</summary>
+internal interface IRestoreLoader : IDisposable
+{
+    /// <summary>The state, once all its pieces have arrived and passed the checks.</summary>
+    KvState? State { get; }
+
+    /// <summary>The size of what has been built, as the quota counts.</summary>
+    long StateBytes { get; }
+
+    /// <exception cref="FormatException">The snapshot is damaged.</exception>
+    void Add(ReadOnlySpan<byte> piece);
+}
+
+/// <summary>
+/// How far a store is in taking the place of another one. In the phases <see cref="Waiting"/> and <see cref="Copied"/>
+/// it is on <em>standby</em>: it refuses writes and linearizable reads of keys, and none of its leases expires.
+/// </summary>
+public enum MovePhase : byte
+{
+    /// <summary>No move has begun.</summary>
+    None = 0,
+
+    /// <summary>The store waits for a copy. It must not serve the data that it has.</summary>
+    Waiting = 1,
+
+    /// <summary>The store holds a copy of the other store, which is frozen.</summary>
+    Copied = 2,
+
+    /// <summary>The other store has stopped, and this one serves in its place. This phase is final.</summary>
+    Switched = 3,
+}

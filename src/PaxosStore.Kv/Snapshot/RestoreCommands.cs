@@ -1,0 +1,175 @@
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Snapshot;
+
+/// <summary>
+/// A step of a restore into the running store. Each step is idempotent, so a sender may repeat it through any member.
+/// </summary>
+public abstract record RestoreCommand : KvCommand
+{
+    internal sealed override bool RunsOnStandby => true;
+}
+
+/// <summary>
+/// Begins a restore and reserves its part of the quota. It replaces an unfinished restore, whose sender may have died.
+/// </summary>
+public sealed record RestoreBeginCommand(RestoreOffer Offer) : RestoreCommand
+{
+    internal const byte Tag = 110;
+
+    internal static RestoreBeginCommand Read(ref ByteReader reader) => new(RestoreOffer.Read(ref reader));
+
+    internal override void Write(ByteWriter writer) => Offer.Write(writer.Byte(Tag));
+
+    internal override KvResult Apply(KvState state)
+    {
+        if (!Offer.IsValid)
+        {
+            return new RefusedResult(KvErrorCode.RestoreInvalid);
+        }
+
+        if (Offer.Id == state.Restore?.Offer.Id || Offer.Id == state.Cluster.RestoreId)
+        {
+            return new DoneResult();
+        }
+
+        if (Offer.IsMove && state.Cluster.Move != MovePhase.Waiting)
+        {
+            return new RefusedResult(KvErrorCode.StoreInUse);
+        }
+
+        // A restore that is too large must not mark the store as full, so it reports no added bytes.
+        if (!state.Quota.Fits(Offer.ReservedBytes - (state.Restore?.Offer.ReservedBytes ?? 0)))
+        {
+            return new RefusedResult(KvErrorCode.NoSpace);
+        }
+
+        state.DropRestore();
+        state.Restore = new StagedRestore(Offer, state.LogTime + StagedRestore.IdleTime);
+        state.RestoreLoader = new RestoreLoader();
+        return new DoneResult();
+    }
+}
+
+/// <summary>Adds the next piece of the snapshot. A damaged piece ends the restore.</summary>
+/// <param name="Id">The restore.</param>
+/// <param name="Offset">The position of the piece in the snapshot.</param>
+/// <param name="Bytes">At most <see cref="MaxBytes"/> bytes.</param>
+public sealed record RestorePieceCommand(ulong Id, long Offset, ReadOnlyMemory<byte> Bytes) : RestoreCommand
+{
+    /// <summary>The size of the largest piece, which bounds the work of one command.</summary>
+    public const int MaxBytes = 256 << 10;
+
+    internal const byte Tag = 111;
+
+    internal static RestorePieceCommand Read(ref ByteReader reader) =>
+        new(reader.Fixed64(), reader.Signed(), reader.Bytes());
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Fixed64(Id).Signed(Offset).Bytes(Bytes.Span);
+
+    internal override KvResult Apply(KvState state)
+    {
+        if (state.Restore is not { } restore || restore.Offer.Id != Id)
+        {
+            return new RefusedResult(KvErrorCode.RestoreNotFound);
+        }
+
+        if (Offset <= restore.ReceivedBytes - Bytes.Length)
+        {
+            return new DoneResult();
+        }
+
+        var loader = state.RestoreLoader!;
+        var bytesBefore = loader.StateBytes;
+        var isAccepted = TryLoad(restore, loader);
+        state.Budget.Record((Bytes.Length + loader.StateBytes - bytesBefore) / MvccStore.WrittenBytesPerUnit);
+        if (!isAccepted)
+        {
+            state.DropRestore();
+            return new RefusedResult(KvErrorCode.RestoreInvalid);
+        }
+
+        state.Restore = restore.Add(KeyVersion.Own(Bytes)) with { Deadline = state.LogTime + StagedRestore.IdleTime };
+        return new DoneResult();
+    }
+
+    private bool TryLoad(StagedRestore restore, IRestoreLoader loader)
+    {
+        if (Offset != restore.ReceivedBytes || Bytes.Length > Math.Min(MaxBytes, restore.Offer.Length - Offset))
+        {
+            return false;
+        }
+
+        try
+        {
+            loader.Add(Bytes.Span);
+            return loader.StateBytes <= restore.Offer.StateBytes;
+        }
+        catch (FormatException)
+        {
+            // All members reject the same bytes, and the sender gets an error.
+            return false;
+        }
+    }
+}
+
+/// <summary>Replaces the data with that of a complete restore, in one step.</summary>
+public sealed record RestoreCommitCommand(ulong Id) : RestoreCommand
+{
+    internal const byte Tag = 112;
+
+    // Leaves room for the revisions of later writes and restores.
+    private const long MaxRevision = long.MaxValue / 4 * 3;
+
+    internal static RestoreCommitCommand Read(ref ByteReader reader) => new(reader.Fixed64());
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Fixed64(Id);
+
+    internal override KvResult Apply(KvState state)
+    {
+        if (state.Restore is not { } restore || restore.Offer.Id != Id)
+        {
+            return KvResult.Of(Id != 0 && Id == state.Cluster.RestoreId ? KvErrorCode.None : KvErrorCode.RestoreNotFound);
+        }
+
+        var restored = state.RestoreLoader!.State;
+        state.DropRestore();
+        if (restored is null || restored.Store.Revision > MaxRevision || restored.Auth.Revision > MaxRevision)
+        {
+            return new RefusedResult(KvErrorCode.RestoreInvalid);
+        }
+
+        // A move keeps its revisions, and the revision of a store never decreases.
+        if (restore.Offer.IsMove && restored.Store.Revision < state.Store.Revision)
+        {
+            return new RefusedResult(KvErrorCode.StoreInUse);
+        }
+
+        state.ReplaceData(restored, restore.Offer);
+        return new DoneResult();
+    }
+}
+
+/// <summary>Drops a restore, unless it has been committed. Afterwards its outcome is final.</summary>
+public sealed record RestoreCancelCommand(ulong Id) : RestoreCommand
+{
+    internal const byte Tag = 113;
+
+    internal override bool RunsWhenCorrupt => true;
+
+    internal static RestoreCancelCommand Read(ref ByteReader reader) => new(reader.Fixed64());
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Fixed64(Id);
+
+    internal override KvResult Apply(KvState state)
+    {
+        if (state.Restore?.Offer.Id == Id)
+        {
+            state.DropRestore();
+        }
+
+        return new DoneResult();
+    }
+}

@@ -1,0 +1,49 @@
+using PaxosStore.Kv.Machine;
+
+namespace PaxosStore.Kv.Snapshot;
+
+/// <summary>The sender's side of a restore: a state that has been checked and measured, and its commands.</summary>
+public sealed class RestoreImage
+{
+    /// <summary>Writes the state once, to measure it and to verify that the members can load it.</summary>
+    /// <param name="view">The state of a new cluster, as the reader of a backup returns it.</param>
+    /// <param name="id">A random number other than 0.</param>
+    /// <param name="isMove">See <see cref="RestoreOffer.IsMove"/>.</param>
+    /// <exception cref="FormatException">The members could not load the state.</exception>
+    public RestoreImage(KvView view, ulong id, bool isMove)
+    {
+        ArgumentNullException.ThrowIfNull(view);
+        ArgumentOutOfRangeException.ThrowIfZero(id);
+        View = view;
+        var length = 0L;
+        KvSnapshotReader.Verify(view, Measured());
+        var versionBytes = SnapshotVersions.Base(view).Concat(SnapshotVersions.Events(view)).Sum(v => v.HeldBytes);
+        Offer = new RestoreOffer(id, length, RestoreLoader.SizeOf(versionBytes, view.Leases.Count, view.Auth.Bytes), isMove);
+
+        IEnumerable<ReadOnlyMemory<byte>> Measured()
+        {
+            foreach (var chunk in KvSnapshot.Write(view))
+            {
+                length += chunk.Length;
+                yield return chunk;
+            }
+        }
+    }
+
+    /// <summary>The state to restore.</summary>
+    public KvView View { get; }
+
+    /// <summary>The argument of the <see cref="RestoreBeginCommand"/>.</summary>
+    public RestoreOffer Offer { get; }
+
+    /// <summary>Returns the pieces, which must be applied in this order.</summary>
+    public IEnumerable<RestorePieceCommand> Pieces(int pieceBytes = RestorePieceCommand.MaxBytes)
+    {
+        var offset = 0L;
+        foreach (var chunk in KvSnapshot.Write(View, pieceBytes))
+        {
+            yield return new RestorePieceCommand(Offer.Id, offset, chunk.ToArray());
+            offset += chunk.Length;
+        }
+    }
+}

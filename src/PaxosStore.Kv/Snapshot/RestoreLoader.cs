@@ -1,0 +1,28 @@
+using PaxosStore.Kv.Machine;
+
+namespace PaxosStore.Kv.Snapshot;
+
+/// <summary>Loads a restore with the reader that also loads a member's own snapshots.</summary>
+internal sealed class RestoreLoader : IRestoreLoader
+{
+    private readonly KvSnapshotReader _reader = new() { TakesOnlyData = true };
+
+    /// <inheritdoc/>
+    public KvState? State => _reader.IsComplete ? _reader.PartialState : null;
+
+    /// <inheritdoc/>
+    public long StateBytes =>
+        _reader.PartialState is { } state
+            ? SizeOf(state.Store.HistoryBytes, state.Store.Leases.Table.Count, state.Auth.Bytes)
+            : 0;
+
+    /// <summary>The sender and the receiver of a restore measure its state with this function.</summary>
+    public static long SizeOf(long versionBytes, long leases, long authBytes) =>
+        versionBytes + (leases * Quota.LeaseBytes) + authBytes;
+
+    /// <inheritdoc/>
+    public void Add(ReadOnlySpan<byte> piece) => _reader.Add(piece);
+
+    /// <inheritdoc/>
+    public void Dispose() => _reader.Dispose();
+}

@@ -1,0 +1,392 @@
+using System.Security.Cryptography;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
+using PaxosStore.Kv.Users;
+using PaxosStore.Kv.Watch;
+
+namespace PaxosStore.Kv.Tests;
+
+/// <summary>A restore through the log replaces all data in one step, or changes nothing.</summary>
+public class RestoreTests
+{
+    private const ulong Id = 9;
+
+    private readonly StateMachineHarness _source = new();
+    private readonly StateMachineHarness _store = new();
+
+    public RestoreTests()
+    {
+        _source.Run(new LeaseGrantCommand(5, 10));
+        _source.Put("new", "1");
+        _source.Put("new", "2");
+        _source.Put("lock", "holder", lease: 5);
+    }
+
+    [Fact]
+    public void The_old_state_serves_until_the_commit()
+    {
+        _store.Put("old", "1");
+        _store.Run(new PublishMemberCommand(3, "n1", ["url"], 4));
+        var before = _store.View;
+
+        Upload(ImageOf(_source));
+        _store.Put("meanwhile", "1");
+        Assert.Equal(["meanwhile", "old"], Keys(_store));
+        Accept(new RestoreCommitCommand(Id));
+
+        Assert.Equal(["new"], Keys(_store));
+        Assert.Empty(_store.View.LeaseIds());
+        Assert.Equal("n1", _store.View.Members[3].Name);
+        Assert.NotEqual(before.Cluster.Incarnation, _store.View.Cluster.Incarnation);
+        Assert.Equal(_store.View.DataBytes, _store.View.UsedBytes);
+    }
+
+    [Fact]
+    public void A_watcher_learns_that_it_must_read_again_even_if_the_backup_is_far_behind()
+    {
+        Accept(new RaiseIndexCommand(1L << 50));
+        var revision = _store.Put("old", "1").Revision;
+        using var open = _store.State.Watches.Open(new WatchSpec(KeyRange.SingleKey(Bytes.Of("other")), 0));
+        var wakeUps = 0;
+        open.OnReady(() => wakeUps++);
+
+        Upload(ImageOf(_source));
+        Accept(new RestoreCommitCommand(Id));
+
+        using var resumed = _store.State.Watches.Open(new WatchSpec(Bytes.AllKeys, revision + 1));
+        Assert.Equal(1, wakeUps);
+        Assert.Equal(KvErrorCode.Compacted, Assert.Throws<KvException>(() => open.TryRead(1)).Code);
+        Assert.Equal(KvErrorCode.Compacted, Assert.Throws<KvException>(() => resumed.TryRead(1)).Code);
+        Assert.Equal(_store.View.Revision, _store.View.Cluster.IndexFloor);
+    }
+
+    [Fact]
+    public void A_backup_that_began_before_the_commit_holds_the_old_state()
+    {
+        _store.Put("old", "1");
+        _store.Put("old", "2");
+        Upload(ImageOf(_source));
+        var digest = Bytes.Digest(_store.View);
+        using var pin = _store.State.PinView();
+
+        Accept(new RestoreCommitCommand(Id));
+        _store.Put("new", "3");
+        _store.Tick(1);
+
+        Assert.Equal(digest, Bytes.Digest(Bytes.Restore(Bytes.Snapshot(pin.View)).View));
+    }
+
+    [Fact]
+    public void Repeated_steps_have_no_further_effect()
+    {
+        var image = ImageOf(_source);
+        KvCommand[] steps = [new RestoreBeginCommand(image.Offer), .. image.Pieces(50), new RestoreCommitCommand(Id)];
+        foreach (var step in steps)
+        {
+            Accept(step);
+            Accept(steps[0]);
+            Accept(step);
+        }
+
+        _store.Put("later", "1");
+        Accept(steps[^1]);
+        Accept(new RestoreCancelCommand(Id));
+
+        Assert.Equal(["later", "new"], Keys(_store));
+        Assert.Null(_store.View.Restore);
+    }
+
+    [Theory]
+    [InlineData("cancel")]
+    [InlineData("silence")]
+    [InlineData("another restore")]
+    public void An_interrupted_restore_cannot_be_committed(string interruption)
+    {
+        _store.Put("old", "1");
+        var usedBytes = _store.View.UsedBytes;
+        Upload(ImageOf(_source));
+
+        switch (interruption)
+        {
+            case "cancel":
+                Accept(new RestoreCancelCommand(Id));
+                break;
+            case "silence":
+                _store.Tick(_store.View.NextLeaseDeadline!.Value.TotalSeconds);
+                break;
+            default:
+                Accept(new RestoreBeginCommand(new RestoreOffer(Id + 1, 1, 0, IsMove: false)));
+                usedBytes++;
+                break;
+        }
+
+        Assert.Equal(KvErrorCode.RestoreNotFound, Refusal(new RestoreCommitCommand(Id)));
+        Assert.Equal(["old"], Keys(_store));
+        Assert.Equal(usedBytes, _store.View.UsedBytes);
+    }
+
+    [Fact]
+    public void An_incomplete_restore_is_refused()
+    {
+        var image = ImageOf(_source);
+        Accept(new RestoreBeginCommand(image.Offer));
+        _store.RunAll([.. image.Pieces(50).SkipLast(1)]);
+
+        Assert.Equal(KvErrorCode.RestoreInvalid, Refusal(new RestoreCommitCommand(Id)));
+        Assert.Empty(Keys(_store));
+    }
+
+    [Fact]
+    public void A_restore_must_not_take_more_than_it_has_announced()
+    {
+        var image = ImageOf(_source);
+        RestoreOffer[] offers =
+        [
+            image.Offer with { Length = image.Offer.Length - 1 },
+            image.Offer with { StateBytes = image.Offer.StateBytes - 1 },
+        ];
+        foreach (var offer in offers)
+        {
+            Accept(new RestoreBeginCommand(offer));
+
+            Assert.Equal(KvErrorCode.RestoreInvalid, Refusal(image.Pieces().Single()));
+            Assert.Null(_store.View.Restore);
+        }
+    }
+
+    [Fact]
+    public void A_restore_that_exceeds_the_quota_is_refused_beforehand_and_raises_no_alarm()
+    {
+        _store.Put("old", "1");
+        var offer = ImageOf(_source).Offer;
+        SetQuota(_store.View.ChargedBytes + offer.ReservedBytes - 1);
+
+        Assert.Equal(KvErrorCode.NoSpace, Refusal(new RestoreBeginCommand(offer)));
+        Assert.Equal(offer.ReservedBytes - 1, _store.View.RestoreRoomBytes);
+        Assert.Empty(_store.View.Alarms);
+
+        SetQuota(_store.View.ChargedBytes + offer.ReservedBytes);
+        Accept(new RestoreBeginCommand(offer));
+        Assert.Equal(KvErrorCode.NoSpace, Refusal(new WriteCommand(new PutOp(Bytes.Of("k"), default))));
+    }
+
+    [Fact]
+    public void The_snapshot_of_a_running_cluster_is_no_restore()
+    {
+        var image = new RestoreImage(_source.View, Id, isMove: false);
+        Accept(new RestoreBeginCommand(image.Offer));
+
+        Assert.Equal(KvErrorCode.RestoreInvalid, Refusal(image.Pieces().Single()));
+    }
+
+    [Fact]
+    public void Damage_under_a_valid_hash_never_stops_a_member()
+    {
+        _source.Run(new UserAddCommand("u", "hash"));
+        _source.Run(new RoleAddCommand("r"));
+        var image = ImageOf(_source, isMove: true);
+        var good = image.Pieces().Single().Bytes;
+        const int endRecordBytes = 5 + SHA256.HashSizeInBytes;
+        var refusals = 0;
+        for (var bit = 0; bit < 8 * (good.Length - endRecordBytes); bit++)
+        {
+            var bytes = good.ToArray();
+            bytes[bit / 8] ^= (byte)(1 << (bit % 8));
+            SHA256.HashData(bytes.AsSpan(..^endRecordBytes)).CopyTo(bytes.AsSpan(^SHA256.HashSizeInBytes..));
+            var store = new StateMachineHarness();
+
+            store.Run(new RestoreBeginCommand(image.Offer with { IsMove = false }));
+            store.Run(new RestorePieceCommand(Id, 0, bytes));
+            refusals += store.Run(new RestoreCommitCommand(Id)) is RefusedResult ? 1 : 0;
+            store.Tick(100);
+
+            Assert.Equal(Bytes.Digest(store.View), Bytes.Digest(Bytes.Restore(Bytes.Snapshot(store.View)).View));
+        }
+
+        Assert.InRange(refusals, 4 * good.Length, 8 * good.Length);
+    }
+
+    [Fact]
+    public void Only_root_restores_and_nobody_stays_signed_in()
+    {
+        EnableAuth(_source);
+        EnableAuth(_store);
+        _store.Run(new UserAddCommand("other", "hash") { Caller = Caller.Node });
+        var root = new Caller("root", _store.View.Auth.Revision);
+        Accept(new AuthenticateCommand("root", root.AuthRevision, "token", 300));
+        var image = ImageOf(_source);
+        KvCommand[] steps = [new RestoreBeginCommand(image.Offer), .. image.Pieces(), new RestoreCommitCommand(Id)];
+
+        foreach (var step in steps)
+        {
+            Assert.Equal(KvErrorCode.PermissionDenied, Refusal(step with { Caller = root with { User = "other" } }));
+            Accept(step with { Caller = root });
+        }
+
+        Assert.Equal(["root"], _store.View.Auth.Users.Keys);
+        Assert.Null(_store.View.Auth.Token("token", _store.Time));
+        Assert.Null(_store.View.Auth.Refresh(root));
+        Assert.Equal(KvErrorCode.AuthOldRevision, _store.View.Auth.CheckUser(root));
+    }
+
+    [Fact]
+    public void Members_that_restart_at_any_step_agree_with_one_that_never_does()
+    {
+        var commits = 0;
+        for (var seed = 0; seed < 28; seed++)
+        {
+            var image = ImageOf(ReadBackPropertyTests.RunHistory(seed, accepted: []));
+            var steady = ReadBackPropertyTests.RunHistory(seed + 100, accepted: []);
+            var restarting = steady.On(Bytes.Restore(Bytes.Snapshot(steady.View)));
+            var generator = new CommandGenerator(new Random(seed), steady);
+            var pieces = image.Pieces((int)(image.Offer.Length / 5) + 1);
+            KvCommand[] steps = [new RestoreBeginCommand(image.Offer), .. pieces, new RestoreCommitCommand(Id)];
+            foreach (var step in steps.Concat(Enumerable.Range(0, 5).Select(_ => Other())))
+            {
+                KvCommand[] batch = [Other(), step with { Caller = Caller.Node }, Other()];
+                steady.Time += TimeSpan.FromSeconds(5);
+                restarting.Time = steady.Time;
+
+                Assert.Equal(Results(steady.RunAll(batch)), Results(restarting.RunAll(batch)));
+                Assert.Equal(Bytes.Digest(steady.View), Bytes.Digest(restarting.View));
+                restarting = restarting.On(Bytes.Restore(Bytes.Snapshot(restarting.View)));
+            }
+
+            commits += steady.View.Cluster.RestoreId == Id ? 1 : 0;
+
+            KvCommand Other() => generator.NextCommand(typeof(KvCommand));
+        }
+
+        // Random alarms and quotas refuse some restores.
+        Assert.InRange(commits, 14, 28);
+
+        static string[] Results(IReadOnlyList<AppliedCommand> applied) => [.. applied.Select(a => Bytes.Hex(a.Result))];
+    }
+
+    [Fact]
+    public void A_move_keeps_revisions_history_and_leases()
+    {
+        Move();
+        Accept(new SwitchCommand(Id));
+
+        Assert.Equal(
+            ReadBackPropertyTests.BackupContent(_source.View).Skip(1),
+            ReadBackPropertyTests.BackupContent(_store.View).Skip(1)
+        );
+        using var watcher = _store.State.Watches.Open(new WatchSpec(Bytes.AllKeys, 3));
+        Assert.Equal(5, _store.Put("next", "1").Revision);
+        Assert.Equal([3, 4, 5], watcher.TryRead(int.MaxValue).Events.Select(change => change.Kv.ModRevision));
+    }
+
+    [Fact]
+    public void A_standby_takes_no_write_and_expires_no_lease()
+    {
+        Move();
+        _store.Tick(3_600);
+
+        Assert.Equal(["lock", "new"], Keys(_store));
+        Assert.Null(_store.View.NextLeaseDeadline);
+        KvCommand[] writes =
+        [
+            new WriteCommand(new DeleteRangeOp(Bytes.AllKeys)),
+            new LeaseKeepAliveCommand([5]),
+            new LeaseRevokeCommand(5),
+            new CompactCommand(3),
+            ExtremeCommandTests.RegisterNode,
+        ];
+        Assert.All(writes, write => Assert.Equal(KvErrorCode.Standby, Refusal(write)));
+    }
+
+    [Fact]
+    public void After_the_switch_a_lease_outlasts_the_last_keep_alive_of_a_stopping_etcd()
+    {
+        Move();
+        _store.Tick(3_600);
+        Accept(new SwitchCommand(Id));
+
+        _store.Tick(10 + 7);
+        Accept(new SwitchCommand(Id));
+        Assert.Equal(["lock", "new"], Keys(_store));
+        _store.Tick(10);
+        Assert.Equal(["new"], Keys(_store));
+    }
+
+    [Fact]
+    public void Either_the_switch_or_the_withdrawal_of_a_copy_succeeds()
+    {
+        Move();
+        Accept(new StandbyCommand());
+        Assert.Equal(KvErrorCode.RestoreNotFound, Refusal(new SwitchCommand(Id)));
+
+        _source.Put("after the thaw", "1");
+        Move(Id + 1);
+        Assert.Equal(KvErrorCode.RestoreNotFound, Refusal(new SwitchCommand(Id)));
+        Accept(new SwitchCommand(Id + 1));
+        Assert.Equal(KvErrorCode.StoreInUse, Refusal(new StandbyCommand()));
+        Assert.Contains("after the thaw", Keys(_store));
+    }
+
+    [Fact]
+    public void A_move_replaces_no_data_and_lowers_no_revision()
+    {
+        var image = ImageOf(_source, isMove: true);
+        for (var i = 0; i < 5; i++)
+        {
+            _store.Put("old", "1");
+        }
+
+        Assert.Equal(KvErrorCode.StoreInUse, Refusal(new StandbyCommand()));
+        Assert.Equal(KvErrorCode.StoreInUse, Refusal(new RestoreBeginCommand(image.Offer)));
+
+        _store.Delete("old");
+        Accept(new StandbyCommand());
+        Upload(image);
+        Assert.Equal(KvErrorCode.StoreInUse, Refusal(new RestoreCommitCommand(Id)));
+    }
+
+    /// <summary>Makes the image as paxosctl does, from a backup.</summary>
+    internal static RestoreImage ImageOf(StateMachineHarness source, ulong id = Id, bool isMove = false)
+    {
+        var options = isMove ? new RestoreOptions(RevisionBump: 0) : new RestoreOptions();
+        return new RestoreImage(BackupTests.Read(BackupTests.Write(source.State), options).View, id, isMove);
+    }
+
+    private static string[] Keys(StateMachineHarness store) => [.. store.All().Kvs.Select(kv => Bytes.Text(kv.Key))];
+
+    private static void EnableAuth(StateMachineHarness store) =>
+        store.RunAll([
+            new UserAddCommand("root", "hash"),
+            new UserRoleCommand("root", "root", Grant: true),
+            new AuthSwitchCommand(Enable: true),
+        ]);
+
+    private void Move(ulong id = Id)
+    {
+        Accept(new StandbyCommand());
+        Upload(ImageOf(_source, id, isMove: true));
+        Accept(new RestoreCommitCommand(id));
+    }
+
+    private void Upload(RestoreImage image)
+    {
+        Accept(new RestoreBeginCommand(image.Offer));
+        foreach (var piece in image.Pieces(50))
+        {
+            Accept(piece);
+        }
+    }
+
+    private void SetQuota(long bytes)
+    {
+        Accept(new PublishSettingsCommand(1, new MemberSettings(1, 1, bytes, default)));
+        Accept(new ConfigureCommand([1]));
+    }
+
+    private void Accept(KvCommand command) => Assert.IsType<DoneResult>(_store.Run(command));
+
+    private KvErrorCode Refusal(KvCommand command) => Assert.IsType<RefusedResult>(_store.Run(command)).Code;
+}
