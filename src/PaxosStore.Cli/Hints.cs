@@ -47,6 +47,8 @@ internal static class Hints
         ("another membership change", "wait a moment and try again"),
         ("database space exceeded", "delete keys and compact ('paxosctl compact REVISION'), or raise the quota"),
         ("corrupt cluster", "'paxosctl hashkv' shows which member differs: replace it, then 'paxosctl alarm disarm'"),
+        ("on standby", "run 'paxosctl migrate etcd' to its end, or start the members with empty data directories"),
+        ("the store has been used", "etcd moves only into a new cluster: start the members with empty directories"),
         ("rpc not supported for learner", "this member is non-voting: specify a voting member with --endpoints"),
         (NoUser, "authentication is enabled: specify a user with --user NAME:PASSWORD or PAXOSCTL_USER"),
         (
@@ -79,7 +81,21 @@ internal static class Hints
         ("is a future revision", "'paxosctl status' shows the current revision"),
     ];
 
-    internal static string Explain(PaxosStoreException refused, ClusterAccess? access = null)
+    internal static string Explain(PaxosStoreException refused, ClusterAccess? access = null) =>
+        refused.Outcome == Outcome.Unknown
+            ? $"{AddNextStep(refused, access)}. The request may have been applied, so check before you retry"
+            : AddNextStep(refused, access);
+
+    /// <summary>Explains the failure of one step of a procedure, which reports the outcome itself.</summary>
+    internal static string ExplainStep(Exception failure, ClusterAccess access) =>
+        failure switch
+        {
+            PaxosStoreException refused => AddNextStep(refused, access),
+            OperationCanceledException => "interrupted",
+            _ => failure.Message.TrimEnd('.'),
+        };
+
+    private static string AddNextStep(PaxosStoreException refused, ClusterAccess? access)
     {
         var reason = refused.Reason;
         var known = KnownErrors.FirstOrDefault(hint => reason.Contains(hint.Text, StringComparison.Ordinal));
@@ -91,9 +107,6 @@ internal static class Hints
                 + "and the member has --client-cert-auth. Otherwise, specify a user with --user or PAXOSCTL_USER",
             _ => known.NextStep,
         };
-        var text = nextStep is null ? reason : $"{reason}: {nextStep}";
-        return refused.Outcome == Outcome.Unknown
-            ? $"{text}. The request may have been applied, so check before you retry"
-            : text;
+        return nextStep is null ? reason : $"{reason}: {nextStep}";
     }
 }

@@ -50,7 +50,7 @@ internal sealed class Session : IDisposable
 
     /// <summary>Returns an option's value, or else that of the variable <c>PAXOSCTL_</c> plus its name.</summary>
     internal string? GetSetting(Option<string> option) =>
-        Get(option) ?? GetVariable("PAXOSCTL_" + option.Name.TrimStart('-').ToUpperInvariant());
+        Get(option) ?? GetVariable("PAXOSCTL_" + option.Name.TrimStart('-').Replace('-', '_').ToUpperInvariant());
 
     /// <summary>Returns an environment variable, or null if it is missing or empty.</summary>
     internal string? GetVariable(string name) =>

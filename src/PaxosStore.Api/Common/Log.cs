@@ -59,4 +59,22 @@ internal static partial class Log
             + "(ulimit -n, or LimitNOFILE in systemd)"
     )]
     internal static partial void ConnectionLimitReached(this ILogger logger, int count);
+
+    [LoggerMessage(
+        EventId = 2040,
+        Level = LogLevel.Information,
+        Message = "the member will listen on {Address} once 'paxosctl migrate etcd' has switched to this cluster"
+    )]
+    internal static partial void TakeoverWaits(this ILogger logger, EndPoint address);
+
+    [LoggerMessage(EventId = 2041, Level = LogLevel.Information, Message = "listening on {Address} in etcd's place")]
+    internal static partial void TookOver(this ILogger logger, EndPoint address);
+
+    [LoggerMessage(
+        EventId = 2042,
+        Level = LogLevel.Warning,
+        Message = "can't listen on {Address} in etcd's place ({Reason}); the member keeps trying. If etcd has started "
+            + "again, stop it"
+    )]
+    internal static partial void TakeoverFailed(this ILogger logger, EndPoint address, string reason);
 }

@@ -40,6 +40,23 @@ internal static class SnapshotCommands
     private static async Task<int> SaveAsync(Session session)
     {
         var file = Path.GetFullPath(session.Get(Backup));
+        var (revision, size, member) = await SaveAsync(session, file);
+        session.Output.Result(
+            $"{file}: revision {revision}, {Format.Size(size)}, from {member}",
+            new JsonObject
+            {
+                ["file"] = file,
+                ["revision"] = revision,
+                ["size"] = size,
+                ["member"] = member,
+            }
+        );
+        return Ctl.Success;
+    }
+
+    /// <summary>Writes a backup to a file, which exists only once it is complete.</summary>
+    internal static async Task<(long Revision, long Size, string Member)> SaveAsync(Session session, string file)
+    {
         if (Directory.Exists(file))
         {
             throw new UsageException($"FILE: {file} is a directory");
@@ -67,17 +84,7 @@ internal static class SnapshotCommands
             });
             var (revision, size) = Verify(part, member);
             Durable.Rename(part, file);
-            session.Output.Result(
-                $"{file}: revision {revision}, {Format.Size(size)}, from {member}",
-                new JsonObject
-                {
-                    ["file"] = file,
-                    ["revision"] = revision,
-                    ["size"] = size,
-                    ["member"] = member,
-                }
-            );
-            return Ctl.Success;
+            return (revision, size, member);
         }
         finally
         {

@@ -1,5 +1,7 @@
+using System.CommandLine;
 using System.Net.Security;
 using System.Security.Cryptography;
+using PaxosStore.Cli.Migration;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Client;
 using PaxosStore.Node.Options;
@@ -7,7 +9,9 @@ using PaxosStore.Node.Options;
 namespace PaxosStore.Cli.Connections;
 
 /// <summary>Creates clients from the connection options, and disposes them when the command ends.</summary>
-internal sealed class ClusterAccess(Session session) : IDisposable
+/// <param name="session">The command.</param>
+/// <param name="isSource">Whether the clients are for the source of a migration, whose own options come first.</param>
+internal sealed class ClusterAccess(Session session, bool isSource = false) : IDisposable
 {
     private const string DefaultEndpoint = "127.0.0.1:2379";
 
@@ -31,27 +35,31 @@ internal sealed class ClusterAccess(Session session) : IDisposable
     internal SslClientAuthenticationOptions Tls => _tls ??= ReadTls();
 
     /// <summary>Whether the command has used TLS with a client certificate; null if it has not used TLS.</summary>
-    internal bool? HasCertificate => _tls is null ? null : session.GetSetting(CommonOptions.Cert) is not null;
+    internal bool? HasCertificate => _tls is null ? null : GetSetting(CommonOptions.Cert) is not null;
 
     /// <summary>Gets the addresses of the members, in the order to try them.</summary>
-    internal IReadOnlyList<Uri> Endpoints
+    internal IReadOnlyList<Uri> Endpoints =>
+        ParseEndpoints(CommonOptions.Endpoints.Name, session.GetSetting(CommonOptions.Endpoints) ?? DefaultEndpoint);
+
+    /// <summary>Parses the addresses in the value of an option or argument.</summary>
+    internal IReadOnlyList<Uri> ParseEndpoints(string name, string value)
     {
-        get
-        {
-            var texts = (session.GetSetting(CommonOptions.Endpoints) ?? DefaultEndpoint).Split(
-                ',',
-                StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries
-            );
-            return texts.Length > 0
-                ? [.. texts.Select(ParseEndpoint)]
-                : throw new UsageException("--endpoints: specify at least one address, such as 127.0.0.1:2379");
-        }
+        var texts = value.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+        return texts.Length > 0
+            ? [.. texts.Select(text => ParseEndpoint(name, text))]
+            : throw new UsageException($"{name}: specify at least one address, such as 127.0.0.1:2379");
     }
 
     /// <summary>Reads the user. A missing password comes from the environment or from a prompt.</summary>
     internal async Task ReadCredentialsAsync()
     {
-        if (session.GetSetting(CommonOptions.User)?.Split(':', 2) is not [var name, .. var rest])
+        if (isSource && session.GetSetting(SourceOptions.User) is null)
+        {
+            Credentials = session.Cluster.Credentials;
+            return;
+        }
+
+        if (GetSetting(CommonOptions.User)?.Split(':', 2) is not [var name, .. var rest])
         {
             return;
         }
@@ -80,6 +88,9 @@ internal sealed class ClusterAccess(Session session) : IDisposable
 
     internal PaxosStoreClient Connect(IEnumerable<Uri> endpoints) => Create(endpoints, Timeout, Credentials);
 
+    /// <summary>Creates a client for all endpoints, with another user than that of the options.</summary>
+    internal PaxosStoreClient ConnectAs((string Name, string Password)? user) => Create(Endpoints, Timeout, user);
+
     /// <summary>Creates a client that does not sign in, because signing in needs a quorum.</summary>
     internal PaxosStoreClient ConnectAnonymously(IEnumerable<Uri> endpoints) => Create(endpoints, Timeout, null);
 
@@ -105,16 +116,19 @@ internal sealed class ClusterAccess(Session session) : IDisposable
         }
     }
 
-    private Uri ParseEndpoint(string text)
+    private string? GetSetting(Option<string> option) =>
+        (isSource ? session.GetSetting(SourceOptions.Of(option)) : null) ?? session.GetSetting(option);
+
+    private Uri ParseEndpoint(string name, string text)
     {
         // As in etcdctl, an address without a scheme means http, unless certificates are given.
         var hasCertificates =
-            (session.GetSetting(CommonOptions.CaCert) ?? session.GetSetting(CommonOptions.Cert)) is not null;
+            (GetSetting(CommonOptions.CaCert) ?? GetSetting(CommonOptions.Cert)) is not null;
         var scheme = hasCertificates ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
         var url = text.Contains("://", StringComparison.Ordinal) ? text : $"{scheme}://{text}";
         return OptionValue.ParseUrl(url.TrimEnd('/'))
             ?? throw new UsageException(
-                $"--endpoints: '{text}' is invalid; expected addresses such as 10.0.0.1:2379,10.0.0.2:2379 or "
+                $"{name}: '{text}' is invalid; expected addresses such as 10.0.0.1:2379,10.0.0.2:2379 or "
                     + "https://10.0.0.1:2379"
             );
     }
@@ -123,9 +137,9 @@ internal sealed class ClusterAccess(Session session) : IDisposable
     {
         var files = new PaxosStoreClientOptions
         {
-            CaFile = session.GetSetting(CommonOptions.CaCert),
-            CertificateFile = session.GetSetting(CommonOptions.Cert),
-            KeyFile = session.GetSetting(CommonOptions.Key),
+            CaFile = GetSetting(CommonOptions.CaCert),
+            CertificateFile = GetSetting(CommonOptions.Cert),
+            KeyFile = GetSetting(CommonOptions.Key),
         };
         if (files.CertificateFile is null != files.KeyFile is null)
         {

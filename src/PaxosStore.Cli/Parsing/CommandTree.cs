@@ -4,8 +4,9 @@ using System.CommandLine.Parsing;
 using System.Reflection;
 using PaxosStore.Cli.Commands;
 using PaxosStore.Cli.Doctor;
+using PaxosStore.Cli.Migration;
+using PaxosStore.Cli.Restores;
 using PaxosStore.Cli.Tls;
-using PaxosStore.Cli.ZooKeeper;
 
 namespace PaxosStore.Cli.Parsing;
 
@@ -57,12 +58,13 @@ internal static class CommandTree
             AuthCommands.Create(),
             TlsCommands.Create(),
             SnapshotCommands.Create(),
+            OnlineRestoreCommand.Create(),
+            MigrateCommands.Create(),
             AlarmCommands.Create(),
             StorageCommands.CreateCompact(),
             StorageCommands.CreateDefrag(),
             HashCommand.Create(),
             ConsulCommands.Create(),
-            TreeCopy.Create(),
             LogCommands.Create(),
             RecoverCommand.Create(),
             AuthOffCommand.Create(),

@@ -8,6 +8,7 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
 
 namespace PaxosStore.Formats.Etcd;
 
@@ -137,6 +138,16 @@ public sealed class KvBackupReader
         }
 
         return KvStateMachine.ForNewCluster(state, options);
+    }
+
+    /// <summary>Prepares the state for a restore into a running cluster, under a new ID.</summary>
+    /// <param name="isMove">See <see cref="RestoreOffer.IsMove"/>.</param>
+    /// <exception cref="FormatException">The file is damaged.</exception>
+    public RestoreImage CreateImage(bool isMove)
+    {
+        var state = Restore(isMove ? new RestoreOptions(RevisionBump: 0) : new RestoreOptions());
+        var id = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
+        return new RestoreImage(state.View, id, isMove);
     }
 
     /// <summary>Decodes every record that <see cref="Restore"/> reads, without keeping the keys in memory.</summary>

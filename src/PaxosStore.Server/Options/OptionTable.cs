@@ -381,6 +381,7 @@ internal static class OptionTable
         ConfigFile,
         ListenHttpUrls,
         ListenMetricsUrls,
+        TakeOverUrls,
         Ui,
         Cors,
         HostWhitelist,

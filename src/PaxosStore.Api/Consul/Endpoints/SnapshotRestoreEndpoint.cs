@@ -67,9 +67,7 @@ internal sealed class SnapshotRestoreEndpoint(ConsulStore store) : IConsulEndpoi
             await RequestAccount.BeginFullScanAsync(call.Aborted);
             ReadAt read = (offset, into) => file.AsSpan((int)offset, into.Length).CopyTo(into);
             KvBackupReader.CheckHash(read, file.Length);
-            var reader = new KvBackupReader(read, file.Length - SHA256.HashSizeInBytes);
-            var id = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
-            return new RestoreImage(reader.Restore(new RestoreOptions()).View, id, isMove: false);
+            return new KvBackupReader(read, file.Length - SHA256.HashSizeInBytes).CreateImage(isMove: false);
         }
         catch (Exception e) when (e is FormatException or InvalidDataException or EndOfStreamException)
         {

@@ -76,15 +76,19 @@ internal sealed class QueryEndpoint(ConsulStore store, QueryExecutor executor, C
     private async Task CreateAsync(ConsulCall call)
     {
         var body = await call.ReadJsonAsync<QueryInfo>();
-        if (body.ID.Length > 0)
+        if (body.ID.Length > 0 && !(ConsulIds.IsUuid(body.ID) && await MayKeepIdAsync(call)))
         {
             throw ConsulException.ServerError("ID must be empty when creating a new prepared query");
         }
 
-        var id = ConsulIds.NewUuid();
+        var id = body.ID.IfEmpty(ConsulIds.NewUuid()).ToLowerInvariant();
         await SaveAsync(call, body, id, isNew: true);
         await call.WriteJsonAsync(new CreatedId(id));
     }
+
+    /// <summary><c>paxosctl migrate</c> sends <c>?keep-id</c>, because clients may know a query only by its ID.</summary>
+    private async Task<bool> MayKeepIdAsync(ConsulCall call) =>
+        call.Has("keep-id") && store.OpenCatalog(await store.ReadAsync(call, ReadConsistency.Linearizable)).CanListAllQueries;
 
     private async Task UpdateAsync(ConsulCall call)
     {

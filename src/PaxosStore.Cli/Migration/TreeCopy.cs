@@ -1,13 +1,13 @@
 using System.Collections.Immutable;
 using System.CommandLine;
-using System.Text.Json.Nodes;
+using System.Diagnostics;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Formats.ZooKeeper;
 using PaxosStore.Kv.Znodes;
 using PaxosStore.Node.Options;
 
-namespace PaxosStore.Cli.ZooKeeper;
+namespace PaxosStore.Cli.Migration;
 
 /// <summary>
 /// Copies a tree of znodes. It reads and validates the whole tree first, so a read failure leaves the destination
@@ -27,39 +27,27 @@ internal sealed class TreeCopy(Session session, string? digest)
         "--sasl",
         "Authenticate --user with SASL DIGEST-MD5 instead of the digest scheme."
     );
-    private static readonly Option<bool> DryRun = Symbols.Switch(
-        "--dry-run",
-        "Check both servers and print the warnings, but write nothing."
-    );
 
     private readonly TreeAddress _from = TreeAddress.Parse(session, From);
     private readonly TreeAddress _to = TreeAddress.Parse(session, To);
 
     // Parents precede their children.
     private readonly List<SourceZnode> _nodes = [];
-    private readonly List<string> _warnings =
-    [
-        "containers and TTL nodes become persistent znodes, because ZooKeeper does not reveal their type; "
-            + "if your programs use TTL nodes, delete them from the copy",
-    ];
+    private readonly MigrationPlan _plan = new();
     private long _lastZxid;
     private int _ephemerals;
 
-    internal static Command Create() =>
-        CtlCommand.Group(
+    internal static CtlCommand Create() =>
+        CtlCommand.Offline(
             "zookeeper",
-            "Migrate from ZooKeeper.",
-            CtlCommand.Offline(
-                "copy",
-                "Copy a tree of znodes from ZooKeeper to PaxosStore.",
-                RunAsync,
-                [From, To, Sasl, DryRun, .. CommonOptions.Connection.Except([CommonOptions.Endpoints])],
-                "FROM and TO are ZooKeeper addresses of the form [tls://]HOST:PORT[/PATH], such as zk1:2181/kafka. "
-                    + "Stop all writers first. The copy preserves data, ACLs, versions, zxids, times and sequence "
-                    + "numbers. It skips ephemeral znodes and /zookeeper, and never overwrites a znode. --user is an "
-                    + "identity for both servers. On FROM it needs the READ and ADMIN permissions, which ZooKeeper's "
-                    + "super user always has."
-            )
+            "Copy a tree of znodes from ZooKeeper.",
+            RunAsync,
+            [From, To, Sasl, Confirmation.DryRun, Confirmation.Yes, .. CommonOptions.Connection.Except([CommonOptions.Endpoints])],
+            "FROM and TO are ZooKeeper addresses of the form [tls://]HOST:PORT[/PATH], such as zk1:2181/kafka. "
+                + "Stop all writers first. The copy preserves data, ACLs, versions, zxids, times and sequence "
+                + "numbers. It skips ephemeral znodes and /zookeeper, and never overwrites a znode. --user is an "
+                + "identity for both servers. On FROM it needs the READ and ADMIN permissions, which ZooKeeper's "
+                + "super user always has."
         );
 
     private static async Task<int> RunAsync(Session session)
@@ -71,56 +59,95 @@ internal sealed class TreeCopy(Session session, string? digest)
             throw new UsageException("--sasl needs --user");
         }
 
-        var copy = new TreeCopy(session, digest);
-        await session.Prompts.ShowProgressAsync($"reading {copy._from}", copy.ReadAsync);
-
-        using var destination = new ZooKeeperClient(session, copy._to.Server);
-        await destination.ConnectAsync(digest, session.Get(Sasl));
-        await copy.CheckDestinationAsync(destination);
-        await copy.CheckSizeAsync(destination);
-        await copy.CheckAclsAsync(destination);
-        foreach (var warning in copy._warnings)
-        {
-            session.Output.Warn($"warning: {warning}");
-        }
-
-        var isDryRun = session.Get(DryRun);
-        if (!isDryRun)
-        {
-            await session.Prompts.ShowProgressAsync($"writing {copy._to}", report =>
-                copy.WriteAsync(destination, report)
-            );
-        }
-
-        var verb = isDryRun ? "would have copied" : "copied";
-        var bytes = copy._nodes.Sum(node => (long)node.Stat.DataLength);
-        session.Output.Result(
-            $"{verb} {copy._nodes.Count} znodes with {Format.Size(bytes)} from {copy._from} to {copy._to}; skipped "
-                + $"{copy._ephemerals} ephemeral znodes, which their clients must recreate",
-            new JsonObject
-            {
-                ["znodes"] = copy._nodes.Count,
-                ["bytes"] = bytes,
-                ["skipped_ephemerals"] = copy._ephemerals,
-                ["dry_run"] = isDryRun,
-            }
-        );
+        await new TreeCopy(session, digest).RunAsync();
         return Ctl.Success;
+    }
+
+    private async Task RunAsync()
+    {
+        var time = Stopwatch.StartNew();
+        await session.Prompts.ShowProgressAsync($"reading {_from}", ReadAsync);
+        using (var destination = await ConnectAsync(_to))
+        {
+            await CheckDestinationAsync(destination);
+            await CheckSizeAsync(destination);
+            await CheckAclsAsync(destination);
+        }
+
+        // Writing takes two passes, and comparing reads both sides.
+        var size = Format.Size(_nodes.Sum(node => (long)node.Stat.DataLength));
+        _plan.Pause = 4 * time.Elapsed;
+        _plan.Moves.Add($"{Format.Count(_nodes.Count, "znode")} with {size}, and their ACLs, versions and zxids");
+        _plan.Stays.AddRange(
+            $"sessions and {Format.Count(_ephemerals, "ephemeral znode")}, which their clients must recreate",
+            "the type of containers and TTL nodes, which ZooKeeper does not reveal: they become persistent znodes"
+        );
+        if (!await _plan.ConfirmAsync(session, "The programs that write to this tree must be stopped."))
+        {
+            return;
+        }
+
+        time.Restart();
+        using var client = await ConnectAsync(_to);
+        await session.Prompts.ShowProgressAsync($"writing {_to}", report => WriteAsync(client, report));
+        await CompareAsync(client, _to);
+        using var source = await ConnectAsync(_from);
+        await CompareAsync(source, _from);
+        _plan.Finish(
+            session,
+            $"copied {Format.Count(_nodes.Count, "znode")} with {size} from {_from} to {_to}; both sides are equal",
+            time.Elapsed
+        );
+    }
+
+    private async Task<ZooKeeperClient> ConnectAsync(TreeAddress address)
+    {
+        var client = new ZooKeeperClient(session, address.Server);
+        try
+        {
+            await client.ConnectAsync(digest, session.Get(Sasl));
+            return client;
+        }
+        catch
+        {
+            client.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Reads the tree again, and checks it against what was copied.</summary>
+    private async Task CompareAsync(ZooKeeperClient client, TreeAddress tree)
+    {
+        await client.SendAsync(new ZnodeRequest(OpCode.Sync, "/"));
+        foreach (var batch in _nodes.Chunk(BatchSize))
+        {
+            var paths = batch.Select(node => tree.Path(node.RelativePath));
+            var replies = await client.SendAsync(paths.SelectMany(path => new[] { Read(OpCode.GetData, path), new(OpCode.GetAcl, path) }));
+            foreach (var (node, pair) in batch.Zip(replies.Chunk(2)))
+            {
+                if (!node.Matches(pair[0], pair[1], withChildren: tree == _from))
+                {
+                    throw new CtlException(
+                        $"{tree.Path(node.RelativePath)} at {tree.Server.Authority} has changed during the copy: stop the "
+                            + $"program that writes it, delete the copy at {_to} (zkCli.sh deleteall), and copy again"
+                    );
+                }
+            }
+        }
     }
 
     private static ZnodeRequest Read(OpCode type, string path) => new(type, path, request => request.Bool(false));
 
     private async Task ReadAsync(Action<string> report)
     {
-        using var client = new ZooKeeperClient(session, _from.Server);
-        await client.ConnectAsync(digest, session.Get(Sasl));
+        using var client = await ConnectAsync(_from);
         var before = await client.SendAsync(
             new ZnodeRequest(OpCode.Sync, "/"),
             Read(OpCode.GetChildren, "/zookeeper/quota")
         );
         if (before[1].Error == ZnodeError.None && before[1].Body.Int() > 0)
         {
-            _warnings.Add("quotas are not copied; set them again with zkCli.sh setquota");
+            _plan.Stays.Add("quotas: set them again with zkCli.sh setquota");
         }
 
         List<string> found = [""];
@@ -152,14 +179,6 @@ internal sealed class TreeCopy(Session session, string? digest)
         {
             throw new CtlException($"the zxid 0x{_lastZxid:x} is too large; copy the tree to a new ensemble first");
         }
-
-        if (_lastZxid != before[1].Zxid)
-        {
-            _warnings.Add(
-                $"{_from.Server.Authority} changed while it was read; if a program still writes to this tree, "
-                    + "stop it, delete the copy and copy again"
-            );
-        }
     }
 
     /// <summary>Validates and records a source znode, and returns the children to read next.</summary>
@@ -173,7 +192,7 @@ internal sealed class TreeCopy(Session session, string? digest)
         // ClickHouse reads these znodes to learn which of Keeper's own requests the server understands.
         if (path is "/keeper/feature_flags" or "/keeper/api_version")
         {
-            _warnings.Add($"{path} is not copied, because it describes ClickHouse Keeper and not the data");
+            _plan.Stays.Add($"{path}, because it describes ClickHouse Keeper and not the data");
             return [];
         }
 
@@ -392,7 +411,27 @@ internal sealed class TreeCopy(Session session, string? digest)
         ReadOnlyMemory<byte>? Data,
         ZnodeStat Stat,
         ImmutableArray<AclEntry> Acl
-    );
+    )
+    {
+        /// <summary>Compares the znode with the replies to GetData and GetAcl.</summary>
+        /// <param name="data">The reply to GetData.</param>
+        /// <param name="acl">The reply to GetAcl.</param>
+        /// <param name="withChildren">Whether a new child counts as a difference. Ephemeral ones may leave.</param>
+        public bool Matches(ZnodeReply data, ZnodeReply acl, bool withChildren)
+        {
+            if (data.Error != ZnodeError.None || acl.Error != ZnodeError.None)
+            {
+                return false;
+            }
+
+            var hasSameData = data.Body.Buffer().GetValueOrDefault().Span.SequenceEqual(Data.GetValueOrDefault().Span);
+            var stat = data.Body.Stat();
+            return hasSameData
+                && acl.Body.Acl().ToHashSet().SetEquals(Acl)
+                && (stat.Czxid, stat.Mzxid, stat.Version, stat.Aversion) == (Stat.Czxid, Stat.Mzxid, Stat.Version, Stat.Aversion)
+                && (!withChildren || stat.NumChildren <= Stat.NumChildren);
+        }
+    }
 
     /// <param name="Root">The root of the copied tree; empty for <c>/</c>.</param>
     private sealed record TreeAddress(Uri Server, string Root)

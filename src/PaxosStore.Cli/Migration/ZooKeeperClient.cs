@@ -4,7 +4,7 @@ using System.Security.Authentication;
 using PaxosStore.Formats.ZooKeeper;
 using PaxosStore.Kv.Znodes;
 
-namespace PaxosStore.Cli.ZooKeeper;
+namespace PaxosStore.Cli.Migration;
 
 /// <summary>A request for one znode. <paramref name="Rest"/> writes the fields after the path.</summary>
 internal readonly record struct ZnodeRequest(OpCode Type, string Path, Action<JuteWriter>? Rest = null);

@@ -1,0 +1,268 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
+
+namespace PaxosStore.Cli.Migration;
+
+/// <summary>The kinds of records, in the order in which they can be written.</summary>
+internal enum ConsulKind
+{
+    Policy,
+    Role,
+    Token,
+    Key,
+    Node,
+    Service,
+    Check,
+    Query,
+}
+
+/// <summary>A record in a form that is equal in Consul and in the cluster.</summary>
+/// <param name="Kind">The kind.</param>
+/// <param name="Name">Identifies the record among those of its kind, on both sides.</param>
+/// <param name="Content">The fields that must be equal on both sides.</param>
+internal sealed record ConsulRecord(ConsulKind Kind, string Name, JsonObject Content)
+{
+    /// <summary>The fields that are written but not compared, because they are secret or change all the time.</summary>
+    public JsonObject Extra { get; init; } = [];
+
+    /// <summary>The ID of a policy or a role, which differs between the sides, or the node of a service or check.</summary>
+    public string Owner { get; init; } = "";
+
+    public override string ToString() => $"{Kind.ToString().ToLowerInvariant()} {Name}";
+}
+
+/// <summary>Reads all that can move from a server of the Consul API, and notes what cannot.</summary>
+internal sealed class ConsulContents(ConsulHttp server, string datacenter)
+{
+    internal const string AnonymousAccessor = "00000000-0000-0000-0000-000000000002";
+    internal const string ManagementPolicy = "00000000-0000-0000-0000-000000000001";
+
+    private readonly HashSet<string> _foreignPolicies = [];
+
+    internal Dictionary<(ConsulKind Kind, string Name), ConsulRecord> Records { get; } = [];
+
+    /// <summary>Describes the records that were left out.</summary>
+    internal List<string> Omissions { get; } = [];
+
+    internal static string Text(JsonNode? parent, string field) => (string?)parent?[field] ?? "";
+
+    internal static IEnumerable<JsonObject> Items(JsonNode? parent, string field) =>
+        (parent?[field] as JsonArray ?? []).OfType<JsonObject>();
+
+    internal static async Task<ConsulContents> ReadAsync(ConsulHttp server, string datacenter, bool withAcls)
+    {
+        var contents = new ConsulContents(server, datacenter);
+        if (withAcls)
+        {
+            await contents.ReadAclsAsync();
+        }
+
+        await contents.ReadKeysAsync();
+        await contents.ReadCatalogAsync();
+        await contents.ReadQueriesAsync();
+        return contents;
+    }
+
+    /// <summary>Copies the fields that are set. Versions of Consul write an unset field in different ways.</summary>
+    private static JsonObject Pick(JsonObject source, params IEnumerable<string> fields) =>
+        new(
+            fields
+                .Select(field => KeyValuePair.Create(field, source[field]?.DeepClone()))
+                .Where(field => IsSet(field.Value))
+        );
+
+    private static JsonObject PickAll(JsonNode? source) =>
+        source is JsonObject fields ? Pick(fields, fields.Select(field => field.Key)) : [];
+
+    private static bool IsSet(JsonNode? value) =>
+        value switch
+        {
+            null => false,
+            JsonObject fields => fields.Count > 0,
+            JsonArray items => items.Count > 0,
+            _ => value.GetValueKind() != JsonValueKind.False && value.ToJsonString() is not ("0" or "\"\""),
+        };
+
+    private static JsonArray Named(string field, IEnumerable<string> names) =>
+        [.. names.Distinct().Order(StringComparer.Ordinal).Select(name => (JsonNode)new JsonObject { [field] = name })];
+
+    // Only the built-in policies of newer versions have a slash, which no request may put into a name.
+    private static string PolicyName(JsonObject policy) => Text(policy, "Name").Replace('/', '-');
+
+    private void Add(ConsulRecord record) => Records[(record.Kind, record.Name)] = record;
+
+    private bool AppliesHere(JsonObject record) =>
+        record["Datacenters"] is not JsonArray { Count: > 0 } names || names.Any(name => (string?)name == datacenter);
+
+    private async Task ReadKeysAsync()
+    {
+        foreach (var pair in await server.ListAsync("kv/?recurse"))
+        {
+            var key = Text(pair, "Key");
+            if (key.Contains('\uFFFD'))
+            {
+                Omissions.Add($"the key {key}, because Consul's API does not show a name that is not UTF-8");
+                continue;
+            }
+
+            Add(new ConsulRecord(ConsulKind.Key, key, Pick(pair, "Key", "Value", "Flags")));
+        }
+    }
+
+    private async Task ReadCatalogAsync()
+    {
+        var checks = (await server.ListAsync("health/state/any")).ToLookup(check => Text(check, "Node"));
+        foreach (var node in await server.ListAsync("catalog/nodes"))
+        {
+            var name = Text(node, "Node");
+
+            // Nobody would notice here that the node is dead.
+            if (checks[name].Any(check => Text(check, "CheckID") == "serfHealth" && Text(check, "Status") != "passing"))
+            {
+                Omissions.Add($"the node {name} and its services, because its agent has failed");
+                continue;
+            }
+
+            var reply = await server.FindAsync($"catalog/node/{Uri.EscapeDataString(name)}");
+            var services = (reply?["Services"] as JsonObject ?? []).Select(service => service.Value!.AsObject());
+            AddNode(node, [.. services], checks[name]);
+        }
+    }
+
+    private void AddNode(JsonObject node, JsonObject[] services, IEnumerable<JsonObject> checks)
+    {
+        var name = Text(node, "Node");
+        var content = Pick(node, "ID", "Node", "Address", "TaggedAddresses");
+        content["NodeMeta"] = PickAll(node["Meta"]);
+        Add(new ConsulRecord(ConsulKind.Node, name, content));
+
+        // The members register the service "consul" for themselves.
+        foreach (var service in services.Where(service => Text(service, "Service") != "consul"))
+        {
+            var id = $"{name}/{Text(service, "ID")}";
+            if (Pick(service, "Kind", "SocketPath", "Ports").Count > 0 || PickAll(service["Connect"]).Count > 0)
+            {
+                Omissions.Add($"the service {id}, because it needs the service mesh, a socket or several ports");
+                continue;
+            }
+
+            var fields = Pick(service, "ID", "Service", "Tags", "Address", "TaggedAddresses", "Meta", "Port", "Weights", "EnableTagOverride");
+            Add(new ConsulRecord(ConsulKind.Service, id, fields) { Owner = name });
+        }
+
+        foreach (var check in checks.Where(check => Text(check, "CheckID") != "serfHealth"))
+        {
+            var service = Text(check, "ServiceID");
+            if (service.Length == 0 || Records.ContainsKey((ConsulKind.Service, $"{name}/{service}")))
+            {
+                var fields = Pick(check, "CheckID", "Name", "Notes", "ServiceID");
+                var extra = Pick(check, "Status", "Output", "Definition");
+                Add(new ConsulRecord(ConsulKind.Check, $"{name}/{Text(check, "CheckID")}", fields) { Owner = name, Extra = extra });
+            }
+        }
+    }
+
+    private async Task ReadQueriesAsync()
+    {
+        foreach (var query in await server.ListAsync("query"))
+        {
+            var id = Text(query, "ID");
+            var service = PickAll(query["Service"]);
+            var failover = PickAll(service["Failover"]);
+            service.Remove("Failover");
+            if (IsSet(query["Session"]) || Pick(service, "Connect", "Peer", "SamenessGroup").Count > 0)
+            {
+                Omissions.Add($"the prepared query {id}, because it needs a session, the service mesh or a peer");
+                continue;
+            }
+
+            if (failover.Count > 0)
+            {
+                Omissions.Add($"the failover of the prepared query {id}, because there is only one datacenter");
+            }
+
+            var content = Pick(query, "ID", "Name");
+            content["Service"] = service;
+            content["Template"] = PickAll(query["Template"]);
+            content["DNS"] = PickAll(query["DNS"]);
+            Add(new ConsulRecord(ConsulKind.Query, id, content) { Extra = Pick(query, "Token") });
+        }
+    }
+
+    private async Task ReadAclsAsync()
+    {
+        foreach (var listed in await server.ListAsync("acl/policies"))
+        {
+            var id = Text(listed, "ID");
+            if (!AppliesHere(listed))
+            {
+                _foreignPolicies.Add(id);
+                Omissions.Add($"the policy {PolicyName(listed)}, because it applies only to other datacenters");
+            }
+            else if (id != ManagementPolicy && await server.FindAsync($"acl/policy/{id}") is JsonObject policy)
+            {
+                var content = Pick(policy, "Description", "Rules");
+                content["Name"] = PolicyName(policy);
+                Add(new ConsulRecord(ConsulKind.Policy, PolicyName(policy), content) { Owner = id });
+            }
+        }
+
+        foreach (var role in await server.ListAsync("acl/roles"))
+        {
+            var content = WithGrants(role, Pick(role, "Name", "Description"));
+            Add(new ConsulRecord(ConsulKind.Role, Text(role, "Name"), content) { Owner = Text(role, "ID") });
+        }
+
+        foreach (var listed in await server.ListAsync("acl/tokens"))
+        {
+            // Before Consul 1.10, the list has no secrets.
+            if (await server.FindAsync($"acl/token/{Text(listed, "AccessorID")}") is JsonObject token)
+            {
+                AddToken(token);
+            }
+        }
+    }
+
+    private void AddToken(JsonObject token)
+    {
+        var accessor = Text(token, "AccessorID");
+        if (Pick(token, "Rules", "AuthMethod").Count > 0)
+        {
+            Omissions.Add($"the token {accessor}, because it has legacy rules or comes from an auth method");
+            return;
+        }
+
+        if (accessor != AnonymousAccessor)
+        {
+            var content = WithGrants(token, Pick(token, "AccessorID", "Description"));
+            Add(new ConsulRecord(ConsulKind.Token, accessor, content) { Extra = Pick(token, "SecretID", "ExpirationTime") });
+        }
+        else if (WithGrants(token, []) is { Count: > 0 } grants)
+        {
+            Add(new ConsulRecord(ConsulKind.Token, accessor, grants) { Extra = Pick(token, "Description") });
+        }
+    }
+
+    /// <summary>Adds the links of a token or role by name, because policies and roles get new IDs.</summary>
+    private JsonObject WithGrants(JsonObject grantee, JsonObject content)
+    {
+        if (IsSet(grantee["TemplatedPolicies"]))
+        {
+            Omissions.Add($"the templated policies of {Text(grantee, "Name")}{Text(grantee, "AccessorID")}: write policies for them");
+        }
+
+        var policies = Items(grantee, "Policies").Where(policy => !_foreignPolicies.Contains(Text(policy, "ID")));
+        var services = Items(grantee, "ServiceIdentities").Where(AppliesHere);
+        var nodes = Items(grantee, "NodeIdentities").Where(node => Text(node, "Datacenter") == datacenter);
+        content["Policies"] = Named("Name", policies.Select(PolicyName));
+        content["Roles"] = Named("Name", Items(grantee, "Roles").Select(role => Text(role, "Name")));
+        content["ServiceIdentities"] = Named("ServiceName", services.Select(service => Text(service, "ServiceName")));
+        content["NodeIdentities"] = Named("NodeName", nodes.Select(node => Text(node, "NodeName")));
+        foreach (var node in Items(content, "NodeIdentities"))
+        {
+            node["Datacenter"] = datacenter;
+        }
+
+        return PickAll(content);
+    }
+}

@@ -1,0 +1,108 @@
+using System.Globalization;
+using System.Net;
+using System.Net.Http.Headers;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using PaxosStore.Cli.Connections;
+
+namespace PaxosStore.Cli.Migration;
+
+/// <summary>Calls the HTTP API of Consul, or the cluster's Consul API.</summary>
+internal sealed class ConsulHttp : IDisposable
+{
+    private readonly HttpClient _http;
+    private readonly CancellationToken _cancellation;
+    private readonly Lock _gate = new();
+
+    /// <param name="address">The server.</param>
+    /// <param name="access">Gives the TLS settings, and the user if there is no token.</param>
+    /// <param name="token">An ACL token; empty for none, and null to send the user instead.</param>
+    /// <param name="cancellation">Cancels all requests.</param>
+    internal ConsulHttp(Uri address, ClusterAccess access, string? token, CancellationToken cancellation)
+    {
+        var handler = new SocketsHttpHandler { AllowAutoRedirect = false, UseProxy = false };
+        if (address.Scheme == Uri.UriSchemeHttps)
+        {
+            handler.SslOptions = access.Tls;
+        }
+
+        _http = new HttpClient(handler) { BaseAddress = new Uri(address, "/v1/"), Timeout = access.Timeout };
+        _cancellation = cancellation;
+        if (token is { Length: > 0 })
+        {
+            _http.DefaultRequestHeaders.Add("X-Consul-Token", token);
+        }
+        else if (token is null && access.Credentials is var (name, password))
+        {
+            var login = Convert.ToBase64String(Encoding.UTF8.GetBytes($"{name}:{password}"));
+            _http.DefaultRequestHeaders.Authorization = new AuthenticationHeaderValue("Basic", login);
+        }
+    }
+
+    /// <summary>The highest index of all replies so far.</summary>
+    internal long HighestIndex { get; private set; }
+
+    internal string Authority => _http.BaseAddress!.Authority;
+
+    /// <summary>Reads consistently. Returns null for status 404, and for 401, which means that ACLs are off.</summary>
+    internal Task<JsonNode?> FindAsync(string path) =>
+        SendAsync(HttpMethod.Get, $"{path}{(path.Contains('?') ? '&' : '?')}consistent", content: null);
+
+    /// <summary>Reads a list, which may be missing.</summary>
+    internal async Task<JsonObject[]> ListAsync(string path) =>
+        [.. (await FindAsync(path) as JsonArray ?? []).OfType<JsonObject>()];
+
+    internal Task WriteAsync(HttpMethod method, string path, JsonNode body) =>
+        SendAsync(method, path, new StringContent(body.ToJsonString()));
+
+    internal Task PutAsync(string path, byte[] body) => SendAsync(HttpMethod.Put, path, new ByteArrayContent(body));
+
+    public void Dispose() => _http.Dispose();
+
+    private async Task<JsonNode?> SendAsync(HttpMethod method, string path, HttpContent? content)
+    {
+        using var request = new HttpRequestMessage(method, path) { Content = content };
+        try
+        {
+            using var reply = await _http.SendAsync(request, _cancellation);
+            RecordIndex(reply);
+            if (method == HttpMethod.Get && reply.StatusCode is HttpStatusCode.NotFound or HttpStatusCode.Unauthorized)
+            {
+                return null;
+            }
+
+            var body = await reply.Content.ReadAsByteArrayAsync(_cancellation);
+            if (!reply.IsSuccessStatusCode)
+            {
+                throw Failed($"status {(int)reply.StatusCode}: {Encoding.UTF8.GetString(body).Trim()}");
+            }
+
+            return body.Length == 0 ? null : JsonNode.Parse(body);
+        }
+        catch (Exception e) when (e is HttpRequestException or JsonException)
+        {
+            throw Failed(e.GetBaseException().Message);
+        }
+        catch (TaskCanceledException) when (!_cancellation.IsCancellationRequested)
+        {
+            throw Failed("no reply in time; increase --timeout");
+        }
+
+        CtlException Failed(string reason) => new($"{method} /v1/{path} failed at {Authority} ({reason})");
+    }
+
+    private void RecordIndex(HttpResponseMessage reply)
+    {
+        if (
+            reply.Headers.TryGetValues("X-Consul-Index", out var values)
+            && long.TryParse(values.First(), CultureInfo.InvariantCulture, out var index)
+        )
+        {
+            lock (_gate)
+            {
+                HighestIndex = Math.Max(HighestIndex, index);
+            }
+        }
+    }
+}

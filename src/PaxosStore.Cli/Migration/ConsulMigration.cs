@@ -1,0 +1,270 @@
+using System.CommandLine;
+using System.Diagnostics;
+using System.Text.Json.Nodes;
+using PaxosStore.Cli.Connections;
+using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Parsing;
+using static PaxosStore.Cli.Migration.ConsulContents;
+
+namespace PaxosStore.Cli.Migration;
+
+/// <summary>
+/// Copies Consul's data through the HTTP API into a cluster that may be in use. It writes only the records that differ,
+/// so a second run continues an interrupted one.
+/// </summary>
+internal sealed class ConsulMigration(Session session, ConsulHttp consul, ConsulHttp cluster)
+{
+    // Consul's index grows with each change of a check, until its agents have stopped.
+    private const long IndexMargin = 1_000_000;
+    private const int KeysPerTransaction = 64;
+    private const int MaxBatchedKeyBytes = 4 << 10;
+    private const int ParallelWrites = 8;
+
+    private static readonly TimeSpan TimePerWrite = TimeSpan.FromMilliseconds(10);
+
+    private static readonly Argument<string> From = Symbols.Operand("FROM", "The HTTP address of Consul.");
+    private static readonly Argument<string> To = Symbols.Operand("TO", "The address of the cluster's Consul API.");
+    private static readonly Option<string> Token = Symbols.Text(
+        "--source-token",
+        "TOKEN",
+        "A management token of Consul (env PAXOSCTL_SOURCE_TOKEN)."
+    );
+    private static readonly Option<bool> NoAcls = Symbols.Switch("--no-acls", "Leave out policies, roles and tokens.");
+    private static readonly Option<bool> Overwrite = Symbols.Switch(
+        "--overwrite",
+        "Replace the cluster's records that differ from Consul's."
+    );
+
+    private string _datacenter = "";
+    private bool _withAcls;
+
+    internal static CtlCommand Create() =>
+        CtlCommand.Offline(
+            "consul",
+            "Copy Consul's keys, catalog, ACLs and prepared queries.",
+            RunAsync,
+            [
+                From,
+                To,
+                Token,
+                .. SourceOptions.Tls,
+                NoAcls,
+                Overwrite,
+                Confirmation.DryRun,
+                Confirmation.Yes,
+                .. CommonOptions.Connection.Except([CommonOptions.Endpoints]),
+            ],
+            "Stop the programs that write to Consul first. Sessions and locks do not move. The command changes nothing "
+                + "in Consul and deletes nothing in the cluster, so you can run it again. ACLs need a cluster with "
+                + "authentication, and --user with the role root."
+        );
+
+    private static async Task<int> RunAsync(Session session)
+    {
+        await session.Cluster.ReadCredentialsAsync();
+        using var source = new ClusterAccess(session, isSource: true);
+        var from = source.ParseEndpoints(From.Name, session.Get(From))[0];
+        var to = session.Cluster.ParseEndpoints(To.Name, session.Get(To))[0];
+        using var consul = new ConsulHttp(from, source, session.GetSetting(Token) ?? "", session.Cancellation);
+        using var cluster = new ConsulHttp(to, session.Cluster, token: null, session.Cancellation);
+        await new ConsulMigration(session, consul, cluster).RunAsync();
+        return Ctl.Success;
+    }
+
+    private static ConsulRecord[] FindMissing(ConsulContents theirs, ConsulContents ours) =>
+        [
+            .. theirs.Records.Values.Where(record =>
+                !JsonNode.DeepEquals(record.Content, ours.Records.GetValueOrDefault((record.Kind, record.Name))?.Content)
+            ),
+        ];
+
+    private static string Name(ConsulRecord[] records) =>
+        string.Join(", ", records.Take(3).Select(record => record.ToString())) + (records.Length > 3 ? $" and {records.Length - 3} more" : "");
+
+    private static bool IsBatched(ConsulRecord record) =>
+        record.Kind == ConsulKind.Key && record.Content.ToJsonString().Length <= MaxBatchedKeyBytes;
+
+    private async Task RunAsync()
+    {
+        await CheckServersAsync();
+        var reading = Stopwatch.StartNew();
+        var theirs = await ReadAsync(consul, _datacenter, _withAcls);
+        var ours = await ReadAsync(cluster, _datacenter, _withAcls);
+        var missing = FindMissing(theirs, ours);
+        var conflicts = Array.FindAll(missing, record => ours.Records.ContainsKey((record.Kind, record.Name)));
+        if (conflicts.Length > 0 && !session.Get(Overwrite))
+        {
+            throw new CtlException($"the cluster has other contents for {Name(conflicts)}: remove them, or add {Overwrite.Name}");
+        }
+
+        var plan = await PlanAsync(theirs, missing, reading.Elapsed);
+        if (!await plan.ConfirmAsync(session, "The programs that write to Consul must be stopped."))
+        {
+            return;
+        }
+
+        var copying = Stopwatch.StartNew();
+        await cluster.PutAsync($"operator/index?above={consul.HighestIndex + IndexMargin}", []);
+        await session.Prompts.ShowProgressAsync($"writing to {cluster.Authority}", report => WriteAsync(missing, ours, report));
+        await CompareAsync(theirs);
+        plan.Finish(
+            session,
+            $"copied {Format.Count(missing.Length, "record")}; all {theirs.Records.Count} are equal on both sides",
+            copying.Elapsed
+        );
+    }
+
+    private async Task CheckServersAsync()
+    {
+        _datacenter = await ReadDatacenterAsync(consul);
+        if (await ReadDatacenterAsync(cluster) != _datacenter)
+        {
+            throw new CtlException($"the datacenters differ: start the members with --consul-datacenter {_datacenter}");
+        }
+
+        // Consul silently leaves out of its lists what a token may not read.
+        var token = await ReadOwnTokenAsync();
+        if (token is not null && !Items(token, "Policies").Any(policy => Text(policy, "ID") == ManagementPolicy))
+        {
+            throw new CtlException($"Consul has ACLs: specify a token with the policy global-management in {Token.Name}");
+        }
+
+        _withAcls = token is not null && !session.Get(NoAcls);
+        if (_withAcls && await cluster.FindAsync("acl/policies") is null)
+        {
+            throw new CtlException(
+                "Consul has ACLs, which the cluster takes only from its root user: run 'paxosctl auth enable' and "
+                    + $"specify --user root, or add {NoAcls.Name}"
+            );
+        }
+
+        static async Task<string> ReadDatacenterAsync(ConsulHttp server) =>
+            await server.FindAsync("catalog/datacenters") is JsonArray and [{ } own, ..]
+                ? (string)own!
+                : throw new CtlException($"{server.Authority} does not serve Consul's HTTP API, whose port is usually 8500");
+    }
+
+    private async Task<JsonNode?> ReadOwnTokenAsync()
+    {
+        try
+        {
+            return await consul.FindAsync("acl/token/self");
+        }
+        catch (CtlException e)
+        {
+            throw new CtlException($"{e.Message}: specify a management token with {Token.Name}");
+        }
+    }
+
+    private async Task<MigrationPlan> PlanAsync(ConsulContents theirs, ConsulRecord[] missing, TimeSpan readTime)
+    {
+        var batched = missing.Count(IsBatched);
+        var writes = missing.Length - batched + (batched / KeysPerTransaction);
+        var plan = new MigrationPlan { Pause = (3 * readTime) + (writes * TimePerWrite) };
+        var counts = theirs.Records.Values.CountBy(record => record.Kind).OrderBy(kind => kind.Key).ToDictionary();
+        plan.Moves.AddRange(counts.Select(kind => $"{kind.Value} of kind {kind.Key.ToString().ToLowerInvariant()}"));
+        var locks = (await consul.ListAsync("kv/?recurse")).ToLookup(pair => Text(pair, "Session"), pair => Text(pair, "Key"));
+        foreach (var holder in await consul.ListAsync("session/list"))
+        {
+            var keys = string.Join(", ", locks[Text(holder, "ID")].DefaultIfEmpty("no lock"));
+            plan.Stays.Add($"the session '{Text(holder, "Name")}' on {Text(holder, "Node")}, which holds {keys}: stop its program first");
+        }
+
+        plan.Stays.AddRange(theirs.Omissions);
+        if (counts.ContainsKey(ConsulKind.Check))
+        {
+            plan.Stays.Add("the probes of checks: each keeps its last status until an agent or a program registers it again");
+        }
+
+        plan.Stays.Add(
+            _withAcls
+                ? "the IDs of policies and roles, and default_policy; ACLs apply after 'paxosctl auth enable --api consul'"
+                : "ACLs"
+        );
+        plan.Stays.Add("events, intentions, configuration entries and auth methods");
+        return plan;
+    }
+
+    private async Task WriteAsync(ConsulRecord[] records, ConsulContents ours, Action<string> report)
+    {
+        var parallel = new ParallelOptions { MaxDegreeOfParallelism = ParallelWrites, CancellationToken = session.Cancellation };
+        var done = 0;
+        foreach (var kind in records.GroupBy(record => record.Kind).OrderBy(kind => kind.Key))
+        {
+            var batches = kind.Where(IsBatched).Chunk(KeysPerTransaction).Concat(kind.Where(record => !IsBatched(record)).Chunk(1));
+            await Parallel.ForEachAsync(batches, parallel, async (batch, _) =>
+            {
+                try
+                {
+                    await (IsBatched(batch[0]) ? WriteKeysAsync(batch) : WriteAsync(batch[0], ours));
+                }
+                catch (CtlException e)
+                {
+                    throw new CtlException($"can't copy {Name(batch)}: {e.Message}. Correct that, and run the command again");
+                }
+
+                report($"wrote {Interlocked.Add(ref done, batch.Length)} of {records.Length} records");
+            });
+        }
+    }
+
+    private Task WriteKeysAsync(ConsulRecord[] keys)
+    {
+        var operations = keys.Select(key =>
+        {
+            var operation = key.Content.DeepClone();
+            operation["Verb"] = "set";
+            return (JsonNode)new JsonObject { ["KV"] = operation };
+        });
+        return cluster.WriteAsync(HttpMethod.Put, "txn", new JsonArray([.. operations]));
+    }
+
+    private Task WriteAsync(ConsulRecord record, ConsulContents ours)
+    {
+        var body = new JsonObject(record.Content.Concat(record.Extra).Select(field => KeyValuePair.Create(field.Key, field.Value?.DeepClone())));
+        var existing = ours.Records.GetValueOrDefault((record.Kind, record.Name));
+        var id = existing is null ? "" : $"/{existing.Owner}";
+        return record.Kind switch
+        {
+            ConsulKind.Policy => cluster.WriteAsync(HttpMethod.Put, $"acl/policy{id}", body),
+            ConsulKind.Role => cluster.WriteAsync(HttpMethod.Put, $"acl/role{id}", body),
+            ConsulKind.Token when existing is null && record.Name != AnonymousAccessor => cluster.WriteAsync(HttpMethod.Put, "acl/token", body),
+            ConsulKind.Token => cluster.WriteAsync(HttpMethod.Put, $"acl/token/{record.Name}", body),
+
+            // In a transaction, a value near the limit would exceed it.
+            ConsulKind.Key => cluster.PutAsync(
+                $"kv/{Uri.EscapeDataString(record.Name)}?flags={body["Flags"]?.ToJsonString() ?? "0"}",
+                Convert.FromBase64String(Text(body, "Value"))
+            ),
+            ConsulKind.Node => cluster.WriteAsync(HttpMethod.Put, "catalog/register", body),
+            ConsulKind.Query => cluster.WriteAsync(HttpMethod.Post, "query?keep-id", body),
+            _ => cluster.WriteAsync(
+                HttpMethod.Put,
+                "catalog/register",
+                new JsonObject
+                {
+                    ["Node"] = record.Owner,
+                    ["SkipNodeUpdate"] = true,
+                    [record.Kind.ToString()] = body,
+                }
+            ),
+        };
+    }
+
+    private async Task CompareAsync(ConsulContents copied)
+    {
+        var theirs = await ReadAsync(consul, _datacenter, _withAcls);
+        if ((ConsulRecord[])[.. FindMissing(theirs, copied), .. FindMissing(copied, theirs)] is [_, ..] changed)
+        {
+            throw new CtlException(
+                $"Consul changed during the copy, in {Name(changed)}: stop the programs that write, and run the command "
+                    + $"again with {Overwrite.Name}. Delete from the cluster what they have deleted"
+            );
+        }
+
+        if (FindMissing(theirs, await ReadAsync(cluster, _datacenter, _withAcls)) is [_, ..] different)
+        {
+            throw new CtlException($"the copy differs from Consul in {Name(different)}: does a program write to the cluster already?");
+        }
+    }
+}

@@ -1,0 +1,211 @@
+using System.CommandLine;
+using System.Diagnostics;
+using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Restores;
+using PaxosStore.Client;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
+using Paxosstorepb;
+using Move = Paxosstorepb.RestoreStatus.Types.Move;
+
+namespace PaxosStore.Cli.Migration;
+
+/// <summary>
+/// Moves etcd into an unused cluster: standby, freeze, copy, compare, stop, switch. The cluster refuses writes from the
+/// first step to the last, and etcd from the second on, so the two never take writes together.
+/// </summary>
+internal sealed class EtcdMigration(Session session, EtcdSource etcd)
+{
+    // A round trip through the log, and the decoding of a piece.
+    private static readonly TimeSpan TimePerPiece = TimeSpan.FromMilliseconds(30);
+
+    private static readonly Option<string> StopCommand = Symbols.Text(
+        "--stop-command",
+        "COMMAND",
+        "Shell command that stops all members of etcd. Without it, you stop them while writes pause."
+    );
+
+    private RestoreCalls _cluster = new(session, session.Client);
+
+    internal static CtlCommand Create() =>
+        CtlCommand.Online(
+            "etcd",
+            "Move etcd, with its revisions, leases and users, into a new cluster.",
+            RunAsync,
+            [.. EtcdSource.Options, StopCommand, Confirmation.DryRun, Confirmation.Yes],
+            "The command freezes etcd, copies it and compares both sides. When all members of etcd have stopped, the "
+                + "cluster takes over: locks stay held and watches resume. Until then, a failure or Ctrl-C thaws etcd. "
+                + "If paxosctl itself is killed, run 'paxosctl migrate thaw' or 'paxosctl migrate switch'."
+        );
+
+    private static async Task<int> RunAsync(Session session)
+    {
+        using var etcd = await EtcdSource.OpenAsync(session);
+        await new EtcdMigration(session, etcd).RunAsync();
+        return Ctl.Success;
+    }
+
+    private async Task RunAsync()
+    {
+        var members = await etcd.SurveyAsync();
+        var plan = await PlanAsync(members);
+        if (!await plan.ConfirmAsync(session, "etcd will refuse writes, and must then be stopped."))
+        {
+            return;
+        }
+
+        await _cluster.StandbyAsync(session.Cancellation);
+        using var stop = new EtcdStop(session, members, session.Get(StopCommand));
+        var pause = Stopwatch.StartNew();
+        RestoreImage image;
+        try
+        {
+            image = await FreezeAndCopyAsync(members[0], pause);
+            await stop.WaitAsync(image.View.Revision);
+        }
+        catch (Exception e)
+        {
+            stop.Dispose();
+            var outcome = await UndoAsync();
+            if (e is not (CtlException or PaxosStoreException or IOException or OperationCanceledException))
+            {
+                session.Output.Warn(outcome);
+                throw;
+            }
+
+            throw new CtlException($"{Hints.ExplainStep(e, session.Cluster)}. {outcome}");
+        }
+
+        await SwitchAsync(image.Offer.Id);
+        pause.Stop();
+        await stop.FinishAsync();
+        plan.Finish(
+            session,
+            $"the cluster serves from revision {image.View.Revision} on; writes paused for {pause.Elapsed.TotalSeconds:F1} s. "
+                + "Keep etcd from starting again",
+            pause.Elapsed
+        );
+    }
+
+    /// <summary>Checks both sides, and rehearses the copy and the comparison on the running etcd.</summary>
+    private async Task<MigrationPlan> PlanAsync(EtcdMember[] members)
+    {
+        if ((await session.Client.Maintenance.GetStatusAsync(session.Cancellation)).ClusterId == members[0].Status.ClusterId)
+        {
+            throw new UsageException("--endpoints names etcd itself; specify the members of the new cluster");
+        }
+
+        var summary = await _cluster.GetSummaryAsync();
+        var rehearsal = Stopwatch.StartNew();
+        var image = await etcd.CopyAsync(members[0]);
+        var copy = image.View;
+        RequireUnused(await _cluster.GetStatusAsync(session.Cancellation), summary, copy.Revision);
+        RestoreCalls.RequireRoom(image, summary);
+
+        // The comparison reads the same data as the snapshot, from both sides.
+        var pieces = 1 + (image.Offer.Length / RestorePieceCommand.MaxBytes);
+        var plan = new MigrationPlan { Pause = (2 * rehearsal.Elapsed) + (pieces * TimePerPiece) };
+        plan.Moves.AddRange(
+            $"{Format.Count(copy.CountKeys(KeySpace.User), "key")} from etcd {members[0].Status.Version}, with "
+                + $"revisions {Math.Max(1, copy.CompactRevision)} to {copy.Revision} ({Format.Size(copy.UsedBytes)})",
+            $"{Format.Count(copy.LeaseCount, "lease")}; each starts its time to live again",
+            $"{Format.Count(copy.Auth.Users.Count, "user")} and {Format.Count(copy.Auth.Roles.Count, "role")}, which "
+                + $"replace the cluster's; authentication will be {(copy.Auth.Enabled ? "on" : "off")}"
+        );
+        plan.Stays.AddRange(
+            "simple tokens: clients sign in again",
+            "the IDs of the cluster and its members",
+            "keys of etcd's v2 API, if there are any"
+        );
+        return plan;
+    }
+
+    private static void RequireUnused(RestoreStatus status, RestoreSummary cluster, long etcdRevision)
+    {
+        if (status.Move == Move.Switched)
+        {
+            throw new CtlException("an etcd has moved into this cluster already: specify a new cluster with --endpoints");
+        }
+
+        var hasData = cluster.Keys + cluster.CatalogRecords + cluster.ZnodeRecords + cluster.Leases > 0;
+        if ((status.Move == Move.None && hasData) || cluster.Revision > etcdRevision)
+        {
+            throw new CtlException(
+                $"the cluster has been used (revision {cluster.Revision}, {Format.Count(cluster.Keys, "key")}), but etcd "
+                    + "keeps its revisions only in a new one: start the members with empty data directories"
+            );
+        }
+    }
+
+    private async Task<RestoreImage> FreezeAndCopyAsync(EtcdMember member, Stopwatch pause)
+    {
+        await EtcdSource.FreezeAsync(member);
+        Report("etcd is frozen");
+        var image = await etcd.CopyAsync(member);
+        await _cluster.RestoreAsync(image);
+        Report($"copied revision {image.View.Revision}");
+
+        // The cluster has etcd's users now. A linearizable read brings this client's member up to the copy.
+        var client = session.Cluster.ConnectAs(etcd.Access.Credentials);
+        _cluster = new RestoreCalls(session, client);
+        await _cluster.GetSummaryAsync();
+        await new EtcdComparison(image.View, session.Cancellation).RequireEqualAsync(member.Client, client);
+        Report("keys, leases, users and roles are equal");
+        return image;
+
+        void Report(string step) => session.Output.Warn($"{pause.Elapsed.TotalSeconds,5:F1} s  {step}");
+    }
+
+    private async Task SwitchAsync(ulong restoreId)
+    {
+        try
+        {
+            await _cluster.SwitchAsync(restoreId);
+        }
+        catch (PaxosStoreException e)
+        {
+            throw new CtlException(
+                $"{Hints.ExplainStep(e, session.Cluster)}. etcd has stopped, and the cluster has not confirmed the "
+                    + $"switch. {DescribeWaysOut()}"
+            );
+        }
+    }
+
+    /// <summary>Thaws etcd, and returns what the operator must know. This process has sent no switch.</summary>
+    private async Task<string> UndoAsync()
+    {
+        var warning = "";
+        try
+        {
+            // Without etcd's quorum the copy must stay, because the switch may be the only way out.
+            await etcd.IsFrozenAsync();
+            try
+            {
+                await _cluster.StandbyAsync(CancellationToken.None);
+            }
+            catch (PaxosStoreException e) when (e.Error == StoreError.FailedPrecondition)
+            {
+                return "Another command has switched to the cluster, so etcd stays frozen: stop it";
+            }
+            catch (PaxosStoreException e)
+            {
+                warning = $". The cluster did not confirm that it has dropped the copy ({e.Reason}): do not switch to it";
+            }
+
+            await etcd.ThawAsync();
+            return $"etcd takes writes as before, and the cluster stays on standby{warning}";
+        }
+        catch (PaxosStoreException e)
+        {
+            return $"etcd may still be frozen ({e.Reason}). {DescribeWaysOut()}";
+        }
+    }
+
+    private string DescribeWaysOut()
+    {
+        var addresses = Format.Quote(session.Get(EtcdSource.Addresses));
+        return $"With the same connection options, either start etcd and run 'paxosctl migrate thaw {addresses}', or "
+            + $"stop all its members and run 'paxosctl migrate switch {addresses}'";
+    }
+}

@@ -1,0 +1,125 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Restores;
+using PaxosStore.Client;
+using Move = Paxosstorepb.RestoreStatus.Types.Move;
+
+namespace PaxosStore.Cli.Migration;
+
+/// <summary>
+/// The two ends of an interrupted <see cref="EtcdMigration"/>. The cluster's log lets only one of them succeed.
+/// </summary>
+internal static class EtcdRecovery
+{
+    private static readonly Option<bool> Force = Symbols.Switch(
+        "--force",
+        "Do not ask the new cluster. Use this only if that cluster is stopped for good."
+    );
+
+    internal static CtlCommand CreateThaw() =>
+        CtlCommand.Online(
+            "thaw",
+            "Let etcd take writes again, after an interrupted migration.",
+            ThawAsync,
+            [.. EtcdSource.Options, Force],
+            "The command first makes sure that the new cluster has not taken over, and never will with this copy."
+        );
+
+    internal static CtlCommand CreateSwitch() =>
+        CtlCommand.Online(
+            "switch",
+            "End an interrupted migration, after etcd has stopped.",
+            SwitchAsync,
+            [.. EtcdSource.Options, Confirmation.Yes],
+            "List all members of etcd. None may accept connections. Unlike 'migrate etcd', this command takes your "
+                + "word for a host that does not reply."
+        );
+
+    private static async Task<int> ThawAsync(Session session)
+    {
+        using var etcd = await EtcdSource.OpenAsync(session);
+        if (!await etcd.IsFrozenAsync())
+        {
+            session.Output.Result("etcd is not frozen", new JsonObject { ["thawed"] = false });
+            return Ctl.Success;
+        }
+
+        if (!session.Get(Force))
+        {
+            await WithdrawCopyAsync(session, etcd);
+        }
+
+        await etcd.ThawAsync();
+        session.Output.Result("etcd takes writes again", new JsonObject { ["thawed"] = true });
+        return Ctl.Success;
+    }
+
+    private static async Task WithdrawCopyAsync(Session session, EtcdSource etcd)
+    {
+        try
+        {
+            var status = await new RestoreCalls(session, session.Client).GetStatusAsync(session.Cancellation);
+            if (status.Move is Move.Switched or Move.None)
+            {
+                throw new CtlException(
+                    status.Move == Move.Switched
+                        ? "the cluster has taken over, and etcd lacks its writes, so etcd stays frozen. To go back, "
+                            + "restore a backup of the cluster into etcd"
+                        : "etcd was not moving into the cluster at --endpoints: specify the one of the migration"
+                );
+            }
+
+            // The cluster has etcd's users from its first copy on.
+            var client = status.RestoreId == 0 ? session.Client : session.Cluster.ConnectAs(etcd.Access.Credentials);
+            await new RestoreCalls(session, client).StandbyAsync(session.Cancellation);
+        }
+        catch (PaxosStoreException e)
+        {
+            throw new CtlException(
+                $"{Hints.ExplainStep(e, session.Cluster)}. etcd stays frozen, because the cluster may have taken over. "
+                    + $"If it is stopped for good, add {Force.Name}"
+            );
+        }
+    }
+
+    private static async Task<int> SwitchAsync(Session session)
+    {
+        using var etcd = await EtcdSource.OpenAsync(session);
+        var cluster = new RestoreCalls(session, session.Cluster.ConnectAs(etcd.Access.Credentials));
+        var status = await cluster.GetStatusAsync(session.Cancellation);
+        if (status.Move is Move.None or Move.Waiting)
+        {
+            throw new CtlException("the cluster holds no copy of a frozen etcd: start etcd, and run 'paxosctl migrate etcd' again");
+        }
+
+        if (status.Move == Move.Copied)
+        {
+            await RequireStoppedAsync(session, etcd);
+            var revision = (await cluster.GetSummaryAsync()).Revision;
+            await Confirmation.RequireAsync(session, $"The cluster will serve from revision {revision} on. All of etcd must stay stopped.");
+            await cluster.SwitchAsync(status.RestoreId);
+        }
+
+        session.Output.Result("the cluster serves in etcd's place", new JsonObject { ["switched"] = true });
+        return Ctl.Success;
+    }
+
+    private static async Task RequireStoppedAsync(Session session, EtcdSource etcd)
+    {
+        foreach (var address in etcd.Endpoints)
+        {
+            var state = await EtcdSource.ProbeAsync(address, session.Cancellation);
+            if (state == PortState.Open)
+            {
+                throw new CtlException($"{address.Authority} accepts connections: stop etcd there first");
+            }
+
+            if (state == PortState.Silent)
+            {
+                session.Output.Warn($"warning: {address.Authority} does not reply: make sure that etcd has stopped there");
+            }
+        }
+    }
+}

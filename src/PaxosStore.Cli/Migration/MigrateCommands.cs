@@ -1,0 +1,19 @@
+using System.CommandLine;
+using PaxosStore.Cli.Parsing;
+
+namespace PaxosStore.Cli.Migration;
+
+/// <summary>The commands that move the data of another store into a running cluster.</summary>
+internal static class MigrateCommands
+{
+    internal static Command Create() =>
+        CtlCommand.Group(
+            "migrate",
+            "Move the data of etcd, Consul or ZooKeeper into this cluster.",
+            EtcdMigration.Create(),
+            ConsulMigration.Create(),
+            TreeCopy.Create(),
+            EtcdRecovery.CreateThaw(),
+            EtcdRecovery.CreateSwitch()
+        );
+}

@@ -1,0 +1,99 @@
+using System.CommandLine;
+using System.Globalization;
+using System.Text.Json.Nodes;
+using PaxosStore.Cli.Commands;
+using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Snapshots;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using Paxosstorepb;
+
+namespace PaxosStore.Cli.Restores;
+
+/// <summary>Replaces the data of the running cluster with that of a backup.</summary>
+internal static class OnlineRestoreCommand
+{
+    private static readonly Argument<string> Backup = Symbols.Operand("FILE", "A backup, or a snapshot of etcd.");
+    private static readonly Option<string> SaveTo = Symbols.Text(
+        "--save-to",
+        "FILE",
+        "New file for a backup of the present data (default before-restore-TIME.snapshot)."
+    );
+    private static readonly Option<bool> NoSave = Symbols.Switch("--no-save", "Take no backup of the present data.");
+
+    internal static CtlCommand Create() =>
+        CtlCommand.Online(
+            "restore",
+            "Replace the data of the running cluster with a backup.",
+            RunAsync,
+            [Backup, SaveTo, NoSave, Confirmation.DryRun, Confirmation.Yes],
+            "The members stay, and serve the present data until the backup has reached them and passed its checks. "
+                + "Then they replace the data of all APIs, and the users, in one step. Leases, sessions and sign-ins "
+                + "end, and watchers must read again. An interruption changes nothing. Without a majority of the "
+                + "members, use 'paxosctl snapshot restore'."
+        );
+
+    private static async Task<int> RunAsync(Session session)
+    {
+        var savedFile = ChooseSavedFile(session);
+        using var file = SnapshotFile.Open(session.Get(Backup));
+        file.CheckLog();
+        var image = file.LoadImage(isMove: false);
+        var calls = new RestoreCalls(session, session.Client);
+        var present = await calls.GetSummaryAsync();
+        var revision = file.Use(reader => reader.FindRevision());
+        var rows = Compare(present, image.View, revision);
+        session.Output.Warn(
+            string.Join('\n', rows.Prepend(("", "now", "after the restore")).Select(row => $"{row.Item1,-18}{row.Item2,-18}{row.Item3}"))
+        );
+        RestoreCalls.RequireRoom(image, present);
+        var result = new JsonObject
+        {
+            ["backup_revision"] = revision,
+            ["keys"] = image.View.CountKeys(KeySpace.User),
+            ["replaced_keys"] = present.Keys,
+            ["dry_run"] = session.Get(Confirmation.DryRun),
+        };
+        if (session.Get(Confirmation.DryRun))
+        {
+            session.Output.Result($"{file.Path} can be restored; no changes were made", result);
+            return Ctl.Success;
+        }
+
+        await Confirmation.RequireAsync(session, "This replaces the data of all APIs, and ends all locks and sessions.");
+        if (savedFile is not null)
+        {
+            var saved = await SnapshotCommands.SaveAsync(session, savedFile);
+            session.Output.Warn($"saved revision {saved.Revision}; to go back, restore {Format.Quote(savedFile)}");
+            result["saved_to"] = savedFile;
+        }
+
+        await calls.RestoreAsync(image);
+        session.Output.Result($"restored revision {revision} from {file.Path}", result);
+        return Ctl.Success;
+    }
+
+    private static string? ChooseSavedFile(Session session)
+    {
+        if (session.Get(NoSave))
+        {
+            return session.Get(SaveTo) is null ? null : throw new UsageException("--no-save excludes --save-to");
+        }
+
+        var time = TimeProvider.System.GetUtcNow().ToString("yyyyMMdd'T'HHmmss'Z'", CultureInfo.InvariantCulture);
+        var file = Path.GetFullPath(session.Get(SaveTo) ?? $"before-restore-{time}.snapshot");
+        return Path.Exists(file) ? throw new UsageException($"--save-to: {file} exists; choose a new file") : file;
+    }
+
+    private static (string Name, string Now, string After)[] Compare(RestoreSummary now, KvView after, long revision) =>
+        [
+            ("data of revision", $"{now.Revision}", $"{revision}"),
+            ("keys", $"{now.Keys}", $"{after.CountKeys(KeySpace.User)}"),
+            ("catalog records", $"{now.CatalogRecords}", $"{after.CountKeys(KeySpace.Catalog)}"),
+            ("znode records", $"{now.ZnodeRecords}", $"{after.CountKeys(KeySpace.Znodes)}"),
+            ("leases", $"{now.Leases}", $"{after.LeaseCount}"),
+            ("users", $"{now.Users}", $"{after.Auth.Users.Count}"),
+            ("authentication", now.AuthEnabled ? "on" : "off", after.Auth.Enabled ? "on" : "off"),
+        ];
+}

@@ -1,0 +1,124 @@
+using Google.Protobuf;
+using PaxosStore.Cli.Output;
+using PaxosStore.Client;
+using PaxosStore.Client.Transport;
+using PaxosStore.Kv.Snapshot;
+using Paxosstorepb;
+using Step = Paxosstorepb.RestoreStepRequest;
+
+namespace PaxosStore.Cli.Restores;
+
+/// <summary>Sends restores and the steps of a move to a cluster. Each step is retried through all endpoints.</summary>
+internal sealed class RestoreCalls(Session session, PaxosStoreClient client)
+{
+    /// <summary>Reads the status without signing in, because a restore may have replaced the user.</summary>
+    internal Task<RestoreStatus> GetStatusAsync(CancellationToken cancellation) =>
+        session
+            .Cluster.ConnectAnonymously(session.Cluster.Endpoints)
+            .Connection.CallAsync(
+                CallKind.Read,
+                new RestoreStatusRequest(),
+                static (member, request, options) => member.Restore.StatusAsync(request, options),
+                cancellation
+            );
+
+    internal Task<RestoreSummary> GetSummaryAsync() =>
+        client.Connection.CallAsync(
+            CallKind.Read,
+            new RestoreSummaryRequest(),
+            static (member, request, options) => member.Restore.SummaryAsync(request, options),
+            session.Cancellation
+        );
+
+    /// <inheritdoc cref="Kv.Machine.StandbyCommand"/>
+    internal Task StandbyAsync(CancellationToken cancellation) => SendAsync(new Step { Standby = new() }, cancellation);
+
+    /// <summary>Ends the standby. Ctrl-C does not interrupt it, so that its outcome becomes known.</summary>
+    internal Task SwitchAsync(ulong restoreId) =>
+        SendAsync(new Step { RestoreId = restoreId, Switch = new() }, CancellationToken.None);
+
+    /// <exception cref="CtlException">The quota has no room for the restore.</exception>
+    internal static void RequireRoom(RestoreImage image, RestoreSummary cluster)
+    {
+        if (image.Offer.ReservedBytes > cluster.RoomBytes)
+        {
+            throw new CtlException(
+                $"the copy needs {Format.Size(image.Offer.ReservedBytes)} beside the present data, but the quota has "
+                    + $"room for {Format.Size(cluster.RoomBytes)}: raise --quota-backend-bytes on all members, or "
+                    + "create a new cluster with 'paxosctl snapshot restore'"
+            );
+        }
+    }
+
+    /// <summary>Sends the image and commits it. After an error, the message tells which data the cluster has.</summary>
+    /// <exception cref="CtlException">The restore failed, or its outcome is unknown.</exception>
+    internal async Task RestoreAsync(RestoreImage image)
+    {
+        var id = image.Offer.Id;
+        var hasSentCommit = false;
+        try
+        {
+            await session.Prompts.ShowProgressAsync("sending the data", report => UploadAsync(image, report));
+            session.Cancellation.ThrowIfCancellationRequested();
+            hasSentCommit = true;
+            await SendAsync(new Step { RestoreId = id, Commit = new() }, CancellationToken.None);
+        }
+        catch (Exception e) when (e is PaxosStoreException or OperationCanceledException)
+        {
+            // Once it is cancelled, a commit that is still on its way has no effect.
+            var isFinal = await TryAsync(SendAsync(new Step { RestoreId = id, Cancel = new() }, CancellationToken.None));
+            var status = hasSentCommit ? GetStatusAsync(CancellationToken.None) : null;
+            var hasStatus = status is not null && await TryAsync(status);
+            if (hasStatus && (await status!).RestoreId == id)
+            {
+                return;
+            }
+
+            var outcome =
+                !hasSentCommit || (isFinal && hasStatus)
+                    ? "The cluster's data is unchanged"
+                    : "All members have either the old data or the new: see which, or run the command again";
+            throw new CtlException($"{Hints.ExplainStep(e, session.Cluster)}. {outcome}");
+        }
+    }
+
+    private static async Task<bool> TryAsync(Task call)
+    {
+        try
+        {
+            await call;
+            return true;
+        }
+        catch (PaxosStoreException)
+        {
+            // The caller reports the error that came first.
+            return false;
+        }
+    }
+
+    private async Task UploadAsync(RestoreImage image, Action<string> report)
+    {
+        var (id, length, stateBytes, isMove) = image.Offer;
+        var begin = new Step.Types.Begin
+        {
+            Length = length,
+            StateBytes = stateBytes,
+            IsMove = isMove,
+        };
+        await SendAsync(new Step { RestoreId = id, Begin = begin }, session.Cancellation);
+        foreach (var (_, offset, bytes) in image.Pieces())
+        {
+            var piece = new Step.Types.Piece { Offset = offset, Data = UnsafeByteOperations.UnsafeWrap(bytes) };
+            await SendAsync(new Step { RestoreId = id, Piece = piece }, session.Cancellation);
+            report($"sent {Format.Size(offset + bytes.Length)} of {Format.Size(length)}");
+        }
+    }
+
+    private Task<RestoreStatus> SendAsync(Step step, CancellationToken cancellation) =>
+        client.Connection.CallAsync(
+            CallKind.Idempotent,
+            step,
+            static (member, request, options) => member.Restore.StepAsync(request, options),
+            cancellation
+        );
+}
