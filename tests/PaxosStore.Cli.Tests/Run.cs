@@ -47,17 +47,22 @@ internal sealed record Run(int Code, byte[] OutputBytes, string Error)
     internal static Task<Run> OnTerminalAsync(ApiHost api, params string[] arguments) =>
         OnAsync(terminal => terminal with { Width = 80 }, [], [GetEndpoints(api), .. arguments]);
 
+    /// <summary>Runs <c>paxosctl</c> against an API host. The token stands for Ctrl-C.</summary>
+    internal static Task<Run> InterruptibleAsync(ApiHost api, string[] arguments, CancellationToken interrupt) =>
+        OnAsync(terminal => terminal, [], [GetEndpoints(api), .. arguments], interrupt);
+
     internal static string GetEndpoints(ApiHost api) => $"--endpoints=127.0.0.1:{api.Port}";
 
     private static async Task<Run> OnAsync(
         Func<Terminal, Terminal> adjust,
         Dictionary<string, string> environment,
-        string[] arguments
+        string[] arguments,
+        CancellationToken interrupt = default
     )
     {
         using var output = new MemoryStream();
         using var error = new StringWriter();
-        var code = await Ctl.RunAsync(arguments, environment, adjust(new Terminal(Stream.Null, output, error)));
+        var code = await Ctl.RunAsync(arguments, environment, adjust(new Terminal(Stream.Null, output, error)), interrupt);
         return new Run(code, output.ToArray(), error.ToString().ReplaceLineEndings("\n"));
     }
 

@@ -39,8 +39,7 @@ public sealed class TreeCopyTests
         var run = (await CopyAsync($"{real.Port}", $"{host.Port}", "--user", Ann)).AssertSuccess();
 
         Assert.StartsWith("copied 453 znodes with 455 B", run.Output, StringComparison.Ordinal);
-        Assert.Contains("skipped 1 ephemeral", run.Output, StringComparison.Ordinal);
-        Assert.Matches(@"\Awarning: containers and TTL nodes .*\s*\z", run.Error);
+        Assert.Contains("sessions and 1 ephemeral znode,", run.Error, StringComparison.Ordinal);
         await theirs.DoAsync(Delete("/owner"));
         foreach (var path in (string[])["/", "/queue", "/queue/n0000000449", "/sealed", "/sealed/ä"])
         {
@@ -113,10 +112,32 @@ public sealed class TreeCopyTests
 
         var run = (await CopyAsync($"{source.Port}", $"{target.Port}")).AssertSuccess();
 
-        Assert.Contains("/keeper/feature_flags is not copied", run.Error, StringComparison.Ordinal);
+        Assert.Contains("/keeper/feature_flags, because", run.Error, StringComparison.Ordinal);
         Assert.Equal(ZkError.NoNode, (await ours.AskAsync(Exists("/keeper/feature_flags"))).Error);
         Assert.Equal(ZkError.NoNode, (await ours.AskAsync(Exists("/keeper/api_version"))).Error);
         await ours.DoAsync(Exists("/keeper/data"));
+    }
+
+    [Theory]
+    [InlineData("/a/b")]
+    [InlineData("/a")]
+    public async Task A_write_during_the_copy_is_reported(string changed)
+    {
+        using var sourceStore = new InMemoryKvStore();
+        using var targetStore = new InMemoryKvStore();
+        await using var source = await ZooKeeperHost.StartAsync(sourceStore);
+        await using var target = await ZooKeeperHost.StartAsync(targetStore);
+        using var theirs = await ZkClient.ConnectAsync(source.Port);
+        await theirs.DoAsync(Create("/a"), Create("/a/b"));
+
+        // The copy first connects to the destination when it has read the source.
+        targetStore.Stall = new TaskCompletionSource();
+        var copy = CopyAsync($"{source.Port}", $"{target.Port}");
+        await targetStore.Stalled.Task;
+        await theirs.DoAsync(changed == "/a" ? Create("/a/new") : SetData(changed, "new"));
+        targetStore.Stall.SetResult();
+
+        (await copy).AssertFailure(Ctl.Failure, $"{changed} at 127.0.0.1:{source.Port} has changed");
     }
 
     [Fact]
@@ -127,7 +148,7 @@ public sealed class TreeCopyTests
     }
 
     private static Task<Run> CopyAsync(string from, string to, params string[] more) =>
-        Run.Async(["zookeeper", "copy", $"127.0.0.1:{from}", $"127.0.0.1:{to}", .. more]);
+        Run.Async(["migrate", "zookeeper", "--yes", $"127.0.0.1:{from}", $"127.0.0.1:{to}", .. more]);
 
     private static async Task<string> ShowAsync(ZkClient client, string path)
     {

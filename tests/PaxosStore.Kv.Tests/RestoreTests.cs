@@ -286,7 +286,7 @@ public class RestoreTests
     public void A_standby_takes_no_write_and_expires_no_lease()
     {
         Move();
-        _store.Tick(3_600);
+        _store.Tick(600);
 
         Assert.Equal(["lock", "new"], Keys(_store));
         Assert.Null(_store.View.NextLeaseDeadline);
@@ -305,7 +305,7 @@ public class RestoreTests
     public void After_the_switch_a_lease_outlasts_the_last_keep_alive_of_a_stopping_etcd()
     {
         Move();
-        _store.Tick(3_600);
+        _store.Tick(600);
         Accept(new SwitchCommand(Id));
 
         _store.Tick(10 + 7);

@@ -47,6 +47,7 @@ public sealed class EtcdClient : IDisposable
         Auth = new Auth.AuthClient(invoker);
         Health = new Health.HealthClient(invoker);
         Apis = new Paxosstorepb.Apis.ApisClient(invoker);
+        Restore = new Paxosstorepb.Restore.RestoreClient(invoker);
         Retry = new Paxosstorepb.Retry.RetryClient(invoker);
     }
 
@@ -92,6 +93,9 @@ public sealed class EtcdClient : IDisposable
 
     /// <summary>Gets the service for the settings that keep the APIs apart.</summary>
     public Paxosstorepb.Apis.ApisClient Apis { get; }
+
+    /// <summary>Gets the client of the service for restores and moves.</summary>
+    public Paxosstorepb.Restore.RestoreClient Restore { get; }
 
     /// <inheritdoc/>
     public void Dispose()

@@ -64,6 +64,9 @@ public sealed class RealEtcd : IAsyncDisposable
     /// <summary>Gets a value indicating whether the process has exited.</summary>
     public bool HasExited => _process.HasExited;
 
+    /// <summary>Gets the ID of the process.</summary>
+    public int Pid => _process.Id;
+
     /// <summary>Starts etcd and waits until it answers.</summary>
     public static Task<RealEtcd> StartAsync(params string[] flags) =>
         StartAsync(Find("etcd") ?? throw new InvalidOperationException("No etcd found."), flags);

@@ -104,7 +104,7 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
         }
 
         var copying = Stopwatch.StartNew();
-        await cluster.PutAsync($"operator/index?above={consul.HighestIndex + IndexMargin}", []);
+        await RaiseIndexAsync();
         await session.Prompts.ShowProgressAsync($"writing to {cluster.Authority}", report => WriteAsync(missing, ours, report));
         await CompareAsync(theirs);
         plan.Finish(
@@ -183,6 +183,20 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
         );
         plan.Stays.Add("events, intentions, configuration entries and auth methods");
         return plan;
+    }
+
+    private async Task RaiseIndexAsync()
+    {
+        try
+        {
+            await cluster.PutAsync($"operator/index?above={consul.HighestIndex + IndexMargin}", []);
+        }
+        catch (CtlException e)
+        {
+            throw new CtlException(
+                $"{e.Message}, so nothing was copied. TO must be PaxosStore, and needs --user root if it has passwords"
+            );
+        }
     }
 
     private async Task WriteAsync(ConsulRecord[] records, ConsulContents ours, Action<string> report)

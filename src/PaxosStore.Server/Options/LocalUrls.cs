@@ -26,6 +26,11 @@ internal static class LocalUrls
             throw new NodeStartupException($"{OptionTable.ConsulListenUrls.Flag} needs http or https URLs");
         }
 
+        if (!values.Get(OptionTable.TakeOverUrls).All(OptionValue.HasFixedPort))
+        {
+            throw new NodeStartupException($"{OptionTable.TakeOverUrls.Flag} needs http or https URLs with etcd's ports");
+        }
+
         if (values.Get(NodeOptions.AdvertiseClientUrls).Any(url => !OptionValue.IsUnix(url) && url.Port == 0))
         {
             values.Remove(NodeOptions.AdvertiseClientUrls.Name);

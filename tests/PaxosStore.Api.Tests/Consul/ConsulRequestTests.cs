@@ -125,7 +125,7 @@ public class ConsulRequestTests : ConsulTestBase
     [InlineData("PUT coordinate/update {}", 500, "distances")]
     [InlineData("GET operator/autopilot/configuration", 500, "autopilot")]
     [InlineData("DELETE operator/raft/peer?id=1", 500, "paxosctl member")]
-    [InlineData("PUT snapshot x", 500, "consul kv export")]
+    [InlineData("PUT snapshot x", 400, "paxosctl migrate consul")]
     [InlineData("GET health/service/t?peer=other", 400, "\"peer\"")]
     [InlineData("GET catalog/nodes?partition=other", 400, "\"partition\"")]
     [InlineData("GET catalog/nodes?max_stale=soon", 400, "max_stale")]

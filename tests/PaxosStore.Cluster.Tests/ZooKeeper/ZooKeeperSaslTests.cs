@@ -61,8 +61,9 @@ public sealed class ZooKeeperSaslTests
         var copy = await Programs.RunAsync(
             Target.ControlProgram(),
             [
+                "migrate",
                 "zookeeper",
-                "copy",
+                "--yes",
                 $"127.0.0.1:{from}",
                 $"127.0.0.1:{to}",
                 "--sasl",

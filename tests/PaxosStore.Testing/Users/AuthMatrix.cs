@@ -509,6 +509,11 @@ internal static class AuthMatrix
         yield return Row("/paxosstorepb.Apis/SetConsulRoot", RootWrites, (c, m) =>
             c.Apis.SetConsulRootAsync(new() { Root = "other/" }, m)
         );
+        yield return Row("/paxosstorepb.Restore/Status", Everybody, (c, m) => c.Restore.StatusAsync(new(), m));
+        yield return Row("/paxosstorepb.Restore/Summary", RootReads, (c, m) => c.Restore.SummaryAsync(new(), m));
+        yield return Row("/paxosstorepb.Restore/Step", RootWrites, (c, m) =>
+            c.Restore.StepAsync(new() { RestoreId = 1, Cancel = new() }, m)
+        );
         yield return Row("/grpc.health.v1.Health/Check", Everybody, (c, m) =>
             c.Health.CheckAsync(new HealthCheckRequest(), m)
         );

@@ -18,6 +18,9 @@ public sealed class AuthMatrixTests
         "/paxosstorepb.Apis/Status",
         "/paxosstorepb.Apis/Switch",
         "/paxosstorepb.Apis/SetConsulRoot",
+        "/paxosstorepb.Restore/Status",
+        "/paxosstorepb.Restore/Summary",
+        "/paxosstorepb.Restore/Step",
         "/grpc.health.v1.Health/Check",
         "/grpc.health.v1.Health/Watch",
     ];
@@ -56,6 +59,7 @@ public sealed class AuthMatrixTests
                 "/grpc.health.v1.Health/Check",
                 "/grpc.health.v1.Health/Watch",
                 "/paxosstorepb.Apis/Status",
+                "/paxosstorepb.Restore/Status",
             ],
             open
         );

@@ -1,0 +1,158 @@
+using System.Globalization;
+using System.Net;
+using System.Text.Json.Nodes;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Testing;
+
+namespace PaxosStore.Cli.Tests;
+
+public sealed class ConsulMigrationTests
+{
+    private const string Secret = "22222222-0000-4000-8000-000000000000";
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task A_real_Consul_moves_into_a_store_that_is_in_use()
+    {
+        Skip.IfNot(RealConsul.GetSkipReason() is null, RealConsul.GetSkipReason());
+        await using var consul = await RealConsul.StartAsync(withAcls: true);
+        await using var host = await ConsulHost.StartAsync();
+        await using var api = await ApiHost.StartAsync(store: host.Store);
+        using var theirs = Connect(consul.Address, RealConsul.ManagementToken);
+        using var ours = Connect(host.Address, Secret);
+        var queryId = await FillAsync(theirs);
+        (await Run.Async(api, "put", "/service/leader", "a")).AssertSuccess();
+        string[] token = ["--source-token", RealConsul.ManagementToken];
+
+        (await MigrateAsync(consul.Address, host)).AssertFailure(Ctl.Failure, "--source-token");
+        (await MigrateAsync(consul.Address, host, "--source-token", Secret)).AssertFailure(Ctl.Failure, "global-management");
+        (await MigrateAsync(consul.Address, host, token)).AssertFailure(Ctl.Failure, "paxosctl auth enable");
+        await api.Client.Auth.UserAddAsync(new() { Name = "root", Password = "secret" });
+        await api.Client.Auth.UserGrantRoleAsync(new() { User = "root", Role = "root" });
+        await api.Client.Auth.AuthEnableAsync(new());
+        var run = (await MigrateAsync(consul.Address, host, [.. token, "--user=root:secret"])).AssertSuccess();
+        (await Run.Async(api, "auth", "enable", "--api=consul", "--user=root:secret")).AssertSuccess();
+
+        Assert.Contains("the session 'leader' on n1, which holds app/lock", run.Error, StringComparison.Ordinal);
+        Assert.Contains("the service a/proxy", run.Error, StringComparison.Ordinal);
+        foreach (var path in (string[])["kv/app/?recurse", "health/service/web", "catalog/service/none"])
+        {
+            Assert.True(await IndexAsync(ours, path) > await IndexAsync(theirs, path), path);
+        }
+
+        var keys = JsonNode.Parse(await ours.GetStringAsync("kv/app/?recurse"))!.AsArray();
+        Assert.Equal(["app/a b?ä", "app/large/x", "app/lock"], keys.Select(key => (string)key!["Key"]!));
+        Assert.Equal([ulong.MaxValue, 7, 0], keys.Select(key => (ulong)key!["Flags"]!));
+        Assert.Equal(500_000, (await ours.GetStringAsync("kv/app/large/x?raw")).Length);
+        Assert.Equal(HttpStatusCode.Forbidden, (await ours.GetAsync("kv/other")).StatusCode);
+        var found = JsonNode.Parse(await ours.GetStringAsync($"query/{queryId}/execute"))!["Nodes"]![0]!;
+        Assert.Equal((80, "warning"), ((int)found["Service"]!["Port"]!, (string)found["Checks"]![0]!["Status"]!));
+        using var anonymous = Connect(host.Address, "");
+        Assert.Equal("public", await anonymous.GetStringAsync("kv/public?raw"));
+        Assert.Equal("a", (await Run.Async(api, "get", "/service/leader", "--user=root:secret")).Output.Trim());
+        var again = await MigrateAsync(consul.Address, host, [.. token, "--user=root:secret"]);
+        Assert.StartsWith("copied 0 records", again.AssertSuccess().Output, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_record_that_differs_is_replaced_only_on_request()
+    {
+        await using var source = await ConsulHost.StartAsync();
+        await using var target = await ConsulHost.StartAsync();
+        using var theirs = Connect(source.Address, "");
+        using var ours = Connect(target.Address, "");
+        await PutAsync(theirs, "kv/key", "theirs");
+        await PutAsync(ours, "kv/key", "ours");
+
+        (await MigrateAsync(source.Address, target)).AssertFailure(Ctl.Failure, "other contents for key key");
+        (await MigrateAsync(source.Address, target, "--overwrite", "--dry-run")).AssertSuccess();
+        Assert.Equal("ours", await ours.GetStringAsync("kv/key?raw"));
+
+        (await MigrateAsync(source.Address, target, "--overwrite")).AssertSuccess();
+        Assert.Equal("theirs", await ours.GetStringAsync("kv/key?raw"));
+    }
+
+    [Theory]
+    [InlineData(true, "Consul changed during the copy, in key key")]
+    [InlineData(false, "the copy differs from Consul in key key")]
+    public async Task A_write_during_the_copy_is_reported(bool isInSource, string message)
+    {
+        await using var source = await ConsulHost.StartAsync();
+        await using var target = await ConsulHost.StartAsync();
+        using var theirs = Connect(source.Address, "");
+        await PutAsync(theirs, "kv/key", "1");
+        await PutAsync(theirs, "catalog/register", """{"Node":"a","Address":"10.0.0.1"}""");
+
+        // Nodes are copied after keys.
+        target.Store.BeforeCommand = command =>
+        {
+            if (command is CatalogRegisterCommand)
+            {
+                var write = new ConsulTxnCommand([new ConsulKvOp(ConsulVerb.Set, "key"u8.ToArray(), "2"u8.ToArray())]);
+                Assert.True((isInSource ? source : target).Store.ExecuteAsync(write, default).AsTask().IsCompletedSuccessfully);
+            }
+        };
+
+        (await MigrateAsync(source.Address, target)).AssertFailure(Ctl.Failure, message);
+    }
+
+    private static async Task<string> FillAsync(HttpClient consul)
+    {
+        await PutAsync(consul, $"kv/app/{Uri.EscapeDataString("a b?ä")}?flags={ulong.MaxValue}", "");
+        await PutAsync(consul, "kv/app/large/x?flags=7", new string('x', 500_000));
+        await PutAsync(consul, "kv/other", "hidden");
+        await PutAsync(consul, "kv/public", "public");
+        var session = (await PutAsync(consul, "session/create", """{"Name":"leader"}"""))!["ID"];
+        await PutAsync(consul, $"kv/app/lock?acquire={session}", "holder");
+        await PutAsync(
+            consul,
+            "catalog/register",
+            """
+            {"Node":"a","Address":"10.0.0.1","NodeMeta":{"rack":"1"},
+             "Service":{"Service":"web","Port":80,"Address":"10.0.0.2","Tags":["blue"],"Meta":{"v":"1"}},
+             "Check":{"CheckID":"up","Name":"up","ServiceID":"web","Status":"warning",
+                      "Definition":{"HTTP":"http://10.0.0.2/","Interval":"10s"}}}
+            """
+        );
+        await PutAsync(
+            consul,
+            "catalog/register",
+            """
+            {"Node":"a","SkipNodeUpdate":true,
+             "Service":{"Service":"proxy","Port":81,"Kind":"connect-proxy","Proxy":{"DestinationServiceName":"web"}}}
+            """
+        );
+        await PutAsync(consul, "acl/policy", """{"Name":"app","Rules":"key_prefix \"app/\" { policy = \"read\" }"}""");
+        await PutAsync(consul, "acl/policy", """{"Name":"public","Rules":"key \"public\" { policy = \"read\" }"}""");
+        await PutAsync(consul, "acl/policy", """{"Name":"far","Datacenters":["dc2"],"Rules":"key \"other\" { policy = \"read\" }"}""");
+        await PutAsync(consul, "acl/role", """{"Name":"web","Policies":[{"Name":"app"}],"ServiceIdentities":[{"ServiceName":"web"}]}""");
+        await PutAsync(
+            consul,
+            "acl/token",
+            $$"""{"SecretID":"{{Secret}}","Roles":[{"Name":"web"}],"Policies":[{"Name":"far"}],"ExpirationTTL":"1h"}"""
+        );
+        await PutAsync(consul, "acl/token/00000000-0000-0000-0000-000000000002", """{"Policies":[{"Name":"public"}]}""");
+        using var query = await consul.PostAsync("query", new StringContent("""{"Service":{"Service":"web"}}"""));
+        return (string)JsonNode.Parse(await query.Content.ReadAsStringAsync())!["ID"]!;
+    }
+
+    private static HttpClient Connect(Uri address, string token) =>
+        new() { BaseAddress = new Uri(address, "/v1/"), DefaultRequestHeaders = { { "X-Consul-Token", token } } };
+
+    private static async Task<JsonNode?> PutAsync(HttpClient server, string path, string body)
+    {
+        using var reply = await server.PutAsync(path, new StringContent(body));
+        var text = await reply.Content.ReadAsStringAsync();
+        Assert.True(reply.IsSuccessStatusCode, $"{path}: {text}");
+        return JsonNode.Parse(text);
+    }
+
+    private static async Task<long> IndexAsync(HttpClient server, string path)
+    {
+        using var reply = await server.GetAsync(path);
+        return long.Parse(reply.Headers.GetValues("X-Consul-Index").Single(), CultureInfo.InvariantCulture);
+    }
+
+    private static Task<Run> MigrateAsync(Uri from, ConsulHost to, params string[] more) =>
+        Run.Async(["migrate", "consul", from.Authority, to.Address.Authority, "--yes", .. more]);
+}

@@ -1,0 +1,208 @@
+using Etcdserverpb;
+using Google.Protobuf;
+using Grpc.Core;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
+using PaxosStore.Testing;
+
+namespace PaxosStore.Cli.Tests;
+
+/// <summary>Moves a real etcd, with failures at each step. The two stores must never take writes together.</summary>
+[Trait("Suite", "Long")]
+public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
+{
+    private const long LeaseId = 77;
+
+    private RealEtcd? _etcd;
+    private EtcdClient _theirs = null!;
+    private ApiHost _cluster = null!;
+
+    private string Stop => $"--stop-command=kill -KILL {_etcd!.Pid}";
+
+    public async Task InitializeAsync() => _cluster = await ApiHost.StartAsync();
+
+    public async Task DisposeAsync()
+    {
+        await _cluster.DisposeAsync();
+        await (_etcd?.DisposeAsync() ?? ValueTask.CompletedTask);
+    }
+
+    public void Dispose() => _theirs?.Dispose();
+
+    [SkippableFact]
+    public async Task Revisions_leases_and_users_stay()
+    {
+        await StartEtcdAsync();
+        await _theirs.Auth.UserAddAsync(new() { Name = "root", Password = "secret" });
+        await _theirs.Auth.UserGrantRoleAsync(new() { User = "root", Role = "root" });
+        await _theirs.Auth.AuthEnableAsync(new());
+
+        var rehearsal = (await MigrateAsync("--user=root:secret", "--dry-run")).AssertSuccess();
+        Assert.Contains("2 keys from etcd", rehearsal.Error, StringComparison.Ordinal);
+        Assert.Equal(MovePhase.None, _cluster.Store.View.Cluster.Move);
+
+        (await MigrateAsync("--source-user=root:secret", Stop)).AssertSuccess();
+
+        var first = await Run.Async(_cluster, "get", "key", "--rev=2", "--user=root:secret");
+        Assert.Equal("1", first.AssertSuccess().Output.Trim());
+        Assert.Equal("lock"u8.ToArray(), _cluster.Store.View.Lease(LeaseId)!.Keys.Single().ToArray());
+        (await Run.Async(_cluster, "put", "key", "3", "--user=root:secret")).AssertSuccess();
+        Assert.Equal(5, _cluster.Store.View.Revision);
+    }
+
+    [SkippableFact]
+    public async Task A_failure_at_any_step_leaves_only_etcd_writable_and_a_later_run_succeeds()
+    {
+        await StartEtcdAsync();
+        foreach (var step in (Type[])[typeof(RestoreBeginCommand), typeof(RestorePieceCommand), typeof(RestoreCommitCommand)])
+        {
+            Before(step, () => throw new KvException(KvErrorCode.NoSpace));
+            await AssertUndoneAsync(MigrateAsync(Stop), "database space exceeded");
+
+            using var interrupt = new CancellationTokenSource();
+            Before(step, interrupt.Cancel);
+            await AssertUndoneAsync(Run.InterruptibleAsync(_cluster, Arguments("etcd", "--yes", Stop), interrupt.Token), "interrupted");
+        }
+
+        Before(typeof(RestoreCommitCommand), () => _theirs.Auth.RoleAdd(new() { Name = "late" }));
+        await AssertUndoneAsync(MigrateAsync(Stop), "differs from etcd in the user or role late");
+        await AssertUndoneAsync(MigrateAsync("--stop-command=exit 3"), "ended with code 3");
+        await AssertUndoneAsync(MigrateAsync("--stop-command=true", "--timeout=2"), "etcd has not closed");
+
+        (await MigrateAsync(Stop)).AssertSuccess();
+        Assert.True(await TakesWritesAsync(_cluster.Client));
+    }
+
+    [SkippableFact]
+    public async Task A_write_after_somebody_disarmed_the_alarm_prevents_the_switch()
+    {
+        await StartEtcdAsync();
+        var etcdctl = $"'{RealEtcd.Find("etcdctl")}' --endpoints {_etcd!.Endpoint}";
+
+        var run = MigrateAsync($"--stop-command={etcdctl} alarm disarm && {etcdctl} put late 1");
+
+        await AssertUndoneAsync(run, "etcd took a write after the copy");
+    }
+
+    [SkippableFact]
+    public async Task A_thaw_from_another_terminal_prevents_the_switch()
+    {
+        await StartEtcdAsync();
+        var migration = MigrateAsync();
+        await WaitForCopyAsync(migration);
+        Assert.False(await TakesWritesAsync(_theirs));
+        Assert.False(await TakesWritesAsync(_cluster.Client));
+        (await Run.Async(_cluster, Arguments("switch", "--yes"))).AssertFailure(Ctl.Failure, "accepts connections");
+
+        (await Run.Async(_cluster, Arguments("thaw"))).AssertSuccess();
+
+        Assert.True(await TakesWritesAsync(_theirs));
+        (await Run.Async(_cluster, Arguments("switch", "--yes"))).AssertFailure(Ctl.Failure, "holds no copy");
+        await AssertUndoneAsync(migration, "error: ");
+    }
+
+    [SkippableFact]
+    public async Task A_switch_that_failed_after_etcd_stopped_is_repeated_by_one_command()
+    {
+        await StartEtcdAsync();
+        Before(typeof(SwitchCommand), () => throw new KvException(KvErrorCode.NoSpace));
+
+        (await MigrateAsync(Stop)).AssertFailure(Ctl.Failure, "paxosctl migrate switch");
+        Assert.False(await TakesWritesAsync(_cluster.Client));
+
+        (await Run.Async(_cluster, Arguments("switch", "--yes"))).AssertSuccess();
+        Assert.True(await TakesWritesAsync(_cluster.Client));
+    }
+
+    [SkippableFact]
+    public async Task Nothing_thaws_etcd_after_the_switch()
+    {
+        await StartEtcdAsync();
+        using var interrupt = new CancellationTokenSource();
+        var migration = Run.InterruptibleAsync(_cluster, Arguments("etcd", "--yes"), interrupt.Token);
+        await WaitForCopyAsync(migration);
+
+        // An operator has switched while etcd was down, and etcd has started again.
+        await _cluster.Store.ExecuteAsync(new SwitchCommand(_cluster.Store.View.Cluster.RestoreId), default);
+        await interrupt.CancelAsync();
+
+        (await migration).AssertFailure(Ctl.Failure, "etcd stays frozen");
+        (await Run.Async(_cluster, Arguments("thaw"))).AssertFailure(Ctl.Failure, "the cluster has taken over");
+        Assert.False(await TakesWritesAsync(_theirs));
+    }
+
+    [SkippableFact]
+    public async Task A_used_cluster_or_an_alarm_is_refused_before_the_freeze()
+    {
+        await StartEtcdAsync();
+        Assert.True(await TakesWritesAsync(_cluster.Client));
+        (await MigrateAsync(Stop)).AssertFailure(Ctl.Failure, "the cluster has been used");
+        Assert.True(await TakesWritesAsync(_theirs));
+
+        await _theirs.Maintenance.AlarmAsync(new() { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace });
+        (await MigrateAsync(Stop)).AssertFailure(Ctl.Failure, "etcd has an alarm");
+    }
+
+    private static PutRequest Put(string key, string value, long lease = 0) =>
+        new()
+        {
+            Key = ByteString.CopyFromUtf8(key),
+            Value = ByteString.CopyFromUtf8(value),
+            Lease = lease,
+        };
+
+    private static async Task<bool> TakesWritesAsync(EtcdClient store)
+    {
+        try
+        {
+            await store.Kv.PutAsync(Put("probe", ""));
+            return true;
+        }
+        catch (RpcException e) when (e.Status.Detail is "etcdserver: corrupt cluster" || e.Status.Detail.Contains("standby"))
+        {
+            return false;
+        }
+    }
+
+    private async Task StartEtcdAsync()
+    {
+        Skip.IfNot(RealEtcd.GetSkipReason() is null, RealEtcd.GetSkipReason());
+        _etcd = await RealEtcd.StartAsync();
+        _theirs = new EtcdClient(_etcd.Endpoint);
+        await _theirs.Lease.LeaseGrantAsync(new() { ID = LeaseId, TTL = 600 });
+        await _theirs.Kv.PutAsync(Put("key", "1"));
+        await _theirs.Kv.PutAsync(Put("key", "2"));
+        await _theirs.Kv.PutAsync(Put("lock", "holder", LeaseId));
+    }
+
+    private string[] Arguments(string command, params string[] more) => ["migrate", command, _etcd!.Endpoint, .. more];
+
+    private Task<Run> MigrateAsync(params string[] more) => Run.Async(_cluster, Arguments("etcd", ["--yes", .. more]));
+
+    private void Before(Type step, Action action) =>
+        _cluster.Store.BeforeCommand = command =>
+        {
+            if (command.GetType() == step)
+            {
+                _cluster.Store.BeforeCommand = null;
+                action();
+            }
+        };
+
+    private async Task WaitForCopyAsync(Task<Run> migration)
+    {
+        await Task.WhenAny(migration, _cluster.Store.ReadAsync(revision: 2, default).AsTask());
+        Assert.False(migration.IsCompleted, migration.IsCompleted ? (await migration).Error : "");
+    }
+
+    private async Task AssertUndoneAsync(Task<Run> migration, string reason)
+    {
+        var run = await migration;
+        run.AssertFailure(Ctl.Failure, reason);
+        run.AssertFailure(Ctl.Failure, "etcd takes writes as before");
+        Assert.True(await TakesWritesAsync(_theirs));
+        Assert.False(await TakesWritesAsync(_cluster.Client));
+        Assert.Equal(MovePhase.Waiting, _cluster.Store.View.Cluster.Move);
+    }
+}

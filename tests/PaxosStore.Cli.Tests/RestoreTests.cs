@@ -1,0 +1,194 @@
+using System.Globalization;
+using System.Net;
+using Etcdserverpb;
+using Google.Protobuf;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
+using PaxosStore.Testing;
+
+namespace PaxosStore.Cli.Tests;
+
+/// <summary>Restores into a running store that serves all APIs.</summary>
+public sealed class RestoreTests : IAsyncLifetime, IDisposable
+{
+    private readonly TemporaryFolder _folder = new();
+    private readonly HttpClient _http = new();
+    private ConsulHost _consul = null!;
+    private ApiHost _api = null!;
+
+    private string Backup => _folder.At("backup");
+
+    public async Task InitializeAsync()
+    {
+        _consul = await ConsulHost.StartAsync();
+        _api = await ApiHost.StartAsync(store: _consul.Store);
+        _http.BaseAddress = new Uri(_consul.Address, "/v1/");
+        (await Run.Async(_api, "put", "consul/key", "saved")).AssertSuccess();
+        await RegisterAsync("saved");
+        (await Run.Async(_api, "snapshot", "save", Backup)).AssertSuccess();
+        (await Run.Async(_api, "put", "consul/key", "present")).AssertSuccess();
+    }
+
+    public async Task DisposeAsync()
+    {
+        await _api.DisposeAsync();
+        await _consul.DisposeAsync();
+    }
+
+    public void Dispose()
+    {
+        _http.Dispose();
+        _folder.Dispose();
+    }
+
+    [Fact]
+    public async Task A_restore_asks_and_saves_the_way_back()
+    {
+        string[] arguments = [Run.GetEndpoints(_api), "restore", Backup, "--save-to", _folder.At("before")];
+
+        (await Run.Async(arguments)).AssertFailure(Ctl.Usage, "add --yes");
+        (await Run.WithAsync([], "no", arguments)).AssertFailure(Ctl.Failure, "no changes were made");
+        Assert.Matches("keys +1 +1", (await Run.Async([.. arguments, "--dry-run"])).AssertSuccess().Error);
+        Assert.Equal("present", await ReadAsync());
+
+        (await Run.WithAsync([], "yes", arguments)).AssertSuccess();
+        Assert.Equal("saved", await ReadAsync());
+
+        (await Run.Async([.. arguments, "--yes"])).AssertFailure(Ctl.Usage, "exists; choose a new file");
+        (await Run.Async(_api, "restore", _folder.At("before"), "--yes", "--no-save")).AssertSuccess();
+        Assert.Equal("present", await ReadAsync());
+    }
+
+    [Fact]
+    public async Task The_watchers_of_all_apis_learn_that_they_must_read_again()
+    {
+        await using var zooKeeper = await ZooKeeperHost.StartAsync(_consul.Store);
+        using var znodes = await ZkClient.ConnectAsync(zooKeeper.Port);
+        await znodes.DoAsync(ZkRequest.Create("/a"), ZkRequest.GetData("/a", watch: true));
+        await RegisterAsync("present");
+        using var services = await _http.GetAsync("catalog/services");
+        var blocking = $"catalog/services?index={IndexOf(services)}&wait=10m";
+        var waiting = _http.GetStringAsync(blocking);
+        using var watch = _api.Client.Watch.Watch();
+        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = ByteString.CopyFromUtf8("other") } });
+        await watch.ResponseStream.MoveNext(default);
+
+        (await Run.Async(_api, "restore", Backup, "--yes", "--no-save")).AssertSuccess();
+
+        await watch.ResponseStream.MoveNext(default);
+        Assert.True(watch.ResponseStream.Current is { Canceled: true, CompactRevision: > 0 });
+        Assert.DoesNotContain("present", await waiting, StringComparison.Ordinal);
+        using var late = await _http.GetAsync(blocking);
+        Assert.True(IndexOf(late) > IndexOf(services));
+        Assert.Null(await znodes.ReceiveAsync());
+        using var resumed = await ZkClient.DialAsync(zooKeeper.Port);
+        await resumed.HandshakeAsync(resume: znodes.Session);
+        Assert.Equal(0, resumed.Session.Id);
+    }
+
+    [Fact]
+    public async Task A_restore_that_exceeds_the_quota_is_refused_before_the_question()
+    {
+        _api.Store.QuotaBytes = _api.Store.View.UsedBytes + 100;
+
+        (await Run.Async(_api, "restore", Backup)).AssertFailure(Ctl.Failure, "the quota has room for 100 B");
+    }
+
+    [Theory]
+    [InlineData(typeof(RestorePieceCommand))]
+    [InlineData(typeof(RestoreCommitCommand))]
+    public async Task A_failure_changes_nothing_and_frees_the_quota(Type failing)
+    {
+        var before = _api.Store.View.UsedBytes;
+        _api.Store.BeforeCommand = command =>
+        {
+            if (command.GetType() == failing)
+            {
+                throw new KvException(KvErrorCode.Timeout, KvOutcome.Unknown);
+            }
+        };
+
+        var run = await Run.Async(_api, "restore", Backup, "--yes", "--no-save", "--timeout=2");
+
+        run.AssertFailure(Ctl.Failure, "The cluster's data is unchanged");
+        Assert.Equal("present", await ReadAsync());
+        Assert.Equal(before, _api.Store.View.UsedBytes);
+    }
+
+    [Fact]
+    public async Task A_commit_whose_reply_is_lost_counts_even_if_it_has_replaced_the_user()
+    {
+        await EnableAuthAsync();
+        (await Run.Async(_api, "snapshot", "save", Backup, "--user=root:secret")).AssertSuccess();
+        (await Run.Async(_api, "auth", "disable", "--user=root:secret")).AssertSuccess();
+        _api.Store.BeforeCommand = command =>
+        {
+            if (command is RestoreCommitCommand)
+            {
+                _api.Store.BeforeCommand = null;
+                Assert.True(_api.Store.ExecuteAsync(command, default).AsTask().IsCompletedSuccessfully);
+                throw new KvException(KvErrorCode.Timeout, KvOutcome.Unknown);
+            }
+        };
+
+        (await Run.Async(_api, "restore", Backup, "--yes", "--no-save")).AssertSuccess();
+
+        Assert.True(_api.Store.View.Auth.Enabled);
+    }
+
+    [Fact]
+    public async Task Consuls_call_restores_its_own_archive_but_not_over_the_data_of_other_apis()
+    {
+        var archive = await _http.GetByteArrayAsync("snapshot");
+        (await Run.Async(_api, "put", "consul/key", "later")).AssertSuccess();
+
+        Assert.Equal(HttpStatusCode.BadRequest, await PutSnapshotAsync(archive[..(archive.Length / 2)]));
+        Assert.Equal("later", await ReadAsync());
+        Assert.Equal(HttpStatusCode.OK, await PutSnapshotAsync(archive));
+        Assert.Equal("present", await ReadAsync());
+
+        (await Run.Async(_api, "put", "/service/leader", "a")).AssertSuccess();
+        Assert.Equal(HttpStatusCode.Forbidden, await PutSnapshotAsync(archive));
+        await EnableAuthAsync();
+        Assert.Equal(HttpStatusCode.Forbidden, await PutSnapshotAsync(archive));
+        _http.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String("root:secret"u8));
+        Assert.Equal(HttpStatusCode.OK, await PutSnapshotAsync(archive));
+        Assert.Equal(1, _api.Store.View.CountKeys(KeySpace.User));
+    }
+
+    [Fact]
+    public async Task Consuls_call_refuses_an_archive_that_the_member_has_no_memory_for()
+    {
+        (await Run.PipeAsync(new byte[1_000_000], _api, "put", "consul/large")).AssertSuccess();
+        var archive = await _http.GetByteArrayAsync("snapshot");
+        _api.Store.Memory.LimitBytes = 64 << 20;
+
+        Assert.Equal(HttpStatusCode.RequestEntityTooLarge, await PutSnapshotAsync(archive));
+        Assert.Equal(0UL, _api.Store.View.Cluster.RestoreId);
+    }
+
+    private static long IndexOf(HttpResponseMessage reply) =>
+        long.Parse(reply.Headers.GetValues("X-Consul-Index").Single(), CultureInfo.InvariantCulture);
+
+    private Task<string> ReadAsync() => _http.GetStringAsync("kv/key?raw");
+
+    private async Task<HttpStatusCode> PutSnapshotAsync(byte[] archive)
+    {
+        using var reply = await _http.PutAsync("snapshot", new ByteArrayContent(archive));
+        return reply.StatusCode;
+    }
+
+    private async Task RegisterAsync(string service)
+    {
+        var body = $$"""{"Node":"a","Address":"10.0.0.1","Service":{"Service":"{{service}}"} }""";
+        using var reply = await _http.PutAsync("catalog/register", new StringContent(body));
+        reply.EnsureSuccessStatusCode();
+    }
+
+    private async Task EnableAuthAsync()
+    {
+        await _api.Client.Auth.UserAddAsync(new() { Name = "root", Password = "secret" });
+        await _api.Client.Auth.UserGrantRoleAsync(new() { User = "root", Role = "root" });
+        await _api.Client.Auth.AuthEnableAsync(new());
+    }
+}

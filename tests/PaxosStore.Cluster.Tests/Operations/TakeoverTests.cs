@@ -1,0 +1,71 @@
+using System.Net;
+using System.Net.Sockets;
+using Etcdserverpb;
+using Google.Protobuf;
+using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.Cluster.Tests.Operations;
+
+/// <summary>A member takes etcd's port after a migration, and never before.</summary>
+[Collection(ProcessCollection.Name)]
+[Trait("Suite", "Long")]
+public sealed class TakeoverTests
+{
+    [SkippableFact]
+    public async Task Clients_keep_their_address_across_a_migration_and_a_restart()
+    {
+        Skip.IfNot(RealEtcd.GetSkipReason() is null, RealEtcd.GetSkipReason());
+        await using var etcd = await RealEtcd.StartAsync();
+        var key = ByteString.CopyFromUtf8("key");
+        using (var theirs = new EtcdClient(etcd.Endpoint))
+        {
+            await theirs.Kv.PutAsync(new PutRequest { Key = key });
+        }
+
+        var freePort = FreePorts.One();
+        var flag = $"--take-over-client-urls={etcd.Endpoint},http://127.0.0.1:{freePort}";
+        await using var cluster = await TestCluster.StartAsync(new ClusterPlan("takeover", 1, flag) { Target = Target.PaxosStore });
+        await cluster.RunAsync(async () =>
+        {
+            var member = cluster.Nodes[0];
+            Assert.Equal(1, (await MigrateAsync("exit 1")).ExitCode);
+            Assert.False(await IsOpenAsync(freePort));
+
+            var result = await MigrateAsync($"kill -KILL {etcd.Pid}");
+            Assert.True(result.ExitCode == 0, result.ToString());
+            await AssertServesAsync(version: 1);
+
+            Assert.Equal(0, await member.StopAsync(TimeSpan.FromSeconds(30)));
+            await cluster.StartAllAsync();
+            await AssertServesAsync(version: 2);
+
+            Task<ProgramResult> MigrateAsync(string stop) =>
+                Programs.RunAsync(
+                    Target.ControlProgram(),
+                    ["migrate", "etcd", etcd.Endpoint, $"--endpoints={member.ClientUrl}", "--yes", $"--stop-command={stop}"]
+                );
+        });
+
+        async Task AssertServesAsync(long version)
+        {
+            await Poll.UntilAsync("the member has etcd's port", () => IsOpenAsync(new Uri(etcd.Endpoint).Port));
+            using var client = new EtcdClient(etcd.Endpoint);
+            Assert.Equal(version, (await client.Kv.PutAsync(new PutRequest { Key = key, PrevKv = true })).PrevKv.Version);
+        }
+    }
+
+    private static async Task<bool> IsOpenAsync(int port)
+    {
+        using var client = new TcpClient();
+        try
+        {
+            await client.ConnectAsync(IPAddress.Loopback, port);
+            return true;
+        }
+        catch (SocketException e) when (e.SocketErrorCode == SocketError.ConnectionRefused)
+        {
+            return false;
+        }
+    }
+}

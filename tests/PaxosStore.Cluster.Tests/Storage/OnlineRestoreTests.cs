@@ -1,0 +1,93 @@
+using System.Globalization;
+using Etcdserverpb;
+using Google.Protobuf;
+using PaxosStore.Testing.Processes;
+using Xunit.Abstractions;
+
+namespace PaxosStore.Cluster.Tests.Storage;
+
+/// <summary>Kills the leader during restores. <c>PAXOSSTORE_RESTORE_ROUNDS</c> sets their number.</summary>
+[Collection(ProcessCollection.Name)]
+[Trait("Suite", "Long")]
+public sealed class OnlineRestoreTests(ITestOutputHelper output)
+{
+    // Each key takes about one piece, and so one slot.
+    private const int Keys = 40;
+    private const int ValueBytes = 250_000;
+
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(60);
+
+    [Fact]
+    public async Task All_members_end_with_the_old_or_the_new_state()
+    {
+        var rounds = int.Parse(Environment.GetEnvironmentVariable("PAXOSSTORE_RESTORE_ROUNDS") ?? "2", CultureInfo.InvariantCulture);
+        await using var cluster = await TestCluster.StartAsync(new ClusterPlan("restore", 3) { Target = Target.PaxosStore });
+        await cluster.RunAsync(async () =>
+        {
+            await SaveAsync(cluster, state: 0);
+            await SaveAsync(cluster, state: 1);
+            var state = 1;
+            for (var round = 0; round < rounds; round++)
+            {
+                state = await RestoreAsync(cluster, 1 - state, onlyThroughLeader: round % 2 == 1);
+            }
+        });
+    }
+
+    private static string FileOf(TestCluster cluster, int state) => Path.Combine(cluster.Directory, $"{state}.snapshot");
+
+    private static Task<ProgramResult> PaxosctlAsync(IEnumerable<NodeProcess> nodes, params string[] arguments) =>
+        Programs.RunAsync(
+            Target.ControlProgram(),
+            [.. arguments, "--timeout=60", $"--endpoints={string.Join(',', nodes.Select(node => node.ClientUrl))}"],
+            timeout: 2 * Limit
+        );
+
+    private static async Task SaveAsync(TestCluster cluster, int state)
+    {
+        var value = ByteString.CopyFrom([.. Enumerable.Repeat((byte)state, ValueBytes)]);
+        for (var key = 0; key < Keys; key++)
+        {
+            await cluster.Clients[0].Kv.PutAsync(new() { Key = ByteString.CopyFromUtf8($"{key}"), Value = value });
+        }
+
+        var saved = await PaxosctlAsync([cluster.Nodes[0]], "snapshot", "save", FileOf(cluster, state));
+        Assert.True(saved.ExitCode == 0, saved.ToString());
+    }
+
+    private static async Task<int> ReadStateAsync(NodeClient member)
+    {
+        var all = new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
+        var reply = await member.Kv.RangeAsync(all, deadline: NodeClient.Within(Limit));
+        Assert.Equal(Keys, reply.Count);
+        return Assert.Single(reply.Kvs.Select(pair => pair.Value[^1]).Distinct());
+    }
+
+    /// <summary>Returns the state that all members have afterwards.</summary>
+    private async Task<int> RestoreAsync(TestCluster cluster, int wanted, bool onlyThroughLeader)
+    {
+        var leader = await cluster.LeaderAsync(Limit);
+        async Task<ulong> AppliedAsync() => (await cluster.Clients[leader].Maintenance.StatusAsync(new())).RaftAppliedIndex;
+
+        // Half of the kills aim at the commit.
+        var slots = Random.Shared.Next(2) == 0 ? Random.Shared.Next(1, Keys) : Random.Shared.Next(Keys - 2, Keys + 2);
+        var killAt = await AppliedAsync() + (ulong)slots;
+        NodeProcess[] endpoints = [cluster.Nodes[leader], .. cluster.Nodes.Where((_, i) => i != leader && !onlyThroughLeader)];
+        var restore = PaxosctlAsync(endpoints, "restore", FileOf(cluster, wanted), "--yes", "--no-save");
+        while (!restore.IsCompleted && await AppliedAsync() < killAt)
+        {
+            // The status request paces this loop.
+        }
+
+        cluster.Nodes[leader].Kill();
+        var result = await restore;
+        await cluster.StartAllAsync();
+
+        var state = Assert.Single((await Task.WhenAll(cluster.Clients.Select(ReadStateAsync))).Distinct());
+        output.WriteLine($"killed after {slots} slots: {(state == wanted ? "new" : "old")} state; exit {result.ExitCode} {result.Error.Split('\n')[^2]}");
+        Assert.True(result.ExitCode == 0 || onlyThroughLeader, result.ToString());
+        Assert.True(result.ExitCode != 0 || state == wanted, result.ToString());
+        Assert.False(result.Error.Contains("unchanged", StringComparison.Ordinal) && state == wanted, result.ToString());
+        return state;
+    }
+}
