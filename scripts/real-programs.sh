@@ -26,7 +26,7 @@ minutes.
 
 Environment:
   PAXOSSTORE_SERVER_DLL  run this server instead of building one
-  PAXOSSTORE_CLI_DLL     run this paxosctl instead of building one
+  PAXOSSTORE_CTL_DLL     run this paxosctl instead of building one
 TEXT
 }
 

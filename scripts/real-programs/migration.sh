@@ -6,7 +6,7 @@ source "$scenarios/vault.sh"
 source "$scenarios/kubernetes.sh"
 
 etcd_bin=/opt/etcd-3.5/bin
-ctl_dll=${PAXOSSTORE_CLI_DLL:-$tools/paxosctl/paxosctl.dll}
+ctl_dll=${PAXOSSTORE_CTL_DLL:-$tools/paxosctl/paxosctl.dll}
 etcd_urls=https://m1:2379,https://m2:2379,https://m3:2379
 max_pause=5
 
@@ -22,7 +22,7 @@ install_program() {
       install_program
     )
   done
-  [ -n "${PAXOSSTORE_CLI_DLL:-}" ] ||
+  [ -n "${PAXOSSTORE_CTL_DLL:-}" ] ||
     dotnet build "$scenarios/../../src/PaxosStore.Cli" -c Release -o "$tools/paxosctl" -nodeReuse:false
 }
 

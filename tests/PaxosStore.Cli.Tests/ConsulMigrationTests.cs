@@ -25,7 +25,10 @@ public sealed class ConsulMigrationTests
         string[] token = ["--source-token", RealConsul.ManagementToken];
 
         (await MigrateAsync(consul.Address, host)).AssertFailure(Ctl.Failure, "--source-token");
-        (await MigrateAsync(consul.Address, host, "--source-token", Secret)).AssertFailure(Ctl.Failure, "global-management");
+        (await MigrateAsync(consul.Address, host, "--source-token", Secret)).AssertFailure(
+            Ctl.Failure,
+            "global-management"
+        );
         (await MigrateAsync(consul.Address, host, token)).AssertFailure(Ctl.Failure, "paxosctl auth enable");
         await api.Client.Auth.UserAddAsync(new() { Name = "root", Password = "secret" });
         await api.Client.Auth.UserGrantRoleAsync(new() { User = "root", Role = "root" });
@@ -89,7 +92,9 @@ public sealed class ConsulMigrationTests
             if (command is CatalogRegisterCommand)
             {
                 var write = new ConsulTxnCommand([new ConsulKvOp(ConsulVerb.Set, "key"u8.ToArray(), "2"u8.ToArray())]);
-                Assert.True((isInSource ? source : target).Store.ExecuteAsync(write, default).AsTask().IsCompletedSuccessfully);
+                Assert.True(
+                    (isInSource ? source : target).Store.ExecuteAsync(write, default).AsTask().IsCompletedSuccessfully
+                );
             }
         };
 
@@ -124,14 +129,26 @@ public sealed class ConsulMigrationTests
         );
         await PutAsync(consul, "acl/policy", """{"Name":"app","Rules":"key_prefix \"app/\" { policy = \"read\" }"}""");
         await PutAsync(consul, "acl/policy", """{"Name":"public","Rules":"key \"public\" { policy = \"read\" }"}""");
-        await PutAsync(consul, "acl/policy", """{"Name":"far","Datacenters":["dc2"],"Rules":"key \"other\" { policy = \"read\" }"}""");
-        await PutAsync(consul, "acl/role", """{"Name":"web","Policies":[{"Name":"app"}],"ServiceIdentities":[{"ServiceName":"web"}]}""");
+        await PutAsync(
+            consul,
+            "acl/policy",
+            """{"Name":"far","Datacenters":["dc2"],"Rules":"key \"other\" { policy = \"read\" }"}"""
+        );
+        await PutAsync(
+            consul,
+            "acl/role",
+            """{"Name":"web","Policies":[{"Name":"app"}],"ServiceIdentities":[{"ServiceName":"web"}]}"""
+        );
         await PutAsync(
             consul,
             "acl/token",
             $$"""{"SecretID":"{{Secret}}","Roles":[{"Name":"web"}],"Policies":[{"Name":"far"}],"ExpirationTTL":"1h"}"""
         );
-        await PutAsync(consul, "acl/token/00000000-0000-0000-0000-000000000002", """{"Policies":[{"Name":"public"}]}""");
+        await PutAsync(
+            consul,
+            "acl/token/00000000-0000-0000-0000-000000000002",
+            """{"Policies":[{"Name":"public"}]}"""
+        );
         using var query = await consul.PostAsync("query", new StringContent("""{"Service":{"Service":"web"}}"""));
         return (string)JsonNode.Parse(await query.Content.ReadAsStringAsync())!["ID"]!;
     }

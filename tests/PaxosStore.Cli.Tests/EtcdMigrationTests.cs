@@ -55,14 +55,19 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
     public async Task A_failure_at_any_step_leaves_only_etcd_writable_and_a_later_run_succeeds()
     {
         await StartEtcdAsync();
-        foreach (var step in (Type[])[typeof(RestoreBeginCommand), typeof(RestorePieceCommand), typeof(RestoreCommitCommand)])
+        foreach (
+            var step in (Type[])[typeof(RestoreBeginCommand), typeof(RestorePieceCommand), typeof(RestoreCommitCommand)]
+        )
         {
             Before(step, () => throw new KvException(KvErrorCode.NoSpace));
             await AssertUndoneAsync(MigrateAsync(Stop), "database space exceeded");
 
             using var interrupt = new CancellationTokenSource();
             Before(step, interrupt.Cancel);
-            await AssertUndoneAsync(Run.InterruptibleAsync(_cluster, Arguments("etcd", "--yes", Stop), interrupt.Token), "interrupted");
+            await AssertUndoneAsync(
+                Run.InterruptibleAsync(_cluster, Arguments("etcd", "--yes", Stop), interrupt.Token),
+                "interrupted"
+            );
         }
 
         Before(typeof(RestoreCommitCommand), () => _theirs.Auth.RoleAdd(new() { Name = "late" }));
@@ -140,7 +145,9 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
         (await MigrateAsync(Stop)).AssertFailure(Ctl.Failure, "the cluster has been used");
         Assert.True(await TakesWritesAsync(_theirs));
 
-        await _theirs.Maintenance.AlarmAsync(new() { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace });
+        await _theirs.Maintenance.AlarmAsync(
+            new() { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace }
+        );
         (await MigrateAsync(Stop)).AssertFailure(Ctl.Failure, "etcd has an alarm");
     }
 
@@ -159,7 +166,8 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
             await store.Kv.PutAsync(Put("probe", ""));
             return true;
         }
-        catch (RpcException e) when (e.Status.Detail is "etcdserver: corrupt cluster" || e.Status.Detail.Contains("standby"))
+        catch (RpcException e)
+            when (e.Status.Detail is "etcdserver: corrupt cluster" || e.Status.Detail.Contains("standby"))
         {
             return false;
         }

@@ -70,7 +70,9 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
         var blocking = $"catalog/services?index={IndexOf(services)}&wait=10m";
         var waiting = _http.GetStringAsync(blocking);
         using var watch = _api.Client.Watch.Watch();
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = ByteString.CopyFromUtf8("other") } });
+        await watch.RequestStream.WriteAsync(
+            new WatchRequest { CreateRequest = new() { Key = ByteString.CopyFromUtf8("other") } }
+        );
         await watch.ResponseStream.MoveNext(default);
 
         (await Run.Async(_api, "restore", Backup, "--yes", "--no-save")).AssertSuccess();

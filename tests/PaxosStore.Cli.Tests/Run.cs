@@ -62,7 +62,12 @@ internal sealed record Run(int Code, byte[] OutputBytes, string Error)
     {
         using var output = new MemoryStream();
         using var error = new StringWriter();
-        var code = await Ctl.RunAsync(arguments, environment, adjust(new Terminal(Stream.Null, output, error)), interrupt);
+        var code = await Ctl.RunAsync(
+            arguments,
+            environment,
+            adjust(new Terminal(Stream.Null, output, error)),
+            interrupt
+        );
         return new Run(code, output.ToArray(), error.ToString().ReplaceLineEndings("\n"));
     }
 

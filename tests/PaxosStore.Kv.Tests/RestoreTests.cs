@@ -146,8 +146,14 @@ public class RestoreTests
         var image = ImageOf(_source);
         RestoreOffer[] offers =
         [
-            image.Offer with { Length = image.Offer.Length - 1 },
-            image.Offer with { StateBytes = image.Offer.StateBytes - 1 },
+            image.Offer with
+            {
+                Length = image.Offer.Length - 1,
+            },
+            image.Offer with
+            {
+                StateBytes = image.Offer.StateBytes - 1,
+            },
         ];
         foreach (var offer in offers)
         {

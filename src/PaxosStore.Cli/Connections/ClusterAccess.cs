@@ -122,8 +122,7 @@ internal sealed class ClusterAccess(Session session, bool isSource = false) : ID
     private Uri ParseEndpoint(string name, string text)
     {
         // As in etcdctl, an address without a scheme means http, unless certificates are given.
-        var hasCertificates =
-            (GetSetting(CommonOptions.CaCert) ?? GetSetting(CommonOptions.Cert)) is not null;
+        var hasCertificates = (GetSetting(CommonOptions.CaCert) ?? GetSetting(CommonOptions.Cert)) is not null;
         var scheme = hasCertificates ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
         var url = text.Contains("://", StringComparison.Ordinal) ? text : $"{scheme}://{text}";
         return OptionValue.ParseUrl(url.TrimEnd('/'))

@@ -146,7 +146,18 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
                 continue;
             }
 
-            var fields = Pick(service, "ID", "Service", "Tags", "Address", "TaggedAddresses", "Meta", "Port", "Weights", "EnableTagOverride");
+            var fields = Pick(
+                service,
+                "ID",
+                "Service",
+                "Tags",
+                "Address",
+                "TaggedAddresses",
+                "Meta",
+                "Port",
+                "Weights",
+                "EnableTagOverride"
+            );
             Add(new ConsulRecord(ConsulKind.Service, id, fields) { Owner = name });
         }
 
@@ -157,7 +168,13 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
             {
                 var fields = Pick(check, "CheckID", "Name", "Notes", "ServiceID");
                 var extra = Pick(check, "Status", "Output", "Definition");
-                Add(new ConsulRecord(ConsulKind.Check, $"{name}/{Text(check, "CheckID")}", fields) { Owner = name, Extra = extra });
+                Add(
+                    new ConsulRecord(ConsulKind.Check, $"{name}/{Text(check, "CheckID")}", fields)
+                    {
+                        Owner = name,
+                        Extra = extra,
+                    }
+                );
             }
         }
     }
@@ -235,7 +252,12 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
         if (accessor != AnonymousAccessor)
         {
             var content = WithGrants(token, Pick(token, "AccessorID", "Description"));
-            Add(new ConsulRecord(ConsulKind.Token, accessor, content) { Extra = Pick(token, "SecretID", "ExpirationTime") });
+            Add(
+                new ConsulRecord(ConsulKind.Token, accessor, content)
+                {
+                    Extra = Pick(token, "SecretID", "ExpirationTime"),
+                }
+            );
         }
         else if (WithGrants(token, []) is { Count: > 0 } grants)
         {
@@ -248,7 +270,9 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
     {
         if (IsSet(grantee["TemplatedPolicies"]))
         {
-            Omissions.Add($"the templated policies of {Text(grantee, "Name")}{Text(grantee, "AccessorID")}: write policies for them");
+            Omissions.Add(
+                $"the templated policies of {Text(grantee, "Name")}{Text(grantee, "AccessorID")}: write policies for them"
+            );
         }
 
         var policies = Items(grantee, "Policies").Where(policy => !_foreignPolicies.Contains(Text(policy, "ID")));

@@ -74,12 +74,16 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
     private static ConsulRecord[] FindMissing(ConsulContents theirs, ConsulContents ours) =>
         [
             .. theirs.Records.Values.Where(record =>
-                !JsonNode.DeepEquals(record.Content, ours.Records.GetValueOrDefault((record.Kind, record.Name))?.Content)
+                !JsonNode.DeepEquals(
+                    record.Content,
+                    ours.Records.GetValueOrDefault((record.Kind, record.Name))?.Content
+                )
             ),
         ];
 
     private static string Name(ConsulRecord[] records) =>
-        string.Join(", ", records.Take(3).Select(record => record.ToString())) + (records.Length > 3 ? $" and {records.Length - 3} more" : "");
+        string.Join(", ", records.Take(3).Select(record => record.ToString()))
+        + (records.Length > 3 ? $" and {records.Length - 3} more" : "");
 
     private static bool IsBatched(ConsulRecord record) =>
         record.Kind == ConsulKind.Key && record.Content.ToJsonString().Length <= MaxBatchedKeyBytes;
@@ -94,7 +98,9 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
         var conflicts = Array.FindAll(missing, record => ours.Records.ContainsKey((record.Kind, record.Name)));
         if (conflicts.Length > 0 && !session.Get(Overwrite))
         {
-            throw new CtlException($"the cluster has other contents for {Name(conflicts)}: remove them, or add {Overwrite.Name}");
+            throw new CtlException(
+                $"the cluster has other contents for {Name(conflicts)}: remove them, or add {Overwrite.Name}"
+            );
         }
 
         var plan = await PlanAsync(theirs, missing, reading.Elapsed);
@@ -105,7 +111,9 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
 
         var copying = Stopwatch.StartNew();
         await RaiseIndexAsync();
-        await session.Prompts.ShowProgressAsync($"writing to {cluster.Authority}", report => WriteAsync(missing, ours, report));
+        await session.Prompts.ShowProgressAsync($"writing to {cluster.Authority}", report =>
+            WriteAsync(missing, ours, report)
+        );
         await CompareAsync(theirs);
         plan.Finish(
             session,
@@ -126,7 +134,9 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
         var token = await ReadOwnTokenAsync();
         if (token is not null && !Items(token, "Policies").Any(policy => Text(policy, "ID") == ManagementPolicy))
         {
-            throw new CtlException($"Consul has ACLs: specify a token with the policy global-management in {Token.Name}");
+            throw new CtlException(
+                $"Consul has ACLs: specify a token with the policy global-management in {Token.Name}"
+            );
         }
 
         _withAcls = token is not null && !session.Get(NoAcls);
@@ -141,7 +151,9 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
         static async Task<string> ReadDatacenterAsync(ConsulHttp server) =>
             await server.FindAsync("catalog/datacenters") is JsonArray and [{ } own, ..]
                 ? (string)own!
-                : throw new CtlException($"{server.Authority} does not serve Consul's HTTP API, whose port is usually 8500");
+                : throw new CtlException(
+                    $"{server.Authority} does not serve Consul's HTTP API, whose port is usually 8500"
+                );
     }
 
     private async Task<JsonNode?> ReadOwnTokenAsync()
@@ -163,17 +175,24 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
         var plan = new MigrationPlan { Pause = (3 * readTime) + (writes * TimePerWrite) };
         var counts = theirs.Records.Values.CountBy(record => record.Kind).OrderBy(kind => kind.Key).ToDictionary();
         plan.Moves.AddRange(counts.Select(kind => $"{kind.Value} of kind {kind.Key.ToString().ToLowerInvariant()}"));
-        var locks = (await consul.ListAsync("kv/?recurse")).ToLookup(pair => Text(pair, "Session"), pair => Text(pair, "Key"));
+        var locks = (await consul.ListAsync("kv/?recurse")).ToLookup(
+            pair => Text(pair, "Session"),
+            pair => Text(pair, "Key")
+        );
         foreach (var holder in await consul.ListAsync("session/list"))
         {
             var keys = string.Join(", ", locks[Text(holder, "ID")].DefaultIfEmpty("no lock"));
-            plan.Stays.Add($"the session '{Text(holder, "Name")}' on {Text(holder, "Node")}, which holds {keys}: stop its program first");
+            plan.Stays.Add(
+                $"the session '{Text(holder, "Name")}' on {Text(holder, "Node")}, which holds {keys}: stop its program first"
+            );
         }
 
         plan.Stays.AddRange(theirs.Omissions);
         if (counts.ContainsKey(ConsulKind.Check))
         {
-            plan.Stays.Add("the probes of checks: each keeps its last status until an agent or a program registers it again");
+            plan.Stays.Add(
+                "the probes of checks: each keeps its last status until an agent or a program registers it again"
+            );
         }
 
         plan.Stays.Add(
@@ -201,11 +220,17 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
 
     private async Task WriteAsync(ConsulRecord[] records, ConsulContents ours, Action<string> report)
     {
-        var parallel = new ParallelOptions { MaxDegreeOfParallelism = ParallelWrites, CancellationToken = session.Cancellation };
+        var parallel = new ParallelOptions
+        {
+            MaxDegreeOfParallelism = ParallelWrites,
+            CancellationToken = session.Cancellation,
+        };
         var done = 0;
         foreach (var kind in records.GroupBy(record => record.Kind).OrderBy(kind => kind.Key))
         {
-            var batches = kind.Where(IsBatched).Chunk(KeysPerTransaction).Concat(kind.Where(record => !IsBatched(record)).Chunk(1));
+            var batches = kind.Where(IsBatched)
+                .Chunk(KeysPerTransaction)
+                .Concat(kind.Where(record => !IsBatched(record)).Chunk(1));
             await Parallel.ForEachAsync(batches, parallel, async (batch, _) =>
             {
                 try
@@ -214,7 +239,9 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
                 }
                 catch (CtlException e)
                 {
-                    throw new CtlException($"can't copy {Name(batch)}: {e.Message}. Correct that, and run the command again");
+                    throw new CtlException(
+                        $"can't copy {Name(batch)}: {e.Message}. Correct that, and run the command again"
+                    );
                 }
 
                 report($"wrote {Interlocked.Add(ref done, batch.Length)} of {records.Length} records");
@@ -235,14 +262,22 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
 
     private Task WriteAsync(ConsulRecord record, ConsulContents ours)
     {
-        var body = new JsonObject(record.Content.Concat(record.Extra).Select(field => KeyValuePair.Create(field.Key, field.Value?.DeepClone())));
+        var body = new JsonObject(
+            record
+                .Content.Concat(record.Extra)
+                .Select(field => KeyValuePair.Create(field.Key, field.Value?.DeepClone()))
+        );
         var existing = ours.Records.GetValueOrDefault((record.Kind, record.Name));
         var id = existing is null ? "" : $"/{existing.Owner}";
         return record.Kind switch
         {
             ConsulKind.Policy => cluster.WriteAsync(HttpMethod.Put, $"acl/policy{id}", body),
             ConsulKind.Role => cluster.WriteAsync(HttpMethod.Put, $"acl/role{id}", body),
-            ConsulKind.Token when existing is null && record.Name != AnonymousAccessor => cluster.WriteAsync(HttpMethod.Put, "acl/token", body),
+            ConsulKind.Token when existing is null && record.Name != AnonymousAccessor => cluster.WriteAsync(
+                HttpMethod.Put,
+                "acl/token",
+                body
+            ),
             ConsulKind.Token => cluster.WriteAsync(HttpMethod.Put, $"acl/token/{record.Name}", body),
 
             // In a transaction, a value near the limit would exceed it.
@@ -278,7 +313,9 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
 
         if (FindMissing(theirs, await ReadAsync(cluster, _datacenter, _withAcls)) is [_, ..] different)
         {
-            throw new CtlException($"the copy differs from Consul in {Name(different)}: does a program write to the cluster already?");
+            throw new CtlException(
+                $"the copy differs from Consul in {Name(different)}: does a program write to the cluster already?"
+            );
         }
     }
 }

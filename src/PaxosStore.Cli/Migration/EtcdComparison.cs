@@ -57,7 +57,10 @@ internal sealed class EtcdComparison(Kv.Machine.KvView copy, CancellationToken c
 
             if (theirs.Count != ours.Count || !theirs.Entries.SequenceEqual(ours.Entries))
             {
-                var first = theirs.Entries.Except(ours.Entries).Concat(ours.Entries.Except(theirs.Entries)).FirstOrDefault();
+                var first = theirs
+                    .Entries.Except(ours.Entries)
+                    .Concat(ours.Entries.Except(theirs.Entries))
+                    .FirstOrDefault();
                 throw Differs(first is null ? "the number of keys" : $"the key {Format.Escape(first.Key.Memory.Span)}");
             }
 
@@ -88,7 +91,9 @@ internal sealed class EtcdComparison(Kv.Machine.KvView copy, CancellationToken c
         var roles = await auth.ListRolesAsync(cancellation);
 
         // etcd's versions list different permissions for the role root, which allows everything anyway.
-        var facts = await Task.WhenAll(users.Select(DescribeUserAsync).Concat(roles.Except(["root"]).Select(DescribeRoleAsync)));
+        var facts = await Task.WhenAll(
+            users.Select(DescribeUserAsync).Concat(roles.Except(["root"]).Select(DescribeRoleAsync))
+        );
         return [.. facts.SelectMany(fact => fact)];
 
         async Task<IEnumerable<string>> DescribeUserAsync(string user) =>
@@ -98,7 +103,10 @@ internal sealed class EtcdComparison(Kv.Machine.KvView copy, CancellationToken c
         async Task<IEnumerable<string>> DescribeRoleAsync(string role) =>
             (await auth.GetPermissionsAsync(role, cancellation))
                 .SelectMany(
-                    permission => permission.Access == KeyAccess.ReadWrite ? [KeyAccess.Read, KeyAccess.Write] : new[] { permission.Access },
+                    permission =>
+                        permission.Access == KeyAccess.ReadWrite
+                            ? [KeyAccess.Read, KeyAccess.Write]
+                            : new[] { permission.Access },
                     (permission, access) =>
                         $"{role} ({access} {Convert.ToHexString(permission.Range.Start.Memory.Span)}-"
                         + $"{Convert.ToHexString(permission.Range.End.Memory.Span)})"

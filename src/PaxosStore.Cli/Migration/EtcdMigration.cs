@@ -91,7 +91,10 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
     /// <summary>Checks both sides, and rehearses the copy and the comparison on the running etcd.</summary>
     private async Task<MigrationPlan> PlanAsync(EtcdMember[] members)
     {
-        if ((await session.Client.Maintenance.GetStatusAsync(session.Cancellation)).ClusterId == members[0].Status.ClusterId)
+        if (
+            (await session.Client.Maintenance.GetStatusAsync(session.Cancellation)).ClusterId
+            == members[0].Status.ClusterId
+        )
         {
             throw new UsageException("--endpoints names etcd itself; specify the members of the new cluster");
         }
@@ -125,7 +128,9 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
     {
         if (status.Move == Move.Switched)
         {
-            throw new CtlException("an etcd has moved into this cluster already: specify a new cluster with --endpoints");
+            throw new CtlException(
+                "an etcd has moved into this cluster already: specify a new cluster with --endpoints"
+            );
         }
 
         var hasData = cluster.Keys + cluster.CatalogRecords + cluster.ZnodeRecords + cluster.Leases > 0;
@@ -154,7 +159,7 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
         Report("keys, leases, users and roles are equal");
         return image;
 
-        void Report(string step) => session.Output.Warn($"{pause.Elapsed.TotalSeconds,5:F1} s  {step}");
+        void Report(string step) => session.Output.Warn($"{pause.Elapsed.TotalSeconds, 5:F1} s  {step}");
     }
 
     private async Task SwitchAsync(ulong restoreId)
@@ -190,7 +195,8 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
             }
             catch (PaxosStoreException e)
             {
-                warning = $". The cluster did not confirm that it has dropped the copy ({e.Reason}): do not switch to it";
+                warning =
+                    $". The cluster did not confirm that it has dropped the copy ({e.Reason}): do not switch to it";
             }
 
             await etcd.ThawAsync();

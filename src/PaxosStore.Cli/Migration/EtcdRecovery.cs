@@ -91,14 +91,19 @@ internal static class EtcdRecovery
         var status = await cluster.GetStatusAsync(session.Cancellation);
         if (status.Move is Move.None or Move.Waiting)
         {
-            throw new CtlException("the cluster holds no copy of a frozen etcd: start etcd, and run 'paxosctl migrate etcd' again");
+            throw new CtlException(
+                "the cluster holds no copy of a frozen etcd: start etcd, and run 'paxosctl migrate etcd' again"
+            );
         }
 
         if (status.Move == Move.Copied)
         {
             await RequireStoppedAsync(session, etcd);
             var revision = (await cluster.GetSummaryAsync()).Revision;
-            await Confirmation.RequireAsync(session, $"The cluster will serve from revision {revision} on. All of etcd must stay stopped.");
+            await Confirmation.RequireAsync(
+                session,
+                $"The cluster will serve from revision {revision} on. All of etcd must stay stopped."
+            );
             await cluster.SwitchAsync(status.RestoreId);
         }
 
@@ -118,7 +123,9 @@ internal static class EtcdRecovery
 
             if (state == PortState.Silent)
             {
-                session.Output.Warn($"warning: {address.Authority} does not reply: make sure that etcd has stopped there");
+                session.Output.Warn(
+                    $"warning: {address.Authority} does not reply: make sure that etcd has stopped there"
+                );
             }
         }
     }

@@ -14,7 +14,10 @@ namespace PaxosStore.Cli.Migration;
 /// <summary>The etcd cluster that a migration freezes, copies and waits for.</summary>
 internal sealed class EtcdSource(Session session, ClusterAccess access, IReadOnlyList<Uri> addresses) : IDisposable
 {
-    internal static readonly Argument<string> Addresses = Symbols.Operand("ETCD", "Client addresses of etcd's members, separated by commas.");
+    internal static readonly Argument<string> Addresses = Symbols.Operand(
+        "ETCD",
+        "Client addresses of etcd's members, separated by commas."
+    );
 
     /// <summary>
     /// The CORRUPT alarm stops all changes to keys and leases, even expiry, and survives a restart. No member has this
@@ -54,7 +57,9 @@ internal sealed class EtcdSource(Session session, ClusterAccess access, IReadOnl
         catch (Exception e) when (e is SocketException or OperationCanceledException)
         {
             cancellation.ThrowIfCancellationRequested();
-            return e is SocketException { SocketErrorCode: SocketError.ConnectionRefused } ? PortState.Closed : PortState.Silent;
+            return e is SocketException { SocketErrorCode: SocketError.ConnectionRefused }
+                ? PortState.Closed
+                : PortState.Silent;
         }
     }
 
@@ -65,7 +70,9 @@ internal sealed class EtcdSource(Session session, ClusterAccess access, IReadOnl
         var members = await Client.Members.ListAsync(cancellationToken: session.Cancellation);
         if (members.FirstOrDefault(member => !member.IsVoting || member.ClientUrls.Count == 0) is { } incomplete)
         {
-            throw new CtlException($"etcd's member {incomplete.Id:x} is a learner or has never started: promote or remove it first");
+            throw new CtlException(
+                $"etcd's member {incomplete.Id:x} is a learner or has never started: promote or remove it first"
+            );
         }
 
         if ((await Client.Maintenance.ListAlarmsAsync(session.Cancellation)).Any(alarm => alarm != Freeze))
@@ -99,7 +106,9 @@ internal sealed class EtcdSource(Session session, ClusterAccess access, IReadOnl
             }
 
             using var file = SnapshotFile.Open(path);
-            return file.HasHash ? file.LoadImage(isMove: true) : throw new CtlException($"{member.Name} sent an incomplete snapshot");
+            return file.HasHash
+                ? file.LoadImage(isMove: true)
+                : throw new CtlException($"{member.Name} sent an incomplete snapshot");
         }
         finally
         {

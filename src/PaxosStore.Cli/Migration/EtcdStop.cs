@@ -17,7 +17,9 @@ internal sealed class EtcdStop(Session session, IReadOnlyList<EtcdMember> member
     {
         if (command is null)
         {
-            session.Output.Warn($"Now stop etcd on {string.Join(", ", members.Select(m => m.Name))}. Ctrl-C thaws it instead.");
+            session.Output.Warn(
+                $"Now stop etcd on {string.Join(", ", members.Select(m => m.Name))}. Ctrl-C thaws it instead."
+            );
         }
         else
         {
@@ -26,7 +28,11 @@ internal sealed class EtcdStop(Session session, IReadOnlyList<EtcdMember> member
         }
 
         using var done = CancellationTokenSource.CreateLinkedTokenSource(session.Cancellation);
-        Task[] tasks = [WaitUntilClosedAsync(done.Token), .. members.Select(m => GuardAsync(m, copiedRevision, done.Token))];
+        Task[] tasks =
+        [
+            WaitUntilClosedAsync(done.Token),
+            .. members.Select(m => GuardAsync(m, copiedRevision, done.Token)),
+        ];
         await Task.WhenAny(tasks);
         await done.CancelAsync();
         await Task.WhenAll(tasks).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

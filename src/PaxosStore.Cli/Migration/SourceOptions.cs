@@ -8,10 +8,16 @@ internal static class SourceOptions
 {
     internal static readonly Option<string> User = For(CommonOptions.User);
 
-    internal static readonly Option<string>[] Tls = [For(CommonOptions.CaCert), For(CommonOptions.Cert), For(CommonOptions.Key)];
+    internal static readonly Option<string>[] Tls =
+    [
+        For(CommonOptions.CaCert),
+        For(CommonOptions.Cert),
+        For(CommonOptions.Key),
+    ];
 
     /// <summary>Returns the source's counterpart of one of the cluster's options.</summary>
-    internal static Option<string> Of(Option<string> option) => Tls.Append(User).Single(own => own.Name == NameOf(option));
+    internal static Option<string> Of(Option<string> option) =>
+        Tls.Append(User).Single(own => own.Name == NameOf(option));
 
     private static Option<string> For(Option<string> option) =>
         Symbols.Text(NameOf(option), option.HelpName!, $"As {option.Name}, for the source (default: the same).");

@@ -42,7 +42,14 @@ internal sealed class TreeCopy(Session session, string? digest)
             "zookeeper",
             "Copy a tree of znodes from ZooKeeper.",
             RunAsync,
-            [From, To, Sasl, Confirmation.DryRun, Confirmation.Yes, .. CommonOptions.Connection.Except([CommonOptions.Endpoints])],
+            [
+                From,
+                To,
+                Sasl,
+                Confirmation.DryRun,
+                Confirmation.Yes,
+                .. CommonOptions.Connection.Except([CommonOptions.Endpoints]),
+            ],
             "FROM and TO are ZooKeeper addresses of the form [tls://]HOST:PORT[/PATH], such as zk1:2181/kafka. "
                 + "Stop all writers first. The copy preserves data, ACLs, versions, zxids, times and sequence "
                 + "numbers. It skips ephemeral znodes and /zookeeper, and never overwrites a znode. --user is an "
@@ -122,7 +129,9 @@ internal sealed class TreeCopy(Session session, string? digest)
         foreach (var batch in _nodes.Chunk(BatchSize))
         {
             var paths = batch.Select(node => tree.Path(node.RelativePath));
-            var replies = await client.SendAsync(paths.SelectMany(path => new[] { Read(OpCode.GetData, path), new(OpCode.GetAcl, path) }));
+            var replies = await client.SendAsync(
+                paths.SelectMany(path => new[] { Read(OpCode.GetData, path), new(OpCode.GetAcl, path) })
+            );
             foreach (var (node, pair) in batch.Zip(replies.Chunk(2)))
             {
                 if (!node.Matches(pair[0], pair[1], withChildren: tree == _from))
@@ -428,7 +437,8 @@ internal sealed class TreeCopy(Session session, string? digest)
             var stat = data.Body.Stat();
             return hasSameData
                 && acl.Body.Acl().ToHashSet().SetEquals(Acl)
-                && (stat.Czxid, stat.Mzxid, stat.Version, stat.Aversion) == (Stat.Czxid, Stat.Mzxid, Stat.Version, Stat.Aversion)
+                && (stat.Czxid, stat.Mzxid, stat.Version, stat.Aversion)
+                    == (Stat.Czxid, Stat.Mzxid, Stat.Version, Stat.Aversion)
                 && (!withChildren || stat.NumChildren <= Stat.NumChildren);
         }
     }

@@ -45,7 +45,11 @@ internal static class OnlineRestoreCommand
         var revision = file.Use(reader => reader.FindRevision());
         var rows = Compare(present, image.View, revision);
         session.Output.Warn(
-            string.Join('\n', rows.Prepend(("", "now", "after the restore")).Select(row => $"{row.Item1,-18}{row.Item2,-18}{row.Item3}"))
+            string.Join(
+                '\n',
+                rows.Prepend(("", "now", "after the restore"))
+                    .Select(row => $"{row.Item1, -18}{row.Item2, -18}{row.Item3}")
+            )
         );
         RestoreCalls.RequireRoom(image, present);
         var result = new JsonObject
@@ -61,7 +65,10 @@ internal static class OnlineRestoreCommand
             return Ctl.Success;
         }
 
-        await Confirmation.RequireAsync(session, "This replaces the data of all APIs, and ends all locks and sessions.");
+        await Confirmation.RequireAsync(
+            session,
+            "This replaces the data of all APIs, and ends all locks and sessions."
+        );
         if (savedFile is not null)
         {
             var saved = await SnapshotCommands.SaveAsync(session, savedFile);

@@ -66,7 +66,9 @@ internal sealed class RestoreCalls(Session session, PaxosStoreClient client)
         catch (Exception e) when (e is PaxosStoreException or OperationCanceledException)
         {
             // Once it is cancelled, a commit that is still on its way has no effect.
-            var isFinal = await TryAsync(SendAsync(new Step { RestoreId = id, Cancel = new() }, CancellationToken.None));
+            var isFinal = await TryAsync(
+                SendAsync(new Step { RestoreId = id, Cancel = new() }, CancellationToken.None)
+            );
             var status = hasSentCommit ? GetStatusAsync(CancellationToken.None) : null;
             var hasStatus = status is not null && await TryAsync(status);
             if (hasStatus && (await status!).RestoreId == id)

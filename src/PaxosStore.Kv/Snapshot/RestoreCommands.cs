@@ -131,7 +131,9 @@ public sealed record RestoreCommitCommand(ulong Id) : RestoreCommand
     {
         if (state.Restore is not { } restore || restore.Offer.Id != Id)
         {
-            return KvResult.Of(Id != 0 && Id == state.Cluster.RestoreId ? KvErrorCode.None : KvErrorCode.RestoreNotFound);
+            return KvResult.Of(
+                Id != 0 && Id == state.Cluster.RestoreId ? KvErrorCode.None : KvErrorCode.RestoreNotFound
+            );
         }
 
         var restored = state.RestoreLoader!.State;

@@ -18,7 +18,12 @@ public sealed class RestoreImage
         var length = 0L;
         KvSnapshotReader.Verify(view, Measured());
         var versionBytes = SnapshotVersions.Base(view).Concat(SnapshotVersions.Events(view)).Sum(v => v.HeldBytes);
-        Offer = new RestoreOffer(id, length, RestoreLoader.SizeOf(versionBytes, view.Leases.Count, view.Auth.Bytes), isMove);
+        Offer = new RestoreOffer(
+            id,
+            length,
+            RestoreLoader.SizeOf(versionBytes, view.Leases.Count, view.Auth.Bytes),
+            isMove
+        );
 
         IEnumerable<ReadOnlyMemory<byte>> Measured()
         {

@@ -17,7 +17,10 @@ internal sealed class HttpAccessControl(ServerOptions options)
 
     private readonly string[] _origins = options.Get(OptionTable.Cors);
     private readonly string[] _whitelist = options.Get(OptionTable.HostWhitelist);
-    private readonly HashSet<int> _etcdPorts = [.. options.Node.ListenClientUrls.Concat(options.Get(OptionTable.TakeOverUrls)).Select(url => url.Port)];
+    private readonly HashSet<int> _etcdPorts =
+    [
+        .. options.Node.ListenClientUrls.Concat(options.Get(OptionTable.TakeOverUrls)).Select(url => url.Port),
+    ];
     private readonly HashSet<int> _metricsPorts =
     [
         .. options.Get(OptionTable.ListenMetricsUrls).Select(url => url.Port),

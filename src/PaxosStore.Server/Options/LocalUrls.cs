@@ -28,7 +28,9 @@ internal static class LocalUrls
 
         if (!values.Get(OptionTable.TakeOverUrls).All(OptionValue.HasFixedPort))
         {
-            throw new NodeStartupException($"{OptionTable.TakeOverUrls.Flag} needs http or https URLs with etcd's ports");
+            throw new NodeStartupException(
+                $"{OptionTable.TakeOverUrls.Flag} needs http or https URLs with etcd's ports"
+            );
         }
 
         if (values.Get(NodeOptions.AdvertiseClientUrls).Any(url => !OptionValue.IsUnix(url) && url.Port == 0))

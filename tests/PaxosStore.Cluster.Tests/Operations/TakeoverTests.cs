@@ -25,7 +25,9 @@ public sealed class TakeoverTests
 
         var freePort = FreePorts.One();
         var flag = $"--take-over-client-urls={etcd.Endpoint},http://127.0.0.1:{freePort}";
-        await using var cluster = await TestCluster.StartAsync(new ClusterPlan("takeover", 1, flag) { Target = Target.PaxosStore });
+        await using var cluster = await TestCluster.StartAsync(
+            new ClusterPlan("takeover", 1, flag) { Target = Target.PaxosStore }
+        );
         await cluster.RunAsync(async () =>
         {
             var member = cluster.Nodes[0];
@@ -43,7 +45,14 @@ public sealed class TakeoverTests
             Task<ProgramResult> MigrateAsync(string stop) =>
                 Programs.RunAsync(
                     Target.ControlProgram(),
-                    ["migrate", "etcd", etcd.Endpoint, $"--endpoints={member.ClientUrl}", "--yes", $"--stop-command={stop}"]
+                    [
+                        "migrate",
+                        "etcd",
+                        etcd.Endpoint,
+                        $"--endpoints={member.ClientUrl}",
+                        "--yes",
+                        $"--stop-command={stop}",
+                    ]
                 );
         });
 
@@ -51,7 +60,10 @@ public sealed class TakeoverTests
         {
             await Poll.UntilAsync("the member has etcd's port", () => IsOpenAsync(new Uri(etcd.Endpoint).Port));
             using var client = new EtcdClient(etcd.Endpoint);
-            Assert.Equal(version, (await client.Kv.PutAsync(new PutRequest { Key = key, PrevKv = true })).PrevKv.Version);
+            Assert.Equal(
+                version,
+                (await client.Kv.PutAsync(new PutRequest { Key = key, PrevKv = true })).PrevKv.Version
+            );
         }
     }
 

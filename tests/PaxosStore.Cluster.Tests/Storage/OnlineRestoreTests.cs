@@ -20,8 +20,13 @@ public sealed class OnlineRestoreTests(ITestOutputHelper output)
     [Fact]
     public async Task All_members_end_with_the_old_or_the_new_state()
     {
-        var rounds = int.Parse(Environment.GetEnvironmentVariable("PAXOSSTORE_RESTORE_ROUNDS") ?? "2", CultureInfo.InvariantCulture);
-        await using var cluster = await TestCluster.StartAsync(new ClusterPlan("restore", 3) { Target = Target.PaxosStore });
+        var rounds = int.Parse(
+            Environment.GetEnvironmentVariable("PAXOSSTORE_RESTORE_ROUNDS") ?? "2",
+            CultureInfo.InvariantCulture
+        );
+        await using var cluster = await TestCluster.StartAsync(
+            new ClusterPlan("restore", 3) { Target = Target.PaxosStore }
+        );
         await cluster.RunAsync(async () =>
         {
             await SaveAsync(cluster, state: 0);
@@ -34,7 +39,8 @@ public sealed class OnlineRestoreTests(ITestOutputHelper output)
         });
     }
 
-    private static string FileOf(TestCluster cluster, int state) => Path.Combine(cluster.Directory, $"{state}.snapshot");
+    private static string FileOf(TestCluster cluster, int state) =>
+        Path.Combine(cluster.Directory, $"{state}.snapshot");
 
     private static Task<ProgramResult> PaxosctlAsync(IEnumerable<NodeProcess> nodes, params string[] arguments) =>
         Programs.RunAsync(
@@ -67,12 +73,17 @@ public sealed class OnlineRestoreTests(ITestOutputHelper output)
     private async Task<int> RestoreAsync(TestCluster cluster, int wanted, bool onlyThroughLeader)
     {
         var leader = await cluster.LeaderAsync(Limit);
-        async Task<ulong> AppliedAsync() => (await cluster.Clients[leader].Maintenance.StatusAsync(new())).RaftAppliedIndex;
+        async Task<ulong> AppliedAsync() =>
+            (await cluster.Clients[leader].Maintenance.StatusAsync(new())).RaftAppliedIndex;
 
         // Half of the kills aim at the commit.
         var slots = Random.Shared.Next(2) == 0 ? Random.Shared.Next(1, Keys) : Random.Shared.Next(Keys - 2, Keys + 2);
         var killAt = await AppliedAsync() + (ulong)slots;
-        NodeProcess[] endpoints = [cluster.Nodes[leader], .. cluster.Nodes.Where((_, i) => i != leader && !onlyThroughLeader)];
+        NodeProcess[] endpoints =
+        [
+            cluster.Nodes[leader],
+            .. cluster.Nodes.Where((_, i) => i != leader && !onlyThroughLeader),
+        ];
         var restore = PaxosctlAsync(endpoints, "restore", FileOf(cluster, wanted), "--yes", "--no-save");
         while (!restore.IsCompleted && await AppliedAsync() < killAt)
         {
@@ -84,10 +95,15 @@ public sealed class OnlineRestoreTests(ITestOutputHelper output)
         await cluster.StartAllAsync();
 
         var state = Assert.Single((await Task.WhenAll(cluster.Clients.Select(ReadStateAsync))).Distinct());
-        output.WriteLine($"killed after {slots} slots: {(state == wanted ? "new" : "old")} state; exit {result.ExitCode} {result.Error.Split('\n')[^2]}");
+        output.WriteLine(
+            $"killed after {slots} slots: {(state == wanted ? "new" : "old")} state; exit {result.ExitCode} {result.Error.Split('\n')[^2]}"
+        );
         Assert.True(result.ExitCode == 0 || onlyThroughLeader, result.ToString());
         Assert.True(result.ExitCode != 0 || state == wanted, result.ToString());
-        Assert.False(result.Error.Contains("unchanged", StringComparison.Ordinal) && state == wanted, result.ToString());
+        Assert.False(
+            result.Error.Contains("unchanged", StringComparison.Ordinal) && state == wanted,
+            result.ToString()
+        );
         return state;
     }
 }

@@ -65,7 +65,8 @@ internal sealed class SharedPortTransport(
     private readonly ConcurrentDictionary<EndPoint, ProtocolRouter> _routers = new();
 
     /// <inheritdoc/>
-    public bool CanBind(EndPoint endpoint) => endpoint is SharedEndPoint or TakeoverEndPoint or IPEndPoint or UnixDomainSocketEndPoint;
+    public bool CanBind(EndPoint endpoint) =>
+        endpoint is SharedEndPoint or TakeoverEndPoint or IPEndPoint or UnixDomainSocketEndPoint;
 
     /// <inheritdoc/>
     public async ValueTask<IConnectionListener> BindAsync(

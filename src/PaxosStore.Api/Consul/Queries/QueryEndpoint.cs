@@ -88,7 +88,8 @@ internal sealed class QueryEndpoint(ConsulStore store, QueryExecutor executor, C
 
     /// <summary><c>paxosctl migrate</c> sends <c>?keep-id</c>, because clients may know a query only by its ID.</summary>
     private async Task<bool> MayKeepIdAsync(ConsulCall call) =>
-        call.Has("keep-id") && store.OpenCatalog(await store.ReadAsync(call, ReadConsistency.Linearizable)).CanListAllQueries;
+        call.Has("keep-id")
+        && store.OpenCatalog(await store.ReadAsync(call, ReadConsistency.Linearizable)).CanListAllQueries;
 
     private async Task UpdateAsync(ConsulCall call)
     {

@@ -47,7 +47,12 @@ internal sealed class RestoreService(IKvStore store) : Restore.RestoreBase
         request.StepCase switch
         {
             StepKind.Begin => new RestoreBeginCommand(
-                new RestoreOffer(request.RestoreId, request.Begin.Length, request.Begin.StateBytes, request.Begin.IsMove)
+                new RestoreOffer(
+                    request.RestoreId,
+                    request.Begin.Length,
+                    request.Begin.StateBytes,
+                    request.Begin.IsMove
+                )
             ),
             StepKind.Piece when request.Piece.Data.Length <= RestorePieceCommand.MaxBytes => new RestorePieceCommand(
                 request.RestoreId,
