@@ -25,7 +25,7 @@ internal sealed record ConsulRecord(ConsulKind Kind, string Name, JsonObject Con
     /// <summary>The fields that are written but not compared, because they are secret or change all the time.</summary>
     public JsonObject Extra { get; init; } = [];
 
-    /// <summary>The ID of a policy or a role, which differs between the sides, or the node of a service or check.</summary>
+    /// <summary>The ID of a policy or a role on this side, or the node of a service or a check.</summary>
     public string Owner { get; init; } = "";
 
     public override string ToString() => $"{Kind.ToString().ToLowerInvariant()} {Name}";
@@ -271,7 +271,7 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
         if (IsSet(grantee["TemplatedPolicies"]))
         {
             Omissions.Add(
-                $"the templated policies of {Text(grantee, "Name")}{Text(grantee, "AccessorID")}: write policies for them"
+                $"the templated policies of {Text(grantee, "Name")}{Text(grantee, "AccessorID")}"
             );
         }
 

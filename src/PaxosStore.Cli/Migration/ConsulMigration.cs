@@ -183,7 +183,8 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
         {
             var keys = string.Join(", ", locks[Text(holder, "ID")].DefaultIfEmpty("no lock"));
             plan.Stays.Add(
-                $"the session '{Text(holder, "Name")}' on {Text(holder, "Node")}, which holds {keys}: stop its program first"
+                $"the session '{Text(holder, "Name")}' on {Text(holder, "Node")}, which holds {keys}: "
+ + "stop its program first"
             );
         }
 
@@ -197,7 +198,8 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
 
         plan.Stays.Add(
             _withAcls
-                ? "the IDs of policies and roles, and default_policy; ACLs apply after 'paxosctl auth enable --api consul'"
+                ? "the IDs of policies and roles, and default_policy; ACLs apply after "
+ + "'paxosctl auth enable --api consul'"
                 : "ACLs"
         );
         plan.Stays.Add("events, intentions, configuration entries and auth methods");
@@ -306,8 +308,8 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
         if ((ConsulRecord[])[.. FindMissing(theirs, copied), .. FindMissing(copied, theirs)] is [_, ..] changed)
         {
             throw new CtlException(
-                $"Consul changed during the copy, in {Name(changed)}: stop the programs that write, and run the command "
-                    + $"again with {Overwrite.Name}. Delete from the cluster what they have deleted"
+                $"Consul changed during the copy, in {Name(changed)}: stop the programs that write, and run the "
+                    + $"command again with {Overwrite.Name}. Delete from the cluster what they have deleted"
             );
         }
 

@@ -82,8 +82,8 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
         await stop.FinishAsync();
         plan.Finish(
             session,
-            $"the cluster serves from revision {image.View.Revision} on; writes paused for {pause.Elapsed.TotalSeconds:F1} s. "
-                + "Keep etcd from starting again",
+            $"the cluster serves from revision {image.View.Revision} on; writes paused for "
+                + $"{pause.Elapsed.TotalSeconds:F1} s. Keep etcd from starting again",
             pause.Elapsed
         );
     }
@@ -137,8 +137,8 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
         if ((status.Move == Move.None && hasData) || cluster.Revision > etcdRevision)
         {
             throw new CtlException(
-                $"the cluster has been used (revision {cluster.Revision}, {Format.Count(cluster.Keys, "key")}), but etcd "
-                    + "keeps its revisions only in a new one: start the members with empty data directories"
+                $"the cluster has been used (revision {cluster.Revision}, {Format.Count(cluster.Keys, "key")}), "
+                    + "but etcd keeps its revisions only in a new one: start the members with empty data directories"
             );
         }
     }

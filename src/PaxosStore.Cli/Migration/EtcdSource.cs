@@ -63,7 +63,7 @@ internal sealed class EtcdSource(Session session, ClusterAccess access, IReadOnl
         }
     }
 
-    /// <summary>Returns all members. Each must answer at the addresses whose closing will later prove its stop.</summary>
+    /// <summary>Returns all members. Each must answer at the ports that will later prove its stop.</summary>
     /// <exception cref="CtlException">A member does not answer, or etcd has an alarm.</exception>
     internal async Task<EtcdMember[]> SurveyAsync()
     {

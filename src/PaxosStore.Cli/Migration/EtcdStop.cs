@@ -3,7 +3,7 @@ using PaxosStore.Client;
 
 namespace PaxosStore.Cli.Migration;
 
-/// <summary>Runs the operator's command that stops etcd, if there is one, and waits until etcd's ports are closed.</summary>
+/// <summary>Runs the operator's stop command, if there is one, and waits until etcd's ports are closed.</summary>
 internal sealed class EtcdStop(Session session, IReadOnlyList<EtcdMember> members, string? command) : IDisposable
 {
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(20);
@@ -80,7 +80,8 @@ internal sealed class EtcdStop(Session session, IReadOnlyList<EtcdMember> member
             if (hasFailed || sinceExit?.Elapsed > session.Cluster.Timeout)
             {
                 throw new CtlException(
-                    $"the stop command ended with code {_process!.ExitCode}, but etcd has not closed {string.Join(", ", open)}"
+                    $"the stop command ended with code {_process!.ExitCode}, but etcd has not closed "
+ + string.Join(", ", open)
                 );
             }
 

@@ -19,13 +19,14 @@ internal sealed class MigrationPlan
     /// <inheritdoc cref="Confirmation.RequireAsync" path="/exception"/>
     internal async Task<bool> ConfirmAsync(Session session, string consequence)
     {
+        var seconds = Math.Max(1, Math.Ceiling(Pause.TotalSeconds));
         string[] lines =
         [
             "will move:",
             .. Moves.Select(line => $"  {line}"),
             "will not move:",
             .. Stays.Select(line => $"  {line}"),
-            $"the copy will take about {Math.Max(1, Math.Ceiling(Pause.TotalSeconds))} s, and nobody can write meanwhile",
+            $"the copy will take about {seconds} s, and nobody can write meanwhile",
         ];
         session.Output.Warn(string.Join('\n', lines));
         if (session.Get(Confirmation.DryRun))

@@ -137,8 +137,9 @@ internal sealed class TreeCopy(Session session, string? digest)
                 if (!node.Matches(pair[0], pair[1], withChildren: tree == _from))
                 {
                     throw new CtlException(
-                        $"{tree.Path(node.RelativePath)} at {tree.Server.Authority} has changed during the copy: stop the "
-                            + $"program that writes it, delete the copy at {_to} (zkCli.sh deleteall), and copy again"
+                        $"{tree.Path(node.RelativePath)} at {tree.Server.Authority} has changed during the copy: "
+                            + $"stop the program that writes it, delete the copy at {_to} (zkCli.sh deleteall), and "
+                            + "copy again"
                     );
                 }
             }

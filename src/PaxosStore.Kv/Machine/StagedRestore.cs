@@ -14,7 +14,7 @@ public readonly record struct RestoreOffer(ulong Id, long Length, long StateByte
 {
     private const long MaxBytes = 1L << 50;
 
-    /// <summary>The part of the quota that the restore takes until it ends: the pieces, and the state in them.</summary>
+    /// <summary>The part of the quota that the restore takes until it ends: its pieces and their state.</summary>
     public long ReservedBytes => Length + StateBytes;
 
     internal bool IsValid => Id != 0 && Length is > 0 and <= MaxBytes && StateBytes is >= 0 and <= MaxBytes;
@@ -54,7 +54,7 @@ internal sealed record StagedRestore(RestoreOffer Offer, TimeSpan Deadline)
         new(RestoreOffer.Read(ref reader), new TimeSpan(reader.Signed()));
 }
 
-/// <summary>Builds the state of a <see cref="StagedRestore"/> piece by piece, so that no command decodes it all.</summary>
+/// <summary>Builds the state of a <see cref="StagedRestore"/> piece by piece, to bound the work of each.</summary>
 internal interface IRestoreLoader : IDisposable
 {
     /// <summary>The state, once all its pieces have arrived and passed the checks.</summary>

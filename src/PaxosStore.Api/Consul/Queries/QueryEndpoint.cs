@@ -86,7 +86,7 @@ internal sealed class QueryEndpoint(ConsulStore store, QueryExecutor executor, C
         await call.WriteJsonAsync(new CreatedId(id));
     }
 
-    /// <summary><c>paxosctl migrate</c> sends <c>?keep-id</c>, because clients may know a query only by its ID.</summary>
+    /// <summary><c>paxosctl migrate</c> sends <c>?keep-id</c>, because clients may run a query by its ID.</summary>
     private async Task<bool> MayKeepIdAsync(ConsulCall call) =>
         call.Has("keep-id")
         && store.OpenCatalog(await store.ReadAsync(call, ReadConsistency.Linearizable)).CanListAllQueries;

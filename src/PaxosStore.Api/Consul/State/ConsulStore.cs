@@ -129,7 +129,7 @@ internal sealed class ConsulStore(
         );
     }
 
-    /// <summary>A restored record keeps its old revision, so without the floor its client would see no change.</summary>
+    /// <summary>A restored record keeps its old revision, so only the floor shows its client a change.</summary>
     private static BlockingResult Run(Func<CallerView, BlockingResult> query, CallerView state)
     {
         var result = query(state);
