@@ -90,6 +90,10 @@ only_etcd_takes_writes() {
   takes_writes $etcd_urls && ! takes_writes $PAXOSCTL_ENDPOINTS
 }
 
+is_frozen() {
+  ! takes_writes $etcd_urls && ! takes_writes $PAXOSCTL_ENDPOINTS
+}
+
 # The stop command's parent is paxosctl.
 migration_fails_with() {
   ! ctl migrate etcd $etcd_urls --yes --stop-command "$1"
@@ -101,6 +105,7 @@ inject_failures() {
   check "Ctrl-C interrupts the migration" migration_fails_with 'kill -INT $PPID; exec sleep 60'
   check "only etcd takes writes" only_etcd_takes_writes
   check "kill -9 ends paxosctl" migration_fails_with 'kill -KILL $PPID'
+  check "the clients meet a frozen etcd" throughout 3 is_frozen
   check "one command thaws etcd" ctl migrate thaw $etcd_urls
   check "only etcd takes writes" only_etcd_takes_writes
 }
@@ -138,7 +143,7 @@ start_etcd_clients() {
   local app=(etcdctl --endpoints $etcd_urls --cacert tls/ca.crt --cert tls/app.crt --key tls/app.key --user app:secret)
   start lock c "${app[@]}" lock /service/lock
   start changes c "${app[@]}" watch /service/counter --rev 1 --write-out json
-  eventually grep /service/lock "$logs/lock-c.log" && start_writer
+  eventually grep /service/lock "$logs/lock-c.log"
 }
 
 lock_is_held() {
@@ -167,7 +172,6 @@ start_load() {
   start_watch
   check "kubectl creates 200 objects" apply old
   check "etcdctl holds a lock and watches a counter" start_etcd_clients
-  check "the counter grows" eventually grep revision "$logs/writer-c.log"
 }
 
 all_keep_working() {
@@ -180,6 +184,8 @@ migrate() {
 }
 
 move_etcd() {
+  start_writer
+  check "the counter grows" eventually grep revision "$logs/writer-c.log"
   check "etcd moves" migrate etcd $etcd_urls --stop-command 'xargs kill <etcd.pids'
   note <"$logs/migrate-etcd.log"
   check "etcd's addresses take writes again" eventually takes_writes $etcd_urls
@@ -233,8 +239,8 @@ run_scenario() {
   configmaps=/api/v1/namespaces/default/configmaps
   { etcd --version | sed -n 1p && patroni --version && kube-apiserver --version && vault version; } | note
   check "etcd holds 10,000 keys, and users" fill_etcd
-  inject_failures
   start_load
+  inject_failures
   move_etcd
   move_consul
   move_zookeeper

@@ -149,7 +149,10 @@ public sealed class ConsulMigrationTests
             "acl/token/00000000-0000-0000-0000-000000000002",
             """{"Policies":[{"Name":"public"}]}"""
         );
-        using var query = await consul.PostAsync("query", new StringContent("""{"Name":"q","Service":{"Service":"web"}}"""));
+        using var query = await consul.PostAsync(
+            "query",
+            new StringContent("""{"Name":"q","Service":{"Service":"web"}}""")
+        );
         return (string)JsonNode.Parse(await query.Content.ReadAsStringAsync())!["ID"]!;
     }
 

@@ -49,6 +49,7 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
         Assert.Equal("lock"u8.ToArray(), _cluster.Store.View.Lease(LeaseId)!.Keys.Single().ToArray());
         (await Run.Async(_cluster, "put", "key", "3", "--user=root:secret")).AssertSuccess();
         Assert.Equal(5, _cluster.Store.View.Revision);
+        Assert.Equal(ClusterMetadata.ForeignIncarnation, _cluster.Store.View.Cluster.MovedFrom);
     }
 
     [SkippableFact]
@@ -134,6 +135,9 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
 
         (await migration).AssertFailure(Ctl.Failure, "etcd stays frozen");
         (await Run.Async(_cluster, Arguments("thaw"))).AssertFailure(Ctl.Failure, "the cluster has taken over");
+        await using var other = await ApiHost.StartAsync();
+        (await Run.Async(other, Arguments("thaw"))).AssertFailure(Ctl.Failure, "etcd was not moving into");
+        (await Run.Async(other, Arguments("etcd", "--yes"))).AssertFailure(Ctl.Failure, "into another cluster");
         Assert.False(await TakesWritesAsync(_theirs));
     }
 

@@ -77,6 +77,11 @@ internal static class EtcdHttp
         }
 
         var serializable = http.Request.Query["serializable"] == "true";
+        if (!serializable && store.View.Cluster.IsStandby)
+        {
+            return "STANDBY";
+        }
+
         if (!serializable && store.Status.DiskProblem is { } problem)
         {
             return problem;

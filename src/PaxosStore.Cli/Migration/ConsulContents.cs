@@ -270,9 +270,7 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
     {
         if (IsSet(grantee["TemplatedPolicies"]))
         {
-            Omissions.Add(
-                $"the templated policies of {Text(grantee, "Name")}{Text(grantee, "AccessorID")}"
-            );
+            Omissions.Add($"the templated policies of {Text(grantee, "Name")}{Text(grantee, "AccessorID")}");
         }
 
         var policies = Items(grantee, "Policies").Where(policy => !_foreignPolicies.Contains(Text(policy, "ID")));

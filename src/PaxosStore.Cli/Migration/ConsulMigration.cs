@@ -184,7 +184,7 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
             var keys = string.Join(", ", locks[Text(holder, "ID")].DefaultIfEmpty("no lock"));
             plan.Stays.Add(
                 $"the session '{Text(holder, "Name")}' on {Text(holder, "Node")}, which holds {keys}: "
- + "stop its program first"
+                    + "stop its program first"
             );
         }
 
@@ -199,7 +199,7 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
         plan.Stays.Add(
             _withAcls
                 ? "the IDs of policies and roles, and default_policy; ACLs apply after "
- + "'paxosctl auth enable --api consul'"
+                    + "'paxosctl auth enable --api consul'"
                 : "ACLs"
         );
         plan.Stays.Add("events, intentions, configuration entries and auth methods");

@@ -44,7 +44,7 @@ internal sealed class EtcdComparison(Kv.Machine.KvView copy, CancellationToken c
 
     private async Task CompareKeysAsync(PaxosStoreClient etcd, PaxosStoreClient cluster)
     {
-        // Neither a frozen etcd nor a standby serves linearizable reads, and neither changes.
+        // A standby serves no linearizable reads. Neither side may change, which the revisions confirm.
         var page = new RangeOperation(KeyRange.All) { Limit = _pageKeys, Serializable = true };
         while (true)
         {

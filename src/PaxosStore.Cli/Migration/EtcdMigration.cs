@@ -100,10 +100,21 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
         }
 
         var summary = await _cluster.GetSummaryAsync();
+        var status = await _cluster.GetStatusAsync(session.Cancellation);
+
+        // The other cluster may be serving, and a failure here would thaw etcd.
+        if (status.Move == Move.None && await etcd.IsFrozenAsync())
+        {
+            throw new CtlException(
+                "a migration into another cluster has frozen etcd: run 'paxosctl migrate thaw' with that cluster's "
+                    + "--endpoints, or with --force if it is gone"
+            );
+        }
+
         var rehearsal = Stopwatch.StartNew();
         var image = await etcd.CopyAsync(members[0]);
         var copy = image.View;
-        RequireUnused(await _cluster.GetStatusAsync(session.Cancellation), summary, copy.Revision);
+        RequireUnused(status, summary, copy.Revision);
         RestoreCalls.RequireRoom(image, summary);
 
         // The comparison reads the same data as the snapshot, from both sides.

@@ -67,7 +67,8 @@ internal static class EtcdRecovery
                     status.Move == Move.Switched
                         ? "the cluster has taken over, and etcd lacks its writes, so etcd stays frozen. To go back, "
                             + "restore a backup of the cluster into etcd"
-                        : "etcd was not moving into the cluster at --endpoints: specify the one of the migration"
+                        : "etcd was not moving into the cluster at --endpoints: specify the one of the migration, "
+                            + $"or add {Force.Name} if that is gone"
                 );
             }
 

@@ -81,7 +81,7 @@ internal sealed class EtcdStop(Session session, IReadOnlyList<EtcdMember> member
             {
                 throw new CtlException(
                     $"the stop command ended with code {_process!.ExitCode}, but etcd has not closed "
- + string.Join(", ", open)
+                        + string.Join(", ", open)
                 );
             }
 

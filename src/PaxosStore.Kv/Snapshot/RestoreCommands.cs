@@ -7,7 +7,7 @@ namespace PaxosStore.Kv.Snapshot;
 /// <summary>
 /// A step of a restore into the running store. Each step is idempotent, so a sender may repeat it through any member.
 /// </summary>
-public abstract record RestoreCommand : KvCommand
+public abstract record RestoreStepCommand : KvCommand
 {
     internal sealed override bool RunsOnStandby => true;
 }
@@ -15,7 +15,7 @@ public abstract record RestoreCommand : KvCommand
 /// <summary>
 /// Begins a restore and reserves its part of the quota. It replaces an unfinished restore, whose sender may have died.
 /// </summary>
-public sealed record RestoreBeginCommand(RestoreOffer Offer) : RestoreCommand
+public sealed record RestoreBeginCommand(RestoreOffer Offer) : RestoreStepCommand
 {
     internal const byte Tag = 110;
 
@@ -57,7 +57,7 @@ public sealed record RestoreBeginCommand(RestoreOffer Offer) : RestoreCommand
 /// <param name="Id">The restore.</param>
 /// <param name="Offset">The position of the piece in the snapshot.</param>
 /// <param name="Bytes">At most <see cref="MaxBytes"/> bytes.</param>
-public sealed record RestorePieceCommand(ulong Id, long Offset, ReadOnlyMemory<byte> Bytes) : RestoreCommand
+public sealed record RestorePieceCommand(ulong Id, long Offset, ReadOnlyMemory<byte> Bytes) : RestoreStepCommand
 {
     /// <summary>The size of the largest piece, which bounds the work of one command.</summary>
     public const int MaxBytes = 256 << 10;
@@ -116,7 +116,7 @@ public sealed record RestorePieceCommand(ulong Id, long Offset, ReadOnlyMemory<b
 }
 
 /// <summary>Replaces the data with that of a complete restore, in one step.</summary>
-public sealed record RestoreCommitCommand(ulong Id) : RestoreCommand
+public sealed record RestoreCommitCommand(ulong Id) : RestoreStepCommand
 {
     internal const byte Tag = 112;
 
@@ -155,7 +155,7 @@ public sealed record RestoreCommitCommand(ulong Id) : RestoreCommand
 }
 
 /// <summary>Drops a restore, unless it has been committed. Afterwards its outcome is final.</summary>
-public sealed record RestoreCancelCommand(ulong Id) : RestoreCommand
+public sealed record RestoreCancelCommand(ulong Id) : RestoreStepCommand
 {
     internal const byte Tag = 113;
 

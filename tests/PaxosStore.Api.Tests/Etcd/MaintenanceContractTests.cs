@@ -147,6 +147,22 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_standby_is_not_healthy_and_serves_only_serializable_reads()
+    {
+        using var http = new HttpClient { BaseAddress = new Uri(_api.Endpoint) };
+        var read = new RangeRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a") };
+        await _api.Client.Restore.StepAsync(new() { Standby = new() });
+
+        var reply = await http.GetAsync("/health");
+        Assert.Equal("""{"health":"false","reason":"STANDBY"}""", await reply.Content.ReadAsStringAsync());
+        Assert.Contains("standby", Assert.Single((await Maintenance.StatusAsync(new StatusRequest())).Errors));
+        var refused = await Assert.ThrowsAsync<RpcException>(() => _api.Client.Kv.RangeAsync(read).ResponseAsync);
+        Assert.Equal(StatusCode.Unavailable, refused.StatusCode);
+        read.Serializable = true;
+        Assert.Empty((await _api.Client.Kv.RangeAsync(read)).Kvs);
+    }
+
+    [Fact]
     public async Task Different_states_have_different_hashes()
     {
         await _api.Client.PutAsync("a");

@@ -97,7 +97,7 @@ public sealed class OnlineRestoreTests(ITestOutputHelper output)
         var state = Assert.Single((await Task.WhenAll(cluster.Clients.Select(ReadStateAsync))).Distinct());
         output.WriteLine(
             $"killed after {slots} slots: {(state == wanted ? "new" : "old")} state; exit {result.ExitCode} "
- + (result.ExitCode == 0 ? "" : result.Error.Split('\n')[^2])
+                + (result.ExitCode == 0 ? "" : result.Error.Split('\n')[^2])
         );
         Assert.True(result.ExitCode == 0 || onlyThroughLeader, result.ToString());
         Assert.True(result.ExitCode != 0 || state == wanted, result.ToString());
