@@ -105,6 +105,7 @@ public sealed class ConsulMigrationTests
     {
         await PutAsync(consul, $"kv/app/{Uri.EscapeDataString("a b?ä")}?flags={ulong.MaxValue}", "");
         await PutAsync(consul, "kv/app/large/x?flags=7", new string('x', 500_000));
+        await PutAsync(consul, "agent/service/register", """{"Name":"beside-the-server"}""");
         await PutAsync(consul, "kv/other", "hidden");
         await PutAsync(consul, "kv/public", "public");
         var session = (await PutAsync(consul, "session/create", """{"Name":"leader"}"""))!["ID"];
@@ -164,7 +165,7 @@ public sealed class ConsulMigrationTests
         using var reply = await server.PutAsync(path, new StringContent(body));
         var text = await reply.Content.ReadAsStringAsync();
         Assert.True(reply.IsSuccessStatusCode, $"{path}: {text}");
-        return JsonNode.Parse(text);
+        return text.Length == 0 ? null : JsonNode.Parse(text);
     }
 
     private static async Task<long> IndexAsync(HttpClient server, string path)

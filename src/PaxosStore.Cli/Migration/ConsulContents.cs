@@ -38,6 +38,7 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
     internal const string ManagementPolicy = "00000000-0000-0000-0000-000000000001";
 
     private readonly HashSet<string> _foreignPolicies = [];
+    private readonly HashSet<string> _serverNodes = new(StringComparer.OrdinalIgnoreCase);
 
     internal Dictionary<(ConsulKind Kind, string Name), ConsulRecord> Records { get; } = [];
 
@@ -62,6 +63,11 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
         await contents.ReadQueriesAsync();
         return contents;
     }
+
+    /// <summary>Returns whether this side has an equal record. A member's node keeps its own address.</summary>
+    internal bool Has(ConsulRecord record) =>
+        (record.Kind == ConsulKind.Node && _serverNodes.Contains(record.Name))
+        || JsonNode.DeepEquals(record.Content, Records.GetValueOrDefault((record.Kind, record.Name))?.Content);
 
     /// <summary>Copies the fields that are set. Versions of Consul write an unset field in different ways.</summary>
     private static JsonObject Pick(JsonObject source, params IEnumerable<string> fields) =>
@@ -132,12 +138,22 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
     private void AddNode(JsonObject node, JsonObject[] services, IEnumerable<JsonObject> checks)
     {
         var name = Text(node, "Node");
+
+        // Servers list themselves as instances of the service "consul". The members take their place.
+        var own = Array.FindAll(services, service => Text(service, "Service") != "consul");
+        if (own.Length < services.Length)
+        {
+            _serverNodes.Add(name);
+            if (own.Length == 0)
+            {
+                return;
+            }
+        }
+
         var content = Pick(node, "ID", "Node", "Address", "TaggedAddresses");
         content["NodeMeta"] = PickAll(node["Meta"]);
         Add(new ConsulRecord(ConsulKind.Node, name, content));
-
-        // The members register the service "consul" for themselves.
-        foreach (var service in services.Where(service => Text(service, "Service") != "consul"))
+        foreach (var service in own)
         {
             var id = $"{name}/{Text(service, "ID")}";
             if (Pick(service, "Kind", "SocketPath", "Ports").Count > 0 || PickAll(service["Connect"]).Count > 0)

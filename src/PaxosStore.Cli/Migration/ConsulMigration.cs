@@ -72,18 +72,19 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
     }
 
     private static ConsulRecord[] FindMissing(ConsulContents theirs, ConsulContents ours) =>
-        [
-            .. theirs.Records.Values.Where(record =>
-                !JsonNode.DeepEquals(
-                    record.Content,
-                    ours.Records.GetValueOrDefault((record.Kind, record.Name))?.Content
-                )
-            ),
-        ];
+        [.. theirs.Records.Values.Where(record => !ours.Has(record))];
 
     private static string Name(ConsulRecord[] records) =>
         string.Join(", ", records.Take(3).Select(record => record.ToString()))
         + (records.Length > 3 ? $" and {records.Length - 3} more" : "");
+
+    private static string Plural(ConsulKind kind) =>
+        kind switch
+        {
+            ConsulKind.Policy => "policies",
+            ConsulKind.Query => "prepared queries",
+            _ => $"{kind.ToString().ToLowerInvariant()}s",
+        };
 
     private static bool IsBatched(ConsulRecord record) =>
         record.Kind == ConsulKind.Key && record.Content.ToJsonString().Length <= MaxBatchedKeyBytes;
@@ -174,7 +175,7 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
         var writes = missing.Length - batched + (batched / KeysPerTransaction);
         var plan = new MigrationPlan { Pause = (3 * readTime) + (writes * TimePerWrite) };
         var counts = theirs.Records.Values.CountBy(record => record.Kind).OrderBy(kind => kind.Key).ToDictionary();
-        plan.Moves.AddRange(counts.Select(kind => $"{kind.Value} of kind {kind.Key.ToString().ToLowerInvariant()}"));
+        plan.Moves.AddRange(counts.Select(kind => $"{Plural(kind.Key)}: {kind.Value}"));
         var locks = (await consul.ListAsync("kv/?recurse")).ToLookup(
             pair => Text(pair, "Session"),
             pair => Text(pair, "Key")
