@@ -96,7 +96,8 @@ is_frozen() {
 
 # The stop command's parent is paxosctl.
 migration_fails_with() {
-  ! ctl migrate etcd $etcd_urls --yes --stop-command "$1"
+  ! ctl migrate etcd $etcd_urls --yes --stop-command "$1" >failure.log 2>&1 && cat failure.log &&
+    grep --quiet 'are equal' failure.log
 }
 
 inject_failures() {
@@ -195,7 +196,6 @@ move_etcd() {
   check "the primary and the lock outlast their TTLs" throughout 45 all_keep_working
   touch writer.stop
   check "etcdctl's watch missed no write" eventually watch_saw_every_write
-  check "writes paused for $(longest_pause) s" jq --null-input --exit-status "$(longest_pause) <= $max_pause"
 }
 
 fill_consul() {
@@ -246,4 +246,5 @@ run_scenario() {
   move_zookeeper
   check "the primary and the lock are still there" all_keep_working
   check "Patroni never demoted itself" lacks '[Dd]emot' "$logs/patroni-a.log"
+  check "writes paused for $(longest_pause) s" jq --null-input --exit-status "$(longest_pause) <= $max_pause"
 }
