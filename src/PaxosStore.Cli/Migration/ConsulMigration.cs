@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
+using PaxosStore.Formats;
 using static PaxosStore.Cli.Migration.ConsulContents;
 
 namespace PaxosStore.Cli.Migration;

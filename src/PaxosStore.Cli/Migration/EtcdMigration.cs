@@ -4,6 +4,7 @@ using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Restores;
 using PaxosStore.Client;
+using PaxosStore.Formats;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using Paxosstorepb;

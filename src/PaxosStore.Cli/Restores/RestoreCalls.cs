@@ -2,6 +2,7 @@ using Google.Protobuf;
 using PaxosStore.Cli.Output;
 using PaxosStore.Client;
 using PaxosStore.Client.Transport;
+using PaxosStore.Formats;
 using PaxosStore.Kv.Snapshot;
 using Paxosstorepb;
 using Step = Paxosstorepb.RestoreStepRequest;

@@ -50,7 +50,7 @@ public sealed record ClusterReport(StoreStatus Status, IReadOnlyList<AlarmInfo> 
                     $"It needs {Condition.Quorum} of its {voters} voting members, and this member reaches {working}.",
                 _ when voters == 1 => "Its only voting member must not fail. Three members tolerate one failure.",
                 0 => $"{working} of {voters} voting members work. No further member may fail.",
-                var spare => $"{working} of {voters} voting members work. {Units.Count(spare, "member")} may fail.",
+                var spare => $"{working} of {voters} voting members work. {Format.Count(spare, "member")} may fail.",
             };
         }
     }

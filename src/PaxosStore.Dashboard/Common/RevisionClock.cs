@@ -11,9 +11,9 @@ public readonly record struct Age(TimeSpan Elapsed, bool IsLowerBound = false)
     public override string ToString() =>
         this switch
         {
-            { IsLowerBound: true } => $"over {Units.Duration(Elapsed)} ago",
+            { IsLowerBound: true } => $"over {Format.Duration(Elapsed)} ago",
             { Elapsed.TotalSeconds: < 1 } => "just now",
-            _ => $"{Units.Duration(Elapsed)} ago",
+            _ => $"{Format.Duration(Elapsed)} ago",
         };
 }
 

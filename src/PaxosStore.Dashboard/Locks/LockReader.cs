@@ -229,7 +229,7 @@ internal sealed class LockReader(
             ? Names.Escape(large.Span[..MaxValueBytes]) + "…"
             : Names.Escape(value.GetValueOrDefault().Span);
 
-    private static string Seconds(long seconds) => Units.Duration(TimeSpan.FromSeconds(seconds));
+    private static string Seconds(long seconds) => Format.Duration(TimeSpan.FromSeconds(seconds));
 
     private sealed record ApiLocks(IEnumerable<LockRow> Locks, IEnumerable<SessionRow> Sessions);
 }
