@@ -3,7 +3,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using PaxosStore.Dashboard.Common;
+using PaxosStore.Dashboard.Cluster;
 using PaxosStore.Dashboard.Hosting;
 using PaxosStore.Kv;
 
@@ -21,10 +21,13 @@ public static class DashboardEndpoints
         ArgumentNullException.ThrowIfNull(endpoints);
         ArgumentNullException.ThrowIfNull(options);
         var server = endpoints.ServiceProvider;
-        var clock = new RevisionClock(server.GetRequiredService<IKvStore>(), server.GetRequiredService<TimeProvider>());
-        server.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.Register(clock.Dispose);
+        var recorder = new ClusterRecorder(
+            server.GetRequiredService<IKvStore>(),
+            server.GetRequiredService<TimeProvider>()
+        );
+        server.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.Register(recorder.Dispose);
 
-        var app = new Lazy<RequestDelegate>(() => DashboardApp.Build(server, clock));
+        var app = new Lazy<RequestDelegate>(() => DashboardApp.Build(server, recorder));
         endpoints.Map(BasePath + "/{**path}", http =>
         {
             SitePolicy.SetHeaders(http.Response);

@@ -28,6 +28,12 @@ public static class Units
             _ => $"{seconds / 86_400:0} days",
         };
 
+    /// <summary>Converts a stored timestamp. A damaged or hostile one becomes the nearest valid time.</summary>
+    public static DateTimeOffset Time(long unixMs) =>
+        DateTimeOffset.FromUnixTimeMilliseconds(
+            Math.Clamp(unixMs, 0, DateTimeOffset.MaxValue.ToUnixTimeMilliseconds())
+        );
+
     /// <summary>Formats a number with a noun that takes an s in the plural.</summary>
     public static string Count(long count, string noun) => count == 1 ? $"1 {noun}" : $"{count} {noun}s";
 }

@@ -25,6 +25,9 @@ public static class CommandCodec
     private const byte ByNode = 33;
     private const byte ByGuest = 100;
 
+    // This reserved tag introduces the origin, which precedes the caller.
+    private const byte From = 99;
+
     /// <summary>Encodes a command for the log.</summary>
     /// <param name="clientId">Client session.</param>
     /// <param name="requestNumber">The unique request number within the session, starting at 1.</param>
@@ -35,6 +38,7 @@ public static class CommandCodec
     {
         var writer = ByteCodec.Start(command.AddedBytes());
         writer.Fixed64(clientId).Signed(requestNumber).Signed(acknowledgedBelow);
+        command.Origin?.Write(writer.Byte(From));
         Write(writer, command);
         return writer.ToArray();
     }
@@ -43,7 +47,7 @@ public static class CommandCodec
     /// <exception cref="FormatException">The input is malformed.</exception>
     public static CommandEnvelope Decode(ReadOnlyMemory<byte> bytes) =>
         ByteCodec.Decode(bytes, static (ref reader) =>
-            new CommandEnvelope(reader.Fixed64(), reader.Signed(), reader.Signed(), ReadCommand(ref reader))
+            new CommandEnvelope(reader.Fixed64(), reader.Signed(), reader.Signed(), ReadWithOrigin(ref reader))
         );
 
     /// <summary>Writes the caller, then the command.</summary>
@@ -91,5 +95,12 @@ public static class CommandCodec
             {
                 Caller = caller,
             };
+    }
+
+    private static KvCommand ReadWithOrigin(ref ByteReader reader)
+    {
+        var origin = reader.Skip(From) ? Author.Read(ref reader) : null;
+        var command = ReadCommand(ref reader);
+        return origin is null ? command : command with { Origin = origin };
     }
 }

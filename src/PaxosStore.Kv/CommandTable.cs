@@ -1,4 +1,5 @@
 using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.History;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
@@ -70,6 +71,7 @@ internal static class CommandTable
             SwitchCommand.Tag => SwitchCommand.Read(ref reader),
             RaiseIndexCommand.Tag => RaiseIndexCommand.Read(ref reader),
             StandbyCommand.Tag => new StandbyCommand(),
+            RevertCommand.Tag => RevertCommand.Read(ref reader),
             _ => throw ByteReader.Malformed("command is unknown"),
         };
 

@@ -65,6 +65,9 @@ public interface IKvStore
 
     /// <summary>Opens a watcher on the event history.</summary>
     IKvWatcher Watch(WatchSpec spec);
+
+    /// <summary>Sets this member's <see cref="MemberInfo.Load"/>, which reaches its peers within seconds.</summary>
+    void PublishLoad(ReadOnlyMemory<byte> report) { }
 }
 
 /// <summary>The consistency level of a read.</summary>
@@ -181,6 +184,9 @@ public sealed record MemberInfo(
 
     /// <summary>The member's scheduled backups; null if it has no schedule or has not reported.</summary>
     public BackupStatus? Backups { get; init; }
+
+    /// <summary>The member's last report of its load, in a format of the APIs; empty if it has sent none.</summary>
+    public ReadOnlyMemory<byte> Load { get; init; }
 
     /// <summary>Whether the member is reachable and can write.</summary>
     public bool IsHealthy => !IsUnreachable && !IsDiskFull;

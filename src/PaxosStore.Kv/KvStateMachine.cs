@@ -17,6 +17,8 @@ public sealed class KvStateMachine
     /// </summary>
     public const int MaxLeaseExpiriesPerBatch = 1_000;
 
+    private static readonly Author Member = new(ChangeSource.Member);
+
     private readonly ViewPins _pins = new();
     private KvState _state;
 
@@ -208,6 +210,14 @@ public sealed class KvStateMachine
         return envelopes;
     }
 
+    private static Author? AuthorOf(KvCommand command) =>
+        command switch
+        {
+            { Origin: { } origin } => command.Caller?.Sign(origin) ?? origin,
+            { Caller.IsNode: true } => Member,
+            _ => null,
+        };
+
     private void CompactAndExpire()
     {
         // A possibly corrupt state stays for inspection. Overdue leases expire after the alarm is disarmed.
@@ -224,6 +234,7 @@ public sealed class KvStateMachine
             i++
         )
         {
+            Store.Author = LeaseEndings.CauseOf(Store.Leases.Table[expiredLeaseId]);
             _state.EndLease(expiredLeaseId);
         }
 
@@ -271,6 +282,7 @@ public sealed class KvStateMachine
         }
 
         _state.CommandInBatch = index;
+        Store.Author = AuthorOf(envelope.Command);
         var result = _state.Run(envelope.Command);
         var resultBytes = result.Measure();
         _state.Budget.RecordBytes(resultBytes);

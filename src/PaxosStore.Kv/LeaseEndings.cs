@@ -1,6 +1,7 @@
 using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Kv;
@@ -34,11 +35,20 @@ internal static class LeaseEndings
     {
         state.Store.BeginBatch(state.Store.WallClockUnixMs);
         state.CommandInBatch = KvState.NoCommand;
+        state.Store.Author = new Author(ChangeSource.Member);
         foreach (var lease in state.Store.Leases.Table.Values.Where(BelongsToClient))
         {
             state.EndLease(lease.Id);
         }
     }
+
+    /// <summary>Returns the author of the changes that the expiry of a lease makes.</summary>
+    public static Author CauseOf(KeyLease lease) =>
+        new(
+            lease.Ending == LeaseEnding.Delete ? ChangeSource.LeaseExpiry
+            : BelongsToClient(lease) ? ChangeSource.SessionExpiry
+            : ChangeSource.TimerExpiry
+        );
 
     private static bool BelongsToClient(KeyLease lease) =>
         lease.Ending switch

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.History;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
@@ -177,6 +178,7 @@ public partial class ApplyCostTests
         typeof(RaiseIndexCommand),
         typeof(RestoreBeginCommand),
         typeof(RestoreCancelCommand),
+        typeof(RevertCommand),
         typeof(RunnerAliveCommand),
         typeof(StandbyCommand),
         typeof(SessionRenewCommand),

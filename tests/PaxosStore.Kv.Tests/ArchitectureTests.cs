@@ -21,6 +21,7 @@ public class ArchitectureTests
         $"{Root}.Keys",
         $"{Root}.Catalog",
         $"{Root}.Znodes",
+        $"{Root}.History",
         Root,
         $"{Root}.Snapshot",
     ];

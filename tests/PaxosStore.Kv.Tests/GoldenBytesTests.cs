@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.History;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
@@ -123,6 +124,30 @@ public class GoldenBytesTests
         ("72", new StandbyCommand()),
         ("730300000000000000", new SwitchCommand(3)),
         ("740A", new RaiseIndexCommand(5)),
+        (
+            "780102022F610A0101017603010108016200000105737570657200",
+            new RevertCommand(
+                KeySpace.Znodes,
+                [
+                    new(
+                        Bytes.Of("/a"),
+                        5,
+                        new(Bytes.Of("v"))
+                        {
+                            Flags = 3,
+                            Acl = ZnodeAcl.Open,
+                            IsContainer = true,
+                            NextSequence = 4,
+                        }
+                    ),
+                    new(Bytes.Of("b"), 0, null),
+                ]
+            )
+            {
+                Ids = [AclId.Super],
+            }
+        ),
+        ("6301017501612172", new StandbyCommand { Caller = Caller.Node, Origin = new(ChangeSource.Consul, "u", "a") }),
         ("0B016E010168", new UserAddCommand("n", "h")),
         ("0B016E00", new UserAddCommand("n", null)),
         ("0C016E", new UserDeleteCommand("n")),

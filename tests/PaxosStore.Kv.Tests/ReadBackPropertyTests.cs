@@ -1,6 +1,7 @@
 using System.Globalization;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.History;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
@@ -26,7 +27,7 @@ public class ReadBackPropertyTests
         [typeof(CatalogCommand), typeof(CatalogRegisterCommand), typeof(CatalogTxnCommand)],
         [typeof(CatalogCommand), typeof(SessionCreateCommand), typeof(SessionRenewCommand), typeof(ConsulTxnCommand)],
         [typeof(QueryPutCommand), typeof(QueryPutCommand), typeof(QueryDeleteCommand), typeof(SessionCreateCommand)],
-        [typeof(ZnodeWriteCommand)],
+        [typeof(ZnodeWriteCommand), typeof(ZnodeWriteCommand), typeof(ZnodeWriteCommand), typeof(RevertCommand)],
         [typeof(RegisterClientCommand), typeof(NumberedWriteCommand), typeof(NumberedWriteCommand)],
     ];
 
@@ -140,7 +141,7 @@ public class ReadBackPropertyTests
         foreach (var key in SnapshotVersions.Base(view).Concat(SnapshotVersions.Events(view)))
         {
             yield return $"key {key.ModRevision} {key.CreateRevision} {key.Version} {key.IsTombstone} {key.Lease} "
-                + $"{key.Attributes} {key.Key.Length} {Bytes.Text(key.Key)} {Bytes.Text(key.Value)}";
+                + $"{view.AuthorOf(key)} {key.Attributes} {key.Key.Length} {Bytes.Text(key.Key)} {Bytes.Text(key.Value)}";
         }
 
         foreach (var lease in view.Leases.Values)

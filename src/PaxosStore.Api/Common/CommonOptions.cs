@@ -27,6 +27,9 @@ public sealed class CommonOptions
     /// <summary>The idle time after which a simple token expires.</summary>
     public TimeSpan AuthTokenTtl { get; set; } = TimeSpan.FromSeconds(300);
 
+    /// <summary>The duration from which a request is logged, or zero to log none.</summary>
+    public TimeSpan SlowRequestTime { get; set; } = TimeSpan.FromMilliseconds(300);
+
     /// <summary>The APIs that this member has ports for.</summary>
     public IReadOnlyList<ClientApi> ServedApis { get; set; } = [ClientApi.Etcd];
 }
@@ -55,6 +58,8 @@ internal static class CommonServices
         services.TryAddSingleton<Passwords>();
         services.TryAddSingleton<TokenRenewer>();
         services.TryAddSingleton<StartupGate>();
+        services.TryAddSingleton<AuditLog>();
+        services.TryAddSingleton<RequestMonitor>();
         services.TryAddSingleton<GuardedStore>();
         services.TryAddSingleton<LeaderMonitor>();
         services.TryAddSingleton<StreamCancellation>();

@@ -77,4 +77,36 @@ internal static partial class Log
             + "again, stop it"
     )]
     internal static partial void TakeoverFailed(this ILogger logger, EndPoint address, string reason);
+
+    [LoggerMessage(
+        EventId = 2050,
+        Level = LogLevel.Information,
+        Message = "slow request ms={Milliseconds} api={Api} user=\"{User}\" address={Address} "
+            + "operation=\"{Operation}\" key=\"{Key}\" bytes={Bytes}"
+    )]
+    internal static partial void SlowRequest(
+        this ILogger logger,
+        long milliseconds,
+        string api,
+        string user,
+        string address,
+        string operation,
+        string key,
+        long bytes
+    );
+
+    [LoggerMessage(
+        EventId = 2051,
+        Level = LogLevel.Information,
+        Message = "permission denied api={Api} user=\"{User}\" address={Address} operation=\"{Operation}\" "
+            + "key=\"{Key}\""
+    )]
+    internal static partial void PermissionDenied(
+        this ILogger logger,
+        string api,
+        string user,
+        string address,
+        string operation,
+        string key
+    );
 }

@@ -6,6 +6,9 @@ namespace PaxosStore.Api.Consul;
 /// <summary>An error response. Clients recognize it by its status code and the start of its message.</summary>
 internal sealed class ConsulException(int status, string message) : Exception(message)
 {
+    /// <summary>The message of a denied request. The router adds the user and the key.</summary>
+    internal const string Denied = "Permission denied";
+
     internal int Status => status;
 
     internal static ConsulException BadRequest(string message) => new(StatusCodes.Status400BadRequest, message);
@@ -26,9 +29,7 @@ internal sealed class ConsulException(int status, string message) : Exception(me
     internal static ConsulException From(KvException error) =>
         error.Code switch
         {
-            KvErrorCode.PermissionDenied or KvErrorCode.UserEmpty or KvErrorCode.AuthOldRevision => Forbidden(
-                "Permission denied"
-            ),
+            KvErrorCode.PermissionDenied or KvErrorCode.UserEmpty or KvErrorCode.AuthOldRevision => Forbidden(Denied),
             KvErrorCode.AuthNotEnabled => new(StatusCodes.Status401Unauthorized, "ACL support disabled"),
             KvErrorCode.AuthFailed => Forbidden("ACL not found"),
             KvErrorCode.NoLeader or KvErrorCode.NotReady or KvErrorCode.Timeout or KvErrorCode.LeaderChanged =>

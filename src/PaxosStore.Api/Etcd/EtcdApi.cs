@@ -93,12 +93,24 @@ public static class EtcdApi
         AddService<RetryService>(services, Paxosstorepb.Retry.BindService);
         AddService<ApisService>(services, Paxosstorepb.Apis.BindService);
         AddService<RestoreService>(services, Paxosstorepb.Restore.BindService);
+        AddService<HistoryService>(services, Paxosstorepb.History.BindService);
+        AddService<LoadService>(services, Paxosstorepb.Load.BindService);
         AddService<HealthService>(services, Health.BindService);
         services.TryAddEnumerable(
             ServiceDescriptor.Singleton<IServiceMethodProvider<WatchService>, WatchService.Binding>()
         );
         return services;
     }
+
+    /// <summary>Makes the member report its load to its peers, for their dashboards.</summary>
+    public static IServiceCollection AddLoadReports(this IServiceCollection services) =>
+        services.AddHostedService<LoadReporter>();
+
+    /// <summary>Turns the audit log on, for all APIs.</summary>
+    public static IServiceCollection AddAuditLog(
+        this IServiceCollection services,
+        Func<IServiceProvider, IAuditSink> createSink
+    ) => services.AddSingleton(createSink).AddHostedService<AuditWriter>();
 
     private static void AddService<
         [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TService
@@ -167,6 +179,8 @@ public static class EtcdApi
         endpoints.MapGrpcService<BoundService<RetryService>>();
         endpoints.MapGrpcService<BoundService<ApisService>>();
         endpoints.MapGrpcService<BoundService<RestoreService>>();
+        endpoints.MapGrpcService<BoundService<HistoryService>>();
+        endpoints.MapGrpcService<BoundService<LoadService>>();
         endpoints.MapGrpcService<BoundService<HealthService>>();
     }
 

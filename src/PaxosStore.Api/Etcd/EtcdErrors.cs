@@ -260,6 +260,8 @@ internal static class EtcdErrors
                 StatusCode.InvalidArgument,
                 "the data of the restore is damaged or incomplete"
             ),
+            KvErrorCode.EntryChanged => CreateError(StatusCode.FailedPrecondition, "an entry has changed"),
+            KvErrorCode.EntryInvalid => CreateError(StatusCode.InvalidArgument, "an entry has an invalid path or ACL"),
             KvErrorCode.StoreInUse => CreateError(StatusCode.FailedPrecondition, "the store has been used"),
             KvErrorCode.Standby => new RpcException(new Status(StatusCode.Unavailable, StatusStandby)),
             KvErrorCode.Overloaded => TooManyRequests,

@@ -41,6 +41,12 @@ internal sealed class ClientIdentity
 
     public Credentials Credentials { get; private set; } = new() { Api = ClientApi.ZooKeeper };
 
+    /// <summary>
+    /// Gets the name for the history and the logs, such as <c>sasl:alice</c>. Anybody can claim a digest identity, so
+    /// the name has its scheme, and a verified identity takes precedence.
+    /// </summary>
+    public string Name { get; private set; } = "";
+
     /// <summary>Returns the name of an identity. For a digest identity, omits the password hash.</summary>
     public static string NameOf(AclId id) => id.Scheme == "digest" ? id.Id.Split(':')[0] : id.Id;
 
@@ -96,6 +102,10 @@ internal sealed class ClientIdentity
         {
             Ids = Ids.Add(id);
             Bytes += id.Size;
+            if (id.Scheme is "sasl" or "x509" || (id.Scheme == "digest" && Name.Length == 0))
+            {
+                Name = $"{id.Scheme}:{NameOf(id)}";
+            }
         }
     }
 }

@@ -33,6 +33,7 @@ internal sealed class Connection(
     private const int MaxWriteBytes = 2 * FlushBytes;
 
     private readonly SaslExchange _sasl = new(client, options, refusals);
+    private readonly RequestRecorder _recorder = new(store, output);
     private readonly List<Call> _calls = [];
     private bool _isAdmitted;
     private bool _isClosing;
@@ -68,6 +69,7 @@ internal sealed class Connection(
     private async ValueTask ServeBatchAsync()
     {
         var receivedAt = client.Traffic.RecordReceived(_calls.Count);
+        _recorder.OnBatchReceived();
         memory.OnReaderBusy();
         _isCurrent = false;
 
@@ -77,6 +79,7 @@ internal sealed class Connection(
             var request = _calls[next].Request;
             using var activity =
                 request is Request.Ping ? null : ApiDiagnostics.StartRequest("zookeeper", request.GetType().Name);
+            store.Origin = store.Origin.As(client.Identity.Name);
             if (store.View.Auth.Enabled || !_isAdmitted)
             {
                 await AdmitAsync();
@@ -86,6 +89,7 @@ internal sealed class Connection(
             {
                 refusals.SaslMissing(client.Address);
                 output.Reply(_calls[next].Xid, 0, ZnodeError.SaslRequired).End();
+                _recorder.Record(_calls[next], ZnodeError.SaslRequired);
                 _isClosing = true;
             }
             else if (_isAdmitted && request is Request.Write)
@@ -94,7 +98,7 @@ internal sealed class Connection(
             }
             else
             {
-                await AnswerAsync(_calls[next]);
+                _recorder.Record(_calls[next], await AnswerAsync(_calls[next]));
                 next++;
             }
 
@@ -168,12 +172,17 @@ internal sealed class Connection(
                 && e.Code is KvErrorCode.UserEmpty or KvErrorCode.AuthFailed or KvErrorCode.PermissionDenied
             )
         {
+            if (e.Code == KvErrorCode.AuthFailed)
+            {
+                store.RecordRefusedSignIn(client.Identity.Credentials.Login?.User);
+            }
+
             client.Identity.ForgetLogin();
         }
     }
 
-    /// <summary>Handles one request without writing to the tree.</summary>
-    private async ValueTask AnswerAsync(Call call)
+    /// <summary>Handles one request without writing to the tree, and returns its error code.</summary>
+    private async ValueTask<ZnodeError> AnswerAsync(Call call)
     {
         var request = call.Request;
         if (NeedsUser(request) && !_isAdmitted)
@@ -186,24 +195,26 @@ internal sealed class Connection(
             case Request.Auth auth:
                 await SendPendingEventsAsync();
                 _isClosing = !client.Identity.Authenticate(auth);
-                output.Reply(call.Xid, 0, _isClosing ? ZnodeError.AuthFailed : ZnodeError.None).End();
-                return;
+                var error = _isClosing ? ZnodeError.AuthFailed : ZnodeError.None;
+                output.Reply(call.Xid, 0, error).End();
+                return error;
             case Request.Sasl sasl:
                 await SendPendingEventsAsync();
                 AnswerSasl(call.Xid, sasl);
-                return;
+                return _isClosing ? ZnodeError.AuthFailed : ZnodeError.None;
             case Request.Sync:
                 await FlushAsync();
                 await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
                 break;
             case Request.CloseSession:
                 await FlushAsync();
-                await client.Lease.CloseAsync();
+                await client.Lease.CloseAsync(store.Client);
                 _isClosing = true;
                 break;
         }
 
         await ReadAsync(call.Xid, request, revision: null);
+        return responder.LastError;
     }
 
     /// <summary>Answers a request from the latest tree, or from an earlier revision.</summary>
@@ -332,6 +343,7 @@ internal sealed class Connection(
                     refusals.WriteRefusedForSpace(client.Address);
                     var refused = new Request.Refused(ZnodeError.ConnectionLoss);
                     await ReadAsync(xid, refused, result.Revision);
+                    _recorder.Record(_calls[i], refused.Error);
                     break;
                 case Request.Write write:
                     var written = (ZnodeWriteResult)result.OrThrow(responder.View);
@@ -341,9 +353,12 @@ internal sealed class Connection(
                     }
 
                     responder.Answer(xid, write, written);
+                    var failedOp = written.Error == ZnodeError.None ? 0 : written.Outcomes.Length - 1;
+                    _recorder.Record(_calls[i], written.Error, failedOp);
                     break;
                 default:
                     await ReadAsync(xid, request, result.Revision);
+                    _recorder.Record(_calls[i], responder.LastError);
                     break;
             }
 
@@ -431,6 +446,7 @@ internal sealed class Connection(
             rest = rest[length..];
         }
 
+        _recorder.OnSent();
         output.Clear();
         account.EndReply();
     }

@@ -202,7 +202,13 @@ internal sealed class Handshake(
         clients.Add(client);
         try
         {
-            var caller = guarded.For(() => identity.Credentials, isLong: true, connection.Features, cancellation);
+            var caller = guarded.For(
+                ChangeSource.ZooKeeper,
+                () => identity.Credentials,
+                isLong: true,
+                connection.Features,
+                cancellation
+            );
             await new Connection(
                 connection.Transport,
                 memory,

@@ -28,6 +28,9 @@ internal sealed class Responder(
     /// <summary>Gets the connection's watcher, or null if it has never set a watch.</summary>
     public Watcher? Watcher { get; private set; }
 
+    /// <summary>Gets the error code of the last reply to a request that does not go through the log.</summary>
+    public ZnodeError LastError { get; private set; }
+
     /// <summary>Gets this member's latest view, after queuing the connection's events up to its revision.</summary>
     public KvView View => Watcher is null ? store.View : watches.CatchUp();
 
@@ -84,6 +87,7 @@ internal sealed class Responder(
     private JuteWriter WriteReply(int xid, long revision, ZnodeError error = ZnodeError.None)
     {
         Watcher?.Send(output, revision);
+        LastError = error;
         return output.Reply(xid, revision, error);
     }
 

@@ -62,7 +62,8 @@ internal sealed class SessionLease(
     }
 
     /// <summary>Ends the session.</summary>
-    public ValueTask<KvResult> CloseAsync() => ExecuteAsync(new ZnodeCloseCommand(Session));
+    public ValueTask<KvResult> CloseAsync(Author client) =>
+        ExecuteAsync(new ZnodeCloseCommand(Session) { Origin = client });
 
     private async Task<KvResult> ExtendAsync(KvCommand command)
     {

@@ -1,8 +1,12 @@
 using System.CommandLine;
+using System.Text;
+using PaxosStore.Api.Etcd.Translation;
+using PaxosStore.Cli.History;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Client;
-using PaxosStore.Formats;
+using PaxosStore.Client.Transport;
+using PaxosStore.Kv.History;
 
 namespace PaxosStore.Cli.Commands;
 
@@ -41,12 +45,12 @@ internal static class ChangeCommands
     internal static CtlCommand CreateHistory() =>
         CtlCommand.Online(
             "history",
-            "Print the past changes of a key, oldest first.",
+            "Print the past changes of a key or a znode, oldest first.",
             PrintHistoryAsync,
-            [KeySelection.Key, KeySelection.Prefix, Limit],
-            "The history includes deleted keys and reaches back to the last compaction. A terminal shows the start of "
-                + "each value, and a pipe receives the format of 'watch'. 'paxosctl get KEY --rev REVISION' prints one "
-                + "version."
+            [KeySelection.Key, KeySelection.Prefix, KeySelection.Znodes, Limit],
+            "The history includes deleted entries and reaches back to the last compaction. A terminal shows the time, "
+                + "the author and the start of each value. JSON has them in full, and a pipe receives the format of "
+                + "'watch'. 'paxosctl get KEY --rev REVISION' prints one version."
         );
 
     private static async Task<int> WatchAsync(Session session)
@@ -73,6 +77,15 @@ internal static class ChangeCommands
         {
             // An interrupt is the normal end of a watch.
         }
+        catch (PaxosStoreException e) when (e.Error == StoreError.PermissionDenied)
+        {
+            // The refusal of a watch is a text in etcd's format, which has no room for the user and the key.
+            var user = session.Cluster.Credentials is var (name, _) ? $"user \"{name}\"" : "the certificate's user";
+            throw new CtlException(
+                $"permission denied ({user} may not Watch \"{session.Get(KeySelection.Key)}\"): grant a role that "
+                    + "covers it with 'paxosctl role grant-permission', or specify another user with --user"
+            );
+        }
         catch (PaxosStoreException e) when (e.CompactRevision > 0)
         {
             throw new CtlException(
@@ -87,8 +100,17 @@ internal static class ChangeCommands
     private static async Task<int> PrintHistoryAsync(Session session)
     {
         var limit = (int)(session.Get(Limit) ?? DefaultLimit);
-        var history = await session.Client.GetHistoryAsync(KeySelection.GetRange(session), limit, session.Cancellation);
-        if (history.HasMore)
+        var filter = new EntryFilter(
+            HistoryWire.SpaceOf(session.Get(KeySelection.Znodes)),
+            Encoding.UTF8.GetBytes(KeySelection.GetName(session)),
+            session.Get(KeySelection.Prefix)
+        );
+        var history = await session.GetVersionsAsync(filter, limit);
+        var versions = history
+            .Versions.Reverse()
+            .Select(version => new Version(FromWire.Event(version.Event), version.Stamp.ToStamp()))
+            .ToList();
+        if (history.More)
         {
             session.Output.Warn($"note: there are older changes; raise --limit to see them");
         }
@@ -101,25 +123,31 @@ internal static class ChangeCommands
 
         if (session.Output.IsJson)
         {
-            session.Output.Json(history.Events.Select(EntryJson.From).ToArray());
+            session.Output.Json(
+                versions.Select(version => EntryJson.From(version.Change).With(version.Stamp)).ToArray()
+            );
         }
-        else if (history.Events.Count == 0)
+        else if (versions.Count == 0)
         {
             session.Output.Warn($"{session.Get(KeySelection.Key)} has no stored changes");
         }
         else if (session.Output.IsTerminal)
         {
+            var key = new Column<Version>("key", version => Format.Escape(version.Change.Entry.Key.Memory.Span));
             session.Output.Table(
-                history.Events,
-                new("revision", change => change.Entry.ModRevision),
-                new("event", GetKind),
-                new("key", change => Format.Escape(change.Entry.Key.Memory.Span)),
-                new("value", change => Preview(change.Entry.Value))
+                versions,
+                [
+                    new("revision", version => version.Change.Entry.ModRevision),
+                    .. Stamps.Columns<Version>(version => version.Stamp),
+                    new("event", version => GetKind(version.Change)),
+                    .. filter.IsPrefix ? [key] : Array.Empty<Column<Version>>(),
+                    new("value", version => Format.Preview(version.Change.Entry.Value.Memory.Span, PreviewBytes)),
+                ]
             );
         }
         else
         {
-            foreach (var change in history.Events)
+            foreach (var (change, _) in versions)
             {
                 Print(session.Output, change);
             }
@@ -146,8 +174,5 @@ internal static class ChangeCommands
 
     private static string GetKind(WatchEvent change) => change.Kind == WatchEventKind.Put ? "PUT" : "DELETE";
 
-    private static string Preview(Bytes value) =>
-        value.Length <= PreviewBytes
-            ? Format.Escape(value.Memory.Span)
-            : $"{Format.Escape(value.Memory.Span[..PreviewBytes])}... ({Units.Size(value.Length)})";
+    private sealed record Version(WatchEvent Change, Stamp Stamp);
 }

@@ -1,5 +1,7 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
+using PaxosStore.Cli.Connections;
+using PaxosStore.Cli.History;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Client;
@@ -49,11 +51,6 @@ internal static class KeyCommands
         min: 0
     );
 
-    private static readonly Option<bool> Yes = Symbols.Switch(
-        "--yes",
-        "Confirm that an empty prefix deletes all keys."
-    );
-
     internal static CtlCommand CreateGet() =>
         CtlCommand.Online(
             "get",
@@ -79,7 +76,9 @@ internal static class KeyCommands
             "del",
             "Delete a key, or the keys with a prefix.",
             DeleteAsync,
-            [KeySelection.Key, KeySelection.Prefix, Yes]
+            [KeySelection.Key, KeySelection.Prefix, Confirmation.Yes],
+            "With --prefix, the command asks on a terminal, and prints the command that brings the keys back. An empty "
+                + "prefix selects all keys, and always needs --yes."
         );
 
     private static async Task<int> GetAsync(Session session)
@@ -229,17 +228,44 @@ internal static class KeyCommands
     private static async Task<int> DeleteAsync(Session session)
     {
         var range = KeySelection.GetRange(session);
-        if (range == KeyRange.All && !session.Get(Yes))
+        if (range == KeyRange.All && !session.Get(Confirmation.Yes))
         {
             // An unset shell variable must not empty the store.
             throw new UsageException("an empty prefix selects all keys; to delete them, add --yes");
         }
 
+        var isPrefix = session.Get(KeySelection.Prefix);
+        if (isPrefix && session.Prompts.CanAsk && !session.Get(Confirmation.Yes))
+        {
+            await ConfirmDeleteAsync(session, range);
+        }
+
         var result = await session.Client.DeleteAsync(range, session.Cancellation);
-        session.Output.Result(
-            $"deleted {Units.Count(result.Deleted, "key")}",
-            new JsonObject { ["deleted"] = result.Deleted, ["revision"] = result.Revision }
-        );
+        var json = new JsonObject { ["deleted"] = result.Deleted, ["revision"] = result.Revision };
+        session.Output.Result($"deleted {Units.Count(result.Deleted, "key")}", json);
+        if (isPrefix && result.Deleted > 0)
+        {
+            var undo = RevertCommands.CommandLineFor(session.Get(KeySelection.Key), result.Revision - 1);
+            session.Output.Warn($"to undo this: {undo}");
+        }
+
         return Ctl.Success;
+    }
+
+    private static async Task ConfirmDeleteAsync(Session session, KeyRange range)
+    {
+        // A user who may only write cannot count the keys.
+        var count = new RangeOperation(range) { CountOnly = true };
+        var found = await session.Client.RangeAsync(count, session.Cancellation).TryAsync();
+        if (found.Failure is { Error: not StoreError.PermissionDenied } failure)
+        {
+            throw failure;
+        }
+
+        if (found.Value is not { Count: 0 })
+        {
+            var keys = found.Value is { } result ? Units.Count(result.Count, "key") : "all keys";
+            await Confirmation.RequireAsync(session, $"This deletes {keys} under '{session.Get(KeySelection.Key)}'.");
+        }
     }
 }

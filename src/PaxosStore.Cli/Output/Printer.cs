@@ -43,6 +43,9 @@ internal sealed class Printer(Terminal terminal, bool isJson)
 
     internal void Line(string text) => Write(Format.Escape(text.ReplaceLineEndings("\n"), keepLines: true) + "\n");
 
+    /// <summary>Empties the terminal, for the next frame of a live table.</summary>
+    internal void ClearScreen() => Write("\e[H\e[2J");
+
     /// <summary>Writes the text, or the object if the output is JSON.</summary>
     internal void Result<T>(string text, T json)
     {

@@ -4,6 +4,7 @@ using System.CommandLine.Parsing;
 using System.Reflection;
 using PaxosStore.Cli.Commands;
 using PaxosStore.Cli.Doctor;
+using PaxosStore.Cli.History;
 using PaxosStore.Cli.Migration;
 using PaxosStore.Cli.Restores;
 using PaxosStore.Cli.Tls;
@@ -48,9 +49,13 @@ internal static class CommandTree
             KeyCommands.CreateDelete(),
             ChangeCommands.CreateWatch(),
             ChangeCommands.CreateHistory(),
+            ChangesCommand.Create(),
+            RevertCommands.Create(),
             LockCommand.Create(),
+            LeaseCommands.Create(),
             StatusCommand.Create(),
             DoctorCommand.Create(),
+            TopCommand.Create(),
             MemberCommands.Create(),
             MoveLeaderCommand.Create(),
             UserCommands.Create(),

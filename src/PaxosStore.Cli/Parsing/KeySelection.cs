@@ -13,15 +13,18 @@ internal static class KeySelection
 
     internal static readonly Option<bool> Prefix = Symbols.Switch("--prefix", "Select all keys that start with KEY.");
 
-    internal static KeyRange GetRange(Session session)
+    internal static readonly Option<bool> Znodes = Symbols.Switch(
+        "--znodes",
+        "Select znodes by path instead of keys. Needs the role root."
+    );
+
+    internal static KeyRange GetRange(Session session) =>
+        session.Get(Prefix) ? KeyRange.Prefix(GetName(session)) : GetName(session);
+
+    internal static string GetName(Session session)
     {
         var key = session.Get(Key);
-        if (session.Get(Prefix))
-        {
-            return KeyRange.Prefix(key);
-        }
-
-        return key.Length > 0
+        return key.Length > 0 || session.Get(Prefix)
             ? key
             : throw new UsageException("KEY must not be empty; add --prefix to select all keys");
     }

@@ -34,6 +34,10 @@ internal sealed class Endpoint(Uri address, HttpClient http) : IDisposable
 
     internal Retry.RetryClient Retry => new(_channel);
 
+    internal History.HistoryClient History => new(_channel);
+
+    internal Load.LoadClient Load => new(_channel);
+
     public void Dispose() => _channel.Dispose();
 
     /// <summary>Records the result of an attempt, and returns whether it differs from the last one.</summary>

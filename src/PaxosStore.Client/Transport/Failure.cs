@@ -1,3 +1,4 @@
+using System.Text;
 using Grpc.Core;
 
 namespace PaxosStore.Client.Transport;
@@ -22,8 +23,13 @@ internal sealed class Failure(RpcException cause, Uri address)
             // A member that refuses the client's certificate, or expects TLS, closes the connection without a reason.
             ObjectDisposedException or HttpIOException { HttpRequestError: HttpRequestError.ResponseEnded } =>
                 "the member closed the connection",
+            null when Denied is { } denied => $"{Text} ({denied})",
             var error => (error?.Message ?? Text).TrimEnd('.'),
         };
+
+    /// <summary>The user and the key of a denied request. etcd's clients match the error's text, so a trailer has them.</summary>
+    private string? Denied =>
+        cause.Trailers.GetValueBytes("paxosstore-denied-bin") is { } bytes ? Encoding.UTF8.GetString(bytes) : null;
 
     /// <summary>Whether signing in again can help.</summary>
     internal bool NeedsNewToken =>

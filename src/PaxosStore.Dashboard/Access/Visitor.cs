@@ -3,6 +3,8 @@ using Microsoft.AspNetCore.Components.Authorization;
 using Microsoft.AspNetCore.Http;
 using PaxosStore.Api.ZooKeeper;
 using PaxosStore.Kv;
+using PaxosStore.Kv.History;
+using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
@@ -31,6 +33,7 @@ internal sealed class Visitor : ClaimsIdentity
         _connection = http.Features.Get<ConnectionAccount>();
         _disconnected = http.RequestAborted;
         _store = guarded.For(
+            ChangeSource.Dashboard,
             () => signIn is null ? certified : signIn.Credentials ?? new Credentials(),
             isLong: false,
             http.Features,
@@ -95,5 +98,26 @@ internal sealed class Visitor : ClaimsIdentity
     }
 
     /// <inheritdoc cref="CallerStore.ExecuteAsync"/>
-    public ValueTask<KvResult> ExecuteAsync(KvCommand command) => _store.ExecuteAsync(command, _disconnected);
+    public async ValueTask<KvResult> ExecuteAsync(KvCommand command)
+    {
+        try
+        {
+            return await _store.ExecuteAsync(command, _disconnected);
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.PermissionDenied)
+        {
+            var name = command switch
+            {
+                WriteCommand { Op: TxnOp { Success: [PutOp put] } } => put.Key,
+                WriteCommand { Op: TxnOp { Success: [DeleteRangeOp delete] } } => delete.Range.Start,
+                RevertCommand { Steps: [var first, ..] } => first.Name,
+                _ => default,
+            };
+            _store.Monitor.RecordDenial(_store.Client, "write", name.Span);
+            throw;
+        }
+    }
+
+    /// <inheritdoc cref="CallerStore.RecordRefusedSignIn"/>
+    public void RecordRefusedSignIn(string? user) => _store.RecordRefusedSignIn(user);
 }

@@ -1,3 +1,4 @@
+using System.Text;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Dashboard.Common;
@@ -26,6 +27,15 @@ internal static class Format
 
     /// <summary>Formats a number with a noun whose plural ends in s.</summary>
     public static string Count(long count, string noun) => $"{count:N0} {noun}{(count == 1 ? "" : "s")}";
+
+    /// <summary>Names the user, the address and the API of an author, or the cause of a change.</summary>
+    public static string Author(Author author) =>
+        string.Join(
+            " · ",
+            ((string[])[User(author), author.Address, author.SourceName]).Where(part => part.Length > 0)
+        );
+
+    public static string User(Author author) => Names.Escape(Encoding.UTF8.GetBytes(author.User));
 
     public static string Error(Exception error) =>
         (error as KvException)?.Code switch

@@ -17,6 +17,9 @@ internal static class Links
             ("hash", HashOf(name))
         );
 
+    /// <summary>Links to a lease or a session, by its ID in the format of its API.</summary>
+    public static string ToSession(string id) => To("locks", ("search", id));
+
     /// <summary>Returns the hash that identifies a long name in a link, or null for a short name.</summary>
     public static string? HashOf(ReadOnlyMemory<byte> name) =>
         name.Length > Names.MaxBytes ? Convert.ToHexStringLower(SHA256.HashData(name.Span)) : null;

@@ -31,18 +31,15 @@ namespace PaxosStore.Dashboard.Hosting;
 /// <summary>Composes the dashboard in a service container of its own, which can be built after the server's.</summary>
 internal static class DashboardApp
 {
-    public static RequestDelegate Build(IServiceProvider server, RevisionClock clock)
+    public static RequestDelegate Build(IServiceProvider server, ClusterRecorder recorder)
     {
         var services = new ServiceCollection();
         AddServerServices(services, server);
         AddBlazor(services);
-        services.AddSingleton(clock);
+        services.AddSingleton(recorder);
         services.AddSingleton<SignIns>();
         services.AddSingleton<CircuitLimit>();
         services.AddSingleton<RequestHandler>();
-        services.AddSingleton(provider =>
-            ActivatorUtilities.CreateInstance<TrafficMonitor>(provider, server.GetRequiredService<IMeterFactory>())
-        );
         services.AddSingleton(provider => new CertificateMonitor(
             server.GetRequiredService<IMeterFactory>(),
             provider.GetRequiredService<TimeProvider>()

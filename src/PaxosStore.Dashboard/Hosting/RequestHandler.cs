@@ -143,8 +143,10 @@ internal sealed class RequestHandler(
         }
 
         var signIn = new SignIn(credentials);
-        if (await CreateVisitor(http, signIn).TryIdentifyAsync() is not { } state)
+        var visitor = CreateVisitor(http, signIn);
+        if (await visitor.TryIdentifyAsync() is not { } state)
         {
+            visitor.RecordRefusedSignIn(credentials.Login?.User);
             await RefuseAsync(credentials.Login is null ? "The token is not valid." : "The user or password is wrong.");
             return;
         }

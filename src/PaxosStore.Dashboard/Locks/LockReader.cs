@@ -6,7 +6,9 @@ using PaxosStore.Dashboard.Common;
 using PaxosStore.Dashboard.Trees;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.History;
 using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Znodes;
 
@@ -16,13 +18,7 @@ namespace PaxosStore.Dashboard.Locks;
 /// Finds the locks and sessions that the caller may read. Only Consul stores locks as such. The locks of etcd and
 /// ZooKeeper are recognized by the names that their recipes use.
 /// </summary>
-internal sealed class LockReader(
-    Visitor visitor,
-    IKvStore store,
-    OptionalApis apis,
-    RevisionClock clock,
-    TimeProvider time
-)
+internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis apis, TimeProvider time)
 {
     private const string Etcd = "etcd";
     private const string Consul = "Consul";
@@ -63,6 +59,7 @@ internal sealed class LockReader(
     {
         var view = state.View;
         var now = store.LogTimeEstimate;
+        var history = new ChangeReader(view, state.Caller, znodeIds: null);
 
         // The Consul API has no request that reveals a lease.
         var leases = (visitor.UsesToken ? [] : view.LeaseIds()).Select(id => view.Lease(id, now)!).ToList();
@@ -81,7 +78,8 @@ internal sealed class LockReader(
                     client: "",
                     $"in {Seconds(lease.RemainingSeconds)} unless renewed (TTL {Seconds(lease.GrantedTtlSeconds)})",
                     Links.Keys,
-                    lease.Keys
+                    lease.Keys,
+                    IfAllowed(state, new LeaseRevokeCommand(lease.Id))
                 )
             );
         return new ApiLocks(queues.Select(ReadQueue), sessions);
@@ -95,7 +93,7 @@ internal sealed class LockReader(
                         $"{key.Lease:x}",
                         Preview(key.Value),
                         Links.ToEntry(Links.Keys, key.Key),
-                        clock.AgeOf(key.CreateRevision),
+                        Age.Of(history.CreatedAtUnixMs(key.Key), time),
                         IsHolder: i == 0
                     )
             );
@@ -117,6 +115,7 @@ internal sealed class LockReader(
             .Select(key => key with { Key = state.View.Auth.Apis.UnderRoot(key.Key.Span) })
             .Where(key => state.Check(KeyRange.SingleKey(key.Key)) == KvErrorCode.None)
             .ToList();
+        var history = new ChangeReader(state.View, state.Caller, znodeIds: null);
         var bySession = locked.ToLookup(key => key.Session, key => key.Key);
         var locks =
             from key in locked
@@ -124,7 +123,7 @@ internal sealed class LockReader(
                 ConsulIds.FormatSession(key.Session),
                 Preview(key.Value),
                 Links.ToEntry(Links.Keys, key.Key),
-                clock.AgeOf(key.ModRevision),
+                Age.Of(history.StampAt(KeySpace.User, key.Key, key.ModRevision).UnixMs, time),
                 IsHolder: true
             )
             select new LockRow(Consul, Names.Show(key.Key.Span), [holder], 1);
@@ -138,7 +137,8 @@ internal sealed class LockReader(
                     session.Name is "" ? session.Node : $"{session.Name} on {session.Node}",
                     session.Ttl is "" ? "when a check fails" : $"unless renewed (TTL {Format.Clip(session.Ttl)})",
                     Links.Keys,
-                    [.. bySession[session.Id]]
+                    [.. bySession[session.Id]],
+                    IfAllowed(state, new SessionDestroyCommand(session.Id))
                 )
             );
         return new ApiLocks(locks, sessions);
@@ -179,7 +179,8 @@ internal sealed class LockReader(
                     ? "unless renewed"
                     : $"unless renewed (timeout {Seconds(client.Lease.TimeoutMs / 1000)})",
                 Links.Znodes,
-                [.. owner.Paths.Select(Encoding.UTF8.GetBytes)]
+                [.. owner.Paths.Select(Encoding.UTF8.GetBytes)],
+                IfAllowed(state, new ZnodeCloseCommand(ZnodeSession.Find(view, owner.Id)!.Value))
             );
         return new ApiLocks(locks, sessions);
 
@@ -200,7 +201,7 @@ internal sealed class LockReader(
             $"0x{znode.Stat.EphemeralOwner:x}",
             visitor.Znodes.Allows(znode, ZnodeRights.Read) ? Preview(znode.Data) : "",
             Links.ToEntry(Links.Znodes, Encoding.UTF8.GetBytes(path)),
-            new Age(TimeSpan.FromMilliseconds(time.GetUtcNow().ToUnixTimeMilliseconds() - znode.Stat.Ctime)),
+            Age.Of(znode.Stat.Ctime, time),
             isHolder
         );
 
@@ -217,12 +218,16 @@ internal sealed class LockReader(
         string client,
         string expiry,
         string page,
-        IReadOnlyList<ReadOnlyMemory<byte>> names
+        IReadOnlyList<ReadOnlyMemory<byte>> names,
+        KvCommand? end
     )
     {
         var entries = names.Take(MaxEntries).Select(name => (Names.Show(name.Span), Links.ToEntry(page, name)));
-        return new SessionRow(api, id, Format.Clip(client), expiry, [.. entries], names.Count);
+        return new SessionRow(api, id, Format.Clip(client), expiry, [.. entries], names.Count, end);
     }
+
+    private static KvCommand? IfAllowed(CallerView state, KvCommand command) =>
+        state.View.Check(state.Caller, command) == KvErrorCode.None ? command : null;
 
     private static string Preview(ReadOnlyMemory<byte>? value) =>
         value is { Length: > MaxValueBytes } large

@@ -1,4 +1,5 @@
 using PaxosStore.Dashboard.Common;
+using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Dashboard.Locks;
 
@@ -24,13 +25,15 @@ public sealed record LockRow(string Api, string Name, IReadOnlyList<Claim> Claim
 /// <param name="Expiry">The condition under which the session ends.</param>
 /// <param name="Entries">The names and addresses of the first keys or znodes that it owns.</param>
 /// <param name="Count">The number of all keys or znodes that it owns.</param>
+/// <param name="End">The command that ends it, or null if the visitor may not.</param>
 public sealed record SessionRow(
     string Api,
     string Id,
     string Client,
     string Expiry,
     IReadOnlyList<(string Name, string Link)> Entries,
-    int Count
+    int Count,
+    KvCommand? End
 );
 
 /// <summary>The first locks and sessions of each API that match a search.</summary>

@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.Components;
 using Microsoft.AspNetCore.Components.Routing;
 using MudBlazor;
 using PaxosStore.Dashboard.Common;
+using PaxosStore.Kv.History;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Dashboard.Trees;
@@ -40,9 +41,6 @@ public sealed partial class EntryPane
     [Inject]
     private ISnackbar Snackbar { get; set; } = null!;
 
-    [Inject]
-    private RevisionClock Clock { get; set; } = null!;
-
     private string Heading => string.IsNullOrEmpty(Hash) ? Name : Name + "…";
 
     private Entry? Entry => Model?.Entry;
@@ -50,8 +48,10 @@ public sealed partial class EntryPane
     private protected override Selection Load(CallerView state) =>
         new(Source.Resolve(state, Name, Hash) is { } name ? Source.Find(state, name) : null);
 
-    private Age AgeOf(EntryVersion version) =>
-        version.WrittenAt is { } time ? new Age(Time.GetUtcNow() - time) : Clock.AgeOf(version.Revision);
+    private Age AgeOf(EntryVersion version) => Age.Of(version.Stamp.UnixMs, Time);
+
+    private string Describe(Stamp? deletion) =>
+        deletion is { Author: { } author, UnixMs: var time } ? $" {Age.Of(time, Time)} ({Format.Author(author)})" : "";
 
     private string LinkTo(EntryVersion? version) =>
         Links.To(Source.Page, ("prefix", Prefix), ("name", Name), ("hash", Hash), ("revision", $"{version?.Revision}"));

@@ -1,22 +1,23 @@
 using Microsoft.Extensions.Options;
+using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Etcd;
 using PaxosStore.Dashboard.Access;
 using PaxosStore.Dashboard.Common;
-using PaxosStore.Kv;
+using PaxosStore.Kv.History;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Kv.Watch;
 
 namespace PaxosStore.Dashboard.Trees;
 
 /// <summary>The keys that the etcd and Consul APIs share, as a tree whose levels end at slashes.</summary>
-internal sealed class KeySource(Visitor visitor, IKvStore store, IOptions<EtcdApiOptions> options) : TreeSource
+internal sealed class KeySource(Visitor visitor, IOptions<EtcdApiOptions> options) : TreeSource
 {
     private const int ScanBatch = 1024;
-    private const int MaxChangeBytes = 64 << 20;
 
     internal override string Page => Links.Keys;
+
+    internal override KeySpace Space => KeySpace.User;
 
     internal override string Noun => "key";
 
@@ -60,11 +61,14 @@ internal sealed class KeySource(Visitor visitor, IKvStore store, IOptions<EtcdAp
         var range = KeyRange.SingleKey(name);
         state.Demand(new RangeOp(range));
         var live = Read(view, range, view.Revision);
+        var history = new ChangeReader(view, state.Caller, znodeIds: null);
         var versions = new List<EntryVersion>();
         var key = live ?? ReadOlder(view.LastChange(range));
         while (key is not null && versions.Count < MaxVersions)
         {
-            versions.Add(new EntryVersion(key.Value, key.Version, key.ModRevision, key.CreateRevision));
+            var stamp = history.StampAt(Space, name, key.ModRevision);
+            stamp = SeesOnlyValues ? stamp with { Author = null } : stamp;
+            versions.Add(new EntryVersion(key.Value, key.Version, key.ModRevision, key.CreateRevision, stamp));
             key = key.Version == 1 ? null : ReadOlder(key.ModRevision);
         }
 
@@ -77,40 +81,17 @@ internal sealed class KeySource(Visitor visitor, IKvStore store, IOptions<EtcdAp
         return new Entry(name, versions)
         {
             IsDeleted = live is null,
+            Deletion = history.FindDeletion(Space, name)?.Stamp,
             CanWrite = canWrite,
             CanDelete = canWrite,
-            Facts = live is { Lease: not 0 } && !SeesOnlyValues ? [("Lease", $"{live.Lease:x}")] : [],
+            Facts = live is { Lease: not 0 } && !SeesOnlyValues ? [DescribeLease(view, live.Lease)] : [],
         };
 
         KeyValue? ReadOlder(long revision) => SeesOnlyValues ? null : Read(view, range, revision - 1);
     }
 
-    internal override IEnumerable<Change> ChangesUnder(CallerView state, ReadOnlyMemory<byte> prefix)
-    {
-        var range = KeyRange.Prefix(prefix);
-        var last = new ReadableKeys(state).LastChange(range);
-        var start = Math.Max(last - RecentRevisions, Math.Max(0, state.View.CompactRevision)) + 1;
-        if (start > last || SeesOnlyValues)
-        {
-            return [];
-        }
-
-        using var watcher = store.Watch(new WatchSpec(range, start));
-        var events = new List<KvEvent>();
-        WatchBatch batch;
-        do
-        {
-            batch = watcher.TryRead(MaxChangeBytes);
-            events.AddRange(batch.Events.Where(IsVisible).TakeLast(MaxChanges));
-        } while (!batch.CaughtUp && watcher.DeliveredThrough < last);
-
-        return events
-            .TakeLast(MaxChanges)
-            .Select(change => new Change(change.Kv.Key, KindOf(change), change.Kv.ModRevision));
-
-        bool IsVisible(KvEvent change) =>
-            change.Kv.ModRevision <= last && state.Check(KeyRange.SingleKey(change.Kv.Key)) == KvErrorCode.None;
-    }
+    internal override ChangeReader? ReadHistory(CallerView state) =>
+        SeesOnlyValues ? null : new ChangeReader(state.View, state.Caller, znodeIds: null);
 
     internal override Task<bool> TrySaveAsync(ReadOnlyMemory<byte> name, byte[] value, EntryVersion? expected)
     {
@@ -145,13 +126,13 @@ internal sealed class KeySource(Visitor visitor, IKvStore store, IOptions<EtcdAp
         return ((TxnResult)result.Op).Succeeded;
     }
 
-    private static string KindOf(KvEvent change) =>
-        change switch
-        {
-            { IsDelete: true } => "deleted",
-            { Kv.Version: 1 } => "created",
-            _ => "changed",
-        };
+    private static Fact DescribeLease(KvView view, long id)
+    {
+        var (label, text) = view.Lease(id, withKeys: false) is null
+            ? ("Session", ConsulIds.FormatSession(id))
+            : ("Lease", $"{id:x}");
+        return new Fact(label, text, Links.ToSession(text));
+    }
 
     private static KeyValue? Read(KvView view, KeyRange key, long revision) =>
         revision >= Math.Max(1, view.CompactRevision)

@@ -1,4 +1,5 @@
 using PaxosStore.Dashboard.Common;
+using PaxosStore.Kv.History;
 
 namespace PaxosStore.Dashboard.Trees;
 
@@ -39,13 +40,13 @@ public sealed record TreeRow(
 /// <param name="Number">The version number that the API reports.</param>
 /// <param name="Revision">The revision that wrote the version.</param>
 /// <param name="CreateRevision">The revision that created the entry.</param>
-/// <param name="WrittenAt">The time of the write, or null if the store does not report it.</param>
+/// <param name="Stamp">The time and the author of the write.</param>
 public sealed record EntryVersion(
     ReadOnlyMemory<byte> Value,
     long Number,
     long Revision,
     long CreateRevision,
-    DateTimeOffset? WrittenAt = null
+    Stamp Stamp
 );
 
 /// <summary>A key or a znode.</summary>
@@ -55,6 +56,9 @@ public sealed record Entry(ReadOnlyMemory<byte> Name, IReadOnlyList<EntryVersion
 {
     /// <summary>Gets whether the entry was deleted after its newest version.</summary>
     public bool IsDeleted { get; init; }
+
+    /// <summary>Gets the time and the author of the deletion, if the visitor may see them.</summary>
+    public Stamp? Deletion { get; init; }
 
     /// <summary>Gets the live version, or null if the entry was deleted.</summary>
     public EntryVersion? Current => IsDeleted ? null : Versions[0];
@@ -69,14 +73,14 @@ public sealed record Entry(ReadOnlyMemory<byte> Name, IReadOnlyList<EntryVersion
     public bool CanDelete { get; init; }
 
     /// <summary>Gets the metadata that is specific to the API.</summary>
-    public IReadOnlyList<(string Label, string Text)> Facts { get; init; } = [];
+    public IReadOnlyList<Fact> Facts { get; init; } = [];
 }
 
-/// <summary>A recent change.</summary>
-/// <param name="Name">The name of the entry.</param>
-/// <param name="Kind"><c>created</c>, <c>changed</c> or <c>deleted</c>.</param>
-/// <param name="Revision">The revision of the change.</param>
-public sealed record Change(ReadOnlyMemory<byte> Name, string Kind, long Revision);
+/// <summary>One item of an entry's metadata.</summary>
+/// <param name="Label">The name.</param>
+/// <param name="Text">The value.</param>
+/// <param name="Link">The address of a page about it, or null.</param>
+public sealed record Fact(string Label, string Text, string? Link = null);
 
 /// <summary>The number of entries under a prefix, or of a single entry, and the bytes of names and values.</summary>
 public readonly record struct Usage(ReadOnlyMemory<byte> Name, bool IsPrefix, long Count, long Bytes)

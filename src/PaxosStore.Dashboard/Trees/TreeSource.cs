@@ -1,4 +1,5 @@
 using PaxosStore.Dashboard.Common;
+using PaxosStore.Kv.History;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Dashboard.Trees;
@@ -10,17 +11,17 @@ namespace PaxosStore.Dashboard.Trees;
 public abstract class TreeSource
 {
     private protected const int MaxVersions = 50;
-    private protected const int MaxChanges = 9;
+
     private protected const int MaxLargest = 8;
     private protected const int MaxMeasured = 250_000;
-
-    /// <summary>The number of revisions that are searched for the latest changes.</summary>
-    private protected const int RecentRevisions = 200;
 
     private const int MaxLongNames = 1000;
 
     /// <summary>Gets the address of the page.</summary>
     internal abstract string Page { get; }
+
+    /// <summary>Gets the key space of the entries.</summary>
+    internal abstract KeySpace Space { get; }
 
     /// <summary>Gets the word for an entry.</summary>
     internal abstract string Noun { get; }
@@ -39,8 +40,8 @@ public abstract class TreeSource
     /// <exception cref="KvException">The caller may not read the entry.</exception>
     internal abstract Entry? Find(CallerView state, ReadOnlyMemory<byte> name);
 
-    /// <summary>Returns the latest changes under a prefix, oldest first.</summary>
-    internal abstract IEnumerable<Change> ChangesUnder(CallerView state, ReadOnlyMemory<byte> prefix);
+    /// <summary>Returns the history as the visitor may see it, or null if the visitor may see none.</summary>
+    internal abstract ChangeReader? ReadHistory(CallerView state);
 
     /// <summary>Enumerates each entry under a prefix with its size. Entries of one group are adjacent.</summary>
     private protected abstract IEnumerable<Usage> Measure(CallerView state, ReadOnlyMemory<byte> prefix);

@@ -6,7 +6,7 @@ using PaxosStore.Dashboard.Access;
 using PaxosStore.Dashboard.Common;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.History;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Znodes;
 
@@ -21,10 +21,9 @@ internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis 
     private const string MissingParent = "The parent does not exist. Create it first.";
     private const int SessionLifetimeMs = 30_000;
 
-    // Finding znode events means scanning the history of all key spaces.
-    private const int MaxScannedRevisions = 10_000;
-
     internal override string Page => Links.Znodes;
+
+    internal override KeySpace Space => KeySpace.Znodes;
 
     internal override string Noun => "znode";
 
@@ -64,7 +63,7 @@ internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis 
         var tree = new ZnodeTree(state.View);
         if (!path.StartsWith('/') || tree.Find(path) is not { } znode)
         {
-            return null;
+            return FindDeleted(state, name, path);
         }
 
         if (!Allows(znode, ZnodeRights.Read))
@@ -72,7 +71,7 @@ internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis 
             throw new KvException(KvErrorCode.PermissionDenied);
         }
 
-        return new Entry(name, [.. VersionsOf(state.View, path, znode).Take(MaxVersions)])
+        return new Entry(name, [.. VersionsOf(state, path, znode).Take(MaxVersions)])
         {
             CanWrite = Allows(znode, ZnodeRights.Write),
             CanDelete =
@@ -81,25 +80,8 @@ internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis 
         };
     }
 
-    internal override IEnumerable<Change> ChangesUnder(CallerView state, ReadOnlyMemory<byte> prefix)
-    {
-        var view = state.View;
-        var tree = new ZnodeTree(view);
-        var start = Encoding.UTF8.GetString(prefix.Span);
-        var last = view.LastChange(KeyRange.Prefix(default) with { Space = KeySpace.Znodes });
-        var oldest = Math.Max(Math.Max(1, view.CompactRevision), view.Revision - MaxScannedRevisions);
-        return ZnodeEvent
-            .After(Math.Max(oldest, last - RecentRevisions), view)
-            .Where(change => change.Change != ZnodeChange.Children)
-            .Where(change => change.Path.StartsWith(start, StringComparison.Ordinal) && IsVisible(change))
-            .TakeLast(MaxChanges)
-            .Select(change => new Change(Encoding.UTF8.GetBytes(change.Path), KindOf(change), change.Revision));
-
-        // The name is visible if the parent can be listed now, and the change if the znode could be read then.
-        bool IsVisible(ZnodeEvent change) =>
-            Allows(tree.Find(ParentOf(change.Path)), ZnodeRights.Read)
-            && change.Acl.Allows(visitor.Znodes.Ids, ZnodeRights.Read);
-    }
+    internal override ChangeReader ReadHistory(CallerView state) =>
+        new(state.View, state.Caller, visitor.Znodes.Refusal is null ? visitor.Znodes.Ids : null);
 
     internal override async Task<bool> TrySaveAsync(ReadOnlyMemory<byte> name, byte[] value, EntryVersion? expected)
     {
@@ -140,6 +122,18 @@ internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis 
         }
     }
 
+    /// <summary>Returns a deleted znode as read-only. Only a revert brings it back, with its own ACL.</summary>
+    private Entry? FindDeleted(CallerView state, ReadOnlyMemory<byte> name, string path) =>
+        ReadHistory(state).FindDeletion(Space, name) is { } deletion
+        && new ZnodeTree(state.View, deletion.Event.Kv.ModRevision - 1).Find(path) is { } znode
+        && Allows(znode, ZnodeRights.Read)
+            ? new Entry(name, [.. VersionsOf(state, path, znode).Take(MaxVersions)])
+            {
+                IsDeleted = true,
+                Deletion = deletion.Stamp,
+            }
+            : null;
+
     private bool Allows(Znode? znode, ZnodeRights rights) => znode is not null && visitor.Znodes.Allows(znode, rights);
 
     /// <summary>Returns the paths that continue a prefix up to the next slash, if their parent is readable.</summary>
@@ -168,14 +162,16 @@ internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis 
     }
 
     /// <summary>Returns the versions, newest first, as long as their ACLs let the visitor read them.</summary>
-    private IEnumerable<EntryVersion> VersionsOf(KvView view, string path, Znode current)
+    private IEnumerable<EntryVersion> VersionsOf(CallerView state, string path, Znode current)
     {
+        var view = state.View;
+        var history = ReadHistory(state);
         var znode = current;
         while (true)
         {
             var stat = znode.Stat;
-            var writtenAt = DateTimeOffset.UnixEpoch.AddMilliseconds(Math.Clamp(stat.Mtime, 0, 1L << 47));
-            yield return new EntryVersion(znode.Data ?? default, stat.Version, stat.Mzxid, stat.Czxid, writtenAt);
+            var stamp = history.StampAt(Space, Encoding.UTF8.GetBytes(path), stat.Mzxid) with { UnixMs = stat.Mtime };
+            yield return new EntryVersion(znode.Data ?? default, stat.Version, stat.Mzxid, stat.Czxid, stamp);
 
             var before = stat.Mzxid - 1;
             var isKept = before >= Math.Max(1, view.CompactRevision) && before < view.Revision;
@@ -189,32 +185,24 @@ internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis 
         }
     }
 
-    private static IEnumerable<(string, string)> FactsOf(Znode znode)
+    private static IEnumerable<Fact> FactsOf(Znode znode)
     {
         if (znode.Stat.EphemeralOwner is not 0 and var session)
         {
-            yield return ("Ephemeral", $"session 0x{session:x}");
+            yield return new("Ephemeral", $"session 0x{session:x}", Links.ToSession($"0x{session:x}"));
         }
 
         if (znode.Stat.NumChildren > 0)
         {
-            yield return ("Children", $"{znode.Stat.NumChildren:N0}");
+            yield return new("Children", $"{znode.Stat.NumChildren:N0}");
         }
 
-        yield return ("ACL", Format.Clip(string.Join(", ", znode.Acl.Select(Describe)), 1000));
+        yield return new("ACL", Format.Clip(string.Join(", ", znode.Acl.Select(Describe)), 1000));
 
         static string Describe(AclEntry entry) =>
             $"{entry.Id.Scheme}:{ClientIdentity.NameOf(entry.Id)}:"
             + string.Concat("rwcda".Where((_, bit) => ((int)entry.Rights & (1 << bit)) != 0));
     }
-
-    private static string KindOf(ZnodeEvent change) =>
-        change.Change switch
-        {
-            ZnodeChange.Created => "created",
-            ZnodeChange.Deleted => "deleted",
-            _ => "changed",
-        };
 
     /// <summary>Returns the parent's ACL, so that a new znode in a protected subtree is protected too.</summary>
     private static ImmutableArray<AclEntry> InheritedAcl(ZnodeTree tree, string path) =>

@@ -16,6 +16,12 @@ internal static class EtcdBuckets
     /// </summary>
     public const string OtherKeys = "paxosstoreKeys";
 
+    /// <summary>
+    /// A PaxosStore-specific bucket with the time and the author of each revision. They are no fields of
+    /// <see cref="Keys"/>, because etcd would pass those on to its clients.
+    /// </summary>
+    public const string Authors = "paxosstoreAuthors";
+
     public const string Meta = "meta";
     public const string Leases = "lease";
     public const string Auth = "auth";

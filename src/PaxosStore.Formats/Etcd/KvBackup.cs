@@ -60,6 +60,7 @@ public sealed class KvBackup : IStoreBackup
         _image = new BoltImage([
             new BoltBucket(EtcdBuckets.Keys, Versions(view, older, userKeys: true)),
             .. others.Entries.Any() ? [others] : Array.Empty<BoltBucket>(),
+            .. view.Authors.IsEmpty ? Array.Empty<BoltBucket>() : [new BoltBucket(EtcdBuckets.Authors, Authors(view))],
             Small(EtcdBuckets.Meta, Meta(view)),
             Small(EtcdBuckets.Leases, view.Leases.Values.Select(Entry)),
             Small(EtcdBuckets.Auth, Auth(view.Auth, view.Cluster.LastIncarnation)),
@@ -133,6 +134,22 @@ public sealed class KvBackup : IStoreBackup
                 writer.WrittenMemory,
                 version.Value
             );
+        }
+    }
+
+    private static IEnumerable<BoltEntry> Authors(KvView view)
+    {
+        var revision = 0L;
+        foreach (var version in SnapshotVersions.Events(view))
+        {
+            if (version.ModRevision != revision && view.AuthorOf(version) is { } author)
+            {
+                revision = version.ModRevision;
+                yield return new BoltEntry(
+                    EtcdBuckets.Number(revision),
+                    ByteCodec.Encode(writer => author.Write(writer.Signed(version.ModifiedAtUnixMs)))
+                );
+            }
         }
     }
 

@@ -124,8 +124,10 @@ public sealed class KvBackupReader
             }
         }
 
-        var revision = ReadVersions(version => state.Store.RestoreEvent(version));
         var compacted = Math.Max(Revision(EtcdBuckets.ScheduledCompaction), Revision(EtcdBuckets.FinishedCompaction));
+        var revision = ReadVersions(
+            (version, author) => state.Store.RestoreEvent(version, version.ModRevision > compacted ? author : null)
+        );
         state.Store.FinishRestore(Math.Max(1, Math.Max(revision, compacted)), compacted, 0);
         foreach (var key in state.Store.AttachKeys())
         {
@@ -157,7 +159,7 @@ public sealed class KvBackupReader
         ReadAuth();
         ReadIncarnation();
         ReadLeases();
-        ReadVersions(_ => { });
+        ReadVersions((_, _) => { });
         Revision(EtcdBuckets.ScheduledCompaction);
         Revision(EtcdBuckets.FinishedCompaction);
     }
@@ -185,8 +187,10 @@ public sealed class KvBackupReader
     /// <summary>
     /// Restores all versions, including those that etcd had compacted but not yet removed. The store frees those later.
     /// </summary>
-    private long ReadVersions(Action<KeyVersion> restore)
+    private long ReadVersions(Action<KeyVersion, Author?> restore)
     {
+        using var authors = ReadAuthors().GetEnumerator();
+        var hasAuthor = authors.MoveNext();
         var revision = 0L;
         foreach (var (id, value, isUserKey) in Versions())
         {
@@ -204,10 +208,29 @@ public sealed class KvBackupReader
                 throw new FormatException($"the revision {revision} of a key is not positive");
             }
 
-            restore(ReadVersion(value, revision, isTombstone, isUserKey));
+            while (hasAuthor && authors.Current.Revision < revision)
+            {
+                hasAuthor = authors.MoveNext();
+            }
+
+            var (_, unixMs, author) = hasAuthor && authors.Current.Revision == revision ? authors.Current : default;
+            var version = ReadVersion(value, revision, isTombstone, isUserKey);
+            version.ModifiedAtUnixMs = unixMs;
+            restore(version, author);
         }
 
         return revision;
+    }
+
+    private IEnumerable<(long Revision, long UnixMs, Author? Author)> ReadAuthors()
+    {
+        foreach (var (key, value) in _file.Entries(EtcdBuckets.Authors))
+        {
+            var (unixMs, author) = ByteCodec.Decode(value, static (ref reader) =>
+                (reader.Signed(), Author.Read(ref reader))
+            );
+            yield return (ReadBigEndian(key.Span), unixMs, author);
+        }
     }
 
     /// <summary>Merges the versions of both key buckets in revision order.</summary>

@@ -1,3 +1,5 @@
+using PaxosStore.Kv.Primitives;
+
 namespace PaxosStore.Kv.Auth;
 
 /// <summary>
@@ -27,4 +29,11 @@ public readonly record struct Caller(string User, long AuthRevision)
     /// API and nothing else.
     /// </summary>
     public static Caller Guest(ClientApi api) => new($"guest of {api}", 0) { GuestOf = api };
+
+    /// <summary>Puts this user's name on a client. A node and a guest have none, so the client keeps its own.</summary>
+    public Author Sign(Author client)
+    {
+        ArgumentNullException.ThrowIfNull(client);
+        return IsNode || GuestOf is not null ? client : client.As(User);
+    }
 }

@@ -16,6 +16,12 @@ public abstract record KvCommand
     public Caller? Caller { get; init; }
 
     /// <summary>
+    /// Gets the client that sent the command, or null. The author of the command's revisions is this client under the
+    /// name of <see cref="Caller"/>. Only the outermost command of a log entry has one.
+    /// </summary>
+    public Author? Origin { get; init; }
+
+    /// <summary>
     /// Estimates the bytes that the command may add. The quota never rejects a command that returns 0.
     /// </summary>
     public virtual long AddedBytes() => 0;

@@ -34,6 +34,7 @@ public sealed class KvView
         var leaseDeadline = state.IsFrozen ? null : store.Leases.NextDeadline;
         NextLeaseDeadline = Restore is null || leaseDeadline < Restore.Deadline ? leaseDeadline : Restore.Deadline;
         History = store.History.View;
+        Authors = store.Authors.ById;
         WallClockUnixMs = store.WallClockUnixMs;
         DataBytes = store.DataBytes;
         HistoryBytes = store.HistoryBytes;
@@ -136,6 +137,9 @@ public sealed class KvView
 
     internal HistoryView History { get; private set; }
 
+    /// <inheritdoc cref="AuthorTable.ById"/>
+    internal ImmutableDictionary<int, Author> Authors { get; }
+
     internal ImmutableSortedDictionary<ulong, ClientSession> Sessions { get; }
 
     internal ImmutableSortedDictionary<long, RetryClient> RetryClients { get; }
@@ -175,6 +179,10 @@ public sealed class KvView
 
     /// <summary>Returns the live version for an internal key, or null.</summary>
     internal KeyVersion? Find(byte[] key) => KeyTree.Find(Root, key) is { IsTombstone: false } live ? live : null;
+
+    /// <summary>Returns the author of a version, or null if it is unknown or compacted.</summary>
+    internal Author? AuthorOf(KeyVersion version) =>
+        version.ModRevision > CompactRevision ? Authors.GetValueOrDefault(version.AuthorId) : null;
 
     /// <inheritdoc cref="MvccReader.LiveUnder"/>
     internal List<KeyVersion> Under(byte[] prefix) => _reader.LiveUnder(prefix);

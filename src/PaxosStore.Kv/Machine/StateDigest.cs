@@ -24,6 +24,7 @@ internal static class StateDigest
             Flush(writer, hash, FlushAt);
         }
 
+        AppendAuthors(view, writer, hash);
         view.Trim.ThrowIfTrimmed(view.CompactRevision);
         writer.Flag(false);
         AppendLeases(view, writer, hash);
@@ -122,6 +123,19 @@ internal static class StateDigest
         }
 
         writer.Flag(false);
+    }
+
+    private static void AppendAuthors(KvView view, ByteWriter writer, IncrementalHash hash)
+    {
+        var history = view.History;
+        for (var position = history.Seek(view.CompactRevision + 1); position < history.End; position++)
+        {
+            if (history[position] is { } version && view.AuthorOf(version) is { } author)
+            {
+                author.Write(writer.Signed(version.ModRevision));
+                Flush(writer, hash, FlushAt);
+            }
+        }
     }
 
     private static void AppendLeases(KvView view, ByteWriter writer, IncrementalHash hash)

@@ -45,6 +45,12 @@ internal sealed class KeyVersion : KeyEntry
 
     public bool IsTombstone { get; }
 
+    /// <summary>
+    /// The author in the <see cref="AuthorTable"/>; without meaning once this version is compacted. It fits into the
+    /// padding beside <see cref="IsTombstone"/>, so it takes no memory.
+    /// </summary>
+    public int AuthorId { get; set; }
+
     /// <summary>Wall clock of the batch that created the key.</summary>
     public long CreatedAtUnixMs { get; set; }
 

@@ -17,6 +17,7 @@ internal sealed class MvccStore
     private readonly PinnedVersions _pinned = new();
     private long _writing;
     private long _trimmingFrom;
+    private long _supersededVersionBytes;
 
     public KeyNode? Root { get; private set; }
 
@@ -25,6 +26,11 @@ internal sealed class MvccStore
     public KeyLeases Leases { get; } = new();
 
     public TrimMark Trim { get; } = new();
+
+    public AuthorTable Authors { get; private set; } = new();
+
+    /// <summary>The author of the next changes, or null if it is unknown.</summary>
+    public Author? Author { get; set; }
 
     /// <summary>Revision of the last change. Never decreases.</summary>
     public long Revision { get; private set; } = 1;
@@ -40,10 +46,10 @@ internal sealed class MvccStore
     public long HistoryBytes { get; private set; }
 
     /// <summary>
-    /// The size of the old versions that are still readable. Unlike <see cref="HistoryBytes"/>, it is equal on all
-    /// nodes.
+    /// The size of the old versions that are still readable, and of the authors. Unlike <see cref="HistoryBytes"/>, it
+    /// is equal on all nodes.
     /// </summary>
-    public long SupersededBytes { get; private set; }
+    public long SupersededBytes => _supersededVersionBytes + Authors.Bytes;
 
     /// <summary>The size of all versions that were compacted since this node loaded the state.</summary>
     public long CompactedBytes { get; private set; }
@@ -128,7 +134,7 @@ internal sealed class MvccStore
 
         Count(version, previous);
         Reattach(version.Key, previous?.Lease ?? 0, lease);
-        History.Append(version);
+        Append(version, Author);
         return previous;
     }
 
@@ -142,7 +148,7 @@ internal sealed class MvccStore
         Root = KeyTree.Put(Root, tombstone, Edit);
         Count(tombstone, live);
         Reattach(live.Key, live.Lease, 0);
-        History.Append(tombstone);
+        Append(tombstone, Author);
     }
 
     /// <summary>
@@ -181,9 +187,14 @@ internal sealed class MvccStore
             return KvErrorCode.FutureRevision;
         }
 
-        var freed = Superseded(through: revision).Sum(change => change.Bytes);
-        SupersededBytes -= freed;
-        CompactedBytes += freed;
+        var bytesBefore = SupersededBytes;
+        foreach (var version in Uncompacted(through: revision))
+        {
+            _supersededVersionBytes -= SupersededBy(version);
+            Authors.Release(version);
+        }
+
+        CompactedBytes += bytesBefore - SupersededBytes;
         CompactRevision = revision;
         return KvErrorCode.None;
     }
@@ -192,12 +203,12 @@ internal sealed class MvccStore
     public void CompactToSize(long maxBytes)
     {
         var remaining = SupersededBytes;
-        foreach (var (revision, bytes) in Superseded(through: Revision))
+        foreach (var version in Uncompacted(through: Revision))
         {
-            remaining -= bytes;
+            remaining -= SupersededBy(version) + Authors.BytesFreedBy(version);
             if (remaining <= maxBytes)
             {
-                Compact(revision);
+                Compact(version.ModRevision);
                 return;
             }
         }
@@ -212,12 +223,12 @@ internal sealed class MvccStore
         Count(version, previous: null);
     }
 
-    /// <summary>Adds the next event of the history.</summary>
-    public void RestoreEvent(KeyVersion version)
+    /// <summary>Adds the next event of the history. Only one above the compact revision may have an author.</summary>
+    public void RestoreEvent(KeyVersion version, Author? author)
     {
         Root = KeyTree.Put(Root, version, Edit);
         Count(version, version.Previous is { IsTombstone: false } live ? live : null);
-        History.Append(version);
+        Append(version, author);
     }
 
     /// <summary>Sets the counters once all versions are added.</summary>
@@ -226,7 +237,7 @@ internal sealed class MvccStore
         Revision = revision;
         CompactRevision = compactRevision;
         WallClockUnixMs = wallClockUnixMs;
-        SupersededBytes = Superseded(through: Revision).Sum(change => change.Bytes);
+        _supersededVersionBytes = Uncompacted(through: Revision).Sum(SupersededBy);
 
         // Older history was never loaded, so treat it as trimmed.
         if (compactRevision > 0)
@@ -295,7 +306,8 @@ internal sealed class MvccStore
     {
         Revision += revisionBump;
         CompactRevision = Revision;
-        SupersededBytes = 0;
+        _supersededVersionBytes = 0;
+        Authors = new AuthorTable();
     }
 
     /// <summary>
@@ -305,7 +317,13 @@ internal sealed class MvccStore
     private static long SupersededBy(KeyVersion version) =>
         (version.Previous?.LiveBytes ?? 0) + (version.IsTombstone ? version.HeldBytes : 0);
 
-    private IEnumerable<(long Revision, long Bytes)> Superseded(long through)
+    private void Append(KeyVersion version, Author? author)
+    {
+        Authors.Sign(version, author);
+        History.Append(version);
+    }
+
+    private IEnumerable<KeyVersion> Uncompacted(long through)
     {
         var history = History.View;
         for (var position = history.Seek(CompactRevision + 1); position < history.End; position++)
@@ -316,7 +334,7 @@ internal sealed class MvccStore
                 yield break;
             }
 
-            yield return (version.ModRevision, SupersededBy(version));
+            yield return version;
         }
     }
 
@@ -325,7 +343,7 @@ internal sealed class MvccStore
     {
         WrittenUnits += version.HeldBytes / WrittenBytesPerUnit;
         HistoryBytes += version.HeldBytes;
-        SupersededBytes += SupersededBy(version);
+        _supersededVersionBytes += SupersededBy(version);
         if (previous is not null)
         {
             DataBytes -= previous.LiveBytes;

@@ -172,6 +172,12 @@ public enum KvErrorCode
     /// <summary>The store waits for the end of a move, and serves no clients yet.</summary>
     Standby = 113,
 
+    /// <summary>An entry has changed since the sender of a revert read it.</summary>
+    EntryChanged = 120,
+
+    /// <summary>A revert holds an invalid path or ACL.</summary>
+    EntryInvalid = 121,
+
     // Availability errors.
     /// <summary>A request queue is full. The request had no effect and can be retried later.</summary>
     Overloaded = 50,

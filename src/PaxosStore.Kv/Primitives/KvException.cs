@@ -85,6 +85,8 @@ public sealed class KvException : Exception
             KvErrorCode.RestoreInvalid => "The data of the restore is damaged or incomplete.",
             KvErrorCode.StoreInUse => "The store has been used, so no other store can move into it.",
             KvErrorCode.Standby => "The store is on standby until a migration ends.",
+            KvErrorCode.EntryChanged => "An entry has changed since it was read.",
+            KvErrorCode.EntryInvalid => "An entry has an invalid path or ACL.",
             KvErrorCode.Overloaded => "The member is overloaded. Retry later.",
             KvErrorCode.NoLeader => "The cluster has no leader.",
             KvErrorCode.Timeout => "The request timed out.",

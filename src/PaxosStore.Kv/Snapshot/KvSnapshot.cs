@@ -157,8 +157,18 @@ public static class KvSnapshot
             yield return SnapshotRecord.WriteVersion(writer, version);
         }
 
+        var numbers = new Dictionary<Author, int>();
+        Author? current = null;
         foreach (var version in SnapshotVersions.Events(view))
         {
+            if (view.AuthorOf(version) is var author && author != current)
+            {
+                current = author;
+                Begin(writer, SnapshotTag.Author);
+                SnapshotRecord.WriteAuthor(writer, author, numbers);
+                yield return default;
+            }
+
             Begin(
                 writer,
                 (version.IsTombstone ? SnapshotTag.Delete : SnapshotTag.Put) | SnapshotRecord.SpaceOf(version)

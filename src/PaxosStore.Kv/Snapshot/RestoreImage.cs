@@ -21,7 +21,11 @@ public sealed class RestoreImage
         Offer = new RestoreOffer(
             id,
             length,
-            RestoreLoader.SizeOf(versionBytes, view.Leases.Count, view.Auth.Bytes),
+            RestoreLoader.SizeOf(
+                versionBytes + view.Authors.Values.Sum(author => author.Bytes),
+                view.Leases.Count,
+                view.Auth.Bytes
+            ),
             isMove
         );
 

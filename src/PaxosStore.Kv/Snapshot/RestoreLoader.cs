@@ -13,7 +13,11 @@ internal sealed class RestoreLoader : IRestoreLoader
     /// <inheritdoc/>
     public long StateBytes =>
         _reader.PartialState is { } state
-            ? SizeOf(state.Store.HistoryBytes, state.Store.Leases.Table.Count, state.Auth.Bytes)
+            ? SizeOf(
+                state.Store.HistoryBytes + state.Store.Authors.Bytes,
+                state.Store.Leases.Table.Count,
+                state.Auth.Bytes
+            )
             : 0;
 
     /// <summary>The sender and the receiver of a restore measure its state with this function.</summary>

@@ -68,6 +68,12 @@ internal enum SnapshotTag : byte
     RestorePiece = 18,
 
     /// <summary>
+    /// The author of the puts and deletes that follow: its number, counted from 1 in the order of appearance, or 0 for
+    /// an unknown one. The first appearance also holds the author.
+    /// </summary>
+    Author = 19,
+
+    /// <summary>
     /// A flag for Base, Put and Delete: the key is not a user key, and is prefixed with its key space.
     /// </summary>
     WithSpace = 128,
@@ -194,6 +200,31 @@ internal static class SnapshotRecord
             ModifiedAtUnixMs = modifiedAt,
             Attributes = attributes,
         };
+    }
+
+    /// <summary>Writes an author, and adds a new one to the <paramref name="numbers"/> of those before it.</summary>
+    public static void WriteAuthor(ByteWriter writer, Author? author, Dictionary<Author, int> numbers)
+    {
+        var isNew = author is not null && numbers.TryAdd(author, numbers.Count + 1);
+        writer.Unsigned(author is null ? 0 : (uint)numbers[author]);
+        if (isNew)
+        {
+            author!.Write(writer);
+        }
+    }
+
+    /// <summary>Reads an author, and adds a new one to those that are <paramref name="known"/>.</summary>
+    public static Author? ReadAuthor(ref ByteReader reader, List<Author> known)
+    {
+        var number = reader.Unsigned();
+        if (number == (ulong)known.Count + 1)
+        {
+            known.Add(Author.Read(ref reader));
+        }
+
+        return number > (ulong)known.Count ? throw new FormatException($"author {number} is unknown")
+            : number == 0 ? null
+            : known[(int)number - 1];
     }
 
     public static void WriteSession(ByteWriter writer, ClientSession session)

@@ -16,6 +16,8 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
         Term = header.Term,
         LogTime = header.LogTime,
     };
+    private readonly List<Author> _authors = [];
+    private Author? _author;
     private SnapshotTag _last;
     private SnapshotCounters _counters;
     private ClientSession? _session;
@@ -52,6 +54,7 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
         );
         Require(Order(tag) >= Order(_last), "the record is out of order");
         Require(!takesOnlyData || !BelongsToCluster(tag), "a restore holds the records of a running cluster");
+        Require(_last != SnapshotTag.Author || tag is SnapshotTag.Put or SnapshotTag.Delete, "an author has no event");
         _last = tag;
         switch (tag)
         {
@@ -66,6 +69,9 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
                 break;
             case SnapshotTag.Put or SnapshotTag.Delete:
                 TakeEvent(SnapshotRecord.ReadVersion(ref reader, isTombstone: tag == SnapshotTag.Delete, withSpace));
+                break;
+            case SnapshotTag.Author:
+                _author = SnapshotRecord.ReadAuthor(ref reader, _authors);
                 break;
             case SnapshotTag.Session:
                 Take(SnapshotRecord.ReadSession(ref reader, _state.Store.Edit));
@@ -151,13 +157,16 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
     private static int Order(SnapshotTag tag) =>
         tag switch
         {
-            SnapshotTag.Delete => (int)SnapshotTag.Put,
+            SnapshotTag.Delete or SnapshotTag.Author => (int)SnapshotTag.Put,
             SnapshotTag.Result => (int)SnapshotTag.Session,
             _ => (int)tag,
         };
 
     private static bool BelongsToCluster(SnapshotTag tag) =>
-        tag is (>= SnapshotTag.Session and <= SnapshotTag.Alarm) or SnapshotTag.Token or >= SnapshotTag.RetryClient;
+        tag
+            is (>= SnapshotTag.Session and <= SnapshotTag.Alarm)
+                or SnapshotTag.Token
+                or (>= SnapshotTag.RetryClient and <= SnapshotTag.RestorePiece);
 
     private void Take(StagedRestore restore)
     {
@@ -206,11 +215,12 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
     {
         Require(version.ModRevision >= Math.Max(header.CompactRevision, _revision), "events are not in order");
         Require(version.ModRevision <= header.Revision, "an event is newer than the snapshot");
+        Require(_author is null || version.ModRevision > header.CompactRevision, "a compacted event has an author");
         _revision = version.ModRevision;
         TakeVersion(version);
         if (verifier is null)
         {
-            _state.Store.RestoreEvent(version);
+            _state.Store.RestoreEvent(version, _author);
         }
     }
 

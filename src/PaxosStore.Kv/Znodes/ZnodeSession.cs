@@ -17,6 +17,10 @@ public readonly record struct ZnodeSession(long Id, long Epoch)
     public static IEnumerable<long> All(KvView view) =>
         view.Under(ZnodeKeys.Of(ZnodeKeys.Sessions, "")).Select(session => session.Lease);
 
+    /// <summary>Returns a session with its present epoch, or null if it has ended.</summary>
+    public static ZnodeSession? Find(KvView view, long id) =>
+        view.Find(ZnodeKeys.Session(id)) is { } record ? new ZnodeSession(id, record.ModRevision) : null;
+
     /// <summary>The paths of a session's ephemeral znodes.</summary>
     public static IEnumerable<string> Ephemerals(KvView view, long id)
     {

@@ -1,5 +1,6 @@
 using System.Threading.Channels;
 using Akka.Actor;
+using Google.Protobuf;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
@@ -32,6 +33,7 @@ internal sealed class PaxosKvStore : IKvStore
     private readonly Func<long> _storageBytes;
     private readonly Channel<PendingWrite> _writes;
     private readonly Channel<PendingRead> _reads;
+    private volatile ByteString _load = ByteString.Empty;
     private readonly Channel<PendingChange> _changes = Channel.CreateBounded<PendingChange>(
         new BoundedChannelOptions(64) { SingleReader = true }
     );
@@ -116,8 +118,11 @@ internal sealed class PaxosKvStore : IKvStore
         BackupStatus? backups = _node.Settings.Backups is { } schedule
             ? new BackupStatus(schedule.Interval, _node.Elapsed - backupAt)
             : null;
-        return new MemberReport(AppliedView.AppliedSlot, GetStorageBytes(), backups);
+        return new MemberReport(AppliedView.AppliedSlot, GetStorageBytes(), backups) { Load = _load };
     }
+
+    /// <inheritdoc/>
+    public void PublishLoad(ReadOnlyMemory<byte> report) => _load = ByteString.CopyFrom(report.Span);
 
     /// <summary>Connects the facade actor and signals it to process requests that are already queued.</summary>
     public void Attach(IActorRef facade)
@@ -254,6 +259,7 @@ internal sealed class PaxosKvStore : IKvStore
             AppliedSlot = report?.AppliedSlot,
             StorageBytes = report?.StorageBytes,
             Backups = report?.Backups,
+            Load = report?.Load.Memory ?? default,
         };
     }
 

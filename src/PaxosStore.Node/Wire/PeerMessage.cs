@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
@@ -31,4 +32,8 @@ internal sealed record MemberStatus(bool IsDiskFull, MemberReport Report) : Mess
 /// <param name="AppliedSlot">The highest applied slot.</param>
 /// <param name="StorageBytes">The size of the journal and the snapshots.</param>
 /// <param name="Backups">Null if the member has no schedule.</param>
-internal sealed record MemberReport(long AppliedSlot, long StorageBytes, BackupStatus? Backups);
+internal sealed record MemberReport(long AppliedSlot, long StorageBytes, BackupStatus? Backups)
+{
+    /// <inheritdoc cref="MemberInfo.Load"/>
+    public ByteString Load { get; init; } = ByteString.Empty;
+}

@@ -603,7 +603,12 @@ internal static class WireCodec
 
     private static WireMemberStatus ToWire(MemberReport report)
     {
-        var wire = new WireMemberStatus { AppliedSlot = report.AppliedSlot, StorageBytes = report.StorageBytes };
+        var wire = new WireMemberStatus
+        {
+            AppliedSlot = report.AppliedSlot,
+            StorageBytes = report.StorageBytes,
+            Load = report.Load,
+        };
         if (report.Backups is { } backups)
         {
             wire.BackupIntervalTicks = backups.Interval.Ticks;
@@ -623,6 +628,6 @@ internal static class WireCodec
         BackupStatus? backups = w.HasBackupIntervalTicks
             ? new BackupStatus(new TimeSpan(w.BackupIntervalTicks), age)
             : null;
-        return new MemberReport(w.AppliedSlot, w.StorageBytes, backups);
+        return new MemberReport(w.AppliedSlot, w.StorageBytes, backups) { Load = w.Load };
     }
 }

@@ -55,6 +55,7 @@ internal static class ServerApp
             common.BcryptCost = options.Get(OptionTable.BcryptCost);
             common.AuthToken = options.Get(OptionTable.AuthToken);
             common.AuthTokenTtl = TimeSpan.FromSeconds(options.Get(OptionTable.AuthTokenTtl));
+            common.SlowRequestTime = options.Get(OptionTable.SlowRequestTime);
             common.ServedApis =
             [
                 ClientApi.Etcd,
@@ -69,6 +70,8 @@ internal static class ServerApp
             api.MaxRequestBytes = options.MaxRequestBytes ?? api.MaxRequestBytes;
             api.WatchProgressInterval = options.Get(OptionTable.WatchProgressInterval);
         });
+        builder.Services.AddLoadReports();
+        AddAuditLog(builder.Services, options);
         AddConsul(builder.Services, options);
         AddZooKeeper(builder.Services, options);
         return builder.Build();
@@ -94,6 +97,19 @@ internal static class ServerApp
         }
 
         app.MapEtcdApi();
+    }
+
+    private static void AddAuditLog(IServiceCollection services, ServerOptions options)
+    {
+        if (options.Values.Has(OptionTable.AuditLog))
+        {
+            var path = options.Get(OptionTable.AuditLog);
+            services.AddAuditLog(provider => new AuditFile(
+                path,
+                provider.GetRequiredService<ILoggerFactory>().CreateLogger("PaxosStore.Server"),
+                provider.GetRequiredService<TimeProvider>()
+            ));
+        }
     }
 
     private static void AddConsul(IServiceCollection services, ServerOptions options)

@@ -97,4 +97,11 @@ internal static partial class Log
             + "with 'paxosctl auth enable --api {Api}'"
     )]
     internal static partial void ApiStillOpen(this ILogger logger, string api);
+
+    [LoggerMessage(
+        EventId = 40,
+        Level = LogLevel.Error,
+        Message = "the audit log is losing lines ({Reason}); the member keeps serving. Check the disk of --audit-log"
+    )]
+    internal static partial void AuditLineLost(this ILogger logger, string reason);
 }

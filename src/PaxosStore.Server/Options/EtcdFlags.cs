@@ -68,7 +68,6 @@ internal static class EtcdFlags
         Switch("enable-lease-checkpoint-persist", AlwaysEnabled, "true", "false"),
         Switch("stop-grpc-service-on-defrag", "defragmentation does not stop the service"),
         Value("warning-apply-duration", "the threshold for logging a slow apply is fixed", "100ms"),
-        Value("warning-unary-request-duration", "slow requests are not logged", "300ms"),
         Value("wait-cluster-ready-timeout", "clients are served as soon as the node is ready", "5s"),
         Value("downgrade-check-time", "feature levels govern upgrades", "5s"),
         Switch("next-cluster-version-compatible", "feature levels govern upgrades"),

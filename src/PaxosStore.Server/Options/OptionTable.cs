@@ -373,6 +373,24 @@ internal static class OptionTable
         Default = "console",
     };
 
+    internal static readonly ConfigOption<string> AuditLog = Path(
+        "Logging",
+        "audit-log",
+        "FILE",
+        "Write a JSON line for each change and each refused request to this file. After 100 MiB the log continues in "
+            + "a numbered file beside it, and the newest 10 files are kept."
+    );
+
+    internal static readonly ConfigOption<TimeSpan> SlowRequestTime = Duration(
+        "Logging",
+        "warning-unary-request-duration",
+        "Log the requests of all APIs that take this long, with their user and address; 0 logs none.",
+        allowsZero: true
+    ) with
+    {
+        Default = "300ms",
+    };
+
     /// <summary>Every option, in the order of the help.</summary>
     internal static IReadOnlyList<ConfigOption> All { get; } =
     [
@@ -410,6 +428,8 @@ internal static class OptionTable
         AutoCompactionRetention,
         Level,
         LogsJson,
+        AuditLog,
+        SlowRequestTime,
         .. ZooKeeperFlags.All,
     ];
 

@@ -89,7 +89,7 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
     public async Task A_long_running_call_survives_a_password_change_but_not_a_revoked_role()
     {
         var credentials = new Credentials(Login: new Login("ann", "secret"));
-        var connection = Guarded.For(() => credentials, isLong: true, connection: null, default);
+        var connection = Guarded.For(ChangeSource.Etcd, () => credentials, isLong: true, connection: null, default);
         await connection.AdmitAsync(AccessRule.ByContent);
         await AsNodeAsync(new UserPasswordCommand("ann", await HashAsync("changed")));
 
@@ -147,7 +147,7 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
     }
 
     private CallerStore StoreFor(Credentials credentials) =>
-        Guarded.For(() => credentials, isLong: false, connection: null, default);
+        Guarded.For(ChangeSource.Etcd, () => credentials, isLong: false, connection: null, default);
 
     private Task<string> HashAsync(string password) =>
         _services.GetRequiredService<Passwords>().HashAsync(password, default);

@@ -174,7 +174,8 @@ public class ConsulAclTests
         );
         host.Store.TimeJump = TimeSpan.FromMinutes(30);
         Assert.Equal((200, "true"), await AskAsync(host.Address, Secret, "PUT kv/a 1"));
-        Assert.Equal((403, "Permission denied"), await AskAsync(host.Address, Secret, "PUT kv/b 1"));
+        var (status, denial) = await AskAsync(host.Address, Secret, "PUT kv/b 1");
+        Assert.Matches(@"^403 Permission denied: user ""consul-\S+"" may not PUT /v1/kv/ ""b""$", $"{status} {denial}");
 
         await AskAsync(host.Address, Root, $"DELETE acl/token/{Accessor}");
         Assert.Equal((403, "ACL not found"), await AskAsync(host.Address, Secret, "PUT kv/a 1"));

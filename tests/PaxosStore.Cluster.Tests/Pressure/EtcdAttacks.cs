@@ -5,6 +5,7 @@ using Google.Protobuf;
 using Google.Protobuf.Reflection;
 using PaxosStore.Api.Etcd;
 using PaxosStore.Api.Etcd.Json;
+using Paxosstorepb;
 using static PaxosStore.Cluster.Tests.Pressure.PressureData;
 
 namespace PaxosStore.Cluster.Tests.Pressure;
@@ -30,7 +31,7 @@ internal static class EtcdAttacks
         {
             OnlyWithoutRights = EndsTheTest.Contains(name),
             NeedsChurn = Streams.Contains(name),
-            Writes = method.Service.Name is "KV" or "Lease" or "Lock" or "Election",
+            Writes = method.Service.Name is "KV" or "Lease" or "Lock" or "Election" || name == "History/Revert",
         };
 
     public static RangeRequest Everything => new() { Key = Text(Root), RangeEnd = EndOf(Root) };
@@ -128,12 +129,50 @@ internal static class EtcdAttacks
             [
                 ("", () => [new V3Electionpb.LeaderRequest { Name = TinyQueue }]),
             ],
+            "History/Changes" =>
+            [
+                ("", () => [new ChangesRequest { Limit = int.MaxValue }]),
+                (" no match", () => [new ChangesRequest { Prefix = Text("no match"), Limit = int.MaxValue }]),
+            ],
+            "History/Versions" =>
+            [
+                ("", () => [new VersionsRequest { Selection = Under(Root), Limit = int.MaxValue }]),
+                (" znodes", () => [new VersionsRequest { Selection = Under("/"), Limit = int.MaxValue }]),
+            ],
+            "History/List" =>
+            [
+                ("", () => [new ListRequest { Selection = Under(Root) }]),
+                (" at a time", () => [new ListRequest { Selection = Under(Root), UnixMs = 1 }]),
+                (" znodes", () => [new ListRequest { Selection = Under("/") }]),
+            ],
+            "History/Revert" =>
+            [
+                ("", () => [new RevertRequest { Entries = { Enumerable.Range(0, 500).Select(RevertJunk) } }]),
+                (" empty fields", () =>
+                    [new RevertRequest { Entries = { Enumerable.Repeat(new WireEntry(), 700_000) } }]
+                ),
+            ],
             "Auth/Authenticate" => [("", () => [new AuthenticateRequest { Name = "root", Password = "wrong" }])],
             "Auth/UserAdd" => [("", () => [new AuthUserAddRequest { Name = new('u', 30_000), Password = "p" }])],
             _ => [("", () => [Inflate(method.InputType)])],
         };
 
     private static ByteString TinyQueue => Text(Tiny.TrimEnd('/'));
+
+    private static Selection Under(string prefix) =>
+        new()
+        {
+            Name = Text(prefix),
+            IsPrefix = true,
+            Znodes = prefix == "/",
+        };
+
+    private static WireEntry RevertJunk(int number) =>
+        new()
+        {
+            Name = Text($"{Junk}{number}"),
+            Content = new WireContent { Value = Bytes(3_000) },
+        };
 
     private static RangeRequest Limited(int limit) => new(TinyKeys) { Limit = limit };
 

@@ -21,7 +21,7 @@ public sealed class PressureTests(ITestOutputHelper output)
     private const int Connections = 50;
     private const string Slice =
         "^(grpc KV/Range|json KV/Range|grpc KV/Txn logged reads|grpc Watch/Watch many|consul GET /v1/health/service/"
-        + "|zookeeper SetAcl|transport unfinished znode request)$";
+        + "|grpc History/Versions|zookeeper SetAcl|transport unfinished znode request)$";
 
     private static readonly TimeSpan RoundTime = TimeSpan.FromSeconds(3);
 

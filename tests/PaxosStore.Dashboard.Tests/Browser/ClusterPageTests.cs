@@ -20,6 +20,7 @@ public class ClusterPageTests(Chromium chromium)
     private static async Task KillMembersAsync(AllApisCluster cluster, IBrowserContext profile)
     {
         var page = await profile.OpenAsync(cluster, "");
+        await page.SetViewportSizeAsync(1280, 1080);
         var verdict = page.Locator(".verdict");
         var third = page.Having(".members tr", "n3").Locator(".state");
         await Expect(verdict).ToContainTextAsync("The cluster is healthy");
@@ -27,15 +28,19 @@ public class ClusterPageTests(Chromium chromium)
         await Expect(page.Locator("#loading")).ToHaveCountAsync(0);
         await Expect(third).ToHaveCSSAsync("color", "rgb(21, 128, 61)");
         await Expect(page.Having(".tiles .card", "Last backup")).ToContainTextAsync("every 1 h");
+        await Expect(page.Locator(".timeline")).ToContainTextAsync("became the leader");
+        await Expect(page.Locator(".timeline")).ToContainTextAsync("n1 took a backup");
 
         using (var stop = new CancellationTokenSource())
         {
             var traffic = SendRequestsAsync(cluster, stop.Token);
             await Expect(page.Locator(".chart").First.Locator(".legend b"))
                 .ToHaveTextAsync([Positive, Positive, Positive]);
+            await Expect(page.Having(".clients tr", "consul/load/")).ToContainTextAsync("127.0.0.1 · consul");
+            await Expect(page.Having(".clients tr", "etcd")).ToContainTextAsync("load/");
 
             // A screenshot needs charts that are full.
-            await Task.Delay(TimeSpan.FromMinutes(Pages.ScreenshotDirectory is null ? 0 : 2.2));
+            await Task.Delay(TimeSpan.FromMinutes(Pages.ScreenshotDirectory is null ? 0 : 1.7));
             await page.CaptureAsync("dashboard");
             await stop.CancelAsync();
             await traffic;
@@ -46,6 +51,11 @@ public class ClusterPageTests(Chromium chromium)
         await Expect(third).ToHaveCSSAsync("color", "rgb(220, 38, 38)");
         await Expect(verdict).ToContainTextAsync("The cluster needs attention");
         await Expect(verdict).ToContainTextAsync("No further member may fail");
+
+        // The member has recorded all this by itself, so a new page shows it at once.
+        await page.ReloadAsync();
+        await Expect(page.Locator(".timeline")).ToContainTextAsync("n3 became unreachable");
+        await Expect(page.Locator(".chart").First.Locator(".line").Last).ToHaveAttributeAsync("d", Positive);
         await page.CaptureAsync("dashboard-failure");
 
         cluster.Cluster.Nodes[1].Kill();
@@ -65,6 +75,7 @@ public class ClusterPageTests(Chromium chromium)
         );
         await Expect(verdict).ToContainTextAsync("The cluster refuses writes");
         await Expect(page.Having(".problem", "NOSPACE")).ToContainTextAsync("paxosctl compact");
+        await Expect(page.Locator(".timeline")).ToContainTextAsync("The alarm NOSPACE was raised");
         await page.CaptureAsync("dashboard-alarm");
     }
 
@@ -80,7 +91,14 @@ public class ClusterPageTests(Chromium chromium)
         {
             writes = Math.Clamp(writes + ((random.NextDouble() - 0.5) / 2), 5, 10);
             await Task.WhenAll([
-                .. Enumerable.Range(0, (int)writes).Select(i => cluster.SetAsync($"load/{i}", $"{round}")),
+                .. Enumerable
+                    .Range(0, (int)writes)
+                    .Select(i =>
+                        cluster
+                            .Cluster.Clients[1 + (i / 4 % 2)]
+                            .Kv.PutAsync(new() { Key = StoreSetup.Bytes($"load/{i}") }, cancellationToken: default)
+                            .ResponseAsync
+                    ),
                 .. Enumerable.Range(0, random.Next(1, 6)).Select(i => cluster.PutAsync($"kv/load/{i}", $"{round}")),
                 zooKeeper.DoAsync(ZkRequest.SetData("/load", $"{round}")),
                 Task.Delay(100, CancellationToken.None),

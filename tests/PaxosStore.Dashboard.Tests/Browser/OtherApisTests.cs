@@ -67,7 +67,7 @@ public class OtherApisTests(Chromium chromium)
         await Expect(page.Locator(".facts")).ToContainTextAsync($"session 0x{broker.Session.Id:x}");
         await page.CaptureAsync("dashboard-znodes");
         await broker.DoAsync(ZkRequest.CloseSession());
-        await Expect(page.Locator(".entry")).ToContainTextAsync("This znode does not exist");
+        await Expect(page.Locator(".entry")).ToContainTextAsync("This znode was deleted");
 
         await page.SelectAsync("/vault");
         await Expect(page.Locator(".entry")).ToContainTextAsync("lack the permission");
@@ -93,7 +93,7 @@ public class OtherApisTests(Chromium chromium)
         Assert.Equal("theirs", (await client.DoAsync(ZkRequest.GetData("/queue/job-073512"))).Data);
         await page.Button("Delete").ClickAsync();
         await page.ConfirmAsync("Delete");
-        await Expect(page.Locator(".entry")).ToContainTextAsync("This znode does not exist");
+        await Expect(page.Locator(".entry")).ToContainTextAsync("This znode was deleted");
 
         await page.Button("New znode").ClickAsync();
         await page.GetByLabel("Name").FillAsync("/vault/new");

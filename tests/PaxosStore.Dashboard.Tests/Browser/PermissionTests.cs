@@ -86,6 +86,7 @@ public class PermissionTests(Chromium chromium)
         await Expect(page.Locator(".tree .count")).ToHaveTextAsync(["1", "2"]);
         await Expect(page.Locator(".largest header")).ToContainTextAsync("3 keys");
         await Expect(page.Locator(".changes tr")).ToHaveCountAsync(3);
+        await Expect(page.Locator(".changes .author")).ToHaveTextAsync(["etcd", "etcd", "etcd"]);
         await page.Link("shared/motd").ClickAsync();
         await Expect(page.Locator(".entry")).ToContainTextAsync("read-only");
         await Expect(page.Button("Edit")).ToHaveCountAsync(0);
@@ -121,6 +122,10 @@ public class PermissionTests(Chromium chromium)
         await page.Link("Locks and sessions").ClickAsync();
         await Expect(page.Locator(".locks b")).ToHaveTextAsync(["teams/shop/lock"]);
         await Expect(page.Locator(".sessions tbody tr")).ToHaveCountAsync(1);
+
+        await page.Link("Cluster").ClickAsync();
+        await Expect(page.Locator(".timeline")).ToBeVisibleAsync();
+        await Expect(page.Locator(".clients")).ToHaveCountAsync(0);
     }
 
     private async Task LoseAccessAsync(AllApisCluster cluster, IPage page)

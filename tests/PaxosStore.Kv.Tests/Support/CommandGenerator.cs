@@ -3,6 +3,7 @@ using System.Reflection;
 using System.Text;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.History;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
@@ -93,7 +94,8 @@ internal sealed class CommandGenerator
     {
         var caller = OneIn(10) ? new Caller(NextName(), View.Auth.Revision) : Caller.Node;
         caller = OneIn(20) ? Caller.Guest(Pick(Enum.GetValues<ClientApi>())) : caller;
-        return (KvCommand)Next(type)! with { Caller = caller };
+        var origin = OneIn(3) ? null : (Author)Next(typeof(Author))!;
+        return (KvCommand)Next(type)! with { Caller = caller, Origin = origin };
     }
 
     public object? Next(Type type, string? name = null) =>
@@ -156,6 +158,14 @@ internal sealed class CommandGenerator
                 MinModRevision = NextNumber(),
             },
             Permission grant => grant with { Range = grant.Range with { Space = Pick(Enum.GetValues<KeySpace>()) } },
+            EntryContent content => content with
+            {
+                Flags = Pick(0UL, ulong.MaxValue),
+                Acl = (ImmutableArray<AclEntry>)Next(typeof(ImmutableArray<AclEntry>))!,
+                IsContainer = OneIn(3),
+                NextSequence = (int)Next(typeof(int))!,
+            },
+            RevertStep step when OneIn(3) => step with { Content = null },
             AclToken token => token with { Grants = NextArray<AclGrant>(null) },
             UserAddCommand user when OneIn(3) => user with { PasswordHash = null },
             CatalogRegisterCommand register when OneIn(3) => register with { Service = null },
@@ -165,6 +175,11 @@ internal sealed class CommandGenerator
             RoleRevokeCommand when View.Auth.Roles.Values.FirstOrDefault(r => !r.Permissions.IsEmpty) is { } role =>
                 new RoleRevokeCommand(role.Name, role.Permissions[0].Range),
             LeaseRevokeCommand when View.LeaseIds() is [var id, ..] => new LeaseRevokeCommand(id),
+            RevertCommand revert when OneIn(2) => revert with { Space = KeySpace.User },
+            RevertCommand revert => new RevertCommand(KeySpace.Znodes, [.. revert.Steps.Select(ForZnode)])
+            {
+                Ids = NextArray<AclId>(null),
+            },
             ConsulRootCommand => new ConsulRootCommand(Pick("", "a/")),
             RegisterClientCommand => new RegisterClientCommand(Pick(1, 2)),
             NumberedWriteCommand write => write with { ClientId = Pick(1, 2), Number = _random.Next(1, 20) },
@@ -181,6 +196,12 @@ internal sealed class CommandGenerator
             },
             _ => value,
         };
+
+    private RevertStep ForZnode(RevertStep step)
+    {
+        var path = Pick(Paths);
+        return step with { Name = Bytes.Of(path), SeenRevision = View.Find(ZnodeKeys.Node(path))?.ModRevision ?? 0 };
+    }
 
     private ZnodeSession SessionOf(long id) => new(id, Find(ZnodeKeys.Session(id))?.ModRevision ?? 0);
 

@@ -62,6 +62,17 @@ internal sealed class CallerStore(
     // authentication is enabled, so that the client does not lose its locks. New calls must authenticate.
     private bool _renewsWithoutAuth;
 
+    /// <summary>Gets or sets the client's API and address, and a name that it has outside the store's users.</summary>
+    internal required Author Origin { get; set; }
+
+    /// <summary>Gets the caller of the last operation, or null if it was not authenticated.</summary>
+    internal Caller? LastCaller { get; private set; }
+
+    /// <summary>Gets the client, under the name of its user if it has signed in.</summary>
+    internal Author Client => LastCaller?.Sign(Origin) ?? Origin;
+
+    internal RequestMonitor Monitor => guarded.Monitor;
+
     /// <summary>Gets this member's latest state.</summary>
     internal KvView View => store.View;
 
@@ -107,10 +118,8 @@ internal sealed class CallerStore(
             RequestAccount.Current?.OnWrite();
             try
             {
-                var result = await store.ExecuteAsync(
-                    caller is null ? command : command with { Caller = caller },
-                    cancellation
-                );
+                var result = await store.ExecuteAsync(command with { Caller = caller, Origin = Origin }, cancellation);
+                Monitor.Audit.RecordCommand(this, command, isCertain: true);
 
                 // A renewal without a caller succeeds only while authentication is disabled.
                 if (renews && caller is null && _user is null)
@@ -125,6 +134,11 @@ internal sealed class CallerStore(
                 // The command was rejected because users or roles changed after the credentials were checked.
                 view = await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
             }
+            catch (Exception e) when (e is OperationCanceledException or KvException { Outcome: KvOutcome.Unknown })
+            {
+                Monitor.Audit.RecordCommand(this, command, isCertain: false);
+                throw;
+            }
         }
     }
 
@@ -132,7 +146,7 @@ internal sealed class CallerStore(
     /// Executes a cleanup command with the node's identity, because the caller may have lost its permissions.
     /// </summary>
     internal ValueTask<KvResult> UndoAsync(KvCommand command) =>
-        store.ExecuteAsync(command with { Caller = Caller.Node }, CancellationToken.None);
+        store.ExecuteAsync(command with { Caller = Caller.Node, Origin = Client }, CancellationToken.None);
 
     /// <summary>Returns a view and the caller, authenticated against that view.</summary>
     /// <exception cref="KvException">
@@ -181,6 +195,15 @@ internal sealed class CallerStore(
         var isCorrupt = seen.View.Alarms.Count > 0 && seen.View.HasAlarm(AlarmKind.Corrupt);
         return isCorrupt && !serializable ? throw new KvException(KvErrorCode.Corrupt) : seen.View;
     }
+
+    /// <summary>Records a refused password. An unknown name is left out, because it may be a mistyped password.</summary>
+    internal void RecordRefusedSignIn(string? user) =>
+        Monitor.Audit.RecordRefusal(
+            Origin.As(user is not null && View.Auth.Users.ContainsKey(user) ? user : ""),
+            "sign-in",
+            key: default,
+            "authentication failed"
+        );
 
     /// <summary>Opens a watcher. Call <see cref="CheckReadAsync"/> before its events go to the client.</summary>
     internal IKvWatcher Watch(WatchSpec spec) => store.Watch(spec);
@@ -264,6 +287,7 @@ internal sealed class CallerStore(
                 guarded.ByToken(view, tokenId);
             }
 
+            LastCaller = current;
             return new CallerView(view, current);
         }
 
@@ -277,6 +301,7 @@ internal sealed class CallerStore(
         var callerView = isOpen
             ? await guarded.IdentifyOnOpenApiAsync(view, credentials, cancellation)
             : await guarded.IdentifyAsync(view, credentials, isFresh, cancellation);
+        LastCaller = callerView.Caller;
         if (callerView.Caller is not { } found || callerView.View.Auth.CheckUser(found) != KvErrorCode.None)
         {
             return callerView;

@@ -1,3 +1,4 @@
+using System.Net;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Options;
 using PaxosStore.Kv;
@@ -49,6 +50,7 @@ internal sealed class GuardedStore(
     Passwords passwords,
     TokenRenewer renewer,
     StartupGate gate,
+    RequestMonitor monitor,
     IOptions<CommonOptions> options,
     TimeProvider time
 )
@@ -64,7 +66,10 @@ internal sealed class GuardedStore(
     /// </summary>
     internal bool SignsTokens => _jwt is not null;
 
+    internal RequestMonitor Monitor => monitor;
+
     /// <summary>Returns the store for one client.</summary>
+    /// <param name="source">The API that the client uses.</param>
     /// <param name="getCredentials">
     /// Returns the client's credentials. Called only while authentication is enabled.
     /// </param>
@@ -72,11 +77,21 @@ internal sealed class GuardedStore(
     /// <param name="connection">The features of the client's connection or request.</param>
     /// <param name="disconnected">Cancelled when the client disconnects.</param>
     internal CallerStore For(
+        ChangeSource source,
         Func<Credentials> getCredentials,
         bool isLong,
         IFeatureCollection? connection,
         CancellationToken disconnected
-    ) => new(store, this, gate, getCredentials, isLong, connection?.Get<ConnectionAccount>(), disconnected);
+    )
+    {
+        var account = connection?.Get<ConnectionAccount>();
+        var address = (account?.Remote as IPEndPoint)?.Address;
+        address = address is { IsIPv4MappedToIPv6: true } ? address.MapToIPv4() : address;
+        return new CallerStore(store, this, gate, getCredentials, isLong, account, disconnected)
+        {
+            Origin = new Author(source, address: address?.ToString() ?? ""),
+        };
+    }
 
     /// <summary>
     /// Issues a token for a password. The state machine accepts a simple token only if users and roles have not changed

@@ -51,7 +51,7 @@ internal sealed class AgentAuthenticator(GuardedStore guarded)
         };
         try
         {
-            var store = guarded.For(() => credentials, isLong: false, call.Features, call.Aborted);
+            var store = guarded.For(ChangeSource.Consul, () => credentials, isLong: false, call.Features, call.Aborted);
             var state = await store.ReadAsync(ReadConsistency.Serializable, call.Aborted);
             var key = AclRule.KeyOf(AclResource.Node, node);
             GuardedStore.ThrowIfError(state.View.Auth.Check(state.Caller, Access.Write, key));

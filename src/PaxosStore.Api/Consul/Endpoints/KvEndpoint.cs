@@ -60,7 +60,7 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
         switch (result.Failures)
         {
             case [{ Error: ConsulError.PermissionDenied }]:
-                throw ConsulException.Forbidden("Permission denied");
+                throw ConsulException.Forbidden(ConsulException.Denied);
             case [{ Error: ConsulError.InvalidSession }]:
                 throw ConsulException.ServerError($"invalid session \"{call.Parameter("acquire")}\"");
         }

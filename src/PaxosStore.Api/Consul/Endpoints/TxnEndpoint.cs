@@ -90,6 +90,13 @@ internal sealed class TxnEndpoint(ConsulStore store, ConsulOptions options) : IC
         var result = command.NeedsLog(state.View, state.Caller)
             ? (CatalogTxnResult)await store.ExecuteAsync(call, command)
             : command.Evaluate(state.View, state.Caller);
+        if (result.Failures.FirstOrDefault(failure => failure.Error == ConsulError.PermissionDenied) is { } denied)
+        {
+            var caller = store.ForCaller(call);
+            var key = ops[(int)denied.Op] is ConsulKvOp op ? state.View.Auth.Apis.UnderRoot(op.Key.Span) : [];
+            caller.Monitor.RecordDenial(caller.Client, "PUT /v1/txn", key);
+        }
+
         var errors = result
             .Failures.Select(failure =>
                 Array.Find(invalid, error => error.OpIndex == failure.Op)

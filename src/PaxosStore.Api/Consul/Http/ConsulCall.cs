@@ -40,12 +40,21 @@ internal sealed partial class ConsulCall
     /// <summary>Whether a blocking query has waited already, in an earlier run of the handler.</summary>
     internal bool HasWaited { get; set; }
 
+    /// <summary>Whether the request has waited for a change, so that its duration says nothing.</summary>
+    internal bool HasBlocked { get; set; }
+
+    /// <summary>The store for this client, or null before its first use.</summary>
+    internal CallerStore? Store { get; set; }
+
     internal string Method => _http.Request.Method;
 
     /// <summary>The decoded path. Each character stands for one byte.</summary>
     internal string Path { get; }
 
     internal string RawQuery { get; }
+
+    /// <summary>The size of the body, once it has been read.</summary>
+    internal int BodyLength => _body?.Length ?? 0;
 
     /// <summary>The matched route, or null before routing.</summary>
     internal ConsulRoute? Route { get; set; }

@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Consul.AgentSupport;
+using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
 
@@ -13,6 +14,7 @@ namespace PaxosStore.Api.Consul.Http;
 internal sealed class ConsulRouter(
     IEnumerable<IConsulEndpoint> endpoints,
     AgentAuthenticator agents,
+    ConsulStore store,
     ConsulOptions options,
     IMeterFactory meters,
     ILogger<ConsulRouter> logger
@@ -36,6 +38,7 @@ internal sealed class ConsulRouter(
     internal async Task ServeAsync(HttpContext http)
     {
         using var activity = ApiDiagnostics.StartRequest("consul", "unknown route", http);
+        var start = Stopwatch.GetTimestamp();
         ConsulCall? call = null;
         try
         {
@@ -45,11 +48,11 @@ internal sealed class ConsulRouter(
         }
         catch (ConsulException e)
         {
-            await WriteErrorAsync(http.Response, e);
+            await WriteErrorAsync(http.Response, OnError(call, e));
         }
         catch (KvException e)
         {
-            await WriteErrorAsync(http.Response, ConsulException.From(e));
+            await WriteErrorAsync(http.Response, OnError(call, ConsulException.From(e)));
         }
         catch (BackupCancelledException)
         {
@@ -71,6 +74,11 @@ internal sealed class ConsulRouter(
             await WriteErrorAsync(http.Response, ConsulException.ServerError("internal error"));
         }
 
+        if (call is not null)
+        {
+            Record(call, http, Stopwatch.GetElapsedTime(start));
+        }
+
         // Counting only known routes keeps the number of labels bounded.
         if (call?.Route is { } route)
         {
@@ -81,6 +89,49 @@ internal sealed class ConsulRouter(
             activity?.SetTag("http.response.status_code", status);
             activity?.SetStatus(status >= 500 ? ActivityStatusCode.Error : ActivityStatusCode.Unset);
         }
+    }
+
+    // Only the route is named, because the rest of a path can be a secret, such as the ID of a session.
+    private static string GetOperation(ConsulCall call) =>
+        call.Route is { } route ? $"{route.Method} {route.Path}" : "unknown route";
+
+    private byte[] GetKey(ConsulCall call) =>
+        call.Route?.Path == "/v1/kv/" && store.HasState ? store.View.Auth.Apis.UnderRoot(call.ArgumentBytes) : [];
+
+    private void Record(ConsulCall call, HttpContext http, TimeSpan elapsed)
+    {
+        var caller = store.ForCaller(call);
+        var counts = RequestCounts.Of(
+            bytes: call.Path.Length + call.BodyLength + (http.Response.ContentLength ?? 0),
+            time: call.HasBlocked ? null : elapsed,
+            hasFailed: http.Response.StatusCode is >= 400 and not StatusCodes.Status404NotFound,
+            watches: call.HasBlocked ? 1 : 0
+        );
+        caller.Monitor.Record(caller.Client, GetOperation(call), GetKey(call), counts);
+    }
+
+    /// <summary>Records a refusal, and adds the user and the key to a plain denial.</summary>
+    private ConsulException OnError(ConsulCall? call, ConsulException error)
+    {
+        if (call is null || error.Status != StatusCodes.Status403Forbidden)
+        {
+            return error;
+        }
+
+        var (caller, operation) = (store.ForCaller(call), GetOperation(call));
+        if (!error.Message.StartsWith(ConsulException.Denied, StringComparison.Ordinal))
+        {
+            caller.Monitor.Audit.RecordRefusal(caller.Client, operation, GetKey(call), "no valid credentials");
+            return error;
+        }
+
+        caller.Monitor.RecordDenial(caller.Client, operation, GetKey(call));
+        var key = call.Route?.Path == "/v1/kv/" ? call.ArgumentBytes : [];
+        return error.Message == ConsulException.Denied
+            ? ConsulException.Forbidden(
+                $"{error.Message}: {RequestMonitor.DescribeDenial(caller.Client, operation, key)}"
+            )
+            : error;
     }
 
     private async Task<bool> DispatchOnceAsync(ConsulCall call)

@@ -92,6 +92,7 @@ internal sealed class ConsulStore(
     /// <summary>Returns false if the time runs out before a watched key changes after a revision.</summary>
     internal async ValueTask<bool> WaitForChangeAsync(ConsulCall call, KeyRange[] watched, long after, TimeSpan wait)
     {
+        call.HasBlocked = true;
         using var end = streams.Begin(requiresLeader: false, call.Aborted);
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(end.Token);
         timeout.CancelAfter(wait);
@@ -210,6 +211,12 @@ internal sealed class ConsulStore(
         return maxStale > TimeSpan.Zero && store.Status.TimeSinceLeaderContact > maxStale;
     }
 
-    private CallerStore ForCaller(ConsulCall call) =>
-        guarded.For(() => call.Credentials, isLong: false, call.Features, call.Aborted);
+    internal CallerStore ForCaller(ConsulCall call) =>
+        call.Store ??= guarded.For(
+            ChangeSource.Consul,
+            () => call.Credentials,
+            isLong: false,
+            call.Features,
+            call.Aborted
+        );
 }

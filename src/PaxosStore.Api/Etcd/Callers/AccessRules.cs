@@ -72,6 +72,8 @@ internal static class AccessRules
             .. Service("paxosstorepb.Apis", AccessRule.Root, "Switch", "SetConsulRoot"),
             .. Service("paxosstorepb.Restore", AccessRule.Anyone, "Status"),
             .. Service("paxosstorepb.Restore", AccessRule.Root, "Summary", "Step"),
+            .. Service("paxosstorepb.History", AccessRule.ByContent, "Changes", "Versions", "List", "Revert"),
+            .. Service("paxosstorepb.Load", AccessRule.LocalRoot, "Top"),
             .. Service("v3lockpb.Lock", AccessRule.ByContent, "Lock", "Unlock"),
             .. Service(
                 "v3electionpb.Election",

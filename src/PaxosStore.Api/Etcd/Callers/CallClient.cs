@@ -19,6 +19,7 @@ internal static class CallClient
     internal static ValueTask AdmitAsync(this GuardedStore guarded, ServerCallContext context, bool isLong)
     {
         var caller = guarded.For(
+            ChangeSource.Etcd,
             () => GetCredentials(context),
             isLong,
             context.Http().Features,
@@ -35,6 +36,10 @@ internal static class CallClient
     /// <summary>Returns the store for the call's client.</summary>
     internal static CallerStore Store(this ServerCallContext context) =>
         (CallerStore)context.UserState[typeof(CallerStore)];
+
+    /// <summary>Returns the store for the call's client, or null if the call ended before its admission.</summary>
+    internal static CallerStore? FindStore(this ServerCallContext context) =>
+        context.UserState.TryGetValue(typeof(CallerStore), out var store) ? (CallerStore)store : null;
 
     /// <summary>Returns whether the client asked for the call to fail when there is no leader.</summary>
     internal static bool RequiresLeader(this ServerCallContext context) => GetHeader(context, "hasleader") == "true";
@@ -80,11 +85,14 @@ internal static class CallClient
         {
             var (view, caller) = await store.ReadAsync(ReadConsistency.Serializable, cancellation);
             GuardedStore.ThrowIfError(view.Auth.Check(caller, Access.Read, range));
+            CallRecorder.RecordWatch(store, range, error: null);
             return null;
         }
         catch (KvException e)
         {
-            return EtcdErrors.WatchRefused(EtcdErrors.FromStore(e.Code));
+            var error = EtcdErrors.FromStore(e.Code);
+            CallRecorder.RecordWatch(store, range, error);
+            return EtcdErrors.WatchRefused(error);
         }
     }
 

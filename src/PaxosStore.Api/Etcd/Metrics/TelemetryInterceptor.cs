@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using Google.Protobuf;
 using Grpc.Core;
 using PaxosStore.Api.Etcd.Callers;
 
@@ -26,15 +27,18 @@ internal sealed class TelemetryInterceptor(GrpcMetrics metrics) : CallFilter
         metrics.Started.Add(1, tags);
         var start = Stopwatch.GetTimestamp();
         var code = StatusCode.Unknown;
+        TReply? reply = default;
+        RpcException? error = null;
         try
         {
-            var reply = await next();
+            reply = await next();
             code = StatusCode.OK;
             return reply;
         }
         catch (RpcException e)
         {
             code = e.StatusCode;
+            error = e;
             activity?.SetStatus(ActivityStatusCode.Error, GetGoName(code));
             throw;
         }
@@ -43,10 +47,16 @@ internal sealed class TelemetryInterceptor(GrpcMetrics metrics) : CallFilter
             metrics.Handled.Add(1, new TagList(tags) { { "grpc_code", GetGoName(code) } });
 
             // These methods wait for other clients, so their duration does not measure server latency.
-            if (context.Method is not ("/v3lockpb.Lock/Lock" or "/v3electionpb.Election/Campaign"))
+            var waits = context.Method is "/v3lockpb.Lock/Lock" or "/v3electionpb.Election/Campaign";
+            var elapsed = Stopwatch.GetElapsedTime(start);
+            if (!waits)
             {
-                metrics.Duration.Record(Stopwatch.GetElapsedTime(start).TotalSeconds, tags);
+                metrics.Duration.Record(elapsed.TotalSeconds, tags);
             }
+
+            var method = (string)tags[0].Value!;
+            TimeSpan? time = kind == MethodType.Unary && !waits ? elapsed : null;
+            CallRecorder.Record(context, method, request as IMessage, reply as IMessage, error, time);
         }
     }
 

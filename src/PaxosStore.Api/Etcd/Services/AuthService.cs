@@ -55,6 +55,7 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
         }
         catch (KvException e) when (e.Code == KvErrorCode.AuthFailed)
         {
+            context.Store().RecordRefusedSignIn(request.Name);
             throw store.View.Auth.Users.TryGetValue(request.Name, out var user) && user.PasswordHash is null
                 ? EtcdErrors.NoPasswordUser
                 : EtcdErrors.AuthFailed;

@@ -123,6 +123,8 @@ internal sealed class LeaseService(
 
                 var result = (LeaseKeepAliveResult)
                     await context.Store().ExecuteAsync(new LeaseKeepAliveCommand(ids.ToImmutable()), end.Token);
+                var renewals = new RequestCounts { Requests = ids.Count };
+                context.Store().Monitor.Record(context.Store().Client, nameof(LeaseKeepAlive), key: default, renewals);
                 for (var i = 0; i < ids.Count; i++)
                 {
                     if (result.TtlSeconds[i] == LeaseKeepAliveResult.Denied)

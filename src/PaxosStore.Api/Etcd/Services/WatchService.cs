@@ -52,7 +52,7 @@ internal sealed class WatchService(
         context.ReportIncarnation(store);
         using var end = streams.Begin(context);
         var account = RequestAccount.Current;
-        var sink = new FrameSink(writer, flush, FlushBytes, account, isJson: context is GatewayCall);
+        var sink = new FrameSink(writer, flush, FlushBytes, context.Store(), account, isJson: context is GatewayCall);
         try
         {
             await new WatchStream(store, context.Store(), headers, options.Value, sink, account).RunAsync(

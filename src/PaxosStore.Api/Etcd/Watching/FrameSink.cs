@@ -1,4 +1,5 @@
 using Grpc.Core;
+using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Kv.Memory;
 
@@ -12,6 +13,7 @@ internal sealed class FrameSink(
     IServerStreamWriter<WatchFrame> writer,
     StreamFlush flush,
     int flushBytes,
+    CallerStore caller,
     RequestAccount? account,
     bool isJson
 )
@@ -42,6 +44,7 @@ internal sealed class FrameSink(
             return;
         }
 
+        CallRecorder.RecordEvents(caller, _bufferedBytes);
         _bufferedBytes = 0;
         await flush(cancellation);
         account?.EndReply();

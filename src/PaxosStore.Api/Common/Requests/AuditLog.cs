@@ -1,0 +1,172 @@
+using System.Buffers;
+using System.Diagnostics.Metrics;
+using System.Text;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using System.Threading.Channels;
+using PaxosStore.Formats;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.History;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
+using PaxosStore.Kv.Users;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>The destination of the audit log. The log is off unless the services contain one.</summary>
+public interface IAuditSink
+{
+    /// <summary>Appends one line, and returns false if it is lost. It may block.</summary>
+    bool TryWrite(string line);
+}
+
+/// <summary>
+/// Formats the lines of the audit log, and queues those of requests for the <see cref="AuditWriter"/>. A line is built
+/// from names only, never from a whole request, so it cannot hold a value, a password or a token.
+/// </summary>
+internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSink? sink = null)
+{
+    /// <summary>The lines that may wait for a slow disk.</summary>
+    public const int MaxQueuedLines = 2_048;
+
+    private static readonly JsonWriterOptions Json = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+
+    private readonly Channel<string> _queue = Channel.CreateBounded<string>(MaxQueuedLines);
+    private readonly Counter<long>? _lost = sink is null
+        ? null
+        : meters
+            .CreateApiMeter()
+            .Counter("paxosstore_audit_lost_lines_total", "Lines that are missing from the audit log.");
+
+    public ChannelReader<string> Queue => _queue.Reader;
+
+    public static string Format(RevisionChange change) =>
+        Format("change", Units.Time(change.Stamp.UnixMs), change.Stamp.Author, json =>
+        {
+            json.WriteNumber("revision", change.Revision);
+            json.WriteString("entries", change.Noun + "s");
+            json.WriteNumber("created", change.Created);
+            json.WriteNumber("changed", change.Changed);
+            json.WriteNumber("deleted", change.Deleted);
+            json.WriteString("prefix", RequestMonitor.Show(change.Prefix.Span));
+            json.WriteStartArray("names");
+            foreach (var name in change.Names)
+            {
+                json.WriteStringValue(RequestMonitor.Show(name.Span));
+            }
+
+            json.WriteEndArray();
+        });
+
+    /// <summary>Formats the notice that the history no longer holds some revisions.</summary>
+    public string FormatGap(long after, long through) => Format("gap", time.GetUtcNow(), author: null, json =>
+        {
+            json.WriteNumber("after_revision", after);
+            json.WriteNumber("through_revision", through);
+        });
+
+    public void CountLost(long lines) => _lost?.Add(lines);
+
+    /// <summary>Records a command if it changes users, permissions or the store as a whole.</summary>
+    /// <param name="sender">The sender.</param>
+    /// <param name="command">The command.</param>
+    /// <param name="isCertain">False if the command may or may not have been applied.</param>
+    public void RecordCommand(CallerStore sender, KvCommand command, bool isCertain)
+    {
+        if (sink is not null && Describe(command) is var (operation, subject))
+        {
+            RecordAdministration(sender.Client, operation, subject, isCertain);
+        }
+    }
+
+    /// <summary>Records a change of users, members or the store as a whole.</summary>
+    public void RecordAdministration(Author client, string operation, string subject, bool isCertain) =>
+        Enqueue("admin", client, json =>
+        {
+            json.WriteString("operation", operation);
+            json.WriteString("subject", RequestMonitor.Show(Encoding.UTF8.GetBytes(subject)));
+            json.WriteString("outcome", isCertain ? "done" : "unknown");
+        });
+
+    public void RecordRefusal(Author client, string operation, ReadOnlySpan<byte> key, string reason)
+    {
+        var shown = sink is null || key.IsEmpty ? null : RequestMonitor.Show(key);
+        Enqueue("refused", client, json =>
+        {
+            json.WriteString("operation", operation);
+            json.WriteString("key", shown);
+            json.WriteString("reason", reason);
+        });
+    }
+
+    private static (string Operation, string Subject)? Describe(KvCommand command) =>
+        command switch
+        {
+            UserAddCommand add => ("user add", add.Name),
+            UserDeleteCommand delete => ("user delete", delete.Name),
+            UserPasswordCommand change => ("user passwd", change.Name),
+            UserRoleCommand role => (role.Grant ? "user grant-role" : "user revoke-role", $"{role.User} {role.Role}"),
+            RoleAddCommand add => ("role add", add.Name),
+            RoleDeleteCommand delete => ("role delete", delete.Name),
+            RoleGrantCommand grant => (
+                "role grant-permission",
+                $"{grant.Role} {grant.Permission.Access} {Describe(grant.Permission.Range)}"
+            ),
+            RoleRevokeCommand revoke => ("role revoke-permission", $"{revoke.Role} {Describe(revoke.Range)}"),
+            AuthSwitchCommand auth => (auth.Enable ? "auth enable" : "auth disable", "Etcd"),
+            ApiSwitchCommand api => (api.Close ? "auth enable" : "auth disable", api.Api.ToString()),
+            AclTokenCommand token => ("acl token write", token.Token.Accessor),
+            AclPolicyCommand policy => ("acl policy write", policy.Policy.Name),
+            AclDeleteCommand delete => (delete.IsToken ? "acl token delete" : "acl policy delete", delete.Id),
+            AclRoleCommand role => ("acl role write", role.Role.Name),
+            AclRoleDeleteCommand delete => ("acl role delete", delete.Id),
+            ConsulRootCommand root => ("consul root", root.Root),
+            CompactCommand compact => ("compact", $"{compact.Revision}"),
+            AlarmCommand alarm => (alarm.Raise ? "alarm raise" : "alarm disarm", alarm.Kind.ToString()),
+            RestoreCommitCommand restore => ("restore", $"{restore.Id:x}"),
+            _ => null,
+        };
+
+    private static string Describe(in KeyRange range) =>
+        Encoding.UTF8.GetString(range.Start.Span)
+        + (range.End is { } end ? $"..{Encoding.UTF8.GetString(end.Span)}" : "");
+
+    private static string Format(string kind, DateTimeOffset at, Author? author, Action<Utf8JsonWriter> writeFields)
+    {
+        var line = new ArrayBufferWriter<byte>();
+        using (var json = new Utf8JsonWriter(line, Json))
+        {
+            json.WriteStartObject();
+            json.WriteString("time", at.UtcDateTime);
+            json.WriteString("event", kind);
+            if (author is not null)
+            {
+                json.WriteString("user", author.User);
+                json.WriteString("address", author.Address);
+                json.WriteString("via", author.SourceName);
+            }
+
+            writeFields(json);
+            json.WriteEndObject();
+        }
+
+        return Encoding.UTF8.GetString(line.WrittenSpan);
+    }
+
+    private void Enqueue(string kind, Author client, Action<Utf8JsonWriter> writeFields)
+    {
+        if (sink is null)
+        {
+            return;
+        }
+
+        // Anybody can cause refusals, so they must leave room for the lines of administrators.
+        var hasRoom = kind != "refused" || Queue.Count < MaxQueuedLines / 4 * 3;
+        if (!hasRoom || !_queue.Writer.TryWrite(Format(kind, time.GetUtcNow(), client, writeFields)))
+        {
+            CountLost(1);
+        }
+    }
+}

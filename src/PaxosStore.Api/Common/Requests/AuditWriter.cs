@@ -1,0 +1,103 @@
+using Microsoft.Extensions.Hosting;
+using PaxosStore.Kv;
+using PaxosStore.Kv.History;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>
+/// Writes the audit log on a thread of its own, so that a slow disk delays no request. Like a watcher, it reads the
+/// changes of the whole cluster from the history. They need no queue, and are lost only if a compaction overtakes it.
+/// </summary>
+internal sealed class AuditWriter(IKvStore store, AuditLog log, IAuditSink sink, TimeProvider time) : BackgroundService
+{
+    private const int MaxNames = 20;
+    private const int LinesPerTurn = 256;
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
+
+    private readonly long _startedAtUnixMs = time.GetUtcNow().ToUnixTimeMilliseconds();
+    private long? _writtenThrough;
+    private ulong _restoreId;
+
+    /// <summary>Writes some of the waiting lines, and returns whether there were any.</summary>
+    internal bool WriteNext()
+    {
+        var lines = store.HasState ? ReadChanges() : [];
+        for (var i = 0; i < LinesPerTurn && log.Queue.TryRead(out var line); i++)
+        {
+            lines.Add(line);
+        }
+
+        log.CountLost(lines.Count(line => !sink.TryWrite(line)));
+        return lines.Count > 0;
+    }
+
+    protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
+        Task.Factory.StartNew(
+            () =>
+            {
+                // The last turn comes after the signal to stop. The host does not wait long for it.
+                var isStopping = false;
+                while (WriteNext() || !isStopping)
+                {
+                    isStopping = log.Queue.Count == 0 && !IsBehind && stoppingToken.WaitHandle.WaitOne(Pause);
+                }
+            },
+            CancellationToken.None,
+            TaskCreationOptions.LongRunning,
+            TaskScheduler.Default
+        );
+
+    private bool IsBehind => store.HasState && _writtenThrough < store.View.Revision;
+
+    /// <summary>Returns lines, not changes, so that a blocked write keeps no old state in memory.</summary>
+    private List<string> ReadChanges()
+    {
+        var view = store.View;
+        var lines = new List<string>();
+        try
+        {
+            var after = _writtenThrough ??= FindStart(view);
+            if (after < view.CompactRevision)
+            {
+                // A restore skips revisions that never existed.
+                log.CountLost(view.Cluster.RestoreId == _restoreId ? view.CompactRevision - after : 0);
+                lines.Add(log.FormatGap(after, view.CompactRevision));
+                _writtenThrough = after = view.CompactRevision;
+            }
+
+            _restoreId = view.Cluster.RestoreId;
+            foreach (var change in ChangeReader.Unrestricted(view).After(after, MaxNames))
+            {
+                // A change without an author has come with a move from etcd.
+                if (change.Stamp.Author is not null)
+                {
+                    lines.Add(AuditLog.Format(change));
+                }
+
+                _writtenThrough = change.Revision;
+                if (lines.Count >= LinesPerTurn)
+                {
+                    return lines;
+                }
+            }
+
+            _writtenThrough = view.Revision;
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.Compacted)
+        {
+            // The next turn has a newer view, and reports the gap.
+        }
+
+        return lines;
+    }
+
+    /// <summary>Returns the last revision from before this process, whose predecessor has written the older ones.</summary>
+    private long FindStart(KvView view)
+    {
+        _restoreId = view.Cluster.RestoreId;
+        var oldest = ChangeReader.Unrestricted(view).Newest(EntryFilter.All, _startedAtUnixMs).LastOrDefault();
+        return oldest is null ? view.Revision : oldest.Revision - 1;
+    }
+}

@@ -1,0 +1,106 @@
+using System.Globalization;
+using System.Text;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>Receives the finished requests of all APIs. It counts them, and logs the slow and the refused ones.</summary>
+internal sealed class RequestMonitor(
+    AuditLog audit,
+    IOptions<CommonOptions> options,
+    TimeProvider time,
+    ILogger<RequestMonitor> logger
+)
+{
+    private const int MaxKeyBytes = 256;
+
+    private readonly TimeSpan _slowTime = options.Value.SlowRequestTime;
+    private readonly LineLimit _slowLines = new(time);
+    private readonly LineLimit _deniedLines = new(time);
+
+    public RequestTable Table { get; } = new(time);
+
+    public AuditLog Audit => audit;
+
+    /// <summary>Returns the beginning of a key, as text that cannot forge a line of a log.</summary>
+    public static string Show(ReadOnlySpan<byte> key) =>
+        Show(Encoding.UTF8.GetString(key[..Math.Min(key.Length, MaxKeyBytes)]))
+        + (key.Length > MaxKeyBytes ? "..." : "");
+
+    /// <summary>Describes who was denied what.</summary>
+    public static string DescribeDenial(Author client, string operation, ReadOnlySpan<byte> key) =>
+        (client.User.Length == 0 ? "a client without a user" : $"user \"{Show(client.User)}\"")
+        + $" may not {operation}"
+        + (key.IsEmpty ? "" : $" \"{Show(key)}\"");
+
+    /// <summary>Counts a request.</summary>
+    /// <param name="client">The sender.</param>
+    /// <param name="operation">The method or route, which must not come from the client.</param>
+    /// <param name="key">The first key or path, if the request has one.</param>
+    /// <param name="counts">The cost.</param>
+    public void Record(Author client, string operation, ReadOnlySpan<byte> key, in RequestCounts counts)
+    {
+        Table.Add(client, key.IsEmpty ? operation : RequestTable.PrefixOf(key), counts);
+        if (_slowTime > TimeSpan.Zero && counts.Time >= _slowTime && _slowLines.Allows(client))
+        {
+            var (ms, user, shown) = ((long)counts.Time.TotalMilliseconds, Show(client.User), Show(key));
+            logger.SlowRequest(ms, client.SourceName, user, client.Address, operation, shown, counts.Bytes);
+        }
+    }
+
+    /// <summary>Reports a request whose sender is known, but lacks a permission.</summary>
+    public void RecordDenial(Author client, string operation, ReadOnlySpan<byte> key)
+    {
+        audit.RecordRefusal(client, operation, key, "permission denied");
+        if (_deniedLines.Allows(client))
+        {
+            var (user, shown) = (Show(client.User), Show(key));
+            logger.PermissionDenied(client.SourceName, user, client.Address, operation, shown);
+        }
+    }
+
+    private static string Show(string text)
+    {
+        var shown = new StringBuilder(text.Length);
+        foreach (var letter in text)
+        {
+            if (char.IsControl(letter) || letter is '"' or '\\')
+            {
+                shown.Append(CultureInfo.InvariantCulture, $@"\x{(int)letter:x2}");
+            }
+            else
+            {
+                shown.Append(letter);
+            }
+        }
+
+        return shown.ToString();
+    }
+
+    /// <summary>Allows one line for each client in 30 seconds, and ten for all of them.</summary>
+    private sealed class LineLimit(TimeProvider time)
+    {
+        private const int MaxLines = 10;
+        private static readonly TimeSpan Interval = TimeSpan.FromSeconds(30);
+
+        private readonly Lock _gate = new();
+        private readonly HashSet<Author> _logged = [];
+        private long _since = time.GetTimestamp();
+
+        public bool Allows(Author client)
+        {
+            lock (_gate)
+            {
+                if (time.GetElapsedTime(_since) >= Interval)
+                {
+                    _logged.Clear();
+                    _since = time.GetTimestamp();
+                }
+
+                return _logged.Count < MaxLines && _logged.Add(client);
+            }
+        }
+    }
+}

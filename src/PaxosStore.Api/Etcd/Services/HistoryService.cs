@@ -1,0 +1,125 @@
+using Grpc.Core;
+using Microsoft.Extensions.Options;
+using PaxosStore.Api.Etcd.Callers;
+using PaxosStore.Api.Etcd.Translation;
+using PaxosStore.Kv;
+using PaxosStore.Kv.History;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
+using Paxosstorepb;
+
+namespace PaxosStore.Api.Etcd.Services;
+
+/// <summary>
+/// Serves the history with its authors, and reverts. See <c>history.proto</c>. An administrator passes all znode ACLs
+/// here, because a backup and a restore give it the same power.
+/// </summary>
+internal sealed class HistoryService(IOptions<EtcdApiOptions> options) : History.HistoryBase
+{
+    private const int PageBytes = 512 << 10;
+
+    /// <inheritdoc/>
+    public override async Task<ChangesReply> Changes(ChangesRequest request, ServerCallContext context)
+    {
+        var (view, reader) = await ReadAsync(context, demanded: null);
+        var filter = new EntryFilter(Space: null, request.Prefix.Memory);
+        var reply = new ChangesReply { CompactRevision = view.CompactRevision };
+        foreach (var change in reader.Newest(filter, request.SinceUnixMs))
+        {
+            reply.More = reply.Changes.Count >= request.Limit;
+            if (reply.More)
+            {
+                break;
+            }
+
+            reply.Changes.Add(change.ToWire());
+        }
+
+        return reply;
+    }
+
+    /// <inheritdoc/>
+    public override async Task<VersionsReply> Versions(VersionsRequest request, ServerCallContext context)
+    {
+        var filter = (request.Selection ?? throw EtcdErrors.EmptyKey).ToFilter();
+        var (view, reader) = await ReadAsync(context, filter);
+        var reply = new VersionsReply { CompactRevision = view.CompactRevision };
+        foreach (var (change, stamp) in reader.Versions(filter))
+        {
+            reply.More = reply.Versions.Count >= request.Limit;
+            if (reply.More)
+            {
+                break;
+            }
+
+            var type = change.IsDelete ? Mvccpb.Event.Types.EventType.Delete : Mvccpb.Event.Types.EventType.Put;
+            var wire = new Mvccpb.Event { Type = type, Kv = FromKv.ToWire(change.Kv) };
+            reply.Versions.Add(new WireVersion { Event = wire, Stamp = stamp.ToWire() });
+        }
+
+        return reply;
+    }
+
+    /// <inheritdoc/>
+    public override async Task<ListReply> List(ListRequest request, ServerCallContext context)
+    {
+        var filter = (request.Selection ?? throw EtcdErrors.EmptyKey).ToFilter();
+        var (view, reader) = await ReadAsync(context, filter);
+        var revision = request.AtCase switch
+        {
+            ListRequest.AtOneofCase.Revision => request.Revision,
+            ListRequest.AtOneofCase.UnixMs => reader.RevisionAt(request.UnixMs),
+            _ => view.Revision,
+        };
+        var entries = reader.List(filter, revision, request.After.Memory, PageBytes);
+        return new ListReply { Revision = revision, Entries = { entries.Select(entry => entry.ToWire()) } };
+    }
+
+    /// <inheritdoc/>
+    public override async Task<RevertReply> Revert(RevertRequest request, ServerCallContext context)
+    {
+        if (request.Entries.Count > RevertCommand.MaxSteps)
+        {
+            throw EtcdErrors.TooManyOps;
+        }
+
+        if (request.Entries.Count == 0 || request.Entries.Any(entry => entry.Name.IsEmpty))
+        {
+            throw EtcdErrors.EmptyKey;
+        }
+
+        var command = new RevertCommand(
+            HistoryWire.SpaceOf(request.Znodes),
+            [.. request.Entries.Select(entry => entry.ToStep())]
+        )
+        {
+            Ids = request.Znodes ? [AclId.Super] : [],
+        };
+        if (command.Steps.Sum(step => step.Bytes) > options.Value.MaxRequestBytes)
+        {
+            throw EtcdErrors.RequestTooLarge;
+        }
+
+        var result = await context.Store().ExecuteAsync(command, context.CancellationToken);
+        return new RevertReply { Revision = result.Revision };
+    }
+
+    /// <param name="context">The call.</param>
+    /// <param name="demanded">The entries, all of which the caller must be allowed to read; or null.</param>
+    private static async ValueTask<(KvView, ChangeReader)> ReadAsync(ServerCallContext context, EntryFilter? demanded)
+    {
+        var seen = await context.Store().ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
+        var adminError = seen.View.Auth.CheckAdmin(seen.Caller);
+        GuardedStore.ThrowIfError(
+            demanded switch
+            {
+                null => seen.View.Auth.CheckUser(seen.Caller),
+                { Space: KeySpace.User } => seen.Check(demanded.Range),
+                _ => adminError,
+            }
+        );
+        var reader = new ChangeReader(seen.View, seen.Caller, adminError == KvErrorCode.None ? [AclId.Super] : null);
+        return (seen.View, reader);
+    }
+}

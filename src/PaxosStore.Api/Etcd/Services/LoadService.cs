@@ -1,0 +1,37 @@
+using Grpc.Core;
+using PaxosStore.Api.Etcd.Translation;
+using PaxosStore.Kv.Memory;
+using Paxosstorepb;
+
+namespace PaxosStore.Api.Etcd.Services;
+
+/// <summary>Serves this member's <see cref="RequestTable"/>. See <c>history.proto</c>.</summary>
+internal sealed class LoadService(RequestMonitor monitor) : Load.LoadBase
+{
+    /// <inheritdoc/>
+    public override Task<TopReply> Top(TopRequest request, ServerCallContext context)
+    {
+        var (duration, rows) = monitor.Table.Read();
+        RequestAccount.Current?.Charge((long)rows.Count * IReadBudget.RecordBytes, 0);
+        return Task.FromResult(ToWire(duration, rows));
+    }
+
+    internal static TopReply ToWire(TimeSpan duration, IEnumerable<RequestRow> rows) =>
+        new()
+        {
+            Seconds = duration.TotalSeconds,
+            Rows =
+            {
+                rows.Select(row => new TopRow
+                {
+                    Client = row.Client.ToWire(),
+                    Prefix = row.Prefix,
+                    Requests = row.Counts.Requests,
+                    Bytes = row.Counts.Bytes,
+                    Errors = row.Counts.Errors,
+                    Watches = row.Counts.Watches,
+                    Seconds = row.Counts.Time.TotalSeconds,
+                }),
+            },
+        };
+}

@@ -1,0 +1,149 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using Google.Protobuf;
+using PaxosStore.Api.Etcd.Translation;
+using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Snapshots;
+using PaxosStore.Formats;
+using PaxosStore.Kv.History;
+using Paxosstorepb;
+
+namespace PaxosStore.Cli.History;
+
+/// <summary>Lists revisions with their authors.</summary>
+internal static class ChangesCommand
+{
+    internal static readonly Option<string> Backup = Symbols.Text(
+        "--backup",
+        "FILE",
+        "Use the history in this backup instead of the cluster's."
+    );
+
+    private const int DefaultLimit = 100;
+
+    private static readonly Argument<string?> Prefix = new("PREFIX")
+    {
+        Description = "The beginning of the keys or paths (default: all).",
+        Arity = ArgumentArity.ZeroOrOne,
+    };
+
+    private static readonly Option<string> Since = Symbols.Text(
+        "--since",
+        "TIME",
+        $"Omit older changes: {Stamps.TimeExamples}."
+    );
+
+    private static readonly Option<long?> Limit = Symbols.Integer(
+        "--limit",
+        "N",
+        $"Print the newest N revisions (default {DefaultLimit}).",
+        min: 1,
+        max: int.MaxValue - 1
+    );
+
+    internal static CtlCommand Create() =>
+        CtlCommand.Online(
+            "changes",
+            "Print who changed what, one line for each revision.",
+            RunAsync,
+            [Prefix, Since, Limit, Backup],
+            "The list covers the keys that you may read, and reaches back to the last compaction. With the role root "
+                + "it also covers znodes and Consul's nodes, services and checks, and has the addresses of other users."
+        );
+
+    private static async Task<int> RunAsync(Session session)
+    {
+        var request = new ChangesRequest
+        {
+            Prefix = ByteString.CopyFromUtf8(session.Get(Prefix) ?? ""),
+            SinceUnixMs = GetSince(session),
+            Limit = (int)(session.Get(Limit) ?? DefaultLimit),
+        };
+        var reply = session.Get(Backup) is { } path
+            ? ReadBackup(path, request)
+            : await session.GetChangesAsync(request);
+        if (reply.More)
+        {
+            session.Output.Warn("note: there are older changes; raise --limit to see them");
+        }
+        else if (reply.CompactRevision > 1)
+        {
+            session.Output.Warn(
+                $"note: compaction removed the changes up to revision {reply.CompactRevision}; --backup reads those "
+                    + "of a backup"
+            );
+        }
+
+        var changes = reply.Changes.Reverse().Select(change => change.ToChange()).ToArray();
+        if (session.Output.IsJson)
+        {
+            session.Output.Json(Array.ConvertAll(changes, ToJson));
+        }
+        else if (changes.Length == 0)
+        {
+            session.Output.Warn("no changes were found");
+        }
+        else
+        {
+            session.Output.Table(
+                changes,
+                [
+                    new("revision", change => change.Revision),
+                    .. Stamps.Columns<RevisionChange>(change => change.Stamp),
+                    new("change", Describe),
+                ]
+            );
+        }
+
+        return Ctl.Success;
+    }
+
+    private static long GetSince(Session session) =>
+        session.Get(Since) is not { } text
+            ? 0
+            : Stamps.ParseUnixMs(text)
+                ?? throw new UsageException($"--since: '{text}' is invalid; expected {Stamps.TimeExamples}");
+
+    private static ChangesReply ReadBackup(string path, ChangesRequest request)
+    {
+        using var file = SnapshotFile.Open(path);
+        var view = file.Load();
+        var filter = new EntryFilter(Space: null, request.Prefix.Memory);
+        var found = ChangeReader
+            .Unrestricted(view)
+            .Newest(filter, request.SinceUnixMs)
+            .Take(request.Limit + 1)
+            .ToList();
+        return new ChangesReply
+        {
+            Changes = { found.Take(request.Limit).Select(change => change.ToWire()) },
+            More = found.Count > request.Limit,
+            CompactRevision = view.CompactRevision,
+        };
+    }
+
+    private static string Describe(RevisionChange change)
+    {
+        var prefix = Format.Escape(change.Prefix.Span);
+        var verbs = change.Verbs();
+        return change switch
+        {
+            { Count: 1, Space: Kv.Primitives.KeySpace.Znodes } => $"{verbs[0].Verb} znode {prefix}",
+            { Count: 1 } => $"{verbs[0].Verb} {prefix}",
+            _ => string.Join(", ", verbs.Select(part => $"{part.Verb} {Units.Count(part.Count, change.Noun)}"))
+                + (prefix.Length > 0 ? $" in {prefix}*" : ""),
+        };
+    }
+
+    private static JsonObject ToJson(RevisionChange change)
+    {
+        var json = new JsonObject { ["revision"] = change.Revision }.With(change.Stamp);
+        json["entries"] = change.Noun + "s";
+        json["created"] = change.Created;
+        json["changed"] = change.Changed;
+        json["deleted"] = change.Deleted;
+        EntryJson.AddBytes(json, "prefix", change.Prefix);
+        return json;
+    }
+}

@@ -1,0 +1,68 @@
+using PaxosStore.Api.Etcd.Translation;
+using PaxosStore.Client.Transport;
+using PaxosStore.Kv.History;
+using PaxosStore.Kv.Primitives;
+using Paxosstorepb;
+
+namespace PaxosStore.Cli.History;
+
+/// <summary>The calls of <c>history.proto</c>.</summary>
+internal static class HistoryCalls
+{
+    internal static Task<ChangesReply> GetChangesAsync(this Session session, ChangesRequest request) =>
+        session.Client.Connection.CallAsync(
+            CallKind.Read,
+            request,
+            static (member, request, options) => member.History.ChangesAsync(request, options),
+            session.Cancellation
+        );
+
+    internal static Task<VersionsReply> GetVersionsAsync(this Session session, EntryFilter filter, int limit) =>
+        session.Client.Connection.CallAsync(
+            CallKind.Read,
+            new VersionsRequest { Selection = filter.ToWire(), Limit = limit },
+            static (member, request, options) => member.History.VersionsAsync(request, options),
+            session.Cancellation
+        );
+
+    /// <summary>Reads all pages of a list, at the revision of the first.</summary>
+    internal static async Task<(long Revision, List<EntryState> Entries)> ListAsync(
+        this Session session,
+        ListRequest request
+    )
+    {
+        var entries = new List<EntryState>();
+        while (true)
+        {
+            var page = await session.Client.Connection.CallAsync(
+                CallKind.Read,
+                request,
+                static (member, request, options) => member.History.ListAsync(request, options),
+                session.Cancellation
+            );
+            if (page.Entries.Count == 0)
+            {
+                return (page.Revision, entries);
+            }
+
+            entries.AddRange(page.Entries.Select(entry => entry.ToState()));
+            request = new ListRequest(request) { Revision = page.Revision, After = page.Entries[^1].Name };
+        }
+    }
+
+    /// <summary>Sends one step of a revert, and returns its revision.</summary>
+    internal static async Task<long> RevertAsync(this Session session, RevertCommand command)
+    {
+        var reply = await session.Client.Connection.CallAsync(
+            CallKind.Write,
+            new RevertRequest
+            {
+                Znodes = command.Space == KeySpace.Znodes,
+                Entries = { command.Steps.Select(step => step.ToWire()) },
+            },
+            static (member, request, options) => member.History.RevertAsync(request, options),
+            session.Cancellation
+        );
+        return reply.Revision;
+    }
+}

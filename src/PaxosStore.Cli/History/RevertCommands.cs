@@ -1,0 +1,222 @@
+using System.CommandLine;
+using System.Globalization;
+using System.Text;
+using System.Text.Json.Nodes;
+using PaxosStore.Api.Etcd.Translation;
+using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Snapshots;
+using PaxosStore.Client;
+using PaxosStore.Formats;
+using PaxosStore.Kv.History;
+using PaxosStore.Kv.Primitives;
+using Paxosstorepb;
+
+namespace PaxosStore.Cli.History;
+
+/// <summary>Puts keys or znodes back as they were.</summary>
+internal static class RevertCommands
+{
+    private static readonly Argument<string> Prefix = new("PREFIX")
+    {
+        Description = "The beginning of the keys or paths.",
+    };
+
+    private static readonly Option<string> To = Symbols.Text(
+        "--to",
+        "REVISION|TIME|BACKUP",
+        $"A revision, a backup file, {Stamps.TimeExamples}.",
+        required: true
+    );
+
+    internal static CtlCommand Create() =>
+        CtlCommand.Online(
+            "revert",
+            "Put keys or znodes back as they were.",
+            RunAsync,
+            [Prefix, To, KeySelection.Znodes, ChangesCommand.Backup, Confirmation.DryRun, Confirmation.Yes],
+            "The command shows the differences and asks. It then creates, changes and deletes entries with ordinary "
+                + "writes, in steps, and stops if one of them has changed meanwhile. Run it again to go on. It leaves "
+                + "locks, keys with a lease, and ephemeral and TTL znodes alone."
+        );
+
+    /// <summary>Returns the command that puts the entries back as they were at a revision.</summary>
+    internal static string CommandLineFor(string prefix, long revision, bool znodes = false) =>
+        $"paxosctl revert --to {revision}{(znodes ? " --znodes" : "")}{(prefix.StartsWith('-') ? " --" : "")} "
+        + Format.Quote(prefix);
+
+    private static async Task<int> RunAsync(Session session)
+    {
+        var prefix = session.Get(Prefix);
+        var znodes = session.Get(KeySelection.Znodes);
+        var filter = new EntryFilter(HistoryWire.SpaceOf(znodes), Encoding.UTF8.GetBytes(prefix));
+        var (source, target) = await ReadTargetAsync(session, filter);
+        var (revision, present) = await session.ListAsync(new ListRequest { Selection = filter.ToWire() });
+        var plan = new RevertPlan(filter.Space!.Value, target, present);
+        var noun = znodes ? "znode" : "key";
+        if (target.Count + present.Count == 0)
+        {
+            var hint = znodes ? "a path starts with a slash" : "add --znodes for znodes";
+            throw new CtlException($"no {noun} starts with '{prefix}', neither now nor at {source}: {hint}");
+        }
+
+        var summary = Show(session, plan, noun);
+        var result = ToJson(plan, session.Get(Confirmation.DryRun));
+        if (plan.Differences.IsEmpty || session.Get(Confirmation.DryRun))
+        {
+            var outcome = plan.Differences.IsEmpty ? "nothing to revert" : $"a revert to {source} would {summary}";
+            session.Output.Result($"{outcome}; no changes were made", result);
+            return Ctl.Success;
+        }
+
+        await Confirmation.RequireAsync(session, $"The revert to {source} will {summary}.");
+        var undo = CommandLineFor(prefix, revision, znodes);
+        result["revision"] = await ApplyAsync(session, plan, noun, undo);
+        result["undo"] = undo;
+        session.Output.Result($"reverted {Units.Count(plan.Differences.Length, noun)} to {source}", result);
+        session.Output.Warn($"to undo this: {undo}");
+        return Ctl.Success;
+    }
+
+    private static async Task<(string Source, List<EntryState> Entries)> ReadTargetAsync(
+        Session session,
+        EntryFilter filter
+    )
+    {
+        var to = session.GetRequired(To);
+        var backup = session.Get(ChangesCommand.Backup);
+        var request = new ListRequest { Selection = filter.ToWire() };
+        if (long.TryParse(to, NumberStyles.None, CultureInfo.InvariantCulture, out var number))
+        {
+            request.Revision = number > 0 ? number : throw new UsageException("--to: the first revision is 1");
+        }
+        else if (Stamps.ParseUnixMs(to) is { } unixMs)
+        {
+            request.UnixMs = unixMs;
+        }
+        else
+        {
+            backup =
+                backup is null && Path.Exists(to)
+                    ? to
+                    : throw new UsageException(
+                        $"--to: '{to}' is invalid; expected a revision, {Stamps.TimeExamples}, or a backup file "
+                            + "without --backup"
+                    );
+        }
+
+        try
+        {
+            var (revision, entries) = backup is null
+                ? await session.ListAsync(request)
+                : ListBackup(backup, filter, request);
+            return ($"revision {revision}" + (backup is null ? "" : $" of {backup}"), entries);
+        }
+        catch (Exception e)
+            when (e
+                    is PaxosStoreException { Error: StoreError.Compacted }
+                        or KvException { Code: KvErrorCode.Compacted }
+            )
+        {
+            throw new CtlException($"the history no longer reaches back to {to}: specify an older backup with --to");
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.FutureRevision)
+        {
+            throw new CtlException($"{backup} ends before revision {to}: specify a newer backup");
+        }
+    }
+
+    private static (long Revision, List<EntryState> Entries) ListBackup(string path, EntryFilter filter, ListRequest at)
+    {
+        using var file = SnapshotFile.Open(path);
+        file.CheckLog();
+        var view = file.Load();
+        var reader = ChangeReader.Unrestricted(view);
+        var revision = at.AtCase switch
+        {
+            ListRequest.AtOneofCase.Revision => at.Revision,
+            ListRequest.AtOneofCase.UnixMs => reader.RevisionAt(at.UnixMs),
+            _ => view.Revision,
+        };
+        return (revision, reader.List(filter, revision));
+    }
+
+    /// <summary>Prints every difference, and returns their sum in words.</summary>
+    private static string Show(Session session, RevertPlan plan, string noun)
+    {
+        foreach (var difference in session.Output.IsJson ? [] : plan.Differences)
+        {
+            var (present, target) = (difference.Present?.Content, difference.Target?.Content);
+            var values = string.Join(" -> ", new[] { present, target }.OfType<EntryContent>().Select(Preview));
+            var other =
+                present is null || target is null ? ""
+                : present.Flags != target.Flags ? $", flags {present.Flags} -> {target.Flags}"
+                : !present.Acl.SequenceEqual(target.Acl) ? ", and the ACL"
+                : "";
+            session.Output.Line($"{difference.Verb} {Format.Escape(difference.Name.Span)}: {values}{other}");
+        }
+
+        if (plan.Skipped > 0)
+        {
+            var reason = plan.Space == KeySpace.User ? "a lease or a lock" : "a session or a TTL, or depend on one";
+            session.Output.Warn($"note: leaving out {Units.Count(plan.Skipped, noun)} that have or had {reason}");
+        }
+
+        var counts = plan.Differences.CountBy(difference => difference.Verb);
+        return string.Join(", ", counts.Select(count => $"{count.Key} {Units.Count(count.Value, noun)}"));
+
+        static string Preview(EntryContent content) =>
+            content.Value is { } value ? $"\"{Format.Preview(value.Span, maxBytes: 60)}\"" : "no data";
+    }
+
+    private static JsonObject ToJson(RevertPlan plan, bool isDryRun)
+    {
+        var changes = new JsonArray();
+        foreach (var difference in plan.Differences)
+        {
+            var json = new JsonObject { ["action"] = difference.Verb };
+            EntryJson.AddBytes(json, "key", difference.Name);
+            changes.Add((JsonNode)json);
+        }
+
+        return new JsonObject
+        {
+            ["changes"] = changes,
+            ["skipped"] = plan.Skipped,
+            ["dry_run"] = isDryRun,
+        };
+    }
+
+    private static async Task<long> ApplyAsync(Session session, RevertPlan plan, string noun, string undo)
+    {
+        var (done, revision) = (0, 0L);
+        try
+        {
+            await session.Prompts.ShowProgressAsync("reverting", async report =>
+            {
+                foreach (var command in plan.Commands())
+                {
+                    revision = await session.RevertAsync(command);
+                    done += command.Steps.Length;
+                    report($"reverted {done} of {plan.Differences.Length}");
+                }
+            });
+            return revision;
+        }
+        catch (Exception e) when (e is PaxosStoreException or OperationCanceledException)
+        {
+            var reason = (e as PaxosStoreException)?.Reason switch
+            {
+                "an entry has changed" => $"a {noun} has changed since it was shown",
+                "key not found" => "a parent znode is missing: use a prefix that includes it",
+                _ => Hints.ExplainStep(e, session.Cluster),
+            };
+            var isCertain = e is PaxosStoreException { Outcome: Outcome.DidNotHappen };
+            throw new CtlException(
+                $"{reason}. {(isCertain ? "" : "At least ")}{done} of {Units.Count(plan.Differences.Length, noun)} "
+                    + "were reverted. Run the command again to see and revert the rest"
+                    + (done > 0 || !isCertain ? $", or undo it with: {undo}" : "")
+            );
+        }
+    }
+}

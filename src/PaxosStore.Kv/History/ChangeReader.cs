@@ -1,0 +1,407 @@
+using System.Collections.Immutable;
+using System.Text;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
+
+namespace PaxosStore.Kv.History;
+
+/// <summary>
+/// Reads the history of a view for one caller. It omits the entries that the caller may not read. Only an administrator
+/// sees the catalog, and the addresses of other users. Every method charges the view's budget, and throws
+/// <see cref="KvErrorCode.Compacted"/> if a compaction overtakes it.
+/// </summary>
+/// <param name="view">The state.</param>
+/// <param name="caller">The caller, who must be valid in this state.</param>
+/// <param name="znodeIds">The identities that znode ACLs are checked against, or null to omit all znodes.</param>
+public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<AclId>? znodeIds)
+{
+    private readonly bool _isAdmin = view.Auth.CheckAdmin(caller) == KvErrorCode.None;
+
+    /// <summary>Returns a reader that sees everything.</summary>
+    public static ChangeReader Unrestricted(KvView view) => new(view, Caller.Node, [AclId.Super]);
+
+    /// <summary>Enumerates the revisions that changed selected entries, newest first.</summary>
+    /// <param name="filter">The entries.</param>
+    /// <param name="sinceUnixMs">The time of the oldest revision to return.</param>
+    public IEnumerable<RevisionChange> Newest(EntryFilter filter, long sinceUnixMs = 0)
+    {
+        var first = view.History.Seek(view.CompactRevision + 1);
+        for (var end = EndOf(filter); end > first; )
+        {
+            var last = At(end - 1);
+            if (last.ModifiedAtUnixMs < sinceUnixMs)
+            {
+                yield break;
+            }
+
+            var start = end - 1;
+            while (start > first && At(start - 1).ModRevision == last.ModRevision)
+            {
+                start--;
+            }
+
+            if (Summarize(start, end, filter, maxNames: 0) is { } change)
+            {
+                yield return change;
+            }
+
+            end = start;
+        }
+
+        view.Trim.ThrowIfTrimmed(view.CompactRevision);
+    }
+
+    /// <summary>Enumerates the later revisions that changed any entry, oldest first.</summary>
+    /// <param name="revision">A revision that is not below the compact revision.</param>
+    /// <param name="maxNames">The number of names to list for each revision.</param>
+    public IEnumerable<RevisionChange> After(long revision, int maxNames)
+    {
+        var start = view.History.Seek(revision + 1);
+        view.Trim.ThrowIfTrimmed(revision);
+        while (start < view.History.End)
+        {
+            var end = view.History.Seek(At(start).ModRevision + 1);
+            if (Summarize(start, end, EntryFilter.All, maxNames) is { } change)
+            {
+                yield return change;
+            }
+
+            start = end;
+        }
+    }
+
+    /// <summary>
+    /// Enumerates the versions and deletions of keys or znodes, newest first. The last ones are the versions that
+    /// compaction has kept.
+    /// </summary>
+    public IEnumerable<StampedEvent> Versions(EntryFilter filter)
+    {
+        var first = view.History.Seek(view.CompactRevision + 1);
+        for (var position = EndOf(filter) - 1; position >= first; position--)
+        {
+            var version = At(position);
+            if (Select(version, filter) is { } name)
+            {
+                yield return ToEvent(version, name);
+            }
+        }
+
+        var kept = EntryNames.RangesOf(filter).SelectMany(range => view.Reader.LiveAt(range, view.CompactRevision));
+        var sorted = kept.OrderBy(version => version.ModRevision).Reverse().ToList();
+        view.Trim.ThrowIfTrimmed(view.CompactRevision);
+        foreach (var version in sorted)
+        {
+            if (Select(version, filter) is { } name)
+            {
+                yield return ToEvent(version, name);
+            }
+        }
+    }
+
+    /// <summary>Returns the stamp of the version that a key or a znode had at a revision.</summary>
+    public Stamp StampAt(KeySpace space, ReadOnlyMemory<byte> name, long revision) =>
+        Find(space, name, revision) is { } version ? StampOf(version) : default;
+
+    /// <summary>Returns the deletion of a key or a znode that does not exist now, or null if the history has none.</summary>
+    public StampedEvent? FindDeletion(KeySpace space, ReadOnlyMemory<byte> name) =>
+        EntryNames.ToKey(space, name) is { } key
+        && KeyTree.Find(view.Root, key) is { IsTombstone: true } tombstone
+        && tombstone.ModRevision > view.CompactRevision
+        && MayRead(tombstone)
+            ? ToEvent(tombstone, name)
+            : null;
+
+    /// <summary>Returns when a live key was created, or 0 if that is unknown.</summary>
+    public long CreatedAtUnixMs(ReadOnlyMemory<byte> key) =>
+        Find(KeySpace.User, key, view.Revision)?.CreatedAtUnixMs ?? 0;
+
+    /// <summary>Returns the revision that the store had at a time.</summary>
+    /// <exception cref="KvException"><see cref="KvErrorCode.Compacted"/>: the history begins later.</exception>
+    public long RevisionAt(long unixMs)
+    {
+        var first = view.History.Seek(view.CompactRevision);
+        for (var position = view.History.End - 1; position >= first; position--)
+        {
+            var version = At(position);
+            if (version.ModifiedAtUnixMs <= unixMs)
+            {
+                // The history of an etcd has no times.
+                return version.ModifiedAtUnixMs > 0 ? version.ModRevision : throw Compacted();
+            }
+        }
+
+        return view.CompactRevision <= 1 && view.Trim.Through <= 1 ? 1 : throw Compacted();
+    }
+
+    /// <summary>Lists keys or znodes as they were at a revision.</summary>
+    /// <param name="filter">The entries.</param>
+    /// <param name="revision">The revision.</param>
+    /// <param name="after">The last name of the previous page, or nothing for the first page.</param>
+    /// <param name="maxBytes">The size after which the page ends.</param>
+    /// <returns>The page, which is empty after the last entry.</returns>
+    public List<EntryState> List(
+        EntryFilter filter,
+        long revision,
+        ReadOnlyMemory<byte> after = default,
+        long maxBytes = long.MaxValue
+    )
+    {
+        RequireReadable(revision);
+        var page = new PageCollector(this, filter, revision, maxBytes);
+        byte[] next = after.IsEmpty ? [] : [.. EntryNames.ToKey(filter.Space!.Value, after) ?? [0xFF], 0];
+        foreach (var range in EntryNames.RangesOf(filter))
+        {
+            var isBegun = range.Start.Span.SequenceCompareTo(next) < 0;
+            if (isBegun && !range.Contains(next))
+            {
+                continue;
+            }
+
+            if (!KeyTree.Walk(view.Root, isBegun ? range with { Start = next } : range, revision, ref page))
+            {
+                break;
+            }
+        }
+
+        view.Trim.ThrowIfTrimmed(revision);
+        return page.Entries;
+    }
+
+    /// <summary>Plans to put the selected entries that a revision changed back as they were before it.</summary>
+    public RevertPlan PlanUndo(EntryFilter filter, long revision)
+    {
+        RequireReadable(revision - 1);
+        var space = filter.Space!.Value;
+        var before = new List<EntryState>();
+        var now = new List<EntryState>();
+        var seen = new HashSet<byte[]>(ReferenceEqualityComparer.Instance);
+        var end = view.History.Seek(revision + 1);
+        for (var position = view.History.Seek(revision); position < end; position++)
+        {
+            // The versions of one key share the array of its bytes.
+            var version = At(position);
+            if (seen.Add(version.Key) && Select(version, filter) is { } name)
+            {
+                Add(before, name, revision - 1);
+                Add(now, name, view.Revision);
+            }
+        }
+
+        view.Trim.ThrowIfTrimmed(revision - 1);
+        return new RevertPlan(space, before, now);
+
+        void Add(List<EntryState> entries, ReadOnlyMemory<byte> name, long at)
+        {
+            if (Find(space, name, at) is { } found && ToState(found, filter, at) is { } entry)
+            {
+                entries.Add(entry);
+            }
+        }
+    }
+
+    private KvException Compacted() =>
+        new(KvErrorCode.Compacted, compactRevision: Math.Max(view.CompactRevision, view.Trim.Through));
+
+    private void RequireReadable(long revision)
+    {
+        if (revision > view.Revision)
+        {
+            throw new KvException(KvErrorCode.FutureRevision);
+        }
+
+        if (revision < Math.Max(1, view.CompactRevision))
+        {
+            throw Compacted();
+        }
+    }
+
+    private KeyVersion At(long position)
+    {
+        view.Reader.ChargeVisits(1);
+        return view.History[position] ?? throw Compacted();
+    }
+
+    private KeyVersion? Find(KeySpace space, ReadOnlyMemory<byte> name, long revision) =>
+        EntryNames.ToKey(space, name) is { } key ? KeyTree.Find(view.Root, key)?.LiveAt(revision) : null;
+
+    /// <summary>Returns the position after the last event that the filter can select.</summary>
+    private long EndOf(EntryFilter filter)
+    {
+        var last = filter.Space switch
+        {
+            null => view.Revision,
+            KeySpace.User => view.LastChange(filter.Range),
+            { } space => view.LastChange(KeyRange.Prefix(default) with { Space = space }),
+        };
+        return view.History.Seek(last + 1);
+    }
+
+    private RevisionChange? Summarize(long start, long end, EntryFilter filter, int maxNames)
+    {
+        KeyVersion? first = null;
+        KeySpace? space = null;
+        ReadOnlyMemory<byte> prefix = default;
+        ImmutableArray<ReadOnlyMemory<byte>> names = [];
+        var (created, changed, deleted) = (0, 0, 0);
+        for (var position = start; position < end; position++)
+        {
+            var version = At(position);
+            if (Select(version, filter) is not { } name)
+            {
+                continue;
+            }
+
+            prefix = first is null ? name : prefix[..prefix.Span.CommonPrefixLength(name.Span)];
+            space = first is null || space == version.Space ? version.Space : null;
+            names = names.Length < maxNames ? names.Add(name) : names;
+            first ??= version;
+            deleted += version.IsTombstone ? 1 : 0;
+            created += version.Version == 1 ? 1 : 0;
+            changed += version.Version > 1 ? 1 : 0;
+        }
+
+        if (first is null)
+        {
+            return null;
+        }
+
+        view.Reader.Budget?.Charge((2 * IReadBudget.RecordBytes) + prefix.Length, 0);
+        return new RevisionChange(first.ModRevision, StampOf(first), space, prefix)
+        {
+            Created = created,
+            Changed = changed,
+            Deleted = deleted,
+            Names = names,
+        };
+    }
+
+    /// <summary>Returns the name of a version, or null unless the filter selects it and the caller may read it.</summary>
+    private ReadOnlyMemory<byte>? Select(KeyVersion version, EntryFilter filter)
+    {
+        if (filter.Space is { } space && space != version.Space)
+        {
+            return null;
+        }
+
+        view.Reader.Budget?.Charge(0, version.Key.Length);
+        return EntryNames.Of(version) is { } name && filter.Matches(name.Span) && MayRead(version)
+            ? name
+            : default(ReadOnlyMemory<byte>?);
+    }
+
+    private bool MayRead(KeyVersion version) =>
+        version.Space switch
+        {
+            KeySpace.Znodes => znodeIds is { } ids && (ids.Contains(AclId.Super) || MayReadZnode(version, ids)),
+            _ when _isAdmin => true,
+            KeySpace.User => view.Auth.Check(caller, Access.Read, KeyRange.SingleKey(version.Name)) == KvErrorCode.None,
+            _ => false,
+        };
+
+    /// <summary>Requires the ACL of that time, the present one, and the parent's, which protects the name.</summary>
+    private bool MayReadZnode(KeyVersion version, ImmutableArray<AclId> ids)
+    {
+        if ((version.IsTombstone ? version.Previous : version) is not { IsTombstone: false } record)
+        {
+            return false;
+        }
+
+        var path = ZnodeKeys.GetPath(version.Key);
+        var parentPath = ZnodePaths.GetParent(path);
+        var now = new ZnodeTree(view);
+        var then = Math.Max(view.CompactRevision, version.ModRevision - (version.IsTombstone ? 1 : 0));
+        var parent = now.Find(parentPath) ?? new ZnodeTree(view, then).Find(parentPath);
+        return parent is not null
+            && Allows(parent)
+            && Allows(Znode.Decode(record.Value))
+            && (now.Find(path) is not { } present || Allows(present));
+
+        bool Allows(Znode znode)
+        {
+            view.Reader.ChargeVisits((long)znode.Acl.Length * ids.Length);
+            return znode.Acl.Allows(ids, ZnodeRights.Read);
+        }
+    }
+
+    private Stamp StampOf(KeyVersion version)
+    {
+        var author = view.AuthorOf(version);
+        var hidesAddress = author is not null && !_isAdmin && author.User != caller?.User;
+        return new Stamp(version.ModifiedAtUnixMs, hidesAddress ? new Author(author!.Source, author.User) : author);
+    }
+
+    private StampedEvent ToEvent(KeyVersion version, ReadOnlyMemory<byte> name)
+    {
+        view.Reader.Budget?.Charge((2 * IReadBudget.RecordBytes) + name.Length, version.Value.Length);
+        var znode = version is { Space: KeySpace.Znodes, IsTombstone: false } ? Znode.Decode(version.Value) : null;
+        var entry = znode is null
+            ? new KeyValue(
+                name,
+                version.Value,
+                version.CreateRevision,
+                version.ModRevision,
+                version.Version,
+                version.Lease
+            )
+            : new KeyValue(name, znode.Data ?? default, znode.Czxid, version.ModRevision, znode.Version, znode.Owner);
+        return new StampedEvent(new KvEvent(version.IsTombstone, entry, null), StampOf(version));
+    }
+
+    private EntryState? ToState(KeyVersion version, EntryFilter filter, long revision)
+    {
+        view.Reader.ChargeVisits(1);
+        if (Select(version, filter) is not { } name)
+        {
+            return null;
+        }
+
+        view.Reader.Budget?.Charge((2 * IReadBudget.RecordBytes) + name.Length, version.Value.Length);
+        if (version.Space == KeySpace.User)
+        {
+            var key = new EntryContent(version.Value) { Flags = version.Attributes?.Flags ?? 0 };
+            return new EntryState(name, version.ModRevision, key) { IsTemporary = version.Lease != 0 };
+        }
+
+        var path = Encoding.UTF8.GetString(name.Span);
+        if (EntryNames.IsReserved(path))
+        {
+            return null;
+        }
+
+        var znode = Znode.Decode(version.Value, new ZnodeTree(view, revision).CountersOf(path));
+        view.Reader.ChargeRecords(znode.Acl.Length - 1);
+        var content = new EntryContent(znode.Data)
+        {
+            Acl = znode.Acl,
+            IsContainer = znode.IsContainer,
+            NextSequence = znode.Children.Created,
+        };
+        return new EntryState(name, version.ModRevision, content)
+        {
+            IsTemporary = znode.Owner != 0 || znode.TtlMs > 0,
+            Children = znode.Children.Count,
+        };
+    }
+
+    private struct PageCollector(ChangeReader reader, EntryFilter filter, long revision, long maxBytes) : IKeyVisitor
+    {
+        private long _bytes;
+
+        public List<EntryState> Entries { get; } = [];
+
+        public bool Visit(KeyVersion version)
+        {
+            if (reader.ToState(version, filter, revision) is { } entry)
+            {
+                Entries.Add(entry);
+                _bytes += version.HeldBytes;
+            }
+
+            return _bytes < maxBytes;
+        }
+    }
+}

@@ -1,0 +1,67 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.History;
+
+/// <summary>Selects entries by name. An entry is a key, or a znode with its path as the name.</summary>
+/// <param name="Space">The key space, or null for all of them.</param>
+/// <param name="Name">The name, or its beginning.</param>
+/// <param name="IsPrefix">Whether all names that start with <paramref name="Name"/> are selected.</param>
+public sealed record EntryFilter(KeySpace? Space, ReadOnlyMemory<byte> Name, bool IsPrefix = true)
+{
+    /// <summary>Gets the filter that selects everything.</summary>
+    public static EntryFilter All { get; } = new(null, default);
+
+    /// <summary>Gets the selected names as a range of user keys.</summary>
+    public KeyRange Range => IsPrefix ? KeyRange.Prefix(Name) : KeyRange.SingleKey(Name);
+
+    internal bool Matches(ReadOnlySpan<byte> name) =>
+        IsPrefix ? name.StartsWith(Name.Span) : name.SequenceEqual(Name.Span);
+}
+
+/// <summary>When a revision was made, and by whom.</summary>
+/// <param name="UnixMs">The leader's wall clock, or 0 if it is unknown.</param>
+/// <param name="Author">The author, or null if it is unknown or compacted.</param>
+public readonly record struct Stamp(long UnixMs, Author? Author);
+
+/// <summary>One version of an entry.</summary>
+/// <param name="Event">The change. For a znode, the value is its data and the lease is its session.</param>
+/// <param name="Stamp">Its time and author.</param>
+public sealed record StampedEvent(KvEvent Event, Stamp Stamp);
+
+/// <summary>The selected entries that one revision changed.</summary>
+/// <param name="Revision">The revision.</param>
+/// <param name="Stamp">Its time and author.</param>
+/// <param name="Space">The key space of the entries, or null if they have several.</param>
+/// <param name="Prefix">The beginning that all their names share.</param>
+public sealed record RevisionChange(long Revision, Stamp Stamp, KeySpace? Space, ReadOnlyMemory<byte> Prefix)
+{
+    /// <summary>Gets the number of new entries.</summary>
+    public int Created { get; init; }
+
+    /// <summary>Gets the number of entries that got a new version.</summary>
+    public int Changed { get; init; }
+
+    /// <summary>Gets the number of deleted entries.</summary>
+    public int Deleted { get; init; }
+
+    /// <summary>Gets the first names, as far as the reader has asked for them.</summary>
+    public ImmutableArray<ReadOnlyMemory<byte>> Names { get; init; } = [];
+
+    /// <summary>Gets the number of all entries.</summary>
+    public int Count => Created + Changed + Deleted;
+
+    /// <summary>Gets the word for one of the entries.</summary>
+    public string Noun =>
+        Space switch
+        {
+            KeySpace.User => "key",
+            KeySpace.Znodes => "znode",
+            KeySpace.Catalog => "catalog record",
+            _ => "record",
+        };
+
+    /// <summary>Returns what the revision did to how many entries.</summary>
+    public (string Verb, int Count)[] Verbs() =>
+        Array.FindAll([("created", Created), ("changed", Changed), ("deleted", Deleted)], part => part.Item2 > 0);
+}

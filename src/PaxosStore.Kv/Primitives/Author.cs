@@ -1,0 +1,102 @@
+using System.Text;
+
+namespace PaxosStore.Kv.Primitives;
+
+/// <summary>The way in which a change reached the store, or the reason why the store made it.</summary>
+public enum ChangeSource : byte
+{
+    /// <summary>A client of the etcd API, which includes <c>paxosctl</c>.</summary>
+    Etcd = 0,
+
+    /// <summary>A client of the Consul API.</summary>
+    Consul = 1,
+
+    /// <summary>A client of the ZooKeeper API.</summary>
+    ZooKeeper = 2,
+
+    /// <summary>A visitor of the dashboard.</summary>
+    Dashboard = 3,
+
+    /// <summary>A member on its own behalf, such as the runner of a health check.</summary>
+    Member = 4,
+
+    /// <summary>An etcd lease expired.</summary>
+    LeaseExpiry = 5,
+
+    /// <summary>A Consul or ZooKeeper session expired.</summary>
+    SessionExpiry = 6,
+
+    /// <summary>The timer of a check, a lock delay, a container or a TTL node ran out.</summary>
+    TimerExpiry = 7,
+}
+
+/// <summary>Who made a revision. It informs people; no permission and no result depends on it.</summary>
+public sealed record Author
+{
+    /// <summary>The characters of a user name that an author keeps.</summary>
+    public const int MaxUserLength = 128;
+
+    private const int MaxAddressLength = 64;
+
+    // This object, its strings, and its entries in both indexes of the author table.
+    private const int Overhead = 256;
+
+    /// <summary>Creates an author. Clients choose their names, so a long one is shortened.</summary>
+    public Author(ChangeSource source, string user = "", string address = "")
+    {
+        ArgumentNullException.ThrowIfNull(user);
+        ArgumentNullException.ThrowIfNull(address);
+        Source = source;
+        User = Clip(user, MaxUserLength);
+        Address = Clip(address, MaxAddressLength);
+    }
+
+    /// <summary>Gets the API or the cause.</summary>
+    public ChangeSource Source { get; }
+
+    /// <summary>Gets the user, or an empty string if the client had no name.</summary>
+    public string User { get; }
+
+    /// <summary>Gets the client's IP address, or an empty string.</summary>
+    public string Address { get; }
+
+    /// <summary>Gets the API or the cause in words.</summary>
+    public string SourceName =>
+        Source switch
+        {
+            ChangeSource.Etcd => "etcd",
+            ChangeSource.Consul => "consul",
+            ChangeSource.ZooKeeper => "zookeeper",
+            ChangeSource.Dashboard => "dashboard",
+            ChangeSource.Member => "member",
+            ChangeSource.LeaseExpiry => "lease expired",
+            ChangeSource.SessionExpiry => "session expired",
+            _ => "timer expired",
+        };
+
+    /// <summary>Gets the memory of this author. Those without a name or an address are too few to count.</summary>
+    internal long Bytes => User.Length + Address.Length is > 0 and var length ? Overhead + (2L * length) : 0;
+
+    /// <summary>Returns the same client under another name.</summary>
+    public Author As(string user) => user == User ? this : new Author(Source, user, Address);
+
+    internal static Author Read(ref ByteReader reader)
+    {
+        var (source, user, address) = (reader.Enum<ChangeSource>(), reader.Text(), reader.Text());
+        return user.Length <= MaxUserLength && address.Length <= MaxAddressLength
+            ? new Author(source, user, address)
+            : throw ByteReader.Malformed("author is too long");
+    }
+
+    internal void Write(ByteWriter writer) => writer.Byte((byte)Source).Text(User).Text(Address);
+
+    private static string Clip(string text, int maxLength)
+    {
+        text = text.Length > maxLength ? text[..maxLength] : text;
+
+        // Half of a surrogate pair could not be encoded. The round trip replaces it.
+        return text.AsSpan().ContainsAnyInRange('\uD800', '\uDFFF')
+            ? Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(text))
+            : text;
+    }
+}

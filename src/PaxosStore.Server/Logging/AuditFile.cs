@@ -1,0 +1,92 @@
+using PaxosStore.Api.Common;
+using PaxosStore.Formats;
+using PaxosStore.Node;
+using Serilog;
+using Serilog.Core;
+using Serilog.Debugging;
+using Serilog.Events;
+using Serilog.Formatting;
+using Serilog.Parsing;
+using ILogger = Microsoft.Extensions.Logging.ILogger;
+
+namespace PaxosStore.Server.Logging;
+
+/// <summary>Appends the audit log to a file that Serilog rotates. One thread at a time may write.</summary>
+internal sealed class AuditFile : IAuditSink, ILoggingFailureListener, ITextFormatter, IDisposable
+{
+    internal const long DefaultFileBytes = 100 << 20;
+    internal const int KeptFiles = 10;
+
+    private readonly Logger _file;
+    private readonly ILogger _logger;
+    private readonly LogThrottle _throttle;
+    private bool _hasFailed;
+
+    /// <exception cref="NodeStartupException">The file cannot be opened.</exception>
+    internal AuditFile(string path, ILogger logger, TimeProvider time, long fileBytes = DefaultFileBytes)
+    {
+        RequireWritable(path);
+        _logger = logger;
+        _throttle = new LogThrottle(time);
+        _file = new LoggerConfiguration()
+            .WriteTo.Fallible(
+                sinks =>
+                    sinks.File(
+                        this,
+                        path,
+                        fileSizeLimitBytes: fileBytes,
+                        rollOnFileSizeLimit: true,
+                        retainedFileCountLimit: KeptFiles
+                    ),
+                this
+            )
+            .CreateLogger();
+    }
+
+    /// <inheritdoc/>
+    public bool TryWrite(string line)
+    {
+        // A failed write may have left a part of its line, which must not spoil the next one.
+        var text = new MessageTemplate(_hasFailed ? "\n" + line : line, Array.Empty<MessageTemplateToken>());
+        _hasFailed = false;
+        _file.Write(new LogEvent(DateTimeOffset.Now, LogEventLevel.Information, exception: null, text, []));
+        return !_hasFailed;
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _file.Dispose();
+
+    void ITextFormatter.Format(LogEvent logEvent, TextWriter output) =>
+        output.Write(logEvent.MessageTemplate.Text + "\n");
+
+    void ILoggingFailureListener.OnLoggingFailed(
+        object sender,
+        LoggingFailureKind kind,
+        string message,
+        IReadOnlyCollection<LogEvent>? events,
+        Exception? exception
+    )
+    {
+        _hasFailed |= events is { Count: > 0 };
+        if (_throttle.ShouldLog(""))
+        {
+            _logger.AuditLineLost(exception?.Message ?? message);
+        }
+    }
+
+    /// <summary>Serilog opens the file at the first line, which is too late to report a wrong path.</summary>
+    private static void RequireWritable(string path)
+    {
+        try
+        {
+            Directory.CreateDirectory(Path.GetDirectoryName(Path.GetFullPath(path))!);
+            File.Open(path, FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite).Dispose();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new NodeStartupException(
+                $"--audit-log: {path} can't be written ({e.Message}); specify a file that this user may write"
+            );
+        }
+    }
+}
