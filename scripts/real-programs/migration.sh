@@ -6,7 +6,8 @@ source "$scenarios/vault.sh"
 source "$scenarios/kubernetes.sh"
 
 etcd_bin=/opt/etcd-3.5/bin
-ctl_dll=${PAXOSSTORE_CTL_DLL:-$tools/paxosctl/paxosctl.dll}
+paxosctl=("${PAXOSSTORE_CTL_DLL:-$tools/paxosctl/paxosctl.dll}")
+[[ ${paxosctl[0]} != *.dll ]] || paxosctl=(dotnet "${paxosctl[0]}")
 etcd_urls=https://m1:2379,https://m2:2379,https://m3:2379
 max_pause=5
 
@@ -27,7 +28,7 @@ install_program() {
 }
 
 ctl() {
-  on c dotnet "$ctl_dll" "$@"
+  on c "${paxosctl[@]}" "$@"
 }
 
 # ask ENDPOINTS ETCDCTL_ARGUMENT...
@@ -55,7 +56,7 @@ start_store() {
       --listen-peer-urls "http://$ip:2380" --initial-advertise-peer-urls "http://$ip:2380" \
       --initial-cluster "$(peers 2380)"
     echo $! >>etcd.pids
-    start member "$member" dotnet "$PAXOSSTORE_SERVER_DLL" --name "$member" --data-dir "$member.data" "${tls[@]}" \
+    start member "$member" "${paxosstore[@]}" --name "$member" --data-dir "$member.data" "${tls[@]}" \
       --listen-client-urls "https://$ip:2479" --take-over-client-urls "https://$ip:2379" \
       --listen-peer-urls "http://$ip:2480" --initial-cluster "$(peers 2480)" \
       --consul-listen-urls "http://$ip:8500" --zookeeper-listen-urls "tcp://$ip:2181"
@@ -100,9 +101,15 @@ migration_fails_with() {
     grep --quiet 'are equal' failure.log
 }
 
+doctor_names_standby() {
+  ! ctl doctor >doctor.log && cat doctor.log && grep --quiet 'on standby for a migration' doctor.log &&
+    ! grep --quiet 'no quorum' doctor.log
+}
+
 inject_failures() {
   check "the stop command fails" migration_fails_with 'exit 1'
   check "only etcd takes writes" only_etcd_takes_writes
+  check "doctor names the standby" doctor_names_standby
   check "Ctrl-C interrupts the migration" migration_fails_with 'kill -INT $PPID; exec sleep 60'
   check "only etcd takes writes" only_etcd_takes_writes
   check "kill -9 ends paxosctl" migration_fails_with 'kill -KILL $PPID'

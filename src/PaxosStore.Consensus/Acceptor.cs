@@ -285,7 +285,7 @@ public sealed partial class Acceptor
             return _effects;
         }
 
-        _admission.Tick(Configurations.Voters(), now, _options.HeartbeatInterval, _effects);
+        _admission.Tick(Configurations, now, _options.HeartbeatInterval, _effects);
         if (_admission.HasRecognitionTimedOut(now, _options.ElectionTimeout))
         {
             _effects.Stop = StopReason.JournalLost;

@@ -78,7 +78,7 @@ internal sealed class Admission(
     private bool _isRecognized;
 
     // When this founder started to listen for an existing cluster, whether that period has ended, and when it first
-    // received a message from a member that is not a founder.
+    // saw a later configuration or a member that is not a founder.
     private TimeSpan? _listenedSince;
     private bool _hasListened = listenTime <= TimeSpan.Zero;
     private TimeSpan? _missedSince;
@@ -193,8 +193,13 @@ internal sealed class Admission(
     }
 
     /// <summary>Sends a <c>Hello</c> to the other voters periodically until the node is admitted.</summary>
-    public void Tick(ImmutableArray<NodeId> voters, TimeSpan now, TimeSpan interval, Effects effects)
+    public void Tick(ImmutableArray<EffectiveConfiguration> governing, TimeSpan now, TimeSpan interval, Effects effects)
     {
+        if (!IsRecorded && !IsUnderRepair && founders.Contains(self) && governing[^1].Configuration.Version > 0)
+        {
+            _missedSince ??= now;
+        }
+
         _listenedSince ??= now;
         _hasListened |= now - _listenedSince >= listenTime;
         if (IsAdmitted || (_helloAt != TimeSpan.MinValue && now - _helloAt < interval))
@@ -204,7 +209,7 @@ internal sealed class Admission(
 
         _helloAt = now;
         var hello = new Hello(incarnation, IsUnderRepair, Nonce, _fencingBallot, _nextGeneration);
-        foreach (var voter in voters)
+        foreach (var voter in governing.Voters())
         {
             if (voter != self)
             {
@@ -347,10 +352,11 @@ internal sealed class Admission(
     private bool MayHaveLostJournal => _missedSince is not null && !IsUnderRepair && !_isRecognized;
 
     /// <summary>
-    /// Returns whether this founder timed out waiting to be recognized, so its journal counts as lost.
+    /// Returns whether this founder missed a membership change and was not admitted in time, so its journal counts as
+    /// lost. After a change, only the founders that had met it before vouch for it, and they may be too few.
     /// </summary>
     public bool HasRecognitionTimedOut(TimeSpan now, TimeSpan electionTimeout) =>
-        !IsRecorded && MayHaveLostJournal && now - _missedSince >= TimeoutInElections * electionTimeout;
+        !IsRecorded && !IsUnderRepair && now - _missedSince >= TimeoutInElections * electionTimeout;
 
     private bool HasEnoughReplies(IEnumerable<NodeId> responders, ImmutableArray<NodeId> voters, bool isFounder) =>
         rules.HasEnoughWelcomes(

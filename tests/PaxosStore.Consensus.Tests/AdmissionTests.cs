@@ -272,6 +272,19 @@ public class AdmissionTests
         }
     }
 
+    /// <summary>It would otherwise stay a voter that never votes.</summary>
+    [Fact]
+    public void A_late_founder_that_too_few_met_before_a_membership_change_stops()
+    {
+        var first = new Configuration([.. Enumerable.Range(1, 5).Select(id => new NodeId((ulong)id))]);
+        var change = new Value(Ballot.None, TimeSpan.Zero, 0, [], first.With(first.Members.SkipLast(1), 1));
+        var founder = Founder(5, new LearnRecord(new Slot(1), change), new ChosenRecord(new Slot(1)));
+        founder.Tick(TimeSpan.Zero);
+        founder.Step(new NodeId(2), new Welcome(10, new Ballot(1, new NodeId(2)), new Slot(1), 0), TimeSpan.Zero);
+
+        Assert.Equal(StopReason.JournalLost, founder.Tick(10 * new PaxosOptions().ElectionTimeout).Stop);
+    }
+
     [Fact]
     public void Later_members_indicate_missed_history_only_to_a_founder_that_never_voted()
     {

@@ -47,7 +47,10 @@ internal sealed record ClusterFacts(
     private ClusterCondition CreateCondition()
     {
         var lags = ConsensusChecks.FindLagging(Members).ToDictionary();
-        var hasQuorum = (Directory.Failure ?? ReadFailure) is not { Error: StoreError.Unavailable };
+
+        // A member on standby refuses a read only after a quorum has confirmed it.
+        var failure = Directory.Failure ?? ReadFailure;
+        var hasQuorum = failure is not { Error: StoreError.Unavailable } || MentionsStandby(failure.Reason);
         var quota = Started.Min(member => member["etcd_server_quota_backend_bytes"]);
         var certificates = Started.SelectMany(m => CertificateCondition.FromMetrics(m.Name, name => m[name], Now));
         if (OwnCertificate is { } own)
@@ -59,12 +62,15 @@ internal sealed record ClusterFacts(
         return new([.. Members.Select(m => m.ToCondition() with { Lag = lags.GetValueOrDefault(m) })], hasQuorum)
         {
             Alarms = [.. ReadAlarms()],
+            IsStandby = Status.Value?.Errors.Any(MentionsStandby) ?? false,
             UsedBytes = (long)(Started.Max(member => member[Size]) ?? 0),
             QuotaBytes = quota < double.PositiveInfinity ? (long)quota.Value : null,
             Revision = (long)(Started.Min(member => member["etcd_debugging_mvcc_current_revision"]) ?? 0),
             Certificates = [.. certificates],
         };
     }
+
+    private static bool MentionsStandby(string error) => error.Contains("on standby", StringComparison.Ordinal);
 
     /// <summary>The status lists an alarm as "memberID:N alarm:KIND", without the ID if it has no member.</summary>
     private IEnumerable<(AlarmKind, string)> ReadAlarms()

@@ -19,6 +19,9 @@ public sealed record ClusterReport(StoreStatus Status, IReadOnlyList<AlarmInfo> 
     /// <summary>Gets the certificates of this member.</summary>
     public IReadOnlyList<CertificateCondition> Certificates { get; init; } = [];
 
+    /// <summary>Gets whether the cluster waits for the end of a migration.</summary>
+    public bool IsStandby { get; init; }
+
     internal MemberInfo? Leader => Status.Members.FirstOrDefault(member => member.Id == Status.LeaderId);
 
     internal double UsedShare => QuotaBytes > 0 ? (double)Status.StorageBytesInUse / QuotaBytes : 0;
@@ -34,7 +37,7 @@ public sealed record ClusterReport(StoreStatus Status, IReadOnlyList<AlarmInfo> 
         this switch
         {
             { Condition.HasQuorum: false } => (Severity.Error, "The cluster is unavailable"),
-            { Alarms.Count: > 0 } => (Severity.Error, "The cluster refuses writes"),
+            { Alarms.Count: > 0 } or { IsStandby: true } => (Severity.Error, "The cluster refuses writes"),
             _ when Problems().Count > 0 => (Severity.Warning, "The cluster needs attention"),
             _ => (Severity.Success, "The cluster is healthy"),
         };
@@ -66,6 +69,7 @@ public sealed record ClusterReport(StoreStatus Status, IReadOnlyList<AlarmInfo> 
         var cluster = new ClusterCondition([.. Status.Members.Select(ToCondition)], HasQuorum: Leader is not null)
         {
             Alarms = [.. Alarms.Select(alarm => (alarm.Kind, NameOf(alarm.MemberId)))],
+            IsStandby = IsStandby,
             UsedBytes = Status.StorageBytesInUse,
             QuotaBytes = QuotaBytes > 0 ? QuotaBytes : null,
             Revision = Revision,

@@ -11,6 +11,9 @@ public sealed record ClusterCondition(IReadOnlyList<MemberCondition> Members, bo
     /// <summary>Gets the active alarms, each with the name of its member.</summary>
     public IReadOnlyList<(AlarmKind Kind, string Member)> Alarms { get; init; } = [];
 
+    /// <summary>Gets whether the cluster waits for the end of a migration from etcd.</summary>
+    public bool IsStandby { get; init; }
+
     /// <summary>Gets the bytes that count against the quota.</summary>
     public long UsedBytes { get; init; }
 

@@ -14,7 +14,7 @@ public enum Topic
     /// <summary>The quota.</summary>
     Space,
 
-    /// <summary>Active alarms.</summary>
+    /// <summary>Active alarms, and the standby of a migration.</summary>
     Alarms,
 
     /// <summary>Certificates that expire.</summary>
@@ -61,6 +61,7 @@ public static class Diagnosis
         Problem?[] problems =
         [
             CheckQuorum(cluster),
+            CheckStandby(cluster),
             .. cluster.Alarms.Select(alarm => Explain(alarm.Kind, alarm.Member, cluster)),
             .. cluster.Members.Select(member => CheckMember(member, cluster)),
             .. answering.Select(CheckProgress),
@@ -94,6 +95,20 @@ public static class Diagnosis
         {
             StopsWrites = true,
         };
+    }
+
+    private static Problem? CheckStandby(ClusterCondition cluster)
+    {
+        var problem = new Problem(
+            Topic.Alarms,
+            "the cluster is on standby for a migration from etcd",
+            "If no migration is running, run 'paxosctl migrate etcd' again. After a crash of paxosctl, 'paxosctl "
+                + "migrate thaw' returns to etcd, and 'paxosctl migrate switch' ends the move."
+        )
+        {
+            StopsWrites = true,
+        };
+        return cluster.IsStandby ? NeedsQuorum(problem, cluster) : null;
     }
 
     private static Problem Explain(AlarmKind alarm, string member, ClusterCondition cluster)
