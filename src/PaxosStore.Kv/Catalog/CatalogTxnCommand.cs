@@ -152,6 +152,9 @@ public sealed record CatalogTxnResult(ImmutableArray<TxnEntry> Entries, Immutabl
 {
     internal const byte Tag = 11;
 
+    /// <inheritdoc/>
+    public override int RecordCount => Entries.Length;
+
     internal static CatalogTxnResult Read(ref ByteReader reader) =>
         new(
             reader.List<TxnEntry>(static (ref r) => r.Flag() ? ConsulEntry.Read(ref r) : CatalogEntry.Read(ref r)),

@@ -47,6 +47,9 @@ public sealed record ConsulTxnResult(ImmutableArray<ConsulEntry> Entries, Immuta
 {
     internal const byte Tag = 9;
 
+    /// <inheritdoc/>
+    public override int RecordCount => Entries.Length;
+
     internal static ConsulTxnResult Read(ref ByteReader reader) =>
         new(reader.List(ConsulEntry.Read), reader.List(ConsulFailure.Read));
 

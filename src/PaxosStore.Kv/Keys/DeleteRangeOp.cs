@@ -43,6 +43,8 @@ public sealed record DeleteRangeOp(KeyRange Range) : KvOp
 /// <summary>The result of <see cref="DeleteRangeOp"/>.</summary>
 public sealed record DeleteRangeResult(long Deleted, ImmutableArray<KeyValue> Previous) : KvOpResult
 {
+    internal override int RecordCount => Previous.Length;
+
     internal static DeleteRangeResult Read(ref ByteReader reader) => new(reader.Signed(), reader.List(KeyValue.Read));
 
     internal override void Write(ByteWriter writer) =>

@@ -37,6 +37,9 @@ public abstract record KvOp
 /// <summary>The result of one operation.</summary>
 public abstract record KvOpResult
 {
+    /// <inheritdoc cref="KvResult.RecordCount"/>
+    internal virtual int RecordCount => 0;
+
     /// <summary>Writes the operation's tag, then the fields.</summary>
     internal abstract void Write(ByteWriter writer);
 }

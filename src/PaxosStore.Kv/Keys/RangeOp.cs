@@ -117,6 +117,8 @@ public sealed record RangeOp(KeyRange Range) : KvOp
 /// <param name="Count">Number of live keys in the range at that revision, before filters and limit.</param>
 public sealed record RangeResult(ImmutableArray<KeyValue> Kvs, bool More, long Count) : KvOpResult
 {
+    internal override int RecordCount => Kvs.Length;
+
     internal static RangeResult Read(ref ByteReader reader) =>
         new(reader.List(KeyValue.Read), reader.Flag(), reader.Signed());
 

@@ -140,6 +140,8 @@ public sealed record TxnOp(
 /// <summary>The result of <see cref="TxnOp"/>.</summary>
 public sealed record TxnResult(bool Succeeded, ImmutableArray<KvOpResult> Responses) : KvOpResult
 {
+    internal override int RecordCount => Responses.Sum(static response => response.RecordCount);
+
     internal static TxnResult Read(ref ByteReader reader)
     {
         reader.Enter();

@@ -53,6 +53,9 @@ public sealed record WriteResult(KvOpResult Op) : KvResult
 {
     internal const byte Tag = 1;
 
+    /// <inheritdoc/>
+    public override int RecordCount => Op.RecordCount;
+
     internal static WriteResult Read(ref ByteReader reader) => new(OperationTable.ReadOpResult(ref reader));
 
     internal override void Write(ByteWriter writer) => Op.Write(WriteHead(writer, Tag));

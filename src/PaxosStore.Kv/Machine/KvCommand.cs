@@ -89,6 +89,9 @@ public abstract record KvResult
     /// <summary>The highest ballot round in the log up to this command.</summary>
     public ulong Term { get; init; }
 
+    /// <summary>The number of stored records in the result. A small command can return many.</summary>
+    public virtual int RecordCount => 0;
+
     /// <summary>Returns this result, or throws if the command was rejected.</summary>
     /// <param name="view">The local state, which supplies the compact revision for the exception.</param>
     /// <exception cref="KvException">The command was rejected and had no effect.</exception>

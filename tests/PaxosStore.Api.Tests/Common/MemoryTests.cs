@@ -78,6 +78,28 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    public async Task The_keys_that_a_write_returns_are_charged_like_those_of_a_read()
+    {
+        await PutAsync(ManyKeys, valueBytes: 0);
+        var txn = new TxnRequest
+        {
+            Success =
+            {
+                new RequestOp { RequestPut = new PutRequest { Key = Bytes("key") } },
+                new RequestOp { RequestRange = AllKeys },
+            },
+        };
+        Assert.Equal(ManyKeys, (await _etcd.Kv.TxnAsync(txn)).Responses[1].ResponseRange.Kvs.Count);
+
+        // The clients get 6 MiB, which holds the encoded reply, but not its objects.
+        Memory.LimitBytes = 64 * MiB;
+        var error = await Assert.ThrowsAsync<RpcException>(async () => await _etcd.Kv.TxnAsync(txn));
+
+        Assert.Equal(StatusCode.Unavailable, error.StatusCode);
+        await WaitUntilReleasedAsync();
+    }
+
+    [Fact]
     public async Task A_list_of_events_is_charged_for_one_filter_at_a_time()
     {
         for (var number = 0; number < 60; number++)
