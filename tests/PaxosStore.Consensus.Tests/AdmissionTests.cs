@@ -440,7 +440,12 @@ public class AdmissionTests
         ulong Asks()
         {
             var effects = new Effects();
-            admission.Tick([new NodeId(2)], TimeSpan.Zero, TimeSpan.FromMilliseconds(1), effects);
+            admission.Tick(
+                [new(new Slot(1), new Configuration([new NodeId(2)]))],
+                TimeSpan.Zero,
+                TimeSpan.FromMilliseconds(1),
+                effects
+            );
             return Assert.IsType<Hello>(Assert.Single(effects.ImmediateMessages).Message).Nonce;
         }
 
@@ -692,7 +697,12 @@ public class AdmissionTests
         for (var time = 0; time < (hasLostRecords ? 2 : 1); time++)
         {
             var question = new Effects();
-            self.Tick(voters, TimeSpan.Zero, TimeSpan.FromMilliseconds(1), question);
+            self.Tick(
+                [new(new Slot(1), new Configuration(voters))],
+                TimeSpan.Zero,
+                TimeSpan.FromMilliseconds(1),
+                question
+            );
             foreach (var hello in question.ImmediateMessages.Where(h => (group & (1 << (int)(h.To.Value - 2))) != 0))
             {
                 var answer = new Effects();

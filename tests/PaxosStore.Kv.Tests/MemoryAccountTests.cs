@@ -140,6 +140,13 @@ public sealed class MemoryAccountTests
 
         public void Stall() => _isStalled = true;
 
-        protected internal override void OnCancelled() => IsCancelled = true;
+        protected internal override void OnCancelled()
+        {
+            IsCancelled = true;
+            if (!_isStalled)
+            {
+                Dispose();
+            }
+        }
     }
 }
