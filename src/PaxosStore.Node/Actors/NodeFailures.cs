@@ -9,7 +9,8 @@ internal static class NodeFailures
                 + "does not contain the member's journal, so the member must not vote again. Restore the original "
                 + "directory, or move this one away and start the node again: it replaces itself. If the "
                 + "other members do not form a majority, first run 'paxosctl recover' on one of them. To create a "
-                + "separate cluster, use a different --initial-cluster-token"
+                + "separate cluster, use a different --initial-cluster-token. The same applies to a founder that "
+                + "started only after a membership change"
         );
 
     public static NodeFailure MemberOfOtherCluster(NodeContext node, ulong cluster) =>

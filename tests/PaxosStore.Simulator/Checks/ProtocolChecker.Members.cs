@@ -154,10 +154,11 @@ internal sealed partial class ProtocolChecker
     public void OnStopped(int node, StopReason reason, long since, bool renewed)
     {
         var self = new NodeId((ulong)node + 1);
+        var isLateFounder = since == 0 && !_nodes[node].Admitted && _governing[^1].Configuration.Version > 0;
         var should =
             reason == StopReason.Removed
                 ? _governing.Any(g => g.Configuration.Version >= since && g.Configuration.Find(self) is null)
-                : renewed;
+                : renewed || isLateFounder;
         Check(should, "stopped without need", $"n{node + 1}: {reason}");
     }
 }
