@@ -3,6 +3,7 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 
@@ -120,6 +121,8 @@ internal sealed class CallerStore(
             {
                 var result = await store.ExecuteAsync(command with { Caller = caller, Origin = Origin }, cancellation);
                 Monitor.Audit.RecordCommand(this, command, isCertain: true);
+
+                RequestAccount.Current?.Charge((long)result.RecordCount * IReadBudget.RecordBytes, scannedBytes: 0);
 
                 // A renewal without a caller succeeds only while authentication is disabled.
                 if (renews && caller is null && _user is null)
