@@ -93,10 +93,10 @@ public sealed class HistoryTests : IAsyncLifetime
     [Fact]
     public async Task A_restricted_user_learns_nothing_about_other_keys_or_addresses()
     {
+        (await Run.PipeAsync([.. "pw\n"u8], _api, "user", "add", "root")).AssertSuccess();
+        (await Run.PipeAsync([.. "pw\n"u8], _api, "user", "add", "alice")).AssertSuccess();
         await RunAsync(
-            "user add root:pw",
             "user grant-role root root",
-            "user add alice:pw",
             "role add r",
             "role grant-permission r readwrite a/ --prefix",
             "user grant-role alice r",

@@ -35,7 +35,8 @@ public sealed class KeyTests : IAsyncLifetime
 
         var run = (await Run.OnTerminalAsync(_api, command.Split(' '))).AssertSuccess();
 
-        Assert.Contains(@"[red]ä\x1b[2J\x0d\xc2\x9b\xff", run.Output, StringComparison.Ordinal);
+        // A table may wrap the value.
+        Assert.Contains(@"[red]ä\x1b[2J\x0d\xc2\x9b\xff", string.Concat(run.Lines), StringComparison.Ordinal);
     }
 
     [Theory]

@@ -109,7 +109,7 @@ public class RevertTests
         var plan = Plan(Znodes, before);
         Revert(plan);
 
-        Assert.Equal(["/busy=", "/busy/lock=", "/q/n-0000000001=", "/q=d"], Contents(Znodes));
+        Assert.Equal(["/busy/lock=", "/busy=", "/q/n-0000000001=", "/q=d"], Contents(Znodes));
         Assert.Equal(3, plan.Skipped);
         Assert.Equal(acl, new ZnodeTree(_machine.View).Find("/q")!.Acl.AsEnumerable());
         Write(Create("/q/n-", CreateMode.Sequential));

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Text;
-using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Cli.History;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;

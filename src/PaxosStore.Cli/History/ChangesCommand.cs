@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using Google.Protobuf;
-using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Snapshots;
@@ -60,22 +59,20 @@ internal static class ChangesCommand
             SinceUnixMs = GetSince(session),
             Limit = (int)(session.Get(Limit) ?? DefaultLimit),
         };
-        var reply = session.Get(Backup) is { } path
-            ? ReadBackup(path, request)
-            : await session.GetChangesAsync(request);
-        if (reply.More)
+        var page = session.Get(Backup) is { } path ? ReadBackup(path, request) : await ReadAsync(session, request);
+        if (page.HasMore)
         {
             session.Output.Warn("note: there are older changes; raise --limit to see them");
         }
-        else if (reply.CompactRevision > 1)
+        else if (page.CompactRevision > 1)
         {
             session.Output.Warn(
-                $"note: compaction removed the changes up to revision {reply.CompactRevision}; --backup reads those "
+                $"note: compaction removed the changes up to revision {page.CompactRevision}; --backup reads those "
                     + "of a backup"
             );
         }
 
-        var changes = reply.Changes.Reverse().Select(change => change.ToChange()).ToArray();
+        var changes = page.Newest.Reverse().ToArray();
         if (session.Output.IsJson)
         {
             session.Output.Json(Array.ConvertAll(changes, ToJson));
@@ -105,7 +102,13 @@ internal static class ChangesCommand
             : Stamps.ParseUnixMs(text)
                 ?? throw new UsageException($"--since: '{text}' is invalid; expected {Stamps.TimeExamples}");
 
-    private static ChangesReply ReadBackup(string path, ChangesRequest request)
+    private static async Task<Page> ReadAsync(Session session, ChangesRequest request)
+    {
+        var reply = await session.GetChangesAsync(request);
+        return new Page(reply.Changes.Select(change => change.ToChange()), reply.More, reply.CompactRevision);
+    }
+
+    private static Page ReadBackup(string path, ChangesRequest request)
     {
         using var file = SnapshotFile.Open(path);
         var view = file.Load();
@@ -115,12 +118,7 @@ internal static class ChangesCommand
             .Newest(filter, request.SinceUnixMs)
             .Take(request.Limit + 1)
             .ToList();
-        return new ChangesReply
-        {
-            Changes = { found.Take(request.Limit).Select(change => change.ToWire()) },
-            More = found.Count > request.Limit,
-            CompactRevision = view.CompactRevision,
-        };
+        return new Page(found.Take(request.Limit), found.Count > request.Limit, view.CompactRevision);
     }
 
     private static string Describe(RevisionChange change)
@@ -146,4 +144,6 @@ internal static class ChangesCommand
         EntryJson.AddBytes(json, "prefix", change.Prefix);
         return json;
     }
+
+    private sealed record Page(IEnumerable<RevisionChange> Newest, bool HasMore, long CompactRevision);
 }

@@ -1,4 +1,3 @@
-using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Client.Transport;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Primitives;

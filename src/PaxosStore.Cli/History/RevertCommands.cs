@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Globalization;
 using System.Text;
 using System.Text.Json.Nodes;
-using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Snapshots;

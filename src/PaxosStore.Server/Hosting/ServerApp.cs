@@ -101,9 +101,8 @@ internal static class ServerApp
 
     private static void AddAuditLog(IServiceCollection services, ServerOptions options)
     {
-        if (options.Values.Has(OptionTable.AuditLog))
+        if (options.Get(OptionTable.AuditLog) is { Length: > 0 } path)
         {
-            var path = options.Get(OptionTable.AuditLog);
             services.AddAuditLog(provider => new AuditFile(
                 path,
                 provider.GetRequiredService<ILoggerFactory>().CreateLogger("PaxosStore.Server"),

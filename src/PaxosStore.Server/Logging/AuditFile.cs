@@ -54,7 +54,18 @@ internal sealed class AuditFile : IAuditSink, ILoggingFailureListener, ITextForm
     }
 
     /// <inheritdoc/>
-    public void Dispose() => _file.Dispose();
+    public void Dispose()
+    {
+        try
+        {
+            _file.Dispose();
+        }
+        catch (IOException e)
+        {
+            // Closing writes the rest of a failed line again, which has been counted already.
+            _logger.AuditLineLost(e.Message);
+        }
+    }
 
     void ITextFormatter.Format(LogEvent logEvent, TextWriter output) =>
         output.Write(logEvent.MessageTemplate.Text + "\n");

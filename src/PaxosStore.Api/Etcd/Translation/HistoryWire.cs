@@ -6,18 +6,10 @@ using Paxosstorepb;
 
 namespace PaxosStore.Api.Etcd.Translation;
 
-/// <summary>Converts the messages of <c>history.proto</c>. <c>paxosctl</c> compiles this file too.</summary>
+/// <summary>Converts the messages of <c>history.proto</c>.</summary>
 internal static class HistoryWire
 {
     internal static KeySpace SpaceOf(bool znodes) => znodes ? KeySpace.Znodes : KeySpace.User;
-
-    internal static Selection ToWire(this EntryFilter filter) =>
-        new()
-        {
-            Name = Wrap(filter.Name),
-            IsPrefix = filter.IsPrefix,
-            Znodes = filter.Space == KeySpace.Znodes,
-        };
 
     internal static EntryFilter ToFilter(this Selection wire) =>
         new(SpaceOf(wire.Znodes), wire.Name.Memory, wire.IsPrefix);
@@ -34,8 +26,6 @@ internal static class HistoryWire
 
     internal static WireStamp ToWire(this Stamp stamp) =>
         new() { UnixMs = stamp.UnixMs, Author = stamp.Author?.ToWire() };
-
-    internal static Stamp ToStamp(this WireStamp wire) => new(wire.UnixMs, wire.Author?.ToAuthor());
 
     internal static WireChange ToWire(this RevisionChange change)
     {
@@ -56,14 +46,6 @@ internal static class HistoryWire
         return wire;
     }
 
-    internal static RevisionChange ToChange(this WireChange wire) =>
-        new(wire.Revision, wire.Stamp.ToStamp(), wire.HasSpace ? (KeySpace)wire.Space : null, wire.Prefix.Memory)
-        {
-            Created = wire.Created,
-            Changed = wire.Changed,
-            Deleted = wire.Deleted,
-        };
-
     internal static WireEntry ToWire(this EntryState entry) =>
         new()
         {
@@ -72,21 +54,6 @@ internal static class HistoryWire
             Content = ToWire(entry.Content),
             IsTemporary = entry.IsTemporary,
             Children = entry.Children,
-        };
-
-    internal static EntryState ToState(this WireEntry wire) =>
-        new(wire.Name.Memory, wire.Revision, ToContent(wire.Content))
-        {
-            IsTemporary = wire.IsTemporary,
-            Children = wire.Children,
-        };
-
-    internal static WireEntry ToWire(this RevertStep step) =>
-        new()
-        {
-            Name = Wrap(step.Name),
-            Revision = step.SeenRevision,
-            Content = step.Content is { } content ? ToWire(content) : null,
         };
 
     internal static RevertStep ToStep(this WireEntry wire) =>
