@@ -49,6 +49,8 @@ public sealed class EtcdClient : IDisposable
         Apis = new Paxosstorepb.Apis.ApisClient(invoker);
         Restore = new Paxosstorepb.Restore.RestoreClient(invoker);
         Retry = new Paxosstorepb.Retry.RetryClient(invoker);
+        History = new Paxosstorepb.History.HistoryClient(invoker);
+        Load = new Paxosstorepb.Load.LoadClient(invoker);
     }
 
     /// <summary>Gets the endpoint's URL.</summary>
@@ -96,6 +98,12 @@ public sealed class EtcdClient : IDisposable
 
     /// <summary>Gets the client of the service for restores and moves.</summary>
     public Paxosstorepb.Restore.RestoreClient Restore { get; }
+
+    /// <summary>Gets the client of the service for authors and reverts.</summary>
+    public Paxosstorepb.History.HistoryClient History { get; }
+
+    /// <summary>Gets the client of the service for the table of requests.</summary>
+    public Paxosstorepb.Load.LoadClient Load { get; }
 
     /// <inheritdoc/>
     public void Dispose()

@@ -90,7 +90,8 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
             }
         }
 
-        var kept = EntryNames.RangesOf(filter).SelectMany(range => view.Reader.LiveAt(range, view.CompactRevision));
+        var ranges = view.CompactRevision > 0 ? EntryNames.RangesOf(filter) : [];
+        var kept = ranges.SelectMany(range => view.Reader.LiveAt(range, view.CompactRevision));
         var sorted = kept.OrderBy(version => version.ModRevision).Reverse().ToList();
         view.Trim.ThrowIfTrimmed(view.CompactRevision);
         foreach (var version in sorted)

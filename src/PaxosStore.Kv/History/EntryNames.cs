@@ -39,13 +39,12 @@ internal static class EntryNames
         : null;
 
     /// <summary>Returns a name as a path, or null if no znode can have it.</summary>
-    public static string? ToPath(ReadOnlyMemory<byte> name) =>
-        // The replacement character of invalid UTF-8 is invalid in a path.
-        Encoding.UTF8.GetString(name.Span)
-            is var path
-        && ZnodePaths.IsValid(path)
-            ? path
-            : null;
+    public static string? ToPath(ReadOnlyMemory<byte> name)
+    {
+        // Invalid UTF-8 becomes the replacement character, which no path may have.
+        var path = Encoding.UTF8.GetString(name.Span);
+        return ZnodePaths.IsValid(path) ? path : null;
+    }
 
     /// <summary>Returns ascending ranges of internal keys that hold the selected keys or znodes.</summary>
     public static KeyRange[] RangesOf(EntryFilter filter)

@@ -87,11 +87,18 @@ public sealed class WhoChangedItTests(ITestOutputHelper output) : IDisposable
     private async Task<Metadata> PrepareAsync()
     {
         var client = _cluster.Clients[0];
-        await Task.WhenAll(
+        var puts =
             from api in Apis[..2]
             from i in All
-            select client.Kv.PutAsync(new() { Key = Text($"{api.Prefix}{i}"), Value = Text(Value) }).ResponseAsync
-        );
+            select new RequestOp
+            {
+                RequestPut = new() { Key = Text($"{api.Prefix}{i}"), Value = Text(Value) },
+            };
+        foreach (var chunk in puts.Chunk(100))
+        {
+            await client.Kv.TxnAsync(new() { Success = { chunk } });
+        }
+
         using var zooKeeper = await ZkClient.ConnectAsync(_zooKeeperPorts[0]);
         await zooKeeper.DoAsync(
             ZkRequest.Create("/no", acl: [ZkAcl.World(ZkAcl.Read)]),
@@ -144,7 +151,7 @@ public sealed class WhoChangedItTests(ITestOutputHelper output) : IDisposable
                 await flooder.ZooKeeper.DoAsync(ZkRequest.GetChildren("/app"));
             }
         });
-        await Poll.UntilAsync("the flood has begun", () => Task.FromResult(rounds > 30 || flood.IsCompleted));
+        await Poll.UntilAsync("the flood has begun", () => Task.FromResult(rounds > 50 || flood.IsCompleted));
 
         var top = await PaxosctlAsync("top", "--by=user,address,api", "-w", "json");
         await stop.CancelAsync();

@@ -514,6 +514,18 @@ internal static class AuthMatrix
         yield return Row("/paxosstorepb.Restore/Step", RootWrites, (c, m) =>
             c.Restore.StepAsync(new() { RestoreId = 1, Cancel = new() }, m)
         );
+        var key = new Paxosstorepb.Selection { Name = Bytes("k/1") };
+        yield return Row("/paxosstorepb.History/Changes", User, (c, m) => c.History.ChangesAsync(new(), m));
+        yield return Row("/paxosstorepb.History/Versions", Reads, (c, m) =>
+            c.History.VersionsAsync(new() { Selection = key }, m)
+        );
+        yield return Row("/paxosstorepb.History/List", Reads, (c, m) =>
+            c.History.ListAsync(new() { Selection = key }, m)
+        );
+        yield return Row("/paxosstorepb.History/Revert", ReadsAndWrites, (c, m) =>
+            c.History.RevertAsync(new() { Entries = { new Paxosstorepb.WireEntry { Name = key.Name } } }, m)
+        );
+        yield return Row("/paxosstorepb.Load/Top", RootReads, (c, m) => c.Load.TopAsync(new(), m));
         yield return Row("/grpc.health.v1.Health/Check", Everybody, (c, m) =>
             c.Health.CheckAsync(new HealthCheckRequest(), m)
         );

@@ -20,7 +20,7 @@ internal sealed class AuditWriter(IKvStore store, AuditLog log, IAuditSink sink,
     private long? _writtenThrough;
     private ulong _restoreId;
 
-    /// <summary>Writes some of the waiting lines, and returns whether there were any.</summary>
+    /// <summary>Writes some of the waiting lines, and returns whether more may be waiting.</summary>
     internal bool WriteNext()
     {
         var lines = store.HasState ? ReadChanges() : [];
@@ -30,26 +30,36 @@ internal sealed class AuditWriter(IKvStore store, AuditLog log, IAuditSink sink,
         }
 
         log.CountLost(lines.Count(line => !sink.TryWrite(line)));
-        return lines.Count > 0;
+        return lines.Count >= LinesPerTurn;
     }
 
     protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
         Task.Factory.StartNew(
-            () =>
-            {
-                // The last turn comes after the signal to stop. The host does not wait long for it.
-                var isStopping = false;
-                while (WriteNext() || !isStopping)
-                {
-                    isStopping = log.Queue.Count == 0 && !IsBehind && stoppingToken.WaitHandle.WaitOne(Pause);
-                }
-            },
+            () => Run(stoppingToken),
             CancellationToken.None,
             TaskCreationOptions.LongRunning,
             TaskScheduler.Default
         );
 
-    private bool IsBehind => store.HasState && _writtenThrough < store.View.Revision;
+    /// <summary>Ends with the first turn after the signal to stop that leaves nothing waiting.</summary>
+    private void Run(CancellationToken stopping)
+    {
+        var isStopping = false;
+        while (true)
+        {
+            if (WriteNext())
+            {
+                continue;
+            }
+
+            if (isStopping)
+            {
+                return;
+            }
+
+            isStopping = stopping.WaitHandle.WaitOne(Pause);
+        }
+    }
 
     /// <summary>Returns lines, not changes, so that a blocked write keeps no old state in memory.</summary>
     private List<string> ReadChanges()

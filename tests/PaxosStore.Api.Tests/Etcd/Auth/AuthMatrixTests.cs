@@ -21,6 +21,11 @@ public sealed class AuthMatrixTests
         "/paxosstorepb.Restore/Status",
         "/paxosstorepb.Restore/Summary",
         "/paxosstorepb.Restore/Step",
+        "/paxosstorepb.History/Changes",
+        "/paxosstorepb.History/Versions",
+        "/paxosstorepb.History/List",
+        "/paxosstorepb.History/Revert",
+        "/paxosstorepb.Load/Top",
         "/grpc.health.v1.Health/Check",
         "/grpc.health.v1.Health/Watch",
     ];
