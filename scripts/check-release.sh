@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # Checks the output of "dotnet cake --target=Release", the compose file and the Helm chart, without a container engine.
-#   sudo scripts/check-release.sh [archive] [alone] [tools] [compose] [helm]     (default: all)
+#   sudo scripts/check-release.sh [archive] [alone] [hosts] [tools] [compose] [helm]     (default: all)
 # Network namespaces stand in for containers, and /etc/hosts for their DNS. The script runs in namespaces of its own, so
 # it uses no port of the machine and leaves no process behind.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 release=$root/artifacts/release
-[ $# -gt 0 ] || set -- archive alone tools compose helm
+[ $# -gt 0 ] || set -- archive alone hosts tools compose helm
 
 die() { echo "check-release.sh: $*" >&2; exit 1; }
 
@@ -14,6 +14,7 @@ if [ $$ != 1 ]; then
   [ "$(id -u)" = 0 ] || die "run this script as root, because it creates namespaces"
   [ -f "$release/SHA256SUMS" ] || die "there is no release; run 'dotnet cake --target=Release' first"
   programs=(dotnet ip unshare setpriv openssl curl python3)
+  [[ " $* " != *" hosts "* ]] || programs+=(systemctl)
   [[ " $* " != *" helm "* ]] || programs+=(helm)
   [[ " $* " != *" compose "* ]] || programs+=(docker-compose)
   for program in "${programs[@]}"; do
@@ -90,7 +91,7 @@ check_alone() {
   install -D "$work/install/paxosstore" "$work/alone/server/paxosstore"
   install -D "$work/install/paxosctl" "$work/alone/client/paxosctl"
   alone() { env -i -C "$work/alone" PAXOSCTL_ENDPOINTS=https://127.0.0.1:12379 PAXOSCTL_CACERT="$tls/ca.crt" client/paxosctl "$@"; }
-  alone tls init n1=127.0.0.1 n2=127.0.0.1 n3=127.0.0.1 >/dev/null
+  alone init n1=127.0.0.1 n2=127.0.0.2 n3=127.0.0.3 >/dev/null
   for n in 1 2 3; do
     env -i -C "$work/alone" server/paxosstore --name n$n --listen-client-urls https://127.0.0.1:${n}2379 \
       --initial-cluster $members --cert-file tls/n$n.crt --key-file tls/n$n.key --peer-cert-file tls/n$n.crt \
@@ -104,6 +105,21 @@ check_alone() {
   stop_all
   show_dotnet
 }
+
+# Runs the commands of docs/install.md. OperationsDocumentTests continues from there with the other pages.
+check_hosts() (
+  . "$root/scripts/machines.sh"
+  create_network
+  trap 'print_journals >"$work/hosts.log"; destroy_all' EXIT
+  boot 10.0.0.1 10.0.0.2 10.0.0.3
+  mkdir "$work/operator"
+  cd "$work/operator"
+  cp "$release"/paxosstore-*-"$runtime".tar.gz .
+  unset -f paxosctl
+  export PAXOSCTL_NEW_PASSWORD=secret
+  eval "$(sed -n '/<!-- procedure: install -->/,/^```$/p' "$root/docs/install.md" | sed '1,2d; $d')"
+  echo "ok: three hosts run as docs/install.md says"
+)
 
 check_tools() {
   for package in PaxosStore.Server PaxosStore.Cli; do
@@ -172,6 +188,20 @@ all_connected() {
 member_round_trip() { round_trip "$scheme://${hosts[$1]}:2379" "$scheme://${hosts[$2]}:2379"; }
 all_have_backups() { [ "$(find "$deployment" -path '*backups*' -name '*.snapshot' | wc -l)" = 3 ]; }
 
+# exec_in_member <index> <command>...; as "kubectl exec" does.
+exec_in_member() {
+  # shellcheck disable=SC2046
+  nsenter --target "${pids[$1]}" --mount --net --setuid "$user" --setgid "$user" \
+    env -i -C /var/lib/paxosstore $(tr '\0' ' ' <"/proc/${pids[$1]}/environ") "${@:2}"
+}
+
+# The first scheduled backup is from before the first write.
+restore_first_backup() {
+  local backups=("/proc/${pids[1]}/root"/var/backups/paxosstore/*.snapshot)
+  exec_in_member 1 paxosctl restore "${backups[0]#/proc/*/root}" --yes &&
+    grep 'does not exist' <(exec_in_member 2 paxosctl get k 2>&1)
+}
+
 # check_deployment <compose|helm> <scheme of the client port> <port of the probes>; reads the rendered files from stdin.
 check_deployment() {
   local i deployment=$work/$1 scheme=$2 probe_port=$3
@@ -217,6 +247,7 @@ check_deployment() {
   publish_names
   eventually "the first replaces itself after it has lost its volume" all_ready
   eventually "it reads what another wrote" member_round_trip 1 0
+  [ "$1" != helm ] || eventually "paxosctl restores a backup from inside a pod" restore_first_backup
   lose_member 0
 
   lose_member 1
@@ -269,8 +300,8 @@ echo "ok: checksums; $(env -i "$work/install/paxosstore" --version | sed -n 1p)"
 for check; do
   echo "== $check"
   case $check in
-    archive | alone | tools | compose | helm) "check_$check" ;;
-    *) die "unknown check '$check'; choose from archive, alone, tools, compose and helm" ;;
+    archive | alone | hosts | tools | compose | helm) "check_$check" ;;
+    *) die "unknown check '$check'; choose from archive, alone, hosts, tools, compose and helm" ;;
   esac
 done
 echo "All checks passed."

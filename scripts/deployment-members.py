@@ -36,11 +36,12 @@ def helm_members(documents):
     secrets = {volume["name"] for volume in pod["volumes"] if "secret" in volume}
     for index in range(spec["replicas"]):
         name = f"{metadata['name']}-{index}"
-        arguments = [argument.replace("$(POD_NAME)", name) for argument in container["args"]]
+        variables = [f"{variable['name']}={variable['value']}" for variable in container["env"] if "value" in variable]
+        command = [word.replace("$(POD_NAME)", name) for word in [*variables, "paxosstore", *container["args"]]]
         sources = {claim: f"{claim}-{name}" for claim in claims} | dict.fromkeys(secrets, "secret")
         mounts = [(sources[m["name"]], m["mountPath"]) for m in container["volumeMounts"] if m["name"] in sources]
         host = f"{name}.{spec['serviceName']}.{metadata['namespace']}.svc.cluster.local"
-        yield host, ["paxosstore", *arguments], mounts
+        yield host, command, mounts
 
 
 def write_lines(path, lines):

@@ -38,7 +38,7 @@ ask() {
 
 # etcd's JSON gateway refuses a client certificate with a common name.
 create_certificates() {
-  ctl tls init m1=10.0.0.1,m1 m2=10.0.0.2,m2 m3=10.0.0.3,m3 &&
+  ctl init m1=10.0.0.1,m1 m2=10.0.0.2,m2 m3=10.0.0.3,m3 &&
     openssl req -x509 -CA tls/ca.crt -CAkey tls/ca.key -newkey rsa:2048 -nodes -subj /O=clients -days 1 \
       -addext basicConstraints=CA:FALSE -addext extendedKeyUsage=clientAuth -keyout tls/app.key -out tls/app.crt
 }

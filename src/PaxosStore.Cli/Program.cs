@@ -1,6 +1,7 @@
 using System.Collections;
 using System.Runtime.InteropServices;
 using PaxosStore.Cli;
+using PaxosStore.Cli.Setup;
 using PaxosStore.Formats;
 
 HomeDirectory.EnsureSet();
@@ -11,6 +12,7 @@ var environment = Environment
     .GetEnvironmentVariables()
     .Cast<DictionaryEntry>()
     .ToDictionary(entry => (string)entry.Key, entry => (string?)entry.Value ?? "", StringComparer.Ordinal);
+Installation.AddDefaults(environment);
 return await Ctl.RunAsync(args, environment, Terminal.Open(), stop.Token);
 
 void Stop(PosixSignalContext context)

@@ -2,6 +2,7 @@ using System.CommandLine;
 using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Setup;
 using PaxosStore.Client;
 
 namespace PaxosStore.Cli;
@@ -11,6 +12,7 @@ internal sealed class Session : IDisposable
 {
     private readonly ParseResult _parsed;
     private readonly IReadOnlyDictionary<string, string> _environment;
+    private readonly Lazy<Dictionary<Option, string>> _config;
 
     internal Session(
         ParseResult parsed,
@@ -21,6 +23,7 @@ internal sealed class Session : IDisposable
     {
         _parsed = parsed;
         _environment = environment;
+        _config = new(() => ClientConfig.Read(GetVariable(Installation.ClientFileVariable)));
         Terminal = terminal;
         Cancellation = cancellation;
         Output = new Printer(terminal, parsed.GetResult(CommonOptions.WriteOut)?.Tokens is [{ Value: "json" }]);
@@ -45,12 +48,14 @@ internal sealed class Session : IDisposable
 
     internal T Get<T>(Argument<T> argument) => _parsed.GetValue(argument)!;
 
-    /// <summary>Returns the value of a mandatory option.</summary>
-    internal T GetRequired<T>(Option<T> option) => _parsed.GetRequiredValue(option);
-
-    /// <summary>Returns an option's value, or else that of the variable <c>PAXOSCTL_</c> plus its name.</summary>
+    /// <summary>
+    /// Returns an option's value, or else that of the variable <c>PAXOSCTL_</c> plus its name, or else that of the
+    /// configuration file.
+    /// </summary>
     internal string? GetSetting(Option<string> option) =>
-        Get(option) ?? GetVariable("PAXOSCTL_" + option.Name.TrimStart('-').Replace('-', '_').ToUpperInvariant());
+        Get(option)
+        ?? GetVariable("PAXOSCTL_" + option.Name.TrimStart('-').Replace('-', '_').ToUpperInvariant())
+        ?? _config.Value.GetValueOrDefault(option);
 
     /// <summary>Returns an environment variable, or null if it is missing or empty.</summary>
     internal string? GetVariable(string name) =>

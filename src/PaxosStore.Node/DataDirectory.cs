@@ -210,8 +210,8 @@ internal sealed class DataDirectory : IDisposable
         catch (UnauthorizedAccessException e)
         {
             throw new NodeStartupException(
-                $"data directory {path} is not writable ({e.Message}): fix its permissions or choose another "
-                    + "with --data-dir"
+                $"data directory {path} is not writable ({e.Message}): make the node's user the owner of it and "
+                    + "of its files"
             );
         }
         catch (IOException e)

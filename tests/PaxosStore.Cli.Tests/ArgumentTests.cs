@@ -17,7 +17,8 @@ public sealed class ArgumentTests
             "user add",
             "role grant-permission",
             "auth enable",
-            "tls init",
+            "init",
+            "tls issue",
             "member replace",
             "log list",
             "migrate etcd",
@@ -100,14 +101,6 @@ public sealed class ArgumentTests
         "--data-dir=d",
         "--revision-bump",
         "-5"
-    )]
-    [InlineData(
-        "--initial-cluster: 'n1' is invalid; expected members as name=http://host:port",
-        "snapshot",
-        "restore",
-        "f",
-        "--data-dir=d",
-        "--initial-cluster=n1"
     )]
     [InlineData("--data-dir is required", "recover")]
     public async Task Invalid_arguments_give_a_descriptive_error_and_exit_code_2(

@@ -14,7 +14,8 @@ public sealed class CertificateTests : IDisposable
     [Fact]
     public async Task Only_members_get_host_names_and_only_the_owner_can_read_keys()
     {
-        (await TlsAsync("init", "n1=10.0.0.1,db1.example.com,::1", "alice")).AssertSuccess();
+        await InitAsync("n1=10.0.0.1,db1.example.com,::1");
+        (await TlsAsync("issue", "alice")).AssertSuccess();
 
         using var member = Load("n1");
         Assert.All(["10.0.0.1", "db1.example.com", "::1", MemberHost], host =>
@@ -26,18 +27,15 @@ public sealed class CertificateTests : IDisposable
         {
             foreach (var name in (string[])["ca", "n1", "alice", "root"])
             {
-                Assert.Equal(
-                    UnixFileMode.UserRead | UnixFileMode.UserWrite,
-                    File.GetUnixFileMode(_folder.At($"{name}.key"))
-                );
+                Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(At($"{name}.key")));
             }
         }
     }
 
     [Fact]
-    public async Task A_renewal_keeps_the_key_and_the_addresses()
+    public async Task A_renewal_keeps_the_key_and_the_addresses_and_updates_the_folder()
     {
-        (await TlsAsync("init", "n1=10.0.0.1", "--days=1")).AssertSuccess();
+        await InitAsync("n1=10.0.0.1", "--days=1");
         using var old = Load("n1");
 
         (await TlsAsync("renew", "n1", "--days=3650")).AssertSuccess();
@@ -47,19 +45,23 @@ public sealed class CertificateTests : IDisposable
         Assert.Equal(old.GetPublicKey(), renewed.GetPublicKey());
         Assert.True(renewed.MatchesHostname("10.0.0.1"));
         Assert.Equal(authority.NotAfter, renewed.NotAfter);
+        Assert.Equal(
+            await File.ReadAllTextAsync(At("n1.crt")),
+            await File.ReadAllTextAsync(_folder.At("hosts/n1/tls/n1.crt"))
+        );
     }
 
     [Fact]
     public async Task A_user_gets_a_private_PKCS12_file_that_follows_renewals()
     {
-        (await TlsAsync("init", "n1=10.0.0.1", "--days=1")).AssertSuccess();
+        await InitAsync("n1=10.0.0.1", "--days=1");
         (await TlsAsync("issue", "alice")).AssertSuccess();
         (await TlsAsync("renew", "root", "n1")).AssertSuccess();
 
-        Assert.False(File.Exists(_folder.At("n1.p12")));
+        Assert.False(File.Exists(At("n1.p12")));
         foreach (var name in (string[])["root", "alice"])
         {
-            var path = _folder.At($"{name}.p12");
+            var path = At($"{name}.p12");
             using var pem = Load(name);
             using var bundle = X509CertificateLoader.LoadPkcs12FromFile(path, "");
             Assert.Equal(pem.RawData, bundle.RawData);
@@ -70,12 +72,11 @@ public sealed class CertificateTests : IDisposable
             }
         }
 
-        File.Delete(_folder.At("alice.key"));
+        File.Delete(At("alice.key"));
         (await TlsAsync("renew", "alice")).AssertSuccess();
     }
 
     [Theory]
-    [InlineData("ca.crt exists", "init", "n2=10.0.0.2", "root")]
     [InlineData("n1.crt exists", "issue", "n2=10.0.0.2", "n1=10.0.0.9")]
     [InlineData("can't name a certificate", "issue", "../n2")]
     [InlineData("can't name a certificate", "renew", "ca")]
@@ -84,10 +85,10 @@ public sealed class CertificateTests : IDisposable
     [InlineData("check the name", "renew", "n2")]
     public async Task A_refusal_changes_no_file(string message, params string[] arguments)
     {
-        (await TlsAsync("init", "n1=10.0.0.1")).AssertSuccess();
-        File.Delete(_folder.At("root.crt"));
-        File.Delete(_folder.At("root.key"));
-        File.Delete(_folder.At("root.p12"));
+        await InitAsync("n1=10.0.0.1");
+        File.Delete(At("root.crt"));
+        File.Delete(At("root.key"));
+        File.Delete(At("root.p12"));
         var before = ReadAll();
 
         var run = await TlsAsync(arguments);
@@ -97,10 +98,15 @@ public sealed class CertificateTests : IDisposable
         Assert.Equal(before, ReadAll());
     }
 
-    private Task<Run> TlsAsync(params string[] arguments) => Run.Async(["tls", .. arguments, "--dir", _folder.Path]);
+    private async Task InitAsync(params string[] arguments) =>
+        (await Run.Async(["init", .. arguments, "--dir", _folder.Path])).AssertSuccess();
 
-    private string[] ReadAll() => [.. Directory.GetFiles(_folder.Path).Order().Select(File.ReadAllText)];
+    private string At(string name) => _folder.At(Path.Combine("tls", name));
+
+    private Task<Run> TlsAsync(params string[] arguments) => Run.Async(["tls", .. arguments, "--dir", At("")]);
+
+    private string[] ReadAll() => [.. Directory.GetFiles(At("")).Order().Select(File.ReadAllText)];
 
     private X509Certificate2 Load(string name) =>
-        X509Certificate2.CreateFromPemFile(_folder.At($"{name}.crt"), _folder.At($"{name}.key"));
+        X509Certificate2.CreateFromPemFile(At($"{name}.crt"), At($"{name}.key"));
 }

@@ -70,19 +70,14 @@ public sealed class ClusterTests : IAsyncLifetime
     [Theory]
     [InlineData(false, "It is promoted to a voting member automatically once it has caught up")]
     [InlineData(true, "It stays non-voting until you run: paxosctl member promote 100")]
-    public async Task Member_add_prints_the_command_to_start_the_member(bool learner, string then)
+    public async Task Member_add_says_how_to_start_the_member(bool learner, string then)
     {
         string[] flag = learner ? ["--learner"] : [];
         var output = (await Run.Async(_api, ["member", "add", "http://127.0.0.1:2390", .. flag]))
             .AssertSuccess()
             .Output;
         Assert.StartsWith("added member 100 at http://127.0.0.1:2390", output, StringComparison.Ordinal);
-        Assert.Contains("--initial-cluster-state existing", output, StringComparison.Ordinal);
-        Assert.Contains(
-            "--initial-cluster 'one=http://127.0.0.1:2380,<NAME>=http://127.0.0.1:2390'",
-            output,
-            StringComparison.Ordinal
-        );
+        Assert.Contains("paxosctl init --join", output, StringComparison.Ordinal);
         Assert.Contains(then, output, StringComparison.Ordinal);
         Assert.Equal(
             "100 - http://127.0.0.1:2390 - no no",
@@ -97,7 +92,6 @@ public sealed class ClusterTests : IAsyncLifetime
         (await Run.Async(_api, [.. add, "--learner"])).AssertFailure(Ctl.Failure, "use --learner or --replica");
         var output = (await Run.Async(_api, add)).AssertSuccess().Output;
         Assert.Contains("it is a read replica", output, StringComparison.Ordinal);
-        Assert.Contains("--initial-cluster-state existing", output, StringComparison.Ordinal);
         Assert.Equal(
             "100 - http://127.0.0.1:2390 - replica no",
             (await Run.Async(_api, "member", "list")).AssertSuccess().Lines[2]

@@ -19,12 +19,7 @@ public sealed class RecoverTests : IDisposable
             Directory.GetFiles(_folder.Path).Select(Path.GetFileName).Order(StringComparer.Ordinal)
         );
         Assert.Contains("ARE LOST", run.Error, StringComparison.Ordinal);
-        Assert.Contains(
-            $"paxosstore --data-dir {_folder.Path} <ALL OTHER FLAGS AS BEFORE>",
-            run.Output,
-            StringComparison.Ordinal
-        );
-        Assert.Contains("member add http://<OTHER ADDRESS>:2380", run.Output, StringComparison.Ordinal);
+        Assert.Contains("paxosctl member add PEER-URL", run.Output, StringComparison.Ordinal);
     }
 
     [Theory]

@@ -30,15 +30,7 @@ public sealed class ReplaceTests : IAsyncLifetime
     [Fact]
     public async Task A_second_run_changes_nothing()
     {
-        var first = (
-            await Run.Async(_api, "member", "replace", "lost", "--data-dir=/new", "-w", "json")
-        ).AssertSuccess();
-        Assert.Equal(
-            "paxosstore --name lost --data-dir /new --initial-cluster-state existing --initial-cluster "
-                + $"one=http://127.0.0.1:2380,two=http://127.0.0.1:3381,lost={PeerUrl} "
-                + $"--initial-advertise-peer-urls {PeerUrl} --listen-client-urls {_clientUrl}",
-            string.Join(' ', first.Json.GetProperty("start_command").EnumerateArray())
-        );
+        var first = (await Run.Async(_api, "member", "replace", "lost", "-w", "json")).AssertSuccess();
         var members = _api.Store.Members;
         Assert.Equal(["one", "two", ""], members.Select(member => member.Name));
 

@@ -5,6 +5,7 @@ using Google.Protobuf;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cli.Tests;
 
@@ -149,45 +150,53 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task Restore_prepares_a_data_directory_and_prints_the_start_commands()
+    public async Task Restore_prepares_a_data_directory()
     {
         var file = await SavedAsync();
         var directory = _folder.At("n1.data");
         var run = (
-            await Run.Async(
-                "snapshot",
-                "restore",
-                file,
-                "--data-dir",
-                directory,
-                "--revision-bump=500",
-                "--initial-cluster=n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380"
-            )
+            await Run.Async("snapshot", "restore", file, "--data-dir", directory, "--revision-bump=500")
         ).AssertSuccess();
 
         var bytes = await File.ReadAllBytesAsync(file);
         Assert.Equal(bytes, await File.ReadAllBytesAsync(Path.Combine(directory, "restore.snapshot")));
-        var sha256 = Convert.ToHexStringLower(bytes[^32..]);
         Assert.Equal("""{"revisionBump":500}""", await File.ReadAllTextAsync(Path.Combine(directory, "restore.json")));
         Assert.Equal(2, Directory.GetFileSystemEntries(directory).Length);
 
         Assert.Contains("starts above revision 504", run.Output, StringComparison.Ordinal);
-        Assert.Contains(
-            $"paxosctl snapshot restore {file} --data-dir <DIRECTORY>",
-            run.Output,
-            StringComparison.Ordinal
-        );
-        Assert.Contains(
-            $"paxosstore --name n1 --data-dir {directory} --initial-cluster-token restored-{sha256[..12]}",
-            run.Output,
-            StringComparison.Ordinal
-        );
-        Assert.Contains("paxosstore --name n2 --data-dir <DIRECTORY OF n2>", run.Output, StringComparison.Ordinal);
-        Assert.Contains(
-            "--initial-cluster n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380",
-            run.Output,
-            StringComparison.Ordinal
-        );
+    }
+
+    [Fact]
+    public async Task Restore_takes_the_directory_and_the_members_from_the_configuration()
+    {
+        var config = _folder.At("paxosstore.conf");
+        var dataDirectory = JsonSerializer.Serialize(_folder.At("data"));
+        string[] restore = ["snapshot", "restore", await SavedAsync(), "--config-file", config];
+
+        await File.WriteAllTextAsync(config, $"paxosstore {{ data-dir = {dataDirectory}, join = \"http://a:1\" }}");
+        (await Run.Async(restore)).AssertFailure(Ctl.Failure, "would restore a cluster of its own");
+        Assert.False(Directory.Exists(_folder.At("data")));
+
+        await File.AppendAllTextAsync(config, "\npaxosstore.initial-cluster = [\"a=http://a:1\", \"b=http://b:1\"]");
+        var run = (await Run.Async(restore)).AssertSuccess();
+        Assert.Contains("(a=http://a:1,b=http://b:1)", run.Output, StringComparison.Ordinal);
+        Assert.True(File.Exists(_folder.At("data/restore.json")));
+    }
+
+    [SkippableFact]
+    public async Task What_root_writes_belongs_to_the_owner_of_the_directory()
+    {
+        Skip.IfNot(Programs.Found(OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess, "root"), "needs root");
+        var file = await SavedAsync();
+        var home = Directory.CreateDirectory(_folder.At("home")).FullName;
+        var directory = Path.Combine(home, "new", "data");
+        await Programs.RunAsync("chown", ["1234:5678", home]);
+
+        (await Run.Async("snapshot", "restore", file, "--data-dir", directory + "/")).AssertSuccess();
+        (await Run.Async("auth-off", "--data-dir", directory)).AssertSuccess();
+
+        var owners = await Programs.RunAsync("find", [home, "-printf", "%U:%G\n"]);
+        Assert.Equal(Enumerable.Repeat("1234:5678", 6), owners.Output.TrimEnd().Split('\n'));
     }
 
     [Fact]
@@ -209,7 +218,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         (await Run.Async("snapshot", "restore", file, "--data-dir", _folder.At("empty"))).AssertSuccess();
         (await Run.Async("snapshot", "restore", file, "--data-dir", _folder.At("empty"))).AssertFailure(
             Ctl.Failure,
-            "is not empty: choose an empty or a new directory"
+            "is not empty: stop its node and move the directory away"
         );
         (await Run.Async("snapshot", "restore", file, "--data-dir", file)).AssertFailure(Ctl.Failure, "is a file");
         (await Run.Async("snapshot", "restore", _folder.At("nothing"), "--data-dir", _folder.At("n2"))).AssertFailure(

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Setup;
 using PaxosStore.Cli.Snapshots;
 using PaxosStore.Formats;
 using PaxosStore.Node;
@@ -27,13 +28,13 @@ internal static class LogCommands
                 "list",
                 "List the log entries since the last snapshot.",
                 List,
-                [CommonOptions.DataDirectory, Slot]
+                [.. NodeDirectory.Options, Slot]
             ),
             CtlCommand.Offline(
                 "export",
                 "Back up the state as of a log position.",
                 ExportAsync,
-                [Backup, CommonOptions.DataDirectory, Slot]
+                [Backup, .. NodeDirectory.Options, Slot]
             )
         );
 
@@ -118,9 +119,9 @@ internal static class LogCommands
 
     private static OfflineLog Read(Session session)
     {
-        var directory = session.GetRequired(CommonOptions.DataDirectory);
+        var directory = NodeDirectory.Find(session);
         var through = session.Get(Slot) ?? long.MaxValue;
-        var log = TranslateErrors(() => OfflineLog.Read(Path.GetFullPath(directory), through));
+        var log = TranslateErrors(() => OfflineLog.Read(directory.Path, through));
         if (log.Damage is { } damage)
         {
             session.Output.Warn($"warning: the log ends early: {damage}");

@@ -27,7 +27,6 @@ internal static class MemberCommands
         "--learner",
         "Keep the new member non-voting until 'member promote'."
     );
-    private static readonly Option<string> Name = Symbols.Text("--name", "NAME", "The name for the start command.");
 
     internal static Command Create() =>
         CtlCommand.Group(
@@ -36,12 +35,12 @@ internal static class MemberCommands
             CtlCommand.Online("list", "List the members.", ListAsync, []),
             CtlCommand.Online(
                 "add",
-                "Add a member and print the command that starts it.",
+                "Add a member that has not started yet.",
                 AddAsync,
-                [PeerUrl, Learner, Replica, Name, .. StartCommand.Options],
-                "Add the member first, then start it. It is promoted to a voting member automatically once it has "
-                    + "caught up; with --learner it waits for 'member promote', and with --replica it never votes. To "
-                    + "replace a running member, add the new one first."
+                [PeerUrl, Learner, Replica],
+                "A node with 'join' adds itself as a voter, so that needs no command. Otherwise add the member first, "
+                    + "then start it. It is promoted automatically once it has caught up; with --learner it waits for "
+                    + "'member promote', and with --replica it never votes."
             ),
             ReplaceCommand.Create(),
             CtlCommand.Online("promote", "Promote a non-voting member to a voting member.", PromoteAsync, [Member]),
@@ -55,6 +54,16 @@ internal static class MemberCommands
                     + "reused."
             )
         );
+
+    /// <summary>Returns a clause that states whether a member that was just added votes.</summary>
+    internal static string DescribeRole(ClusterMember added) =>
+        added.IsReplica ? "it is a read replica" : "it is not a voting member yet";
+
+    /// <summary>Returns a sentence that states the effect of that member's start.</summary>
+    internal static string DescribePromotion(ClusterMember added) =>
+        added.IsReplica
+            ? "It serves clients once it has caught up, and never votes; see 'paxosctl status'."
+            : "It is promoted to a voting member automatically once it has caught up; see 'paxosctl member list'.";
 
     private static async Task<int> ListAsync(Session session)
     {
@@ -90,28 +99,22 @@ internal static class MemberCommands
         }
 
         var url = session.Get(PeerUrl)!;
-        var name = session.Get(Name);
-        var directory = await MemberDirectory.ReadAsync(session);
-        if (directory.Members.Any(member => member.Name == name))
-        {
-            throw new CtlException($"a member is already named {name}: choose another name, or use 'member replace'");
-        }
-
         var added = session.Get(Replica)
             ? await session.Client.Members.AddReplicaAsync(url, session.Cancellation)
             : await session.Client.Members.AddAsync(url, isVoting: !session.Get(Learner), session.Cancellation);
-        var start = new StartCommand(session, name, added, directory.Members, clientUrls: []);
         var promotion = session.Get(Learner)
-            ? $"It stays non-voting until you run: paxosctl member promote {name ?? $"{added.Id:x}"}"
-            : start.NextStep;
+            ? $"It stays non-voting until you run: paxosctl member promote {added.Id:x}"
+            : DescribePromotion(added);
         session.Output.Result(
-            $"added member {added.Id:x} at {url}; {start.Role}\n\n{start.Instructions}\n\n{promotion}",
-            new JsonObject
-            {
-                ["id"] = $"{added.Id:x}",
-                ["peer_url"] = url,
-                ["start_command"] = new JsonArray([.. start.Words]),
-            }
+            $"""
+            added member {added.Id:x} at {url}; {DescribeRole(added)}
+
+            Start it with an empty data directory. A former member keeps its configuration. A new one needs
+            'join' with the peer URL of a member; 'paxosctl init --join' writes its folder.
+
+            {promotion}
+            """,
+            new JsonObject { ["id"] = $"{added.Id:x}", ["peer_url"] = url }
         );
         return Ctl.Success;
     }

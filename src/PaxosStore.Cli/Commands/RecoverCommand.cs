@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using PaxosStore.Cli.Parsing;
-using PaxosStore.Formats;
+using PaxosStore.Cli.Setup;
 
 namespace PaxosStore.Cli.Commands;
 
@@ -20,7 +20,7 @@ internal static class RecoverCommand
             "recover",
             "Create a single-member cluster from a surviving node after quorum is lost.",
             RunAsync,
-            [CommonOptions.DataDirectory, AcceptDataLoss],
+            [.. NodeDirectory.Options, AcceptDataLoss],
             "Use this only if you cannot restart a majority of the members. Writes that did not reach the surviving "
                 + "node are lost. Stop all members first, and choose the member with the highest applied slot. Never "
                 + "restart the other members with their old data directories."
@@ -28,32 +28,25 @@ internal static class RecoverCommand
 
     private static async Task<int> RunAsync(Session session)
     {
-        var directory = Path.GetFullPath(session.GetRequired(CommonOptions.DataDirectory));
-        if (!Directory.Exists(directory))
-        {
-            throw new CtlException($"{directory} does not exist: specify the data directory of the surviving member");
-        }
-
+        var directory = NodeDirectory.FindExisting(session);
         string[] dataFiles = ["identity", "journal", "snapshots"];
-        if (!dataFiles.Any(name => Path.Exists(Path.Combine(directory, name))))
+        if (!dataFiles.Any(name => Path.Exists(directory.PathOf(name))))
         {
             throw new CtlException(
-                $"{directory} contains no journal or snapshots, so there is nothing to recover from: specify "
+                $"{directory.Path} contains no journal or snapshots, so there is nothing to recover from: specify "
                     + "the data directory of a member that has been started before"
             );
         }
 
-        // Hold the directory lock, so that no node can start during this command.
-        using var directoryLock = LockDirectory(directory);
-        session.Output.Warn(FormatWarning(directory));
+        using var directoryLock = directory.Lock();
+        session.Output.Warn(FormatWarning(directory.Path));
         if (!session.Get(AcceptDataLoss))
         {
             await ConfirmAsync(session);
         }
 
-        var marker = Path.Combine(directory, "recover.json");
-        Durable.WriteFile(marker, """{"version":1}""");
-        session.Output.Result(FormatNextSteps(directory), new JsonObject { ["marker"] = marker });
+        var marker = directory.WriteMarker("recover.json", """{"version":1}""");
+        session.Output.Result(FormatNextSteps(directory, marker), new JsonObject { ["marker"] = marker });
         return Ctl.Success;
     }
 
@@ -86,36 +79,15 @@ internal static class RecoverCommand
         }
     }
 
-    private static string FormatNextSteps(string directory) =>
+    private static string FormatNextSteps(NodeDirectory directory, string marker) =>
         $"""
-            {directory} is marked. At its next start, the node forms a single-member cluster with a new cluster ID:
+            {directory.Path} is marked. Now {directory.HowToStart}.
+            The node forms a single-member cluster with a new cluster ID. It keeps the old journal and snapshots
+            as *.replaced-N; delete them once the new cluster has a backup.
 
-              paxosstore --data-dir {directory} <ALL OTHER FLAGS AS BEFORE>
+            Then bring back the other members, one at a time. Run 'paxosctl member add PEER-URL', and start the
+            member with its usual configuration and an empty data directory.
 
-            It keeps the old journal and snapshots as *.replaced-N; delete them once the new cluster has a backup.
-            When it is ready, add the other members one at a time, each with an empty data directory:
-
-              paxosctl --endpoints <ADDRESS>:2379 member add http://<OTHER ADDRESS>:2380
-
-            This prints the command that starts the new member.
-            To cancel the recovery before the node starts, delete {Path.Combine(directory, "recover.json")}.
+            To cancel the recovery before the node starts, delete {marker}.
             """;
-
-    internal static FileStream? LockDirectory(string directory)
-    {
-        var path = Path.Combine(directory, "LOCK");
-        if (!File.Exists(path))
-        {
-            return null;
-        }
-
-        try
-        {
-            return new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.None);
-        }
-        catch (IOException e)
-        {
-            throw new CtlException($"{directory} is in use by a running node ({e.Message}): stop it first");
-        }
-    }
 }

@@ -25,9 +25,9 @@ internal static class ReplaceCommand
     internal static CtlCommand Create() =>
         CtlCommand.Online(
             "replace",
-            "Replace a member that lost its disk, and print the command that starts the new one.",
+            "Replace a member that lost its disk.",
             RunAsync,
-            [MemberCommands.Member, PeerUrl, MemberCommands.Replica, .. StartCommand.Options],
+            [MemberCommands.Member, PeerUrl, MemberCommands.Replica],
             "A member replaces itself unless --auto-join is off. This command removes the old member and adds a new "
                 + "one under the same name. It refuses a member that is running, and needs a majority. It is safe to "
                 + "run again: a second run only does the steps that are missing. A read replica stays one; --replica "
@@ -65,13 +65,7 @@ internal static class ReplaceCommand
         {
             await RequireDownAsync(session, old);
             string[] kind = isReplica ? [MemberCommands.Replica.Name] : [];
-            string[] again =
-            [
-                Format.Quote(name),
-                peerUrl,
-                .. kind,
-                .. StartCommand.RepeatOptions(session, old.ClientUrls),
-            ];
+            string[] again = [Format.Quote(name), peerUrl, .. kind];
             session.Output.Warn($"If this is interrupted, run: paxosctl member replace {string.Join(' ', again)}");
 
             // An interrupt must not fall between the two changes, because the removal forgets the peer URL.
@@ -85,18 +79,21 @@ internal static class ReplaceCommand
             ? await session.Client.Members.AddReplicaAsync(peerUrl, CancellationToken.None)
             : await session.Client.Members.AddAsync(peerUrl, isVoting: true, CancellationToken.None);
 
-        var keepsAddress = old is not null && old.PeerUrls[0] == peerUrl;
-        var start = new StartCommand(session, name, added, others, keepsAddress ? old!.ClientUrls : []);
-        steps.Add($"{verb} the new member {added.Id:x} at {peerUrl}; {start.Role}");
+        steps.Add($"{verb} the new member {added.Id:x} at {peerUrl}; {MemberCommands.DescribeRole(added)}");
         session.Output.Result(
-            $"{string.Join('\n', steps)}\n\n{start.Instructions}\n\n{start.NextStep}",
+            $"""
+            {string.Join('\n', steps)}
+
+            Start {name} with an empty data directory, and with that peer URL in its configuration.
+
+            {MemberCommands.DescribePromotion(added)}
+            """,
             new JsonObject
             {
                 ["name"] = name,
                 ["removed_id"] = old?.Id.ToString("x"),
                 ["id"] = $"{added.Id:x}",
                 ["peer_url"] = peerUrl,
-                ["start_command"] = new JsonArray([.. start.Words]),
             }
         );
         return Ctl.Success;

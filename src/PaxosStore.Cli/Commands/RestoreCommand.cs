@@ -1,9 +1,8 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
-using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Setup;
 using PaxosStore.Cli.Snapshots;
-using PaxosStore.Node.Options;
 
 namespace PaxosStore.Cli.Commands;
 
@@ -17,23 +16,12 @@ internal static class RestoreCommand
         "FILE",
         "A backup, an etcd snapshot, or the data directory of a stopped etcd member."
     );
-    private static readonly Option<string> DataDirectory = Symbols.Text(
-        "--data-dir",
-        "DIR",
-        "The new or empty directory of the new node.",
-        required: true
-    );
     private static readonly Option<long?> RevisionBump = Symbols.Integer(
         "--revision-bump",
         "N",
         $"Amount to add to the restored revision (default {DefaultRevisionBump}; 0 for etcd data).",
         min: 0,
         MaxRevisionBump
-    );
-    private static readonly Option<string> InitialCluster = Symbols.Text(
-        "--initial-cluster",
-        "MEMBERS",
-        "Members of the new cluster (name=http://host:port,...), used to print their start commands."
     );
     private static readonly Option<bool> IgnoreLog = Symbols.Switch(
         "--ignore-log",
@@ -45,8 +33,8 @@ internal static class RestoreCommand
             "restore",
             "Create a data directory for a new cluster from a backup or from etcd data.",
             RunAsync,
-            [Source, DataDirectory, RevisionBump, InitialCluster, IgnoreLog],
-            "Run the command once per node, with the same FILE and a new directory. Each node loads the data when it "
+            [Source, .. NodeDirectory.Options, RevisionBump, IgnoreLog],
+            "Run the command on every host, with the same FILE and a new directory. Each node loads the data when it "
                 + "first starts. etcd data keeps its revisions and history. For a PaxosStore backup, the revision is "
                 + "increased and the history is compacted, so clients reload their data and never see the revision "
                 + "decrease. All leases and sessions end. Use --revision-bump 0 to keep revisions, history and leases."
@@ -54,8 +42,15 @@ internal static class RestoreCommand
 
     private static async Task<int> RunAsync(Session session)
     {
-        var directory = Path.GetFullPath(session.GetRequired(DataDirectory));
-        var members = Members(session);
+        var directory = NodeDirectory.Find(session);
+        if (directory.Config is { } config && config.Get("join") is not null && config.Get("initial-cluster") is null)
+        {
+            throw new CtlException(
+                $"{config.Path} has 'join', so this node would restore a cluster of its own: replace that key with "
+                    + "'initial-cluster', and list all members in it on every host"
+            );
+        }
+
         using var snapshot = SnapshotFile.Open(session.Get(Source));
         if (!session.Get(IgnoreLog))
         {
@@ -89,84 +84,28 @@ internal static class RestoreCommand
             );
         }
 
-        var sha256 = await RestoredDirectory.WriteAsync(directory, snapshot, bump, session.Cancellation);
+        await RestoredDirectory.WriteAsync(directory, snapshot, bump, session.Cancellation);
         var summary =
             bump > 0
-                ? $"{directory} holds the backup at revision {view.Revision}; the restored node starts above "
+                ? $"{directory.Path} holds the backup at revision {view.Revision}; the restored node starts above "
                     + $"revision {view.Revision + bump}"
-                : $"{directory} holds revision {view.Revision} with its history; if clients wrote after it was "
-                    + $"saved, empty {directory} and add --revision-bump {DefaultRevisionBump}";
-        var token = $"restored-{sha256[..12]}";
+                : $"{directory.Path} holds revision {view.Revision} with its history; if clients wrote after it was "
+                    + $"saved, empty the directory and add --revision-bump {DefaultRevisionBump}";
+        var members = directory.Config?.Get("initial-cluster") is { } list ? $" ({list})" : "";
         session.Output.Result(
-            $"{summary}\n\n{StartInstructions(session, directory, members, token)}",
+            $"""
+            {summary}
+
+            The new cluster has the members in initial-cluster{members}.
+            Stop every member of the old cluster, restore the same file for each new one, and {directory.HowToStart}.
+            """,
             new JsonObject
             {
-                ["data_dir"] = directory,
+                ["data_dir"] = directory.Path,
                 ["revision"] = view.Revision,
                 ["revision_bump"] = bump,
-                ["initial_cluster_token"] = token,
             }
         );
         return Ctl.Success;
-    }
-
-    /// <summary>
-    /// Returns the instructions for starting the cluster. A new cluster token prevents members of the old cluster from
-    /// joining.
-    /// </summary>
-    private static string StartInstructions(
-        Session session,
-        string directory,
-        List<(string Name, string Url)> members,
-        string token
-    )
-    {
-        var cluster = string.Join(',', members.Select(m => $"{m.Name}={m.Url}"));
-        var starts = members.Select(
-            (member, index) =>
-            {
-                var dataDirectory = index == 0 ? Format.Quote(directory) : $"<DIRECTORY OF {member.Name}>";
-                var peer = new Uri(member.Url);
-                return $"  paxosstore --name {member.Name} --data-dir {dataDirectory} "
-                    + $"--initial-cluster-token {token} \\\n"
-                    + $"    --initial-cluster {cluster} --listen-client-urls {peer.Scheme}://{peer.Host}:2379";
-            }
-        );
-        var single =
-            members.Count == 1
-                ? "For more members, restore the same file into one empty directory per node, with "
-                    + "--initial-cluster n1=URL,n2=URL,n3=URL."
-                : "Each node needs its own directory, restored from the same file:\n\n  paxosctl snapshot "
-                    + $"restore {Format.Quote(session.Get(Source))} --data-dir <DIRECTORY>";
-        return $"{single}\n\nThen start {(members.Count == 1 ? "the node" : "the nodes")}:\n\n"
-            + $"{string.Join("\n\n", starts)}";
-    }
-
-    private static List<(string Name, string Url)> Members(Session session)
-    {
-        if (session.Get(InitialCluster) is not { } text)
-        {
-            return [("n1", "http://127.0.0.1:2380")];
-        }
-
-        var members = new List<(string, string)>();
-        foreach (var entry in OptionValue.Split(text))
-        {
-            if (
-                entry.Split('=', 2) is not [{ Length: > 0 } name, var address]
-                || OptionValue.ParseUrl(address.TrimEnd('/')) is not { } url
-            )
-            {
-                throw new UsageException(
-                    $"--initial-cluster: '{entry}' is invalid; expected members as name=http://host:port,..."
-                );
-            }
-
-            members.Add((name, $"{url.Scheme}://{url.Authority}"));
-        }
-
-        return members.Count > 0
-            ? members
-            : throw new UsageException("--initial-cluster must list at least one member");
     }
 }

@@ -149,6 +149,12 @@ internal sealed class ClusterAccess(Session session, bool isSource = false) : ID
         {
             return files.CreateSslOptions();
         }
+        catch (UnauthorizedAccessException e)
+        {
+            throw new CtlException(
+                $"{e.Message.TrimEnd('.')}: run the command as root, or specify your own --cert and --key"
+            );
+        }
         catch (Exception e) when (e is CryptographicException or ArgumentException or NotSupportedException)
         {
             throw new CtlException(

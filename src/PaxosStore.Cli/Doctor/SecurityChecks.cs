@@ -64,7 +64,7 @@ internal static class SecurityChecks
         Report(
             member => member.Entry?.ClientUrls.Any(IsCleartext) == true,
             "client traffic crosses the network unencrypted at",
-            "Create certificates with 'paxosctl tls init', and use https:// in --listen-client-urls."
+            "Create certificates with 'paxosctl init' (docs/tls.md), and use https:// in --listen-client-urls."
         );
         Report(
             member => member.Entry?.PeerUrls.Any(IsCleartext) == true,

@@ -6,6 +6,7 @@ using PaxosStore.Cli.Commands;
 using PaxosStore.Cli.Doctor;
 using PaxosStore.Cli.Migration;
 using PaxosStore.Cli.Restores;
+using PaxosStore.Cli.Setup;
 using PaxosStore.Cli.Tls;
 
 namespace PaxosStore.Cli.Parsing;
@@ -56,6 +57,7 @@ internal static class CommandTree
             UserCommands.Create(),
             RoleCommands.Create(),
             AuthCommands.Create(),
+            InitCommand.Create(),
             TlsCommands.Create(),
             SnapshotCommands.Create(),
             OnlineRestoreCommand.Create(),

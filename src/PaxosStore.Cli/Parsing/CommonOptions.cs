@@ -58,11 +58,4 @@ internal static class CommonOptions
         "--cluster",
         "Use all members, not only the endpoints."
     );
-
-    internal static readonly Option<string> DataDirectory = Symbols.Text(
-        "--data-dir",
-        "DIR",
-        "Data directory of a stopped node.",
-        required: true
-    );
 }

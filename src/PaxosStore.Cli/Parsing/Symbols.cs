@@ -11,12 +11,11 @@ internal static class Symbols
     internal static Option<bool> Switch(string name, string description) =>
         new(name) { Description = description, Arity = ArgumentArity.Zero };
 
-    internal static Option<string> Text(string name, string placeholder, string description, bool required = false) =>
+    internal static Option<string> Text(string name, string placeholder, string description) =>
         new(name)
         {
             Description = description,
             HelpName = placeholder,
-            Required = required,
             CustomParser = result => ParseText(result, name),
         };
 

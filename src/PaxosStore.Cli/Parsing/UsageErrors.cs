@@ -56,7 +56,7 @@ internal static class UsageErrors
         };
 
     private static string DescribeMissing(OptionResult result) =>
-        $"{result.Option.Name} {(result.Implicit ? "is required" : "needs a value")}: {result.Option.Description}";
+        $"{result.Option.Name} needs a value: {result.Option.Description}";
 
     // The parser takes an unknown option for an argument, so 'put key --typo' would store the typo.
     private static string? FindUnknownOption(ParseResult parsed)

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text.Json.Nodes;
+using PaxosStore.Cli.Setup;
 using PaxosStore.Formats;
 
 namespace PaxosStore.Cli.Snapshots;
@@ -13,15 +14,16 @@ internal static class RestoredDirectory
     private const string SnapshotName = "restore.snapshot";
     private const string MarkerName = "restore.json";
 
-    /// <summary>Creates the directory and returns the SHA-256 of the database in it.</summary>
+    /// <summary>Creates the directory. A new one belongs to the owner of its parent.</summary>
     /// <exception cref="CtlException">The directory is not empty.</exception>
-    internal static async Task<string> WriteAsync(
-        string directory,
+    internal static async Task WriteAsync(
+        NodeDirectory target,
         SnapshotFile snapshot,
         long revisionBump,
         CancellationToken cancellation
     )
     {
+        var directory = target.Path;
         if (File.Exists(directory))
         {
             throw new CtlException($"{directory} is a file: choose another --data-dir");
@@ -32,17 +34,18 @@ internal static class RestoredDirectory
             && Directory.EnumerateFileSystemEntries(directory).Any(entry => Path.GetFileName(entry) != "lost+found")
         )
         {
-            throw new CtlException($"{directory} is not empty: choose an empty or a new directory with --data-dir");
+            throw new CtlException(
+                $"{directory} is not empty: stop its node and move the directory away, or choose another --data-dir"
+            );
         }
 
-        Durable.CreateDirectory(directory);
+        CreateDirectory(directory);
         try
         {
-            var sha256 = await CopyAsync(snapshot, Path.Combine(directory, SnapshotName), cancellation);
+            await CopyAsync(snapshot, target.PathOf(SnapshotName), cancellation);
+            Ownership.Inherit(target.PathOf(SnapshotName));
             Durable.FlushDirectory(directory);
-            var marker = new JsonObject { ["revisionBump"] = revisionBump };
-            Durable.WriteFile(Path.Combine(directory, MarkerName), marker.ToJsonString());
-            return sha256;
+            target.WriteMarker(MarkerName, new JsonObject { ["revisionBump"] = revisionBump }.ToJsonString());
         }
         catch
         {
@@ -56,8 +59,18 @@ internal static class RestoredDirectory
         }
     }
 
+    private static void CreateDirectory(string path)
+    {
+        if (!Directory.Exists(path))
+        {
+            CreateDirectory(Path.GetDirectoryName(path)!);
+            Durable.CreateDirectory(path);
+            Ownership.Inherit(path);
+        }
+    }
+
     /// <summary>Copies the database to the disk and appends its hash.</summary>
-    private static async Task<string> CopyAsync(SnapshotFile snapshot, string target, CancellationToken cancellation)
+    private static async Task CopyAsync(SnapshotFile snapshot, string target, CancellationToken cancellation)
     {
         await using var copy = Durable.Create(target);
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
@@ -71,9 +84,7 @@ internal static class RestoredDirectory
             at += chunk.Length;
         }
 
-        var sha256 = hash.GetHashAndReset();
-        await copy.WriteAsync(sha256, cancellation);
+        await copy.WriteAsync(hash.GetHashAndReset(), cancellation);
         Durable.Flush(copy);
-        return Convert.ToHexStringLower(sha256);
     }
 }

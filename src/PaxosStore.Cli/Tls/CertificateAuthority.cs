@@ -1,6 +1,7 @@
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using PaxosStore.Cli.Setup;
 using PaxosStore.Formats;
 
 namespace PaxosStore.Cli.Tls;
@@ -30,9 +31,9 @@ internal sealed class CertificateAuthority : IDisposable
     }
 
     /// <exception cref="CtlException">The directory already has a CA.</exception>
-    internal static CertificateAuthority Create(string directory)
+    internal static CertificateAuthority Create(string directory, string advice)
     {
-        RequireUnused(directory, Name, "use 'paxosctl tls issue' for more certificates, or choose another --dir");
+        RequireUnused(directory, [new Subject(Name, [])], advice);
         Durable.CreateDirectory(directory);
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
 
@@ -54,26 +55,30 @@ internal sealed class CertificateAuthority : IDisposable
         File.Exists(Path.Combine(directory, Name + ".key"))
             ? new CertificateAuthority(directory)
             : throw new CtlException(
-                $"{directory} has no ca.key: specify the directory of 'paxosctl tls init' with --dir"
+                $"{directory} has no ca.key: specify the directory tls of 'paxosctl init' with --dir"
             );
 
-    /// <exception cref="CtlException">A certificate or a key with this name exists.</exception>
-    internal static void RequireUnused(string directory, string name, string advice)
+    /// <exception cref="CtlException">A certificate or a key with one of the names exists.</exception>
+    internal static void RequireUnused(string directory, IEnumerable<Subject> subjects, string advice)
     {
-        var stem = Path.Combine(directory, name);
-        if (Array.Find([stem + ".crt", stem + ".key", stem + ".p12"], Path.Exists) is { } file)
+        var files =
+            from subject in subjects
+            from extension in (string[])[".crt", ".key", ".p12"]
+            select Path.Combine(directory, subject.Name + extension);
+        if (files.FirstOrDefault(Path.Exists) is { } file)
         {
             throw new CtlException($"{file} exists, so nothing was written: {advice}");
         }
     }
 
     /// <summary>Creates a key and a certificate: for a member if hosts are given, and otherwise for a client.</summary>
-    internal IssuedCertificate Issue(string name, IReadOnlyList<string> hosts, long days)
+    internal IssuedCertificate Issue(Subject subject, long days)
     {
+        var (name, hosts) = subject;
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = CreateRequest(name, key);
         var uses = new OidCollection { new Oid(ClientAuth) };
-        if (hosts.Count > 0)
+        if (hosts.Length > 0)
         {
             uses.Add(new Oid(ServerAuth));
             request.CertificateExtensions.Add(
@@ -121,7 +126,10 @@ internal sealed class CertificateAuthority : IDisposable
         }
 
         using var certificate = Sign(request, days);
-        return Save(name, certificate);
+        var oldText = File.ReadAllText(GetPath(name, ".crt"));
+        var renewed = Save(name, certificate);
+        HostFolder.UpdateCopies(renewed.Certificate, oldText);
+        return renewed;
     }
 
     public void Dispose() => _certificate.Dispose();
@@ -170,7 +178,7 @@ internal sealed class CertificateAuthority : IDisposable
         DateTimeOffset[] starts = [now - ClockSkew, _certificate.NotBefore];
         if (ends.Min() <= now)
         {
-            throw new CtlException($"{GetPath(Name, ".crt")} has expired: run 'paxosctl tls init' with a new --dir");
+            throw new CtlException($"{GetPath(Name, ".crt")} has expired: run 'paxosctl init' with a new --dir");
         }
 
         using var ecdsa = _certificate.GetECDsaPrivateKey();

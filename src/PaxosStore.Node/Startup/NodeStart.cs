@@ -240,8 +240,8 @@ internal sealed class NodeStart
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw new NodeStartupException(
-                $"data directory {_directory.Path} can't be read ({e.Message}): check the disk and the "
-                    + "permissions, or choose another with --data-dir"
+                $"data directory {_directory.Path} can't be read ({e.Message}): check the disk, and that "
+                    + "the node's user owns the directory and its files"
             );
         }
     }

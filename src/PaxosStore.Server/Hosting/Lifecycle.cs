@@ -222,7 +222,7 @@ internal static class Lifecycle
 
             // Report readiness even without a majority. Otherwise systemd would keep restarting the unit while the
             // other members start, and a majority might never form.
-            manager.Ready($"waiting for a majority of the members {members}");
+            manager.Ready($"waiting for a majority of the members {members}; a new cluster waits for all");
         }
     }
 

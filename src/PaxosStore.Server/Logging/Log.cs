@@ -40,8 +40,8 @@ internal static partial class Log
     [LoggerMessage(
         5,
         LogLevel.Warning,
-        "not ready yet: waiting for a majority of the members; check that they are running and can reach "
-            + "each other members={Members} waited-s={WaitedSeconds}"
+        "not ready yet: waiting for a majority of the members (in a new cluster, for all); check that they are "
+            + "running and can reach each other members={Members} waited-s={WaitedSeconds}"
     )]
     internal static partial void Waiting(this ILogger logger, string members, long waitedSeconds);
 

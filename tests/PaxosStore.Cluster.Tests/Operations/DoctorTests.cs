@@ -35,13 +35,16 @@ public sealed class DoctorTests : IDisposable
             await ExpectAsync();
 
             List<Problem> planted = [];
-            await CtlAsync("tls", "renew", "n2", "--days=5", "--dir", _folder);
+            await CtlAsync("tls", "renew", "n2", "--days=5", "--dir", At("tls"));
             planted.Add(new("certificates", "--cert-file of n2 expires in 5 days", "paxosctl tls renew"));
             planted.Add(new("certificates", "--peer-cert-file of n2 expires in 5 days", "paxosctl tls renew"));
             await ExpectAsync([.. planted]);
 
             // The link now leads to a path at which no directory can exist.
-            Assert.Equal(0, (await Programs.RunAsync("ln", ["-sfT", At("ca.crt/backups"), At("backups0")])).ExitCode);
+            Assert.Equal(
+                0,
+                (await Programs.RunAsync("ln", ["-sfT", At("tls/ca.crt/backups"), At("backups0")])).ExitCode
+            );
             planted.Add(new("backup", "the last backup of n1 is", "--backup-dir is writable"));
             await ExpectAsync([.. planted]);
 
@@ -107,14 +110,14 @@ public sealed class DoctorTests : IDisposable
 
     private async Task<TestCluster> PrepareSecureClusterAsync(PeerNetwork network)
     {
-        await CtlAsync("tls", "init", "n1=127.0.0.1", "n2=127.0.0.1", "n3=127.0.0.1", "--dir", _folder);
+        await CtlAsync("init", "n1=127.0.0.1", "n2=127.0.0.2", "n3=127.0.0.3", "--dir", _folder);
         Directory.CreateSymbolicLink(At("backups0"), Directory.CreateDirectory(At("volume")).FullName);
         var policy = new X509ChainPolicy
         {
             TrustMode = X509ChainTrustMode.CustomRootTrust,
             RevocationMode = X509RevocationMode.NoCheck,
         };
-        policy.CustomTrustStore.ImportFromPemFile(At("ca.crt"));
+        policy.CustomTrustStore.ImportFromPemFile(At("tls/ca.crt"));
         var plan = new ClusterPlan("doctor", 3, "--quota-backend-bytes=1048576")
         {
             Ports = network.NewPorts,
@@ -123,17 +126,17 @@ public sealed class DoctorTests : IDisposable
             Tls = new SslClientAuthenticationOptions
             {
                 CertificateChainPolicy = policy,
-                ClientCertificates = [X509Certificate2.CreateFromPemFile(At("root.crt"), At("root.key"))],
+                ClientCertificates = [X509Certificate2.CreateFromPemFile(At("tls/root.crt"), At("tls/root.key"))],
             },
             FlagsOf = index =>
                 [
-                    $"--cert-file={At($"n{index + 1}.crt")}",
-                    $"--key-file={At($"n{index + 1}.key")}",
-                    $"--trusted-ca-file={At("ca.crt")}",
+                    $"--cert-file={At($"tls/n{index + 1}.crt")}",
+                    $"--key-file={At($"tls/n{index + 1}.key")}",
+                    $"--trusted-ca-file={At("tls/ca.crt")}",
                     "--client-cert-auth",
-                    $"--peer-cert-file={At($"n{index + 1}.crt")}",
-                    $"--peer-key-file={At($"n{index + 1}.key")}",
-                    $"--peer-trusted-ca-file={At("ca.crt")}",
+                    $"--peer-cert-file={At($"tls/n{index + 1}.crt")}",
+                    $"--peer-key-file={At($"tls/n{index + 1}.key")}",
+                    $"--peer-trusted-ca-file={At("tls/ca.crt")}",
                     "--peer-cert-allowed-hostname=member.paxosstore.internal",
                     $"--backup-dir={At($"backups{index}")}",
                     $"--backup-interval={(index == 0 ? "2s" : "1h")}",
@@ -144,9 +147,9 @@ public sealed class DoctorTests : IDisposable
 
         // One endpoint must be enough to find all members.
         _environment["PAXOSCTL_ENDPOINTS"] = cluster.Nodes[0].ClientUrl;
-        _environment["PAXOSCTL_CACERT"] = At("ca.crt");
-        _environment["PAXOSCTL_CERT"] = At("root.crt");
-        _environment["PAXOSCTL_KEY"] = At("root.key");
+        _environment["PAXOSCTL_CACERT"] = At("tls/ca.crt");
+        _environment["PAXOSCTL_CERT"] = At("tls/root.crt");
+        _environment["PAXOSCTL_KEY"] = At("tls/root.key");
         return cluster;
     }
 

@@ -1,225 +1,146 @@
-using Etcdserverpb;
-using Google.Protobuf;
-using Grpc.Core;
+using System.Text.Json;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Operations;
 
-/// <summary>Runs the procedures in docs/operations.md and verifies their results.</summary>
+/// <summary>Installs three hosts as docs/install.md says, and runs the other pages' procedures on them.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class OperationsDocumentTests
 {
-    private const int Keys = 200;
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
+    private const int MaxInstallCommands = 15;
+    private const string N1 = "10.0.0.1";
+    private const string N2 = "10.0.0.2";
+    private const string N3 = "10.0.0.3";
+    private const string N4 = "10.0.0.4";
+
+    private static readonly string[] Hosts = [N1, N2, N3];
 
     [SkippableFact]
-    public async Task Every_procedure_works_as_it_is_written()
+    public async Task Every_procedure_works_on_the_documented_installation()
     {
-        Skip.IfNot(
-            Target.UnderTest.IsEtcd || Programs.Found(File.Exists(Target.ControlProgram()), Target.ControlProgram()),
-            "paxosctl is not built"
-        );
-        await using var runner = DocumentRunner.Open("operations.md");
-        await runner.RunAsync(async () =>
+        Skip.If(Target.UnderTest.IsEtcd, "the pages install PaxosStore");
+        foreach (var program in (string[])["openssl", "curl", "etcdctl"])
         {
-            var left = runner.Procedures.ToHashSet();
-            async Task FollowAsync(string procedure)
-            {
-                await runner.RunAsync(procedure);
-                left.Remove(procedure);
-            }
+            Programs.Require(program);
+        }
 
-            left.Remove("environment");
-            runner.Configure();
-            await runner.ShellAsync("for n in n1 n2 n3; do systemctl start paxosstore@$n; done");
-            await WaitServingAsync(runner.Client("10.0.0.1"));
-            await WriteAsync(runner.Client("10.0.0.1"), "first");
-
-            await MembersAsync(runner, FollowAsync, left);
-            await FollowAsync("rolling");
-            await FollowAsync("nospace");
-            await UsersAsync(runner, FollowAsync, left);
-
-            await WriteAsync(runner.Client("10.0.0.2"), "second");
-            var saved = await runner.Client("10.0.0.2").ReadRevisionAsync(Timeout);
-            await FollowAsync("backup");
-            await WriteAsync(runner.Client("10.0.0.3"), "third");
-            await FollowAsync("restore");
-            foreach (var i in (int[])[2, 3])
-            {
-                await runner.RunAsync("restore", "r1", $"r{i}", "10.0.0.11", $"10.0.0.1{i}");
-            }
-
-            for (var i = 1; i <= 3; i++)
-            {
-                await AssertRestoredAsync(runner.Client($"10.0.0.1{i}"), saved);
-            }
-
-            await AssertVotersAsync(runner.Client("10.0.0.12"), "r1", "r2", "r3");
-
-            await WaitUntilCaughtUpAsync(
-                runner.Client("10.0.0.3"),
-                await runner.Client("10.0.0.1").ReadRevisionAsync(Timeout)
-            );
-            runner.DestroyNode("n1");
-            runner.DestroyNode("n2");
-            await FollowAsync("lost-majority");
-            await AssertVotersAsync(runner.Client("10.0.0.3"), "n3");
-            await AssertHasKeysAsync(runner.Client("10.0.0.3"), "first", "second", "third");
-            Assert.True(left.Count == 0, $"these procedures of the page are not tested: {string.Join(", ", left)}");
+        await DocumentRunner.RunAsync(["install.md", "tls.md", "operations.md"], async runner =>
+        {
+            await InstallAsync(runner);
+            await UseCertificatesAsync(runner);
+            await ChangeMembersAsync(runner);
+            await MaintainAsync(runner);
+            await RestoreAsync(runner);
+            await LoseMajorityAsync(runner);
+            Assert.Empty(runner.Unused);
         });
     }
 
-    private static async Task WaitServingAsync(NodeClient client)
+    private static async Task InstallAsync(DocumentRunner runner)
     {
-        var end = NodeClient.Within(Timeout);
-        while (true)
-        {
-            try
-            {
-                await client.ReadRevisionAsync(TimeSpan.FromSeconds(2));
-                return;
-            }
-            catch (RpcException) when (NodeClient.Within(TimeSpan.Zero) < end)
-            {
-                await Task.Delay(50);
-            }
-        }
-    }
+        var commands = runner.TextOf("install").Split(['\n', ';', '&', '|'], StringSplitOptions.RemoveEmptyEntries);
+        Assert.InRange(commands.Length, 1, MaxInstallCommands);
+        await runner.ShellAsync($"boot {N1} {N2} {N3} {N4}; export PAXOSCTL_NEW_PASSWORD=first-secret");
+        await runner.FollowAsync("install");
+        await runner.ShellAsync("unset PAXOSCTL_NEW_PASSWORD; paxosctl put first 1");
 
-    /// <summary>Runs the membership procedures. etcd's members can neither replace nor add themselves.</summary>
-    private static async Task MembersAsync(DocumentRunner runner, Func<string, Task> followAsync, HashSet<string> left)
-    {
-        left.ExceptWith(["replace", "add", "remove"]);
-        if (Target.UnderTest.IsEtcd)
-        {
-            return;
-        }
+        await runner.ShellAsync(
+            """
+            [ "$(ps -o user:20= -p "$(systemctl show --property MainPID --value paxosstore)")" = paxosstore ]
+            systemctl is-enabled paxosstore
+            [ -z "$(find /etc/paxosstore /root/n1 -name ca.key)" ]
+            [ "$(runuser -u paxosstore -- find /etc/paxosstore -name '*.key' -readable)" = /etc/paxosstore/tls/n1.key ]
+            [ -z "$(runuser -u nobody -- find /etc/paxosstore -name '*.key' -readable)" ]
+            ls /var/backups/paxosstore/n1-*.snapshot
 
-        runner.DestroyNode("n3");
-        await WaitServingAsync(runner.Client("10.0.0.1"));
-        await followAsync("replace");
-        await AssertVotersAsync(runner.Client("10.0.0.3"), "n1", "n2", "n3");
-        await AssertHasKeysAsync(runner.Client("10.0.0.3"), "first");
-        await followAsync("add");
-        await AssertVotersAsync(runner.Client("10.0.0.4"), "n1", "n2", "n3", "n4");
-        await AssertHasKeysAsync(runner.Client("10.0.0.4"), "first");
-        await followAsync("remove");
-        await AssertVotersAsync(runner.Client("10.0.0.1"), "n1", "n2", "n3");
-    }
-
-    /// <summary>
-    /// Runs the authentication procedures. They run only on PaxosStore, because etcd cannot disable authentication
-    /// without the root password.
-    /// </summary>
-    private static async Task UsersAsync(DocumentRunner runner, Func<string, Task> followAsync, HashSet<string> left)
-    {
-        left.ExceptWith(["auth", "auth-off"]);
-        if (Target.UnderTest.IsEtcd)
-        {
-            return;
-        }
-
-        await followAsync("auth");
-        await AssertAuthRequiredAsync(runner.Client("10.0.0.3"));
-        await followAsync("auth-off");
-        await AssertAuthRequiredAsync(runner.Client("10.0.0.1"));
-        await runner.ShellAsync("paxosctl --endpoints 10.0.0.3:2379 --user root:third-secret auth disable");
-        await WaitServingAsync(runner.Client("10.0.0.1"));
-    }
-
-    private static async Task AssertAuthRequiredAsync(NodeClient client)
-    {
-        var refused = await Assert.ThrowsAsync<RpcException>(() => client.ReadRevisionAsync(Timeout));
-        Assert.Equal("etcdserver: user name is empty", refused.Status.Detail);
-    }
-
-    private static async Task WriteAsync(NodeClient client, string prefix)
-    {
-        for (var i = 0; i < Keys; i++)
-        {
-            var request = new PutRequest
-            {
-                Key = ByteString.CopyFromUtf8($"{prefix}/{i}"),
-                Value = ByteString.CopyFromUtf8($"{prefix} {i}"),
-            };
-            await client.Kv.PutAsync(request, deadline: NodeClient.Within(Timeout));
-        }
-    }
-
-    private static async Task AssertHasKeysAsync(NodeClient client, params string[] prefixes)
-    {
-        await WaitServingAsync(client);
-        foreach (var prefix in prefixes)
-        {
-            var request = new RangeRequest
-            {
-                Key = ByteString.CopyFromUtf8(prefix + "/"),
-                RangeEnd = ByteString.CopyFromUtf8(prefix + "0"),
-            };
-            var reply = await client.Kv.RangeAsync(request, deadline: NodeClient.Within(Timeout));
-            var expected = Enumerable.Range(0, Keys).Select(i => ($"{prefix}/{i}", $"{prefix} {i}")).Order();
-            Assert.Equal(expected, reply.Kvs.Select(kv => (kv.Key.ToStringUtf8(), kv.Value.ToStringUtf8())).Order());
-        }
-    }
-
-    private static async Task AssertVotersAsync(NodeClient client, params string[] names)
-    {
-        await WaitServingAsync(client);
-        var list = await client.Cluster.MemberListAsync(
-            new MemberListRequest { Linearizable = true },
-            deadline: NodeClient.Within(Timeout)
-        );
-        Assert.Equal(names, list.Members.Where(m => !m.IsLearner).Select(m => m.Name).Order());
-    }
-
-    /// <summary>
-    /// Checks that a node has everything up to the backup and nothing later, at a higher revision, and that a watch
-    /// from an old revision gets a compaction error.
-    /// </summary>
-    private static async Task AssertRestoredAsync(NodeClient client, long saved)
-    {
-        await AssertHasKeysAsync(client, "first", "second");
-        var reply = await client.Kv.RangeAsync(
-            new RangeRequest { Key = ByteString.CopyFromUtf8("third/0") },
-            deadline: NodeClient.Within(Timeout)
-        );
-        Assert.Empty(reply.Kvs);
-        if (Target.UnderTest.IsEtcd)
-        {
-            return;
-        }
-
-        Assert.True(reply.Header.Revision > saved, $"restored at revision {reply.Header.Revision}, saved at {saved}");
-        using var watch = client.Watch.Watch(deadline: NodeClient.Within(Timeout));
-        var create = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("first/0"), StartRevision = saved };
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create });
-        do
-        {
-            Assert.True(await watch.ResponseStream.MoveNext(CancellationToken.None));
-        } while (watch.ResponseStream.Current is { Created: true, Canceled: false });
-        Assert.True(
-            watch.ResponseStream.Current.Canceled,
-            $"a watch from before the restore was answered {watch.ResponseStream.Current}"
-        );
-        Assert.True(
-            watch.ResponseStream.Current.CompactRevision > saved,
-            $"compacted at {watch.ResponseStream.Current.CompactRevision}, saved at {saved}"
+            echo '# edited' >>/etc/paxosstore/paxosstore.conf
+            (n1/install.sh 2>&1 || true) | grep 'paxosstore.conf exists with another content'
+            grep edited /etc/paxosstore/paxosstore.conf
+            """,
+            N1
         );
     }
 
-    private static async Task WaitUntilCaughtUpAsync(NodeClient client, long revision)
+    private static async Task UseCertificatesAsync(DocumentRunner runner)
     {
-        var end = NodeClient.Within(Timeout);
-        while (
-            (await client.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("x"), Serializable = true }))
-                .Header
-                .Revision < revision
-        )
-        {
-            Assert.True(NodeClient.Within(TimeSpan.Zero) < end, $"{client.Name} does not reach revision {revision}");
-            await Task.Delay(20);
-        }
+        await runner.FollowAsync("auth");
+        await runner.FollowAsync("certificates");
+        await AssertFailsAsync(runner, "paxosctl --cert tls/app.crt --key tls/app.key get first", "permission denied");
+
+        const string Served = $"""
+            openssl s_client -connect {N1}:2379 -cert tls/root.crt -key tls/root.key </dev/null 2>/dev/null |
+              openssl x509 -noout -serial
+            """;
+        var before = await runner.ShellAsync(Served);
+        await runner.FollowAsync("renew");
+        await Poll.UntilAsync("n1 serves the new certificate", async () => await runner.ShellAsync(Served) != before);
+        await runner.FollowAsync("use");
     }
+
+    private static async Task ChangeMembersAsync(DocumentRunner runner)
+    {
+        await runner.FollowAsync("replace", N3);
+        await AssertVotersAsync(runner, "n1", "n2", "n3");
+        await runner.FollowAsync("add");
+        await AssertVotersAsync(runner, "n1", "n2", "n3", "n4");
+        Assert.Equal("1", await runner.ShellAsync($"paxosctl --endpoints {N4}:2379 get first", N4));
+        await runner.FollowAsync("remove", N4);
+        await AssertVotersAsync(runner, "n1", "n2", "n3");
+    }
+
+    private static async Task MaintainAsync(DocumentRunner runner)
+    {
+        await runner.FollowAsync("upgrade", N1);
+        await runner.FollowAsync("nospace");
+        await runner.FollowAsync("auth-off", N2);
+        await AssertFailsAsync(runner, "paxosctl --user root:first-secret get first", "invalid user ID or password");
+    }
+
+    private static async Task RestoreAsync(DocumentRunner runner)
+    {
+        await runner.FollowAsync("backup");
+        await runner.ShellAsync("paxosctl put later 2");
+        await runner.FollowAsync("restore");
+        await AssertRestoredAsync(runner, N2);
+
+        await runner.ShellAsync("paxosctl put later 2");
+        await runner.FollowAsync("stop-all");
+        await runner.FollowAsync("log", N1);
+        await Task.WhenAll(Hosts.Select(host => runner.FollowAsync("restore-offline", host)));
+        foreach (var host in Hosts)
+        {
+            await AssertRestoredAsync(runner, host);
+        }
+
+        await AssertVotersAsync(runner, "n1", "n2", "n3");
+    }
+
+    private static async Task LoseMajorityAsync(DocumentRunner runner)
+    {
+        await runner.ShellAsync($"paxosctl --endpoints {N3}:2379 put last 3; destroy {N1}; destroy {N2}; boot {N1}");
+        await runner.FollowAsync("lost-majority", N3);
+        await AssertVotersAsync(runner, "n3");
+        await runner.FollowAsync("rejoin");
+        await AssertVotersAsync(runner, "n1", "n3");
+        Assert.Equal("3", await runner.ShellAsync($"paxosctl --endpoints {N1}:2379 get last", N1));
+    }
+
+    /// <summary>Checks that a member has the data of the backup, nothing later, and none of the old history.</summary>
+    private static async Task AssertRestoredAsync(DocumentRunner runner, string host)
+    {
+        var keys = await runner.ShellAsync($"paxosctl --endpoints {host}:2379 get '' --prefix --keys-only");
+        Assert.Equal(["/app/greeting", "first"], keys.Split('\n'));
+        await AssertFailsAsync(runner, $"paxosctl --endpoints {host}:2379 get first --rev 4", "has been compacted");
+    }
+
+    private static async Task AssertVotersAsync(DocumentRunner runner, params string[] names)
+    {
+        using var list = JsonDocument.Parse(await runner.ShellAsync("paxosctl member list -w json"));
+        var voters = list.RootElement.EnumerateArray().Where(member => member.GetProperty("votes").GetBoolean());
+        Assert.Equal(names, voters.Select(member => member.GetProperty("name").GetString()).Order());
+    }
+
+    private static async Task AssertFailsAsync(DocumentRunner runner, string command, string message) =>
+        Assert.Contains(message, await runner.ShellAsync($"! {command} 2>&1"), StringComparison.Ordinal);
 }

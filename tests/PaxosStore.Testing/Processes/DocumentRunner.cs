@@ -1,205 +1,160 @@
+using System.Diagnostics;
 using System.Text.RegularExpressions;
 
 namespace PaxosStore.Testing.Processes;
 
 /// <summary>
-/// Runs the procedures of a documentation page verbatim. Local ports and directories replace the page's addresses and
-/// paths, and <c>systemctl</c> and <c>paxosctl</c> are shell functions.
+/// Runs the procedures of documentation pages verbatim, on the machines of scripts/machines.sh. The operator's own
+/// machine has a directory that holds only a release archive at first.
 /// </summary>
 internal sealed partial class DocumentRunner : IAsyncDisposable
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
-    private readonly string _root;
-    private readonly Dictionary<string, string> _blocks;
-    private readonly Dictionary<string, int> _ports = [];
-    private readonly Dictionary<string, NodeClient> _clients = [];
-    private bool _keepFiles;
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
+    private static readonly string Library = Path.Combine(Repository.Root, "scripts", "machines.sh");
 
-    private DocumentRunner(string document)
+    private readonly string _root = Directory.CreateTempSubdirectory("paxosstore-documents-").FullName;
+    private readonly Dictionary<string, string> _procedures;
+    private readonly HashSet<string> _unused;
+
+    // Holds the namespaces until its input ends.
+    private readonly Process _world;
+
+    private DocumentRunner(string[] pages)
     {
-        _root = Directory.CreateTempSubdirectory($"{Target.UnderTest.Name}-operations-").FullName;
-        foreach (var directory in (string[])["etc", "lib", "backups"])
+        _procedures = pages
+            .SelectMany(page => BlockRegex().Matches(File.ReadAllText(Path.Combine(Repository.Root, "docs", page))))
+            .ToDictionary(block => block.Groups[1].Value, block => block.Groups[2].Value);
+        _unused = [.. _procedures.Keys];
+        var script = $". '{Library}'; mount -t tmpfs tmpfs /run; create_network; echo ready; cat; destroy_all";
+        string[] namespaces = ["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
+        _world = Process.Start(
+            new ProcessStartInfo("unshare", [.. namespaces, "bash", "-euc", script])
+            {
+                RedirectStandardInput = true,
+                RedirectStandardOutput = true,
+                RedirectStandardError = true,
+            }
+        )!;
+    }
+
+    /// <summary>Gets the procedures that have not run.</summary>
+    public IReadOnlyCollection<string> Unused => _unused;
+
+    /// <summary>
+    /// Runs a scenario with the procedures of pages in docs. If it fails, the exception has the members' logs.
+    /// </summary>
+    public static async Task RunAsync(string[] pages, Func<DocumentRunner, Task> scenario)
+    {
+        Skip.IfNot(Programs.Found(OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess, "root"), "needs root");
+        foreach (var program in (string[])["systemctl", "unshare", "ip", "pgrep"])
         {
-            Directory.CreateDirectory(Path.Combine(_root, directory));
+            Programs.Require(program);
         }
 
-        _blocks = BlockRegex().Matches(document).ToDictionary(m => m.Groups[1].Value, m => m.Groups[2].Value);
-    }
-
-    /// <summary>Reads a page in docs.</summary>
-    public static DocumentRunner Open(string page)
-    {
-        if (Target.UnderTest.IsEtcd)
+        await using var runner = new DocumentRunner(pages);
+        if (await runner._world.StandardOutput.ReadLineAsync().WaitAsync(Timeout) != "ready")
         {
-            Programs.Require("etcdctl");
+            Assert.Fail($"can't create the network: {await runner._world.StandardError.ReadToEndAsync()}");
         }
 
-        Target.UnderTest.RequirePresent();
-        return new DocumentRunner(File.ReadAllText(Path.Combine(Repository.Root, "docs", page)));
-    }
-
-    /// <summary>Gets the names of all procedures.</summary>
-    public IEnumerable<string> Procedures =>
-        _blocks
-            .Keys.Where(k => k.StartsWith("procedure: ", StringComparison.Ordinal))
-            .Select(k => k["procedure: ".Length..]);
-
-    /// <summary>Writes configuration files for n1 to n3, based on the page's example for n1.</summary>
-    public void Configure()
-    {
-        for (var i = 1; i <= 3; i++)
-        {
-            File.WriteAllText(
-                Path.Combine(_root, "etc", $"n{i}.conf"),
-                Translate(As(_blocks["file: /etc/paxosstore/n1.conf"], "n1", $"n{i}", "10.0.0.1:", $"10.0.0.{i}:"))
-            );
-        }
-    }
-
-    /// <summary>Executes a procedure; every command in it must succeed.</summary>
-    public Task RunAsync(string procedure) => ShellAsync(_blocks["procedure: " + procedure]);
-
-    /// <summary>Runs a procedure with a different member name and address.</summary>
-    public Task RunAsync(string procedure, string name, string asName, string machine, string asMachine) =>
-        ShellAsync(As(_blocks["procedure: " + procedure], name, asName, machine + ":", asMachine + ":"));
-
-    /// <summary>Executes commands that are not on the page, in the same environment.</summary>
-    public async Task ShellAsync(string commands)
-    {
-        var prelude = Path.Combine(AppContext.BaseDirectory, "Processes", "documented-world.sh");
-        var script = $". '{prelude}'\n{_blocks["procedure: environment"]}\nset -eu -o pipefail\n{commands}\n";
-        var environment = new Dictionary<string, string>
-        {
-            ["WORLD"] = _root,
-            ["TARGET"] = Target.UnderTest.Name,
-            ["SERVER"] = string.Join(' ', Target.UnderTest.Command),
-            ["PAXOSCTL"] = string.Join(' ', Programs.GetCommand(Target.ControlProgram())),
-        };
-        var result = await Programs.RunAsync(
-            "bash",
-            ["-c", Translate(script)],
-            environment: environment,
-            timeout: Timeout
-        );
-        Assert.True(result.ExitCode == 0, $"{commands}\n{result}");
-    }
-
-    /// <summary>Returns a connection to the node on a machine of the page, named by its address.</summary>
-    public NodeClient Client(string machine)
-    {
-        var address = Translate($"{machine}:2379");
-        if (!_clients.TryGetValue(address, out var client))
-        {
-            _clients[address] = client = new NodeClient(machine, "http://" + address);
-        }
-
-        return client;
-    }
-
-    /// <summary>Kills a node (kill -9) and deletes its data, as when its machine is lost.</summary>
-    public void DestroyNode(string name)
-    {
-        if (FindRunningProcess(name) is { } pid)
-        {
-            Signals.Send(pid, Signals.Kill);
-        }
-
-        Directory.Delete(Path.Combine(_root, "lib", name), recursive: true);
-    }
-
-    /// <summary>Runs a scenario. If it fails, keeps the logs and data and reports their directory.</summary>
-    public async Task RunAsync(Func<Task> scenario)
-    {
+        await runner.PackAsync();
         try
         {
-            await scenario();
+            await scenario(runner);
         }
         catch (Exception e)
         {
-            _keepFiles = true;
-            var tails = Directory
-                .GetFiles(_root, "*.log")
-                .Select(f => $"--- {f}\n{string.Join('\n', File.ReadLines(f).TakeLast(20))}");
-            throw new ScenarioFailedException(
-                $"{e.Message}\nlogs and data are kept in {_root}\n{string.Join('\n', tails)}",
-                e
-            );
+            var logs = await runner.ExecuteAsync("print_journals --lines 30", host: null);
+            throw new ScenarioFailedException($"{e.Message}\n{logs.Output}{logs.Error}", e);
         }
+
+        Programs.ThrowIfCodeIsMissing((await runner.ShellAsync("print_journals")).Split('\n'));
     }
 
-    public ValueTask DisposeAsync()
+    /// <summary>Returns the commands of a procedure.</summary>
+    public string TextOf(string procedure) => _procedures[procedure];
+
+    /// <summary>Runs a procedure as <see cref="ShellAsync"/> does.</summary>
+    public Task<string> FollowAsync(string procedure, string? host = null)
     {
-        foreach (var client in _clients.Values)
-        {
-            client.Dispose();
-        }
+        _unused.Remove(procedure);
+        return ShellAsync(_procedures[procedure], host);
+    }
 
-        foreach (var file in Directory.GetFiles(_root, "*.pid"))
-        {
-            if (FindRunningProcess(Path.GetFileNameWithoutExtension(file)) is { } pid)
-            {
-                Signals.Send(pid, Signals.Kill);
-            }
-        }
+    /// <summary>Runs commands, all of which must succeed, and returns their output.</summary>
+    /// <param name="commands">The commands.</param>
+    /// <param name="host">The address of a machine; null for the operator's own.</param>
+    public async Task<string> ShellAsync(string commands, string? host = null)
+    {
+        var result = await ExecuteAsync(commands, host);
+        Assert.True(result.ExitCode == 0, $"on {host ?? "the operator's machine"}:\n{commands}\n{result}");
+        return result.Output.Trim();
+    }
 
-        if (!_keepFiles)
+    public async ValueTask DisposeAsync()
+    {
+        using var world = _world;
+        world.StandardInput.Close();
+        try
         {
+            await world.WaitForExitAsync().WaitAsync(Timeout);
+        }
+        finally
+        {
+            world.Kill();
             Directory.Delete(_root, recursive: true);
         }
-
-        return ValueTask.CompletedTask;
     }
 
-    /// <summary>
-    /// Returns the process ID of a running service, or null. Checks the command line to detect a reused ID.
-    /// </summary>
-    private int? FindRunningProcess(string name)
+    private Task<ProgramResult> ExecuteAsync(string commands, string? host)
     {
-        var file = Path.Combine(_root, name + ".pid");
-        if (
-            !File.Exists(file)
-            || !int.TryParse(File.ReadAllText(file), out var pid)
-            || !File.Exists($"/proc/{pid}/cmdline")
-        )
-        {
-            return null;
-        }
-
-        return File.ReadAllText($"/proc/{pid}/cmdline").Contains(_root, StringComparison.Ordinal) ? pid : null;
-    }
-
-    /// <summary>Replaces name and address, except in the list of all members.</summary>
-    private static string As(string text, string name, string asName, string machine, string asMachine) =>
-        string.Join(
-            '\n',
-            text.Split('\n')
-                .Select(l =>
-                    l.Contains("initial-cluster =", StringComparison.Ordinal)
-                        ? l
-                        : l.Replace(name, asName).Replace(machine, asMachine)
-                )
+        // The operator's shell keeps its variables from one procedure to the next.
+        var script = host is null
+            ? $"""
+                . ../variables
+                trap "export -p | grep -E ' (PATH|PAXOSCTL_[A-Z_]+)=' >../variables" EXIT
+                {commands}
+                """
+            : """on "$1" bash -euo pipefail -c "$2" """;
+        string[] enter = [$"--target={_world.Id}", "--net", "--mount", $"--pid=/proc/{_world.Id}/ns/pid_for_children"];
+        var prelude = $". '{Library}'; cd '{_root}/operator'";
+        return Programs.RunAsync(
+            "nsenter",
+            [.. enter, "bash", "-euo", "pipefail", "-c", $"{prelude}\n{script}", "bash", host ?? "", commands],
+            timeout: Timeout
         );
-
-    private string Translate(string text)
-    {
-        text = text.Replace("/etc/paxosstore", Path.Combine(_root, "etc"))
-            .Replace("/var/lib/paxosstore", Path.Combine(_root, "lib"))
-            .Replace("/var/backups/paxosstore", Path.Combine(_root, "backups"));
-        return AddressRegex()
-            .Replace(text, m =>
-            {
-                if (!_ports.TryGetValue(m.Value, out var port))
-                {
-                    _ports[m.Value] = port = FreePorts.One();
-                }
-
-                return $"127.0.0.1:{port}";
-            });
     }
 
-    [GeneratedRegex(@"<!-- ((?:procedure|file): \S+) -->\n```\w+\n(.*?)\n```", RegexOptions.Singleline)]
-    private static partial Regex BlockRegex();
+    /// <summary>Packs the programs under test as a release does. A managed program brings its directory.</summary>
+    private async Task PackAsync()
+    {
+        const string Script = """
+            cd "$1"
+            mkdir operator release
+            touch variables
+            add() {
+              if [[ $2 == *.dll ]]; then
+                ln -s "$(dirname "$2")" "release/$1.managed"
+                printf '#!/bin/sh\nexec %s "$(readlink -f "$0").managed/%s" "$@"\n' \
+                  "$(readlink -f "$(command -v dotnet)")" "$(basename "$2")" >"release/$1"
+                chmod 755 "release/$1"
+              else
+                ln -s "$2" "release/$1"
+              fi
+            }
+            add paxosstore "$2"
+            add paxosctl "$3"
+            tar -c --dereference --exclude=runtimes --mode=a+rX release | gzip -1 >operator/paxosstore-test.tar.gz
+            """;
+        string[] programs = [Path.GetFullPath(Target.PaxosStore.Executable), Path.GetFullPath(Target.ControlProgram())];
+        var result = await Programs.RunAsync(
+            "bash",
+            ["-euo", "pipefail", "-c", Script, "bash", _root, .. programs],
+            timeout: Timeout
+        );
+        Assert.True(result.ExitCode == 0, result.ToString());
+    }
 
-    [GeneratedRegex(@"10\.0\.0\.\d+:\d+")]
-    private static partial Regex AddressRegex();
+    [GeneratedRegex(@"<!-- procedure: (\S+) -->\n```sh\n(.*?)\n```", RegexOptions.Singleline)]
+    private static partial Regex BlockRegex();
 }

@@ -55,6 +55,16 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef: { fieldPath: metadata.name }
+            # The defaults of paxosctl, for "kubectl exec". The certificate lacks the loopback address.
+            - name: PAXOSCTL_ENDPOINTS
+              value: {{ $client }}://$(POD_NAME).{{ include "paxosstore.domain" . }}:2379
+            {{- if .Values.tls.secretName }}
+            - { name: PAXOSCTL_CACERT, value: /run/paxosstore/client-tls/ca.crt }
+            {{- end }}
+            {{- if .Values.tls.clientCertAuth }}
+            - { name: PAXOSCTL_CERT, value: /run/paxosstore/client-tls/tls.crt }
+            - { name: PAXOSCTL_KEY, value: /run/paxosstore/client-tls/tls.key }
+            {{- end }}
           args:
             - --name=$(POD_NAME)
             - --data-dir=/var/lib/paxosstore/data

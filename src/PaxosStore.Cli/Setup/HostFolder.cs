@@ -1,0 +1,62 @@
+using PaxosStore.Cli.Tls;
+using PaxosStore.Formats;
+
+namespace PaxosStore.Cli.Setup;
+
+/// <summary>Writes the folder that a member's host installs. Only its owner can open it.</summary>
+internal static class HostFolder
+{
+    /// <summary>The directory of all folders. It lies beside that of the CA.</summary>
+    internal const string ParentName = "hosts";
+
+    /// <summary>The directory of certificates, in a folder and beside the folders.</summary>
+    internal const string TlsName = "tls";
+
+    private const string Installer = "install.sh";
+
+    internal static string GetPath(string directory, string name) => Path.Combine(directory, ParentName, name);
+
+    /// <summary>Returns the files that a host needs from the CA's directory, besides its own.</summary>
+    internal static string[] SharedFiles => ["ca.crt", "root.crt", "root.key"];
+
+    internal static void Write(string directory, ClusterLayout layout, Subject member)
+    {
+        var folder = GetPath(directory, member.Name);
+        Durable.CreateDirectory(Path.Combine(folder, TlsName));
+        foreach (var name in SharedFiles.Append($"{member.Name}.crt").Append($"{member.Name}.key"))
+        {
+            var content = File.ReadAllBytes(Path.Combine(directory, TlsName, name));
+            Durable.WriteFile(Path.Combine(folder, TlsName, name), content);
+        }
+
+        Durable.WriteFile(Path.Combine(folder, Installation.ServerFileName), layout.FormatServerFile(member));
+        Durable.WriteFile(Path.Combine(folder, Installation.ClientFileName), layout.FormatClientFile());
+        foreach (var name in (string[])["paxosstore.service", Installer])
+        {
+            using var resource = new StreamReader(typeof(HostFolder).Assembly.GetManifestResourceStream(name)!);
+            Durable.WriteFile(Path.Combine(folder, name), resource.ReadToEnd().ReplaceLineEndings("\n"));
+        }
+
+        if (!OperatingSystem.IsWindows())
+        {
+            var installer = Path.Combine(folder, Installer);
+            File.SetUnixFileMode(installer, File.GetUnixFileMode(installer) | UnixFileMode.UserExecute);
+        }
+    }
+
+    /// <summary>Renews the copies of a certificate too, so that a folder can still set up a lost host.</summary>
+    /// <param name="path">The certificate in the CA's directory.</param>
+    /// <param name="old">Its former content. A copy with another content belongs to another key.</param>
+    internal static void UpdateCopies(string path, string old)
+    {
+        var parent = Path.GetFullPath(Path.Combine(path, "..", "..", ParentName));
+        foreach (var folder in Directory.Exists(parent) ? Directory.GetDirectories(parent) : [])
+        {
+            var copy = Path.Combine(folder, TlsName, Path.GetFileName(path));
+            if (File.Exists(copy) && File.ReadAllText(copy) == old)
+            {
+                Durable.WriteFile(copy, File.ReadAllBytes(path));
+            }
+        }
+    }
+}

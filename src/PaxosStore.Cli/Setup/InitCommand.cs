@@ -1,0 +1,175 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Tls;
+using PaxosStore.Formats;
+
+namespace PaxosStore.Cli.Setup;
+
+/// <summary>Writes everything that the hosts of a cluster need.</summary>
+internal static class InitCommand
+{
+    private const string RootUser = "root";
+    private const int DefaultClientPort = 2379;
+    private const int DefaultPeerPort = 2380;
+
+    private static readonly Argument<string[]> Members = new("NAME=HOST[,...]")
+    {
+        Description = "A member and its address or host name. Further ones go only into its certificate.",
+        Arity = ArgumentArity.OneOrMore,
+    };
+    private static readonly Option<string> Folder = Symbols.Text(
+        "--dir",
+        "DIR",
+        "Directory for the files (default: the current one)."
+    );
+    private static readonly Option<string> Join = Symbols.Text(
+        "--join",
+        "HOST,...",
+        "Hosts of a running cluster, to which the members add themselves. The directory must have its CA."
+    );
+    private static readonly Option<long?> ClientPort = Port("--client-port", DefaultClientPort);
+    private static readonly Option<long?> PeerPort = Port("--peer-port", DefaultPeerPort);
+
+    internal static CtlCommand Create() =>
+        CtlCommand.Offline(
+            "init",
+            "Write a folder for each host of a cluster: certificates, configuration and systemd unit.",
+            Run,
+            [Members, Folder, Join, ClientPort, PeerPort, TlsCommands.Days],
+            "Example: paxosctl init n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3\n\nThe command writes tls/ with a CA that is "
+                + "valid for ten years, hosts/NAME/ for each member, and paxosctl.conf. It replaces no file. Run it "
+                + "on a machine that is not a member, and keep the directory private."
+        );
+
+    private static Task<int> Run(Session session)
+    {
+        var directory = Path.GetFullPath(session.Get(Folder) ?? ".");
+        var tls = Path.Combine(directory, HostFolder.TlsName);
+        var clientFile = Path.Combine(directory, Installation.ClientFileName);
+        var layout = ReadLayout(session);
+        var isNew = layout.Join.Count == 0;
+        Subject[] subjects = isNew ? [.. layout.Members, new Subject(RootUser, [])] : [.. layout.Members];
+        string[] folders = [.. layout.Members.Select(member => HostFolder.GetPath(directory, member.Name))];
+
+        var advice = isNew
+            ? "choose another --dir for a new cluster, or add a member with --join"
+            : "choose another name, or delete the files with this one";
+        CertificateAuthority.RequireUnused(tls, subjects, advice);
+        if (folders.Concat(isNew ? [clientFile] : []).FirstOrDefault(Path.Exists) is { } existing)
+        {
+            throw new CtlException($"{existing} exists, so nothing was written: {advice}");
+        }
+
+        var needed = HostFolder.SharedFiles.Append("ca.key").Select(name => Path.Combine(tls, name));
+        if (!isNew && needed.FirstOrDefault(file => !File.Exists(file)) is { } missing)
+        {
+            throw new CtlException($"{missing} is missing: specify the directory of the first 'init' with --dir");
+        }
+
+        using var authority = isNew ? CertificateAuthority.Create(tls, advice) : CertificateAuthority.Open(tls);
+        foreach (var subject in subjects)
+        {
+            authority.Issue(subject, TlsCommands.GetDays(session));
+        }
+
+        foreach (var member in layout.Members)
+        {
+            HostFolder.Write(directory, layout, member);
+        }
+
+        if (isNew)
+        {
+            Durable.WriteFile(clientFile, layout.FormatClientFile());
+        }
+
+        session.Output.Result(
+            DescribeNextSteps(session.Get(Folder) ?? "", layout, clientFile),
+            new JsonObject
+            {
+                ["hosts"] = new JsonArray([.. folders]),
+                ["tls"] = tls,
+                ["config_file"] = clientFile,
+            }
+        );
+        return Task.FromResult(Ctl.Success);
+    }
+
+    private static ClusterLayout ReadLayout(Session session)
+    {
+        var members = Subject.ParseAll(session.Get(Members));
+        if (members.Find(member => member.Hosts.Length == 0) is { } user)
+        {
+            throw new UsageException(
+                $"specify the address of {user.Name}, such as {user.Name}=10.0.0.1; 'paxosctl tls issue' adds users"
+            );
+        }
+
+        // A member's certificate would sign in as that user.
+        if (members.Exists(member => member.Name.Equals(RootUser, StringComparison.OrdinalIgnoreCase)))
+        {
+            throw new UsageException($"{RootUser} is the name of a user; choose another for the member");
+        }
+
+        var layout = new ClusterLayout(
+            members,
+            session.Get(Join) is { } hosts ? Subject.ParseHosts(hosts) : [],
+            (int)(session.Get(ClientPort) ?? DefaultClientPort),
+            (int)(session.Get(PeerPort) ?? DefaultPeerPort)
+        );
+        if (layout.Hosts.FirstOrDefault(host => host is "0.0.0.0" or "::" or ['*', ..]) is { } wildcard)
+        {
+            throw new UsageException($"nobody can connect to {wildcard}; begin with the address of one host");
+        }
+
+        var sharing = layout.Hosts.CountBy(host => host, StringComparer.OrdinalIgnoreCase);
+        if (sharing.FirstOrDefault(host => host.Value > 1).Key is { } shared)
+        {
+            throw new UsageException($"two members have the address {shared}; each needs its own");
+        }
+
+        return layout.ClientPort != layout.PeerPort
+            ? layout
+            : throw new UsageException($"{ClientPort.Name} and {PeerPort.Name} must differ");
+    }
+
+    private static string DescribeNextSteps(string directory, ClusterLayout layout, string clientFile)
+    {
+        const string Archive = "paxosstore-*.tar.gz";
+        var copies =
+            from member in layout.Members
+            let folder = Format.Quote(HostFolder.GetPath(directory, member.Name))
+            let target = Format.Quote($"root@{ClusterLayout.Bracket(member.Hosts[0])}:")
+            select $"  scp -r {folder} {Archive} {target}";
+        var installs = layout.Members.Select(member =>
+            $"  ssh root@{member.Hosts[0]} {member.Name}/install.sh {Archive}"
+        );
+        var last =
+            layout.Join.Count > 0
+                ? """
+                    A new member adds itself, and votes once it has caught up:
+
+                      paxosctl member list
+                    """
+                : $"""
+                    Then enable authentication, and check the cluster:
+
+                      export {Installation.ClientFileVariable}={Format.Quote(clientFile)}
+                      paxosctl user add root
+                      paxosctl auth enable
+                      paxosctl doctor
+                    """;
+        return $"""
+            Wrote a folder for each host. The directories tls and hosts hold keys, so keep them private.
+            Copy each folder and the release archive to its host, and install them:
+
+            {string.Join('\n', copies.Concat(installs))}
+
+            {last}
+            """;
+    }
+
+    private static Option<long?> Port(string name, int defaultPort) =>
+        Symbols.Integer(name, "PORT", $"The port on every member (default {defaultPort}).", min: 1024, max: 65_535);
+}

@@ -1,0 +1,95 @@
+using System.CommandLine;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Formats;
+
+namespace PaxosStore.Cli.Setup;
+
+/// <summary>The data directory on which an offline command works.</summary>
+/// <param name="Path">Its full path.</param>
+/// <param name="Config">The server's configuration, if that has named the directory.</param>
+internal sealed record NodeDirectory(string Path, ConfigFile? Config)
+{
+    private static readonly Option<string> DataDirectory = Symbols.Text(
+        "--data-dir",
+        "DIR",
+        "Data directory of a stopped node (env PAXOSSTORE_DATA_DIR; default: that of --config-file)."
+    );
+    private static readonly Option<string> ServerFile = Symbols.Text(
+        "--config-file",
+        "FILE",
+        $"The node's configuration (env {Installation.ServerFileVariable}; default {Installation.ServerFile})."
+    );
+
+    /// <summary>Gets the options that select the directory.</summary>
+    internal static Option[] Options => [DataDirectory, ServerFile];
+
+    /// <summary>Gets the clause that tells how to start the node on this directory.</summary>
+    internal string HowToStart =>
+        Config?.Path == Installation.ServerFile
+            ? "run 'systemctl start paxosstore'"
+            : "start the node on this directory";
+
+    /// <summary>Finds the directory as the server does: a flag precedes a variable, which precedes the file.</summary>
+    /// <exception cref="UsageException">Nothing names a directory.</exception>
+    internal static NodeDirectory Find(Session session)
+    {
+        if ((session.Get(DataDirectory) ?? session.GetVariable("PAXOSSTORE_DATA_DIR")) is { } given)
+        {
+            return new NodeDirectory(GetFullPath(given), Config: null);
+        }
+
+        var file = session.Get(ServerFile)
+            ?? session.GetVariable(Installation.ServerFileVariable)
+            ?? throw new UsageException($"--data-dir is required, because there is no {Installation.ServerFile}");
+        var config = ConfigFile.Read(file, "paxosstore");
+        var directory = config.Get("data-dir")
+            ?? throw new UsageException($"--data-dir is required, because {config.Path} does not set data-dir");
+        return new NodeDirectory(GetFullPath(directory), config);
+    }
+
+    /// <summary>Finds a directory that must exist.</summary>
+    internal static NodeDirectory FindExisting(Session session)
+    {
+        var directory = Find(session);
+        return Directory.Exists(directory.Path)
+            ? directory
+            : throw new CtlException(
+                $"{directory.Path} does not exist, or you may not read it: run the command as root on the member's "
+                    + "host, or specify --data-dir"
+            );
+    }
+
+    /// <summary>Keeps a node from starting. Returns null if no node has used the directory.</summary>
+    /// <exception cref="CtlException">A node is running.</exception>
+    internal FileStream? Lock()
+    {
+        var path = PathOf("LOCK");
+        if (!File.Exists(path))
+        {
+            return null;
+        }
+
+        try
+        {
+            return new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.None);
+        }
+        catch (IOException e)
+        {
+            throw new CtlException($"{Path} is in use by a running node ({e.Message}): stop it first");
+        }
+    }
+
+    /// <summary>Writes a request for the node's next start, and returns its path.</summary>
+    internal string WriteMarker(string name, string json)
+    {
+        var path = PathOf(name);
+        Durable.WriteFile(path, json);
+        Ownership.Inherit(path);
+        return path;
+    }
+
+    internal string PathOf(string name) => System.IO.Path.Combine(Path, name);
+
+    private static string GetFullPath(string path) =>
+        System.IO.Path.TrimEndingDirectorySeparator(System.IO.Path.GetFullPath(path));
+}

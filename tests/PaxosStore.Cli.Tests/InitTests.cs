@@ -1,0 +1,110 @@
+using PaxosStore.Testing;
+
+namespace PaxosStore.Cli.Tests;
+
+/// <summary>Tests <c>paxosctl init</c> and the configuration files. Cluster.Tests installs the folders.</summary>
+public sealed class InitTests : IDisposable
+{
+    private readonly TemporaryFolder _folder = new();
+
+    public void Dispose() => _folder.Dispose();
+
+    [Fact]
+    public async Task A_folder_is_private_and_has_no_key_of_the_CA_or_of_another_member()
+    {
+        (await InitAsync("n1=10.0.0.1", "n2=10.0.0.2")).AssertSuccess();
+
+        var keys = Directory.GetFiles(_folder.At("hosts/n2"), "*.key", SearchOption.AllDirectories);
+        Assert.Equal(["n2.key", "root.key"], keys.Select(Path.GetFileName).Order());
+        if (!OperatingSystem.IsWindows())
+        {
+            const UnixFileMode Owner = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
+            foreach (var path in Directory.GetFileSystemEntries(_folder.At("hosts"), "*", SearchOption.AllDirectories))
+            {
+                Assert.Equal(UnixFileMode.None, File.GetUnixFileMode(path) & ~Owner);
+            }
+        }
+    }
+
+    [Theory]
+    [InlineData("n1=10.0.0.1,db1", "10.0.0.1", "10.0.0.1")]
+    [InlineData("n1=db1,10.0.0.1", "0.0.0.0", "db1")]
+    [InlineData("n1=fd00::1", "[fd00::1]", "[fd00::1]")]
+    [InlineData("n1=[fd00::1]", "[fd00::1]", "[fd00::1]")]
+    public async Task A_member_listens_on_an_address_and_advertises_its_first_host(
+        string member,
+        string listen,
+        string advertised
+    )
+    {
+        (await InitAsync(member, "--client-port=2479", "--peer-port=2480")).AssertSuccess();
+
+        var lines = await File.ReadAllLinesAsync(_folder.At("hosts/n1/paxosstore.conf"));
+        Assert.Contains($"  listen-client-urls = \"https://{listen}:2479\"", lines);
+        Assert.Contains($"  advertise-client-urls = \"https://{advertised}:2479\"", lines);
+        Assert.Contains($"  initial-cluster = \"n1=https://{advertised}:2480\"", lines);
+    }
+
+    [Theory]
+    [InlineData("root.crt exists", "n2=10.0.0.2")]
+    [InlineData("n1.crt exists", "n2=10.0.0.2", "n1=10.0.0.9", "--join=10.0.0.1")]
+    [InlineData("old exists", "old=10.0.0.2", "--join=10.0.0.1")]
+    [InlineData("specify the address of alice", "alice")]
+    [InlineData("is the name of a user", "root=10.0.0.2", "--join=10.0.0.1")]
+    [InlineData("two members have the address 10.0.0.1", "n2=10.0.0.1", "--join=10.0.0.1")]
+    [InlineData("nobody can connect to 0.0.0.0", "n2=0.0.0.0")]
+    [InlineData("nobody can connect to *.example.com", "n2=*.example.com")]
+    [InlineData("omit the scheme and the port", "n2=10.0.0.2", "--join=https://10.0.0.1:2380")]
+    [InlineData("must differ", "n2=10.0.0.2", "--client-port=2380")]
+    public async Task A_refusal_changes_no_file(string message, params string[] arguments)
+    {
+        (await InitAsync("n1=10.0.0.1")).AssertSuccess();
+        Directory.CreateDirectory(_folder.At("hosts/old"));
+        var before = ReadAll();
+
+        var run = await InitAsync(arguments);
+
+        Assert.NotEqual(Ctl.Success, run.Code);
+        Assert.Contains(message, run.Error, StringComparison.Ordinal);
+        Assert.Equal(before, ReadAll());
+    }
+
+    [Fact]
+    public async Task A_new_member_needs_the_CA_of_its_cluster()
+    {
+        (await InitAsync("n4=10.0.0.4", "--join=10.0.0.1")).AssertFailure(Ctl.Failure, "ca.crt is missing");
+
+        Assert.Empty(Directory.GetFileSystemEntries(_folder.Path));
+    }
+
+    [Fact]
+    public async Task A_variable_overrides_the_configuration_file()
+    {
+        await using var api = await ApiHost.StartAsync();
+        var environment = await ConfigureAsync($"paxosctl.endpoints = \"{api.Endpoint}\"");
+        (await Run.WithAsync(environment, null, "put", "key", "value")).AssertSuccess();
+
+        environment["PAXOSCTL_ENDPOINTS"] = "nonsense";
+        (await Run.WithAsync(environment, null, "get", "key")).AssertFailure(Ctl.Usage, "'nonsense' is invalid");
+    }
+
+    [Theory]
+    [InlineData("paxosctl { endpoint = \"a:1\" }", "'endpoint' is invalid; the keys are endpoints, cacert")]
+    [InlineData("paxosctl { cert { } }", "'cert' is invalid")]
+    [InlineData("paxosstore { }", "it has no section paxosctl")]
+    [InlineData("paxosctl { cert = ${missing} }", "can't use")]
+    [InlineData("", "it has no section paxosctl")]
+    public async Task A_mistake_in_the_configuration_file_is_an_error(string text, string message) =>
+        (await Run.WithAsync(await ConfigureAsync(text), null, "status")).AssertFailure(Ctl.Failure, message);
+
+    private async Task<Dictionary<string, string>> ConfigureAsync(string text)
+    {
+        await File.WriteAllTextAsync(_folder.At("paxosctl.conf"), text);
+        return new() { ["PAXOSCTL_CONFIG_FILE"] = _folder.At("paxosctl.conf") };
+    }
+
+    private Task<Run> InitAsync(params string[] arguments) => Run.Async(["init", .. arguments, "--dir", _folder.Path]);
+
+    private string[] ReadAll() =>
+        [.. Directory.GetFiles(_folder.Path, "*", SearchOption.AllDirectories).Order().Select(File.ReadAllText)];
+}
