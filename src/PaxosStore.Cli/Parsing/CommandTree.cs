@@ -7,6 +7,7 @@ using PaxosStore.Cli.Doctor;
 using PaxosStore.Cli.History;
 using PaxosStore.Cli.Migration;
 using PaxosStore.Cli.Restores;
+using PaxosStore.Cli.Setup;
 using PaxosStore.Cli.Tls;
 
 namespace PaxosStore.Cli.Parsing;
@@ -61,6 +62,7 @@ internal static class CommandTree
             UserCommands.Create(),
             RoleCommands.Create(),
             AuthCommands.Create(),
+            InitCommand.Create(),
             TlsCommands.Create(),
             SnapshotCommands.Create(),
             OnlineRestoreCommand.Create(),
