@@ -141,7 +141,8 @@ public class ReadBackPropertyTests
         foreach (var key in SnapshotVersions.Base(view).Concat(SnapshotVersions.Events(view)))
         {
             yield return $"key {key.ModRevision} {key.CreateRevision} {key.Version} {key.IsTombstone} {key.Lease} "
-                + $"{view.AuthorOf(key)} {key.Attributes} {key.Key.Length} {Bytes.Text(key.Key)} {Bytes.Text(key.Value)}";
+                + $"{view.AuthorOf(key)} {key.Attributes} {key.Key.Length} "
+                + $"{Bytes.Text(key.Key)} {Bytes.Text(key.Value)}";
         }
 
         foreach (var lease in view.Leases.Values)

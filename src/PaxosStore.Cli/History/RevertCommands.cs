@@ -24,8 +24,7 @@ internal static class RevertCommands
     private static readonly Option<string> To = Symbols.Text(
         "--to",
         "REVISION|TIME|BACKUP",
-        $"A revision, a backup file, {Stamps.TimeExamples}.",
-        required: true
+        $"A revision, a backup file, {Stamps.TimeExamples}."
     );
 
     internal static CtlCommand Create() =>
@@ -82,7 +81,7 @@ internal static class RevertCommands
         EntryFilter filter
     )
     {
-        var to = session.GetRequired(To);
+        var to = session.Get(To) ?? throw new UsageException("missing --to: specify a revision, a time or a backup");
         var backup = session.Get(ChangesCommand.Backup);
         var request = new ListRequest { Selection = filter.ToWire() };
         if (long.TryParse(to, NumberStyles.None, CultureInfo.InvariantCulture, out var number))

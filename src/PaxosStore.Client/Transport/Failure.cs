@@ -27,7 +27,7 @@ internal sealed class Failure(RpcException cause, Uri address)
             var error => (error?.Message ?? Text).TrimEnd('.'),
         };
 
-    /// <summary>The user and the key of a denied request. etcd's clients match the error's text, so a trailer has them.</summary>
+    /// <summary>The user and the key of a denied request. The error's text must stay that of etcd.</summary>
     private string? Denied =>
         cause.Trailers.GetValueBytes("paxosstore-denied-bin") is { } bytes ? Encoding.UTF8.GetString(bytes) : null;
 

@@ -107,7 +107,7 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
     public Stamp StampAt(KeySpace space, ReadOnlyMemory<byte> name, long revision) =>
         Find(space, name, revision) is { } version ? StampOf(version) : default;
 
-    /// <summary>Returns the deletion of a key or a znode that does not exist now, or null if the history has none.</summary>
+    /// <summary>Returns the deletion of a missing key or znode, or null if the history has none.</summary>
     public StampedEvent? FindDeletion(KeySpace space, ReadOnlyMemory<byte> name) =>
         EntryNames.ToKey(space, name) is { } key
         && KeyTree.Find(view.Root, key) is { IsTombstone: true } tombstone
@@ -280,7 +280,7 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
         };
     }
 
-    /// <summary>Returns the name of a version, or null unless the filter selects it and the caller may read it.</summary>
+    /// <summary>Returns the name of a selected version that the caller may read; otherwise, null.</summary>
     private ReadOnlyMemory<byte>? Select(KeyVersion version, EntryFilter filter)
     {
         if (filter.Space is { } space && space != version.Space)

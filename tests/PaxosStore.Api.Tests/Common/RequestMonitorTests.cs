@@ -91,7 +91,8 @@ public sealed class RequestMonitorTests : IDisposable, IAuditSink, ILogger<Reque
 
         Assert.Equal(10, _lines.Count);
         Assert.Equal(
-            @"slow request ms=1000 api=etcd user=""alice"" address=10.0.0.1 operation=""Range"" key=""a\x22\x0a"" bytes=10",
+            @"slow request ms=1000 api=etcd user=""alice"" address=10.0.0.1 operation=""Range"" "
+                + @"key=""a\x22\x0a"" bytes=10",
             Assert.Single(_lines, line => line.Contains("alice", StringComparison.Ordinal))
         );
         _time.Advance(TimeSpan.FromSeconds(30));

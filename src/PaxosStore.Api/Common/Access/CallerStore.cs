@@ -199,7 +199,7 @@ internal sealed class CallerStore(
         return isCorrupt && !serializable ? throw new KvException(KvErrorCode.Corrupt) : seen.View;
     }
 
-    /// <summary>Records a refused password. An unknown name is left out, because it may be a mistyped password.</summary>
+    /// <summary>Records a refused password. It leaves out an unknown name, which may be a password.</summary>
     internal void RecordRefusedSignIn(string? user) =>
         Monitor.Audit.RecordRefusal(
             Origin.As(user is not null && View.Auth.Users.ContainsKey(user) ? user : ""),

@@ -103,7 +103,7 @@ internal sealed class AuditWriter(IKvStore store, AuditLog log, IAuditSink sink,
         return lines;
     }
 
-    /// <summary>Returns the last revision from before this process, whose predecessor has written the older ones.</summary>
+    /// <summary>Returns the last revision from before this process started.</summary>
     private long FindStart(KvView view)
     {
         _restoreId = view.Cluster.RestoreId;

@@ -6,7 +6,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Common;
 
-/// <summary>Receives the finished requests of all APIs. It counts them, and logs the slow and the refused ones.</summary>
+/// <summary>Counts the finished requests of all APIs, and logs the slow and the refused ones.</summary>
 internal sealed class RequestMonitor(
     AuditLog audit,
     IOptions<CommonOptions> options,
