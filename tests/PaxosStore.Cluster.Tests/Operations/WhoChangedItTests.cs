@@ -52,7 +52,12 @@ public sealed class WhoChangedItTests(ITestOutputHelper output) : IDisposable
                 node.Kill();
             }
 
-            await cluster.StartAllAsync();
+            foreach (var node in cluster.Nodes)
+            {
+                node.Start();
+            }
+
+            await Task.WhenAll(cluster.Nodes.Select(node => node.WaitReadyAsync(Limit)));
             var revisions = await FindEraserAsync();
             await RevertAsync(root, revisions);
 
@@ -206,6 +211,12 @@ public sealed class WhoChangedItTests(ITestOutputHelper output) : IDisposable
             await client.Kv.PutAsync(new() { Key = Text("no") }, eraser.Token)
         );
         Assert.Equal(HttpStatusCode.Forbidden, (await eraser.Consul.DeleteAsync("no")).StatusCode);
+        foreach (var key in (string[])["app/missing", "txn"])
+        {
+            using var txn = new StringContent($$$"""[{"KV":{"Verb":"delete","Key":"{{{key}}}"}}]""");
+            using var reply = await eraser.Consul.PutAsync("../txn", txn);
+        }
+
         Assert.Equal(ZkError.NoAuth, (await eraser.ZooKeeper.AskAsync(ZkRequest.SetData("/no", Value))).Error);
         foreach (var name in (string[])[Password, "root"])
         {
@@ -224,8 +235,15 @@ public sealed class WhoChangedItTests(ITestOutputHelper output) : IDisposable
 
         var events = lines.Select(line => JsonElement.Parse(line)).ToLookup(line => Field(line, "event"));
         Assert.Equal(
-            ["eraser etcd no", "eraser consul consul/no", "eraser zookeeper /no", " etcd ", "root etcd "],
-            events["refused"].Select(line => Field(line, "user", "via", "key")).TakeLast(5)
+            [
+                "eraser etcd no",
+                "eraser consul consul/no",
+                "eraser consul consul/txn",
+                "eraser zookeeper /no",
+                " etcd ",
+                "root etcd ",
+            ],
+            events["refused"].Select(line => Field(line, "user", "via", "key")).TakeLast(6)
         );
         Assert.Contains("user add eraser", events["admin"].Select(line => Field(line, "operation", "subject")));
         Assert.Equal(3, events["change"].Count(line => Field(line, "user", "deleted") == $"eraser {Entries}"));

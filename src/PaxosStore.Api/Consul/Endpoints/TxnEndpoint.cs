@@ -90,7 +90,7 @@ internal sealed class TxnEndpoint(ConsulStore store, ConsulOptions options) : IC
         var result = command.NeedsLog(state.View, state.Caller)
             ? (CatalogTxnResult)await store.ExecuteAsync(call, command)
             : command.Evaluate(state.View, state.Caller);
-        if (result.Failures.FirstOrDefault(failure => failure.Error == ConsulError.PermissionDenied) is { } denied)
+        foreach (var denied in result.Failures.Where(failure => failure.Error == ConsulError.PermissionDenied).Take(1))
         {
             var caller = store.ForCaller(call);
             var key = ops[(int)denied.Op] is ConsulKvOp op ? state.View.Auth.Apis.UnderRoot(op.Key.Span) : [];
