@@ -5,6 +5,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cli.Tests;
 
@@ -12,6 +13,7 @@ namespace PaxosStore.Cli.Tests;
 [Trait("Suite", "Long")]
 public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
 {
+    private const string Etcd = "/opt/etcd-3.5/bin/etcd";
     private const long LeaseId = 77;
 
     private RealEtcd? _etcd;
@@ -84,11 +86,45 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
     public async Task A_write_after_somebody_disarmed_the_alarm_prevents_the_switch()
     {
         await StartEtcdAsync();
-        var etcdctl = $"'{RealEtcd.Find("etcdctl")}' --endpoints {_etcd!.Endpoint}";
+        var etcdctl = $"{Etcd}ctl --endpoints {_etcd!.Endpoint}";
 
         var run = MigrateAsync($"--stop-command={etcdctl} alarm disarm && {etcdctl} put late 1");
 
-        await AssertUndoneAsync(run, "etcd took a write after the copy");
+        await AssertUndoneAsync(run, "after the copy, because its alarm was disarmed");
+    }
+
+    [SkippableFact]
+    public async Task A_thaw_during_the_copy_prevents_the_switch()
+    {
+        await StartEtcdAsync();
+        Before(typeof(RestoreBeginCommand), DisarmAlarm);
+
+        await AssertUndoneAsync(MigrateAsync(Stop), "its alarm was disarmed");
+    }
+
+    [SkippableFact]
+    public async Task A_role_that_the_frozen_etcd_accepts_prevents_the_switch()
+    {
+        await StartEtcdAsync();
+
+        var run = MigrateAsync($"--stop-command={Etcd}ctl --endpoints {_etcd!.Endpoint} role add late");
+
+        await AssertUndoneAsync(run, "users or roles changed after the copy");
+    }
+
+    [SkippableFact]
+    public async Task A_thaw_drops_the_copy_that_a_failed_undo_has_left()
+    {
+        await StartEtcdAsync();
+        Before(typeof(RestoreCommitCommand), () =>
+            Before(typeof(StandbyCommand), () => throw new KvException(KvErrorCode.NoSpace))
+        );
+        (await MigrateAsync("--stop-command=exit 3")).AssertFailure(Ctl.Failure, "Do not switch to it");
+        Assert.True(await TakesWritesAsync(_theirs));
+
+        (await Run.Async(_cluster, Arguments("thaw"))).AssertSuccess();
+
+        (await Run.Async(_cluster, Arguments("switch", "--yes"))).AssertFailure(Ctl.Failure, "holds no copy");
     }
 
     [SkippableFact]
@@ -179,13 +215,26 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
 
     private async Task StartEtcdAsync()
     {
-        Skip.IfNot(RealEtcd.GetSkipReason() is null, RealEtcd.GetSkipReason());
-        _etcd = await RealEtcd.StartAsync();
+        Skip.IfNot(Programs.Found(File.Exists(Etcd), Etcd), $"{Etcd} is missing; run scripts/install-test-tools.sh");
+        _etcd = await RealEtcd.StartAsync(Etcd, []);
         _theirs = new EtcdClient(_etcd.Endpoint);
         await _theirs.Lease.LeaseGrantAsync(new() { ID = LeaseId, TTL = 600 });
         await _theirs.Kv.PutAsync(Put("key", "1"));
         await _theirs.Kv.PutAsync(Put("key", "2"));
         await _theirs.Kv.PutAsync(Put("lock", "holder", LeaseId));
+    }
+
+    private void DisarmAlarm()
+    {
+        var alarm = _theirs.Maintenance.Alarm(new AlarmRequest()).Alarms.Single();
+        _theirs.Maintenance.Alarm(
+            new()
+            {
+                Action = AlarmRequest.Types.AlarmAction.Deactivate,
+                MemberID = alarm.MemberID,
+                Alarm = alarm.Alarm,
+            }
+        );
     }
 
     private string[] Arguments(string command, params string[] more) => ["migrate", command, _etcd!.Endpoint, .. more];

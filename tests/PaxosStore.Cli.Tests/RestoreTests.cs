@@ -89,6 +89,17 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    public async Task The_index_of_a_restored_key_passes_a_check_and_set()
+    {
+        (await Run.Async(_api, "restore", Backup, "--yes", "--no-save")).AssertSuccess();
+
+        using var read = await _http.GetAsync("kv/key");
+        using var written = await _http.PutAsync($"kv/key?cas={IndexOf(read)}", new StringContent("new"));
+
+        Assert.Equal("true", (await written.Content.ReadAsStringAsync()).Trim());
+    }
+
+    [Fact]
     public async Task A_restore_that_exceeds_the_quota_is_refused_before_the_question()
     {
         _api.Store.QuotaBytes = _api.Store.View.UsedBytes + 100;

@@ -128,13 +128,13 @@ public sealed class TreeCopyTests
         await using var source = await ZooKeeperHost.StartAsync(sourceStore);
         await using var target = await ZooKeeperHost.StartAsync(targetStore);
         using var theirs = await ZkClient.ConnectAsync(source.Port);
-        await theirs.DoAsync(Create("/a"), Create("/a/b"));
+        await theirs.DoAsync(Create("/a"), Create("/a/b"), Create("/a/gone", mode: ZkMode.Ephemeral));
 
         // The copy first connects to the destination when it has read the source.
         targetStore.Stall = new TaskCompletionSource();
         var copy = CopyAsync($"{source.Port}", $"{target.Port}");
         await targetStore.Stalled.Task;
-        await theirs.DoAsync(changed == "/a" ? Create("/a/new") : SetData(changed, "new"));
+        await theirs.DoAsync(Delete("/a/gone"), changed == "/a" ? Create("/a/new") : SetData(changed, "new"));
         targetStore.Stall.SetResult();
 
         (await copy).AssertFailure(Ctl.Failure, $"{changed} at 127.0.0.1:{source.Port} has changed");

@@ -61,6 +61,23 @@ public class RevertTests
     }
 
     [Fact]
+    public void The_holders_of_a_semaphore_stay()
+    {
+        var before = SetHolders("a");
+        SetHolders("b");
+
+        var plan = Plan(Keys, before);
+
+        Assert.Equal((0, 1), (plan.Differences.Length, plan.Skipped));
+
+        long SetHolders(string holders)
+        {
+            var set = new ConsulKvOp(ConsulVerb.Set, Bytes.Of(".lock"), Bytes.Of(holders), Flags: 0xe0f69a2baa414de0);
+            return _machine.Run(new ConsulTxnCommand([set])).Revision;
+        }
+    }
+
+    [Fact]
     public void A_lock_is_neither_brought_back_nor_taken_from_its_holder()
     {
         _machine.Run(new LeaseGrantCommand(1, 60));
@@ -175,6 +192,32 @@ public class RevertTests
         }
 
         Assert.Equal(expected, string.Join(' ', names.Order(StringComparer.Ordinal)));
+    }
+
+    [Fact]
+    public void An_undo_leaves_a_znode_alone_whose_earlier_version_the_caller_may_not_read()
+    {
+        var secret = ImmutableArray.Create(new AclEntry(ZnodeRights.Read, new AclId("digest", "bob:hash")));
+        Write(new ZnodeCreate("/a", null, secret, CreateMode.Persistent));
+        Write(new ZnodeSetAcl("/a", ZnodeAcl.Open));
+
+        var plan = new ChangeReader(_machine.View, caller: null, znodeIds: []).PlanUndo(Znodes, _machine.View.Revision);
+
+        Assert.Empty(plan.Differences);
+    }
+
+    [Fact]
+    public void Only_root_reverts_beyond_a_hard_quota()
+    {
+        var limit = Bytes.Of("count=-1,bytes=-1=;countHardLimit=1");
+        Write(Create("/q"), Create("/zookeeper/quota/q"));
+        Write(new ZnodeCreate("/zookeeper/quota/q/zookeeper_limits", limit, ZnodeAcl.Open, CreateMode.Persistent));
+        Write(Create("/zookeeper/quota/q/zookeeper_stats"));
+        var step = new RevertStep(Bytes.Of("/q/child"), 0, new EntryContent(null) { Acl = ZnodeAcl.Open });
+        var revert = new RevertCommand(KeySpace.Znodes, [step]);
+
+        Assert.Equal(KvErrorCode.PermissionDenied, Refusal(revert));
+        Assert.IsType<DoneResult>(_machine.Run(AsRoot(revert)));
     }
 
     [Fact]

@@ -16,6 +16,8 @@ internal sealed class ClientIdentity
     /// </summary>
     private const int MaxBytes = 8 << 10;
 
+    private const string DigestPrefix = "digest:";
+
     // Each check compares every identity with every entry of an ACL.
     private const int MaxIds = 32;
 
@@ -73,7 +75,9 @@ internal sealed class ClientIdentity
         Add(new AclId("digest", digest));
         if (parts is [var user, var password])
         {
+            // Without a colon, the whole credential is a secret and gives no name.
             Credentials = Credentials with { Login = new Login(user, password) };
+            Name = Name.Length == 0 ? DigestPrefix + user : Name;
         }
 
         return Bytes <= MaxBytes && Ids.Length <= MaxIds;
@@ -92,9 +96,14 @@ internal sealed class ClientIdentity
     }
 
     /// <summary>
-    /// Drops a password that the store has refused, so that it is not hashed again for every request.
+    /// Drops a password that the store has refused, so that it is not hashed again for every request. Its name goes
+    /// too, because it may be a misplaced password.
     /// </summary>
-    public void ForgetLogin() => Credentials = Credentials with { Login = null };
+    public void ForgetLogin()
+    {
+        Credentials = Credentials with { Login = null };
+        Name = Name.StartsWith(DigestPrefix, StringComparison.Ordinal) ? "" : Name;
+    }
 
     private void Add(AclId id)
     {
@@ -102,7 +111,7 @@ internal sealed class ClientIdentity
         {
             Ids = Ids.Add(id);
             Bytes += id.Size;
-            if (id.Scheme is "sasl" or "x509" || (id.Scheme == "digest" && Name.Length == 0))
+            if (id.Scheme is "sasl" or "x509")
             {
                 Name = $"{id.Scheme}:{NameOf(id)}";
             }

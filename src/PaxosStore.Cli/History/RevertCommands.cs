@@ -146,12 +146,8 @@ internal static class RevertCommands
         {
             var (present, target) = (difference.Present?.Content, difference.Target?.Content);
             var values = string.Join(" -> ", new[] { present, target }.OfType<EntryContent>().Select(Preview));
-            var other =
-                present is null || target is null ? ""
-                : present.Flags != target.Flags ? $", flags {present.Flags} -> {target.Flags}"
-                : !present.Acl.SequenceEqual(target.Acl) ? ", and the ACL"
-                : "";
-            session.Output.Line($"{difference.Verb} {Format.Escape(difference.Name.Span)}: {values}{other}");
+            var name = Format.Escape(difference.Name.Span);
+            session.Output.Line($"{difference.Verb} {name}: {values}{difference.OtherChange}");
         }
 
         if (plan.Skipped > 0)

@@ -62,8 +62,9 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
         RestoreImage image;
         try
         {
-            image = await FreezeAndCopyAsync(members[0], pause);
-            await stop.WaitAsync(image.View.Revision);
+            var freeze = await EtcdFreeze.BeginAsync(members[0], session.Cancellation);
+            image = await CopyAsync(freeze, pause);
+            await stop.WaitAsync(freeze, image.View.Revision);
         }
         catch (Exception e)
         {
@@ -155,9 +156,9 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
         }
     }
 
-    private async Task<RestoreImage> FreezeAndCopyAsync(EtcdMember member, Stopwatch pause)
+    private async Task<RestoreImage> CopyAsync(EtcdFreeze freeze, Stopwatch pause)
     {
-        await EtcdSource.FreezeAsync(member);
+        var member = freeze.Member;
         Report("etcd is frozen");
         var image = await etcd.CopyAsync(member);
         await _cluster.RestoreAsync(image);
@@ -168,6 +169,9 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
         _cluster = new RestoreCalls(session, client);
         await _cluster.GetSummaryAsync();
         await new EtcdComparison(image.View, session.Cancellation).RequireEqualAsync(member.Client, client);
+
+        // A thaw from now on withdraws the copy through the cluster's log. An earlier one found no copy to withdraw.
+        await freeze.RequireIntactAsync(session.Cancellation);
         Report("keys, leases, users and roles are equal");
         return image;
 
@@ -208,7 +212,8 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
             catch (PaxosStoreException e)
             {
                 warning =
-                    $". The cluster did not confirm that it has dropped the copy ({e.Reason}): do not switch to it";
+                    $". The cluster did not confirm that it has dropped the copy ({e.Reason}). Do not switch to it: "
+                    + "run 'paxosctl migrate thaw' when it is back, which drops the copy";
             }
 
             await etcd.ThawAsync();

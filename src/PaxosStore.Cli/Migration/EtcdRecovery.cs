@@ -40,21 +40,27 @@ internal static class EtcdRecovery
     private static async Task<int> ThawAsync(Session session)
     {
         using var etcd = await EtcdSource.OpenAsync(session);
-        if (!await etcd.IsFrozenAsync())
+        var isFrozen = await etcd.IsFrozenAsync();
+
+        // The copy of an etcd that takes writes is outdated, and a later switch to it would lose them.
+        if (!session.Get(Force) && (isFrozen || await HoldsCopyAsync(session)))
+        {
+            await WithdrawCopyAsync(session, etcd);
+        }
+
+        if (!isFrozen)
         {
             session.Output.Result("etcd is not frozen", new JsonObject { ["thawed"] = false });
             return Ctl.Success;
-        }
-
-        if (!session.Get(Force))
-        {
-            await WithdrawCopyAsync(session, etcd);
         }
 
         await etcd.ThawAsync();
         session.Output.Result("etcd takes writes again", new JsonObject { ["thawed"] = true });
         return Ctl.Success;
     }
+
+    private static async Task<bool> HoldsCopyAsync(Session session) =>
+        (await new RestoreCalls(session, session.Client).GetStatusAsync(session.Cancellation)).Move == Move.Copied;
 
     private static async Task WithdrawCopyAsync(Session session, EtcdSource etcd)
     {
@@ -103,7 +109,8 @@ internal static class EtcdRecovery
             var revision = (await cluster.GetSummaryAsync()).Revision;
             await Confirmation.RequireAsync(
                 session,
-                $"The cluster will serve from revision {revision} on. All of etcd must stay stopped."
+                $"The cluster will serve from revision {revision} on. All of etcd must stay stopped. If etcd was "
+                    + "thawed after the copy, its later writes are lost."
             );
             await cluster.SwitchAsync(status.RestoreId);
         }

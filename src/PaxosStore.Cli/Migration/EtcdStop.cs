@@ -12,8 +12,8 @@ internal sealed class EtcdStop(Session session, IReadOnlyList<EtcdMember> member
     private Process? _process;
 
     /// <summary>Returns when all ports are closed. The command may still run, because etcd closes them first.</summary>
-    /// <exception cref="CtlException">The command failed, or etcd took a write after the copied revision.</exception>
-    internal async Task WaitAsync(long copiedRevision)
+    /// <exception cref="CtlException">The command failed, or etcd has changed after the copy.</exception>
+    internal async Task WaitAsync(EtcdFreeze freeze, long copiedRevision)
     {
         if (command is null)
         {
@@ -31,7 +31,7 @@ internal sealed class EtcdStop(Session session, IReadOnlyList<EtcdMember> member
         Task[] tasks =
         [
             WaitUntilClosedAsync(done.Token),
-            .. members.Select(m => GuardAsync(m, copiedRevision, done.Token)),
+            .. members.Select(m => GuardAsync(m, freeze, copiedRevision, done.Token)),
         ];
         await Task.WhenAny(tasks);
         await done.CancelAsync();
@@ -89,8 +89,13 @@ internal sealed class EtcdStop(Session session, IReadOnlyList<EtcdMember> member
         }
     }
 
-    /// <summary>Fails if a member takes a write, because somebody has disarmed the alarm.</summary>
-    private static async Task GuardAsync(EtcdMember member, long copiedRevision, CancellationToken cancellation)
+    /// <summary>Fails if a member takes a write, or the freeze no longer holds.</summary>
+    private static async Task GuardAsync(
+        EtcdMember member,
+        EtcdFreeze freeze,
+        long copiedRevision,
+        CancellationToken cancellation
+    )
     {
         while (true)
         {
@@ -99,6 +104,11 @@ internal sealed class EtcdStop(Session session, IReadOnlyList<EtcdMember> member
                 if ((await member.Client.Maintenance.GetStatusAsync(cancellation)).Revision > copiedRevision)
                 {
                     throw new CtlException("etcd took a write after the copy, because its alarm was disarmed");
+                }
+
+                if (member == freeze.Member)
+                {
+                    await freeze.RequireIntactAsync(cancellation);
                 }
             }
             catch (PaxosStoreException)

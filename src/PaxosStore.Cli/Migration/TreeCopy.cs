@@ -35,6 +35,9 @@ internal sealed class TreeCopy(Session session, string? digest)
 
     // Parents precede their children.
     private readonly List<SourceZnode> _nodes = [];
+
+    // The relative path of every child that the source listed, also of those that are not copied.
+    private readonly HashSet<string> _listed = [];
     private readonly MigrationPlan _plan = new();
     private long _lastZxid;
     private int _ephemerals;
@@ -131,12 +134,10 @@ internal sealed class TreeCopy(Session session, string? digest)
         foreach (var batch in _nodes.Chunk(BatchSize))
         {
             var paths = batch.Select(node => tree.Path(node.RelativePath));
-            var replies = await client.SendAsync(
-                paths.SelectMany(path => new[] { Read(OpCode.GetData, path), new(OpCode.GetAcl, path) })
-            );
-            foreach (var (node, pair) in batch.Zip(replies.Chunk(2)))
+            var replies = await client.SendAsync(paths.SelectMany(ReadAll));
+            foreach (var (node, found) in batch.Zip(replies.Chunk(3)))
             {
-                if (!node.Matches(pair[0], pair[1], withChildren: tree == _from))
+                if (!node.Matches(found[0], found[1]) || (tree == _from && HasNewChild(node, found[2])))
                 {
                     throw new CtlException(
                         $"{tree.Path(node.RelativePath)} at {tree.Server.Authority} has changed during the copy: "
@@ -147,6 +148,13 @@ internal sealed class TreeCopy(Session session, string? digest)
             }
         }
     }
+
+    private bool HasNewChild(SourceZnode node, ZnodeReply children) =>
+        children.Error != ZnodeError.None
+        || children.Body.Texts().Any(name => !_listed.Contains($"{node.RelativePath}/{name}"));
+
+    private static ZnodeRequest[] ReadAll(string path) =>
+        [Read(OpCode.GetData, path), new(OpCode.GetAcl, path), Read(OpCode.GetChildren, path)];
 
     private static ZnodeRequest Read(OpCode type, string path) => new(type, path, request => request.Bool(false));
 
@@ -166,13 +174,7 @@ internal sealed class TreeCopy(Session session, string? digest)
         for (var done = 0; done < found.Count; report($"read {done} of at least {found.Count} znodes"))
         {
             var batch = found[done..Math.Min(done + BatchSize, found.Count)];
-            var replies = await client.SendAsync(
-                batch
-                    .Select(_from.Path)
-                    .SelectMany(path =>
-                        new[] { Read(OpCode.GetData, path), new(OpCode.GetAcl, path), Read(OpCode.GetChildren, path) }
-                    )
-            );
+            var replies = await client.SendAsync(batch.Select(_from.Path).SelectMany(ReadAll));
             foreach (var (relativePath, nodeReplies) in batch.Zip(replies.Chunk(3)))
             {
                 found.AddRange(AddNode(relativePath, nodeReplies));
@@ -245,10 +247,9 @@ internal sealed class TreeCopy(Session session, string? digest)
         }
 
         _nodes.Add(node);
-        return replies[2]
-            .Body.Texts()
-            .Select(name => $"{relativePath}/{name}")
-            .Where(child => _from.Path(child) != "/zookeeper");
+        string[] children = [.. replies[2].Body.Texts().Select(name => $"{relativePath}/{name}")];
+        _listed.UnionWith(children);
+        return children.Where(child => _from.Path(child) != "/zookeeper");
     }
 
     private async Task WriteAsync(ZooKeeperClient client, Action<string> report)
@@ -426,10 +427,7 @@ internal sealed class TreeCopy(Session session, string? digest)
     )
     {
         /// <summary>Compares the znode with the replies to GetData and GetAcl.</summary>
-        /// <param name="data">The reply to GetData.</param>
-        /// <param name="acl">The reply to GetAcl.</param>
-        /// <param name="withChildren">Whether a new child counts as a difference. Ephemeral ones may leave.</param>
-        public bool Matches(ZnodeReply data, ZnodeReply acl, bool withChildren)
+        public bool Matches(ZnodeReply data, ZnodeReply acl)
         {
             if (data.Error != ZnodeError.None || acl.Error != ZnodeError.None)
             {
@@ -441,8 +439,7 @@ internal sealed class TreeCopy(Session session, string? digest)
             return hasSameData
                 && acl.Body.Acl().ToHashSet().SetEquals(Acl)
                 && (stat.Czxid, stat.Mzxid, stat.Version, stat.Aversion)
-                    == (Stat.Czxid, Stat.Mzxid, Stat.Version, Stat.Aversion)
-                && (!withChildren || stat.NumChildren <= Stat.NumChildren);
+                    == (Stat.Czxid, Stat.Mzxid, Stat.Version, Stat.Aversion);
         }
     }
 

@@ -19,6 +19,9 @@ namespace PaxosStore.Kv.History;
 /// <param name="znodeIds">The identities that znode ACLs are checked against, or null to omit all znodes.</param>
 public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<AclId>? znodeIds)
 {
+    // Consul's libraries mark the keys of a semaphore with these flags. The key that lists its holders has no session.
+    private const ulong SemaphoreFlags = 0xe0f69a2baa414de0;
+
     private readonly bool _isAdmin = view.Auth.CheckAdmin(caller) == KvErrorCode.None;
 
     /// <summary>Returns a reader that sees everything.</summary>
@@ -187,13 +190,19 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
             var version = At(position);
             if (seen.Add(version.Key) && Select(version, filter) is { } name)
             {
-                Add(before, name, revision - 1);
-                Add(now, name, view.Revision);
+                // A version that the caller may not read must not pass for a missing one.
+                if (MayReadAt(name, revision - 1) && MayReadAt(name, view.Revision))
+                {
+                    Add(before, name, revision - 1);
+                    Add(now, name, view.Revision);
+                }
             }
         }
 
         view.Trim.ThrowIfTrimmed(revision - 1);
         return new RevertPlan(space, before, now);
+
+        bool MayReadAt(ReadOnlyMemory<byte> name, long at) => Find(space, name, at) is not { } found || MayRead(found);
 
         void Add(List<EntryState> entries, ReadOnlyMemory<byte> name, long at)
         {
@@ -364,7 +373,10 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
         if (version.Space == KeySpace.User)
         {
             var key = new EntryContent(version.Value) { Flags = version.Attributes?.Flags ?? 0 };
-            return new EntryState(name, version.ModRevision, key) { IsTemporary = version.Lease != 0 };
+            return new EntryState(name, version.ModRevision, key)
+            {
+                IsTemporary = version.Lease != 0 || key.Flags == SemaphoreFlags,
+            };
         }
 
         var path = Encoding.UTF8.GetString(name.Span);

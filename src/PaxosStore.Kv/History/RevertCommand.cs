@@ -135,10 +135,10 @@ public sealed record RevertCommand(KeySpace Space, ImmutableArray<RevertStep> St
         return KvErrorCode.None;
     }
 
-    /// <summary>Runs ZooKeeper's own operations, so their rules, ACLs and events apply.</summary>
+    /// <summary>Runs ZooKeeper's own operations, so their rules, ACLs, quotas and events apply.</summary>
     private KvErrorCode Stage(ZnodeEdit edit, string path, Znode? present, EntryContent? content)
     {
-        var write = new ZnodeWriteCommand(default, Ids, []);
+        var write = new ZnodeWriteCommand(default, Ids, [], EnforcesQuota: !Ids.Contains(AclId.Super));
         foreach (var op in GetOps(path, present, content))
         {
             var error = edit.IsTooCostly ? KvErrorCode.TooCostly : ToCode(op.Run(edit, write).Error);
@@ -191,7 +191,7 @@ public sealed record RevertCommand(KeySpace Space, ImmutableArray<RevertStep> St
         error switch
         {
             ZnodeError.None => KvErrorCode.None,
-            ZnodeError.NoAuth => KvErrorCode.PermissionDenied,
+            ZnodeError.NoAuth or ZnodeError.QuotaExceeded => KvErrorCode.PermissionDenied,
             ZnodeError.NoNode or ZnodeError.NoChildrenForEphemerals => KvErrorCode.KeyNotFound,
             ZnodeError.NotEmpty => KvErrorCode.EntryChanged,
             _ => KvErrorCode.EntryInvalid,

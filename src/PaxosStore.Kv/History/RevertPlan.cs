@@ -16,6 +16,15 @@ public sealed record EntryDifference(EntryState? Present, EntryState? Target)
         Present is null ? "create"
         : Target is null ? "delete"
         : "change";
+
+    /// <summary>Gets what changes beside the value, as the end of a sentence; or an empty string.</summary>
+    public string OtherChange =>
+        (Present?.Content, Target?.Content) switch
+        {
+            ({ } now, { } then) when now.Flags != then.Flags => $", flags {now.Flags} -> {then.Flags}",
+            ({ } now, { } then) when !now.HasAcl(then.Acl) => ", and the ACL",
+            _ => "",
+        };
 }
 
 /// <summary>

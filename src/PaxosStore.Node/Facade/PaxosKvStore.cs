@@ -213,7 +213,15 @@ internal sealed class PaxosKvStore : IKvStore
         var size = _storageSize;
         if (size is null || size.Bytes == 0 || now - size.At >= StorageSizeMaxAge)
         {
-            _storageSize = size = new StorageSize(_storageBytes(), now);
+            try
+            {
+                _storageSize = size = new StorageSize(_storageBytes(), now);
+            }
+            catch (IOException)
+            {
+                // The size only informs, so a lack of file descriptors must not stop its callers, such as timers.
+                return size?.Bytes ?? 0;
+            }
         }
 
         return size.Bytes;

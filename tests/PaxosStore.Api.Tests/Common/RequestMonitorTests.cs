@@ -1,10 +1,12 @@
 using System.Diagnostics.Metrics;
+using System.Net;
 using System.Text;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using PaxosStore.Api.Common;
+using PaxosStore.Api.ZooKeeper;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
@@ -63,6 +65,19 @@ public sealed class RequestMonitorTests : IDisposable, IAuditSink, ILogger<Reque
         Assert.InRange(rows.Count, 1, (3 * RequestTable.RowsPerLevel) + 2);
         Assert.Equal(40_000, rows.Sum(row => row.Counts.Requests));
         Assert.Equal(20_000, rows.Where(row => row.Client == Alice).Sum(row => row.Counts.Requests));
+    }
+
+    [Fact]
+    public void A_digest_credential_gives_a_name_only_if_that_is_no_secret()
+    {
+        var identity = new ClientIdentity(IPAddress.Loopback, null, null);
+
+        identity.Authenticate(new Request.Auth("digest", "secret"));
+        Assert.Equal("", identity.Name);
+        identity.Authenticate(new Request.Auth("digest", "alice:secret"));
+        Assert.Equal("digest:alice", identity.Name);
+        identity.ForgetLogin();
+        Assert.Equal("", identity.Name);
     }
 
     [Fact]

@@ -72,6 +72,9 @@ internal sealed class CallerStore(
     /// <summary>Gets the client, under the name of its user if it has signed in.</summary>
     internal Author Client => LastCaller?.Sign(Origin) ?? Origin;
 
+    /// <summary>Gets whether the caller has passed the call's <see cref="AccessRule"/>.</summary>
+    internal bool IsAdmitted { get; private set; }
+
     internal RequestMonitor Monitor => guarded.Monitor;
 
     /// <summary>Gets this member's latest state.</summary>
@@ -82,6 +85,12 @@ internal sealed class CallerStore(
     /// </summary>
     /// <exception cref="KvException">The caller may not send the request.</exception>
     internal async ValueTask AdmitAsync(AccessRule rule)
+    {
+        await EnforceAsync(rule);
+        IsAdmitted = true;
+    }
+
+    private async ValueTask EnforceAsync(AccessRule rule)
     {
         await gate.PassAsync(StartupGate.MaxHold, disconnected);
         if (isLong)

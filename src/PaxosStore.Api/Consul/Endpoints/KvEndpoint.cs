@@ -74,7 +74,10 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
         GuardedStore.ThrowIfError(state.Check(range));
         var entry = new CatalogView(state.View).Key(key);
         var index = entry?.ModRevision ?? LastChangeOfAnyKey(state);
-        return Result(state, index, range, () => WriteEntryAsync(call, entry));
+        return Result(state, index, range, () => WriteEntryAsync(call, entry)) with
+        {
+            ModifyIndex = entry?.ModRevision,
+        };
     }
 
     /// <summary>A move of the root counts as a change of every key.</summary>

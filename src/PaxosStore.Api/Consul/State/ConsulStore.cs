@@ -15,6 +15,12 @@ internal readonly record struct BlockingResult(long Index, KeyRange WatchedKeys,
 {
     /// <summary>Gets whether the result also changes when the key root moves.</summary>
     internal bool DependsOnRoot { get; init; }
+
+    /// <summary>
+    /// Gets the index for a read that does not block, if it differs. Libraries such as libkv pass the index of a single
+    /// key to a check-and-set, so it must be the key's own.
+    /// </summary>
+    internal long? ModifyIndex { get; init; }
 }
 
 /// <summary>Accesses the store for a request, with its credentials, consistency mode and blocking parameters.</summary>
@@ -85,7 +91,7 @@ internal sealed class ConsulStore(
 
         var modeAfterWait = ExceedsMaxStale(call) ? ReadConsistency.Linearizable : ReadConsistency.Serializable;
         var result = Run(query, await ReadAsync(call, call.HasWaited ? modeAfterWait : consistency));
-        SetQueryHeaders(call, result.Index, consistency);
+        SetQueryHeaders(call, index == 0 ? result.ModifyIndex ?? result.Index : result.Index, consistency);
         await result.WriteAsync();
     }
 

@@ -60,7 +60,7 @@ internal static class CallRecorder
         // After a timeout the change may still take effect.
         var mayHaveHappened =
             error?.StatusCode is null or StatusCode.Unavailable or StatusCode.Cancelled or StatusCode.DeadlineExceeded;
-        if (mayHaveHappened && DescribeMemberChange(request) is var (operation, subject))
+        if (store.IsAdmitted && mayHaveHappened && DescribeMemberChange(request) is var (operation, subject))
         {
             store.Monitor.Audit.RecordAdministration(store.Client, operation, subject, isCertain: error is null);
         }
