@@ -109,6 +109,23 @@ public sealed class MemoryAccountTests
         backups.ForEach(backup => backup.Dispose());
     }
 
+    [Fact]
+    public void Large_versions_do_not_pile_up_behind_small_ones_that_wait_to_be_trimmed()
+    {
+        var small = Enumerable.Range(0, 20_000).Select(i => new PutOp(Bytes.Of($"{i}"), default));
+        _machine.Run(new WriteCommand(new TxnOp([], [.. small], [])));
+        _machine.Put("next", "");
+        var before = _machine.View.HistoryBytes;
+
+        for (var i = 0; i < 15; i++)
+        {
+            var put = _machine.Run(new WriteCommand(new PutOp(Bytes.Of("large"), new byte[MiB])));
+            _machine.Run(new CompactCommand(put.Revision));
+        }
+
+        Assert.InRange(_machine.View.HistoryBytes - before, 0, 4 * MiB);
+    }
+
     private Holder Open(long bytes, string owner = "", string address = "")
     {
         var holder = new Holder(Account, owner, address);

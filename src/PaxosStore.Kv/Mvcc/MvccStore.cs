@@ -14,9 +14,12 @@ internal sealed class MvccStore
 
     private const int MinTrimPerBatch = 512;
 
+    // Less than half of the smallest version, so that trimming is faster than writing.
+    private const int WrittenBytesPerTrim = 64;
+
     private readonly PinnedVersions _pinned = new();
     private long _writing;
-    private long _trimmingFrom;
+    private long _unitsAtLastTrim;
     private long _supersededVersionBytes;
 
     public KeyNode? Root { get; private set; }
@@ -298,7 +301,7 @@ internal sealed class MvccStore
         CompactedBytes = replaced.CompactedBytes + replaced.DataBytes + replaced.SupersededBytes;
 
         // The loaded history is no burst of events that the next batch would have to trim at once.
-        _trimmingFrom = History.End;
+        _unitsAtLastTrim = WrittenUnits;
     }
 
     /// <summary>Bumps the revision and compacts all history. The latest versions stay readable.</summary>
@@ -379,13 +382,13 @@ internal sealed class MvccStore
     }
 
     /// <summary>
-    /// Frees a limited amount of compacted history. The limit is at least twice the previous batch's event count, so
-    /// trimming always catches up.
+    /// Frees a limited amount of compacted history. The limit grows with the bytes that the previous batch wrote, so
+    /// large versions cannot pile up behind a backlog of small ones.
     /// </summary>
     private void TrimSlice(long through)
     {
-        var slice = MinTrimPerBatch + (2 * (History.End - _trimmingFrom));
-        _trimmingFrom = History.End;
+        var slice = MinTrimPerBatch + ((WrittenUnits - _unitsAtLastTrim) * WrittenBytesPerUnit / WrittenBytesPerTrim);
+        _unitsAtLastTrim = WrittenUnits;
         if (through <= 0)
         {
             return;

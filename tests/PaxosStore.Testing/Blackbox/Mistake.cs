@@ -39,7 +39,7 @@ internal sealed record Mistake(
             "A leader answers reads without asking a quorum whether it still leads.",
             Faults: "pause leader, isolate, partition, one-way",
             Project: "PaxosStore.Consensus",
-            Find: "Span<long> numbers = stackalloc long[64];",
+            Find: "var min = long.MaxValue;",
             Replace: "$0 if (governing.Length > 0) return _number;"
         ),
         new(
