@@ -47,7 +47,10 @@ public sealed class EtcdClient : IDisposable
         Auth = new Auth.AuthClient(invoker);
         Health = new Health.HealthClient(invoker);
         Apis = new Paxosstorepb.Apis.ApisClient(invoker);
+        Restore = new Paxosstorepb.Restore.RestoreClient(invoker);
         Retry = new Paxosstorepb.Retry.RetryClient(invoker);
+        History = new Paxosstorepb.History.HistoryClient(invoker);
+        Load = new Paxosstorepb.Load.LoadClient(invoker);
     }
 
     /// <summary>Gets the endpoint's URL.</summary>
@@ -92,6 +95,15 @@ public sealed class EtcdClient : IDisposable
 
     /// <summary>Gets the service for the settings that keep the APIs apart.</summary>
     public Paxosstorepb.Apis.ApisClient Apis { get; }
+
+    /// <summary>Gets the client of the service for restores and moves.</summary>
+    public Paxosstorepb.Restore.RestoreClient Restore { get; }
+
+    /// <summary>Gets the client of the service for authors and reverts.</summary>
+    public Paxosstorepb.History.HistoryClient History { get; }
+
+    /// <summary>Gets the client of the service for the table of requests.</summary>
+    public Paxosstorepb.Load.LoadClient Load { get; }
 
     /// <inheritdoc/>
     public void Dispose()

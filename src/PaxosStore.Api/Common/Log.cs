@@ -59,4 +59,54 @@ internal static partial class Log
             + "(ulimit -n, or LimitNOFILE in systemd)"
     )]
     internal static partial void ConnectionLimitReached(this ILogger logger, int count);
+
+    [LoggerMessage(
+        EventId = 2040,
+        Level = LogLevel.Information,
+        Message = "the member will listen on {Address} once 'paxosctl migrate etcd' has switched to this cluster"
+    )]
+    internal static partial void TakeoverWaits(this ILogger logger, EndPoint address);
+
+    [LoggerMessage(EventId = 2041, Level = LogLevel.Information, Message = "listening on {Address} in etcd's place")]
+    internal static partial void TookOver(this ILogger logger, EndPoint address);
+
+    [LoggerMessage(
+        EventId = 2042,
+        Level = LogLevel.Warning,
+        Message = "can't listen on {Address} in etcd's place ({Reason}); the member keeps trying. If etcd has started "
+            + "again, stop it"
+    )]
+    internal static partial void TakeoverFailed(this ILogger logger, EndPoint address, string reason);
+
+    [LoggerMessage(
+        EventId = 2050,
+        Level = LogLevel.Information,
+        Message = "slow request ms={Milliseconds} api={Api} user=\"{User}\" address={Address} "
+            + "operation=\"{Operation}\" key=\"{Key}\" bytes={Bytes}"
+    )]
+    internal static partial void SlowRequest(
+        this ILogger logger,
+        long milliseconds,
+        string api,
+        string user,
+        string address,
+        string operation,
+        string key,
+        long bytes
+    );
+
+    [LoggerMessage(
+        EventId = 2051,
+        Level = LogLevel.Information,
+        Message = "permission denied api={Api} user=\"{User}\" address={Address} operation=\"{Operation}\" "
+            + "key=\"{Key}\""
+    )]
+    internal static partial void PermissionDenied(
+        this ILogger logger,
+        string api,
+        string user,
+        string address,
+        string operation,
+        string key
+    );
 }

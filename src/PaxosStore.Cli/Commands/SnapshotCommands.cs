@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using PaxosStore.Cli.Connections;
-using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Snapshots;
 using PaxosStore.Client.Administration;
@@ -40,6 +39,23 @@ internal static class SnapshotCommands
     private static async Task<int> SaveAsync(Session session)
     {
         var file = Path.GetFullPath(session.Get(Backup));
+        var (revision, size, member) = await SaveAsync(session, file);
+        session.Output.Result(
+            $"{file}: revision {revision}, {Units.Size(size)}, from {member}",
+            new JsonObject
+            {
+                ["file"] = file,
+                ["revision"] = revision,
+                ["size"] = size,
+                ["member"] = member,
+            }
+        );
+        return Ctl.Success;
+    }
+
+    /// <summary>Writes a backup to a file, which exists only once it is complete.</summary>
+    internal static async Task<(long Revision, long Size, string Member)> SaveAsync(Session session, string file)
+    {
         if (Directory.Exists(file))
         {
             throw new UsageException($"FILE: {file} is a directory");
@@ -67,17 +83,7 @@ internal static class SnapshotCommands
             });
             var (revision, size) = Verify(part, member);
             Durable.Rename(part, file);
-            session.Output.Result(
-                $"{file}: revision {revision}, {Format.Size(size)}, from {member}",
-                new JsonObject
-                {
-                    ["file"] = file,
-                    ["revision"] = revision,
-                    ["size"] = size,
-                    ["member"] = member,
-                }
-            );
-            return Ctl.Success;
+            return (revision, size, member);
         }
         finally
         {
@@ -123,7 +129,7 @@ internal static class SnapshotCommands
             new("leases", row => row.Leases),
             new("users", row => row.Users),
             new("log index", row => row.LogIndex) { IsDetail = true },
-            new("size", row => Format.Size(row.Size)),
+            new("size", row => Units.Size(row.Size)),
             new("hash", row => row.Hash)
         );
         return Task.FromResult(Ctl.Success);
@@ -145,8 +151,8 @@ internal static class SnapshotCommands
     {
         public void Report(SnapshotProgress value) =>
             report(
-                $"{Format.Size(value.ReceivedBytes)} of about "
-                    + $"{Format.Size((double)value.ReceivedBytes + value.RemainingBytes)}"
+                $"{Units.Size(value.ReceivedBytes)} of about "
+                    + $"{Units.Size((double)value.ReceivedBytes + value.RemainingBytes)}"
             );
     }
 }

@@ -4,8 +4,11 @@ using System.CommandLine.Parsing;
 using System.Reflection;
 using PaxosStore.Cli.Commands;
 using PaxosStore.Cli.Doctor;
+using PaxosStore.Cli.History;
+using PaxosStore.Cli.Migration;
+using PaxosStore.Cli.Restores;
+using PaxosStore.Cli.Setup;
 using PaxosStore.Cli.Tls;
-using PaxosStore.Cli.ZooKeeper;
 
 namespace PaxosStore.Cli.Parsing;
 
@@ -47,22 +50,28 @@ internal static class CommandTree
             KeyCommands.CreateDelete(),
             ChangeCommands.CreateWatch(),
             ChangeCommands.CreateHistory(),
+            ChangesCommand.Create(),
+            RevertCommands.Create(),
             LockCommand.Create(),
+            LeaseCommands.Create(),
             StatusCommand.Create(),
             DoctorCommand.Create(),
+            TopCommand.Create(),
             MemberCommands.Create(),
             MoveLeaderCommand.Create(),
             UserCommands.Create(),
             RoleCommands.Create(),
             AuthCommands.Create(),
+            InitCommand.Create(),
             TlsCommands.Create(),
             SnapshotCommands.Create(),
+            OnlineRestoreCommand.Create(),
+            MigrateCommands.Create(),
             AlarmCommands.Create(),
             StorageCommands.CreateCompact(),
             StorageCommands.CreateDefrag(),
             HashCommand.Create(),
             ConsulCommands.Create(),
-            TreeCopy.Create(),
             LogCommands.Create(),
             RecoverCommand.Create(),
             AuthOffCommand.Create(),

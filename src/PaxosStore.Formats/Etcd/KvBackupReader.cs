@@ -8,6 +8,7 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
 
 namespace PaxosStore.Formats.Etcd;
 
@@ -123,8 +124,10 @@ public sealed class KvBackupReader
             }
         }
 
-        var revision = ReadVersions(version => state.Store.RestoreEvent(version));
         var compacted = Math.Max(Revision(EtcdBuckets.ScheduledCompaction), Revision(EtcdBuckets.FinishedCompaction));
+        var revision = ReadVersions(
+            (version, author) => state.Store.RestoreEvent(version, version.ModRevision > compacted ? author : null)
+        );
         state.Store.FinishRestore(Math.Max(1, Math.Max(revision, compacted)), compacted, 0);
         foreach (var key in state.Store.AttachKeys())
         {
@@ -139,6 +142,16 @@ public sealed class KvBackupReader
         return KvStateMachine.ForNewCluster(state, options);
     }
 
+    /// <summary>Prepares the state for a restore into a running cluster, under a new ID.</summary>
+    /// <param name="isMove">See <see cref="RestoreOffer.IsMove"/>.</param>
+    /// <exception cref="FormatException">The file is damaged.</exception>
+    public RestoreImage CreateImage(bool isMove)
+    {
+        var state = Restore(isMove ? new RestoreOptions(RevisionBump: 0) : new RestoreOptions());
+        var id = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
+        return new RestoreImage(state.View, id, isMove);
+    }
+
     /// <summary>Decodes every record that <see cref="Restore"/> reads, without keeping the keys in memory.</summary>
     /// <exception cref="FormatException">The file is damaged.</exception>
     public void Verify()
@@ -146,7 +159,7 @@ public sealed class KvBackupReader
         ReadAuth();
         ReadIncarnation();
         ReadLeases();
-        ReadVersions(_ => { });
+        ReadVersions((_, _) => { });
         Revision(EtcdBuckets.ScheduledCompaction);
         Revision(EtcdBuckets.FinishedCompaction);
     }
@@ -174,8 +187,10 @@ public sealed class KvBackupReader
     /// <summary>
     /// Restores all versions, including those that etcd had compacted but not yet removed. The store frees those later.
     /// </summary>
-    private long ReadVersions(Action<KeyVersion> restore)
+    private long ReadVersions(Action<KeyVersion, Author?> restore)
     {
+        using var authors = ReadAuthors().GetEnumerator();
+        var hasAuthor = authors.MoveNext();
         var revision = 0L;
         foreach (var (id, value, isUserKey) in Versions())
         {
@@ -193,10 +208,29 @@ public sealed class KvBackupReader
                 throw new FormatException($"the revision {revision} of a key is not positive");
             }
 
-            restore(ReadVersion(value, revision, isTombstone, isUserKey));
+            while (hasAuthor && authors.Current.Revision < revision)
+            {
+                hasAuthor = authors.MoveNext();
+            }
+
+            var (_, unixMs, author) = hasAuthor && authors.Current.Revision == revision ? authors.Current : default;
+            var version = ReadVersion(value, revision, isTombstone, isUserKey);
+            version.ModifiedAtUnixMs = unixMs;
+            restore(version, author);
         }
 
         return revision;
+    }
+
+    private IEnumerable<(long Revision, long UnixMs, Author? Author)> ReadAuthors()
+    {
+        foreach (var (key, value) in _file.Entries(EtcdBuckets.Authors))
+        {
+            var (unixMs, author) = ByteCodec.Decode(value, static (ref reader) =>
+                (reader.Signed(), Author.Read(ref reader))
+            );
+            yield return (ReadBigEndian(key.Span), unixMs, author);
+        }
     }
 
     /// <summary>Merges the versions of both key buckets in revision order.</summary>

@@ -16,6 +16,12 @@ public abstract record KvCommand
     public Caller? Caller { get; init; }
 
     /// <summary>
+    /// Gets the client that sent the command, or null. The author of the command's revisions is this client under the
+    /// name of <see cref="Caller"/>. Only the outermost command of a log entry has one.
+    /// </summary>
+    public Author? Origin { get; init; }
+
+    /// <summary>
     /// Estimates the bytes that the command may add. The quota never rejects a command that returns 0.
     /// </summary>
     public virtual long AddedBytes() => 0;
@@ -42,6 +48,9 @@ public abstract record KvCommand
     /// </summary>
     internal virtual bool RunsWhenCorrupt => false;
 
+    /// <summary>Gets whether the command may run while the store is on standby; see <see cref="MovePhase"/>.</summary>
+    internal virtual bool RunsOnStandby => RunsWhenCorrupt;
+
     /// <summary>
     /// Writes the tag and the fields. When decoding, the command table reads the tag and the class reads the fields.
     /// </summary>
@@ -61,7 +70,7 @@ public abstract record KvCommand
     /// </summary>
     internal virtual KvErrorCode Validate(KvState state)
     {
-        var error = state.Alarms.Check(this);
+        var error = state.Cluster.IsStandby && !RunsOnStandby ? KvErrorCode.Standby : state.Alarms.Check(this);
         if (error == KvErrorCode.None)
         {
             error = Check(state.AuthorizerFor(Caller));
@@ -85,6 +94,9 @@ public abstract record KvResult
 
     /// <summary>The highest ballot round in the log up to this command.</summary>
     public ulong Term { get; init; }
+
+    /// <summary>The number of stored records in the result. A small command can return many.</summary>
+    public virtual int RecordCount => 0;
 
     /// <summary>Returns this result, or throws if the command was rejected.</summary>
     /// <param name="view">The local state, which supplies the compact revision for the exception.</param>

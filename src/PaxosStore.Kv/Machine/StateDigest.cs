@@ -24,6 +24,7 @@ internal static class StateDigest
             Flush(writer, hash, FlushAt);
         }
 
+        AppendAuthors(view, writer, hash);
         view.Trim.ThrowIfTrimmed(view.CompactRevision);
         writer.Flag(false);
         AppendLeases(view, writer, hash);
@@ -52,6 +53,13 @@ internal static class StateDigest
         foreach (var client in view.RetryClients.Values)
         {
             client.Write(writer);
+            Flush(writer, hash, FlushAt);
+        }
+
+        view.Restore?.WriteHead(writer);
+        foreach (var piece in view.Restore?.Pieces ?? [])
+        {
+            writer.Bytes(piece.Span);
             Flush(writer, hash, FlushAt);
         }
 
@@ -115,6 +123,19 @@ internal static class StateDigest
         }
 
         writer.Flag(false);
+    }
+
+    private static void AppendAuthors(KvView view, ByteWriter writer, IncrementalHash hash)
+    {
+        var history = view.History;
+        for (var position = history.Seek(view.CompactRevision + 1); position < history.End; position++)
+        {
+            if (history[position] is { } version && view.AuthorOf(version) is { } author)
+            {
+                author.Write(writer.Signed(version.ModRevision));
+                Flush(writer, hash, FlushAt);
+            }
+        }
     }
 
     private static void AppendLeases(KvView view, ByteWriter writer, IncrementalHash hash)

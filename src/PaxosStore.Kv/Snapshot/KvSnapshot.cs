@@ -157,8 +157,18 @@ public static class KvSnapshot
             yield return SnapshotRecord.WriteVersion(writer, version);
         }
 
+        var numbers = new Dictionary<Author, int>();
+        Author? current = null;
         foreach (var version in SnapshotVersions.Events(view))
         {
+            if (view.AuthorOf(version) is var author && author != current)
+            {
+                current = author;
+                Begin(writer, SnapshotTag.Author);
+                SnapshotRecord.WriteAuthor(writer, author, numbers);
+                yield return default;
+            }
+
             Begin(
                 writer,
                 (version.IsTombstone ? SnapshotTag.Delete : SnapshotTag.Put) | SnapshotRecord.SpaceOf(version)
@@ -214,6 +224,18 @@ public static class KvSnapshot
             Begin(writer, SnapshotTag.RetryClient);
             client.Write(writer);
             yield return default;
+        }
+
+        if (view.Restore is { } restore)
+        {
+            Begin(writer, SnapshotTag.Restore);
+            restore.WriteHead(writer);
+            yield return default;
+            foreach (var piece in restore.Pieces)
+            {
+                Begin(writer, SnapshotTag.RestorePiece);
+                yield return piece;
+            }
         }
     }
 

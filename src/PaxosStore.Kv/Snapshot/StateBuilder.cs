@@ -7,7 +7,8 @@ namespace PaxosStore.Kv.Snapshot;
 /// <summary>Builds a state from snapshot records, and rejects inconsistent records.</summary>
 /// <param name="header">The header of the snapshot.</param>
 /// <param name="verifier">If not null, receives the key versions, which are then not added to the state.</param>
-internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? verifier)
+/// <param name="takesOnlyData">See <see cref="KvSnapshotReader.TakesOnlyData"/>.</param>
+internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? verifier, bool takesOnlyData)
 {
     private readonly KvState _state = new(LeaseEndings.End)
     {
@@ -15,6 +16,8 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
         Term = header.Term,
         LogTime = header.LogTime,
     };
+    private readonly List<Author> _authors = [];
+    private Author? _author;
     private SnapshotTag _last;
     private SnapshotCounters _counters;
     private ClientSession? _session;
@@ -25,6 +28,9 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
     private long _number;
     private long? _lease;
     private AuthBuilder? _auth;
+
+    /// <summary>The state so far. It is valid only after <see cref="Finish"/>.</summary>
+    public KvState State => _state;
 
     /// <summary>Processes the next record.</summary>
     /// <exception cref="FormatException">The record is damaged or out of order.</exception>
@@ -47,6 +53,8 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
             "the counters must appear exactly once, as the first record"
         );
         Require(Order(tag) >= Order(_last), "the record is out of order");
+        Require(!takesOnlyData || !BelongsToCluster(tag), "a restore holds the records of a running cluster");
+        Require(_last != SnapshotTag.Author || tag is SnapshotTag.Put or SnapshotTag.Delete, "an author has no event");
         _last = tag;
         switch (tag)
         {
@@ -61,6 +69,9 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
                 break;
             case SnapshotTag.Put or SnapshotTag.Delete:
                 TakeEvent(SnapshotRecord.ReadVersion(ref reader, isTombstone: tag == SnapshotTag.Delete, withSpace));
+                break;
+            case SnapshotTag.Author:
+                _author = SnapshotRecord.ReadAuthor(ref reader, _authors);
                 break;
             case SnapshotTag.Session:
                 Take(SnapshotRecord.ReadSession(ref reader, _state.Store.Edit));
@@ -87,6 +98,12 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
                 break;
             case SnapshotTag.RetryClient:
                 _state.RetryClients.Set(RetryClient.Read(ref reader), maxBytes: long.MaxValue);
+                break;
+            case SnapshotTag.Restore:
+                Take(StagedRestore.ReadHead(ref reader));
+                break;
+            case SnapshotTag.RestorePiece:
+                TakeRestorePiece(reader.Rest());
                 break;
             default:
                 throw new FormatException($"record {(byte)tag} is unknown");
@@ -140,10 +157,36 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
     private static int Order(SnapshotTag tag) =>
         tag switch
         {
-            SnapshotTag.Delete => (int)SnapshotTag.Put,
+            SnapshotTag.Delete or SnapshotTag.Author => (int)SnapshotTag.Put,
             SnapshotTag.Result => (int)SnapshotTag.Session,
             _ => (int)tag,
         };
+
+    private static bool BelongsToCluster(SnapshotTag tag) =>
+        tag
+            is (>= SnapshotTag.Session and <= SnapshotTag.Alarm)
+                or SnapshotTag.Token
+                or (>= SnapshotTag.RetryClient and <= SnapshotTag.RestorePiece);
+
+    private void Take(StagedRestore restore)
+    {
+        Require(_state.Restore is null, "the restore appears twice");
+        Require(restore.Offer.IsValid, "the restore is invalid");
+        _state.Restore = restore;
+        _state.RestoreLoader = verifier is null ? new RestoreLoader() : null;
+    }
+
+    private void TakeRestorePiece(ReadOnlyMemory<byte> piece)
+    {
+        Require(_state.Restore is not null, "a piece belongs to no restore");
+
+        // Verification keeps no data. The member has loaded these pieces once already.
+        if (_state.RestoreLoader is { } loader)
+        {
+            loader.Add(piece.Span);
+            _state.Restore = _state.Restore.Add(piece.ToArray());
+        }
+    }
 
     private void Take(KeyLease lease)
     {
@@ -172,11 +215,12 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
     {
         Require(version.ModRevision >= Math.Max(header.CompactRevision, _revision), "events are not in order");
         Require(version.ModRevision <= header.Revision, "an event is newer than the snapshot");
+        Require(_author is null || version.ModRevision > header.CompactRevision, "a compacted event has an author");
         _revision = version.ModRevision;
         TakeVersion(version);
         if (verifier is null)
         {
-            _state.Store.RestoreEvent(version);
+            _state.Store.RestoreEvent(version, _author);
         }
     }
 

@@ -55,6 +55,7 @@ internal static class ServerApp
             common.BcryptCost = options.Get(OptionTable.BcryptCost);
             common.AuthToken = options.Get(OptionTable.AuthToken);
             common.AuthTokenTtl = TimeSpan.FromSeconds(options.Get(OptionTable.AuthTokenTtl));
+            common.SlowRequestTime = options.Get(OptionTable.SlowRequestTime);
             common.ServedApis =
             [
                 ClientApi.Etcd,
@@ -69,6 +70,8 @@ internal static class ServerApp
             api.MaxRequestBytes = options.MaxRequestBytes ?? api.MaxRequestBytes;
             api.WatchProgressInterval = options.Get(OptionTable.WatchProgressInterval);
         });
+        builder.Services.AddLoadReports();
+        AddAuditLog(builder.Services, options);
         AddConsul(builder.Services, options);
         AddZooKeeper(builder.Services, options);
         return builder.Build();
@@ -94,6 +97,18 @@ internal static class ServerApp
         }
 
         app.MapEtcdApi();
+    }
+
+    private static void AddAuditLog(IServiceCollection services, ServerOptions options)
+    {
+        if (options.Get(OptionTable.AuditLog) is { Length: > 0 } path)
+        {
+            services.AddAuditLog(provider => new AuditFile(
+                path,
+                provider.GetRequiredService<ILoggerFactory>().CreateLogger("PaxosStore.Server"),
+                provider.GetRequiredService<TimeProvider>()
+            ));
+        }
     }
 
     private static void AddConsul(IServiceCollection services, ServerOptions options)
@@ -143,9 +158,13 @@ internal static class ServerApp
         SetHttp2Limits(kestrel.Limits.Http2, options);
         var tls = kestrel.ApplicationServices.GetRequiredService<ClientCertificates>();
 
-        foreach (var url in Cleartext(options.EtcdUrls))
+        var takenOver = options.Get(OptionTable.TakeOverUrls);
+        EndPoint GetEndPoint(Uri url) =>
+            takenOver.Contains(url) ? new TakeoverEndPoint(Ports.GetEndPoint(url)) : Ports.GetEndPoint(url);
+
+        foreach (var url in Cleartext([.. options.EtcdUrls, .. takenOver]))
         {
-            kestrel.ListenShared(Ports.GetEndPoint(url));
+            kestrel.ListenShared(GetEndPoint(url));
         }
 
         foreach (var url in Cleartext(CrossChecks.GetHttp1Urls(options)))
@@ -155,7 +174,7 @@ internal static class ServerApp
 
         foreach (var url in CrossChecks.GetTlsUrls(options).Except(options.ZooKeeperUrls))
         {
-            kestrel.Listen(Ports.GetEndPoint(url), tls.Use);
+            kestrel.Listen(GetEndPoint(url), tls.Use);
         }
 
         foreach (var url in options.ZooKeeperUrls)

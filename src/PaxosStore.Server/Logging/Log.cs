@@ -40,8 +40,8 @@ internal static partial class Log
     [LoggerMessage(
         5,
         LogLevel.Warning,
-        "not ready yet: waiting for a majority of the members; check that they are running and can reach "
-            + "each other members={Members} waited-s={WaitedSeconds}"
+        "not ready yet: waiting for a majority of the members (in a new cluster, for all); check that they are "
+            + "running and can reach each other members={Members} waited-s={WaitedSeconds}"
     )]
     internal static partial void Waiting(this ILogger logger, string members, long waitedSeconds);
 
@@ -97,4 +97,11 @@ internal static partial class Log
             + "with 'paxosctl auth enable --api {Api}'"
     )]
     internal static partial void ApiStillOpen(this ILogger logger, string api);
+
+    [LoggerMessage(
+        EventId = 40,
+        Level = LogLevel.Error,
+        Message = "the audit log is losing lines ({Reason}); the member keeps serving. Check the disk of --audit-log"
+    )]
+    internal static partial void AuditLineLost(this ILogger logger, string reason);
 }

@@ -55,6 +55,16 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef: { fieldPath: metadata.name }
+            # The defaults of paxosctl, for "kubectl exec". The certificate lacks the loopback address.
+            - name: PAXOSCTL_ENDPOINTS
+              value: {{ $client }}://$(POD_NAME).{{ include "paxosstore.domain" . }}:2379
+            {{- if .Values.tls.secretName }}
+            - { name: PAXOSCTL_CACERT, value: /run/paxosstore/client-tls/ca.crt }
+            {{- end }}
+            {{- if .Values.tls.clientCertAuth }}
+            - { name: PAXOSCTL_CERT, value: /run/paxosstore/client-tls/tls.crt }
+            - { name: PAXOSCTL_KEY, value: /run/paxosstore/client-tls/tls.key }
+            {{- end }}
           args:
             - --name=$(POD_NAME)
             - --data-dir=/var/lib/paxosstore/data
@@ -63,7 +73,6 @@ spec:
             - --listen-peer-urls={{ include "paxosstore.peerScheme" . }}://0.0.0.0:2380
             - --listen-metrics-urls=http://0.0.0.0:2381
             - --initial-cluster={{ include "paxosstore.initialCluster" . }}
-            - --initial-cluster-state={{ .Values.initialClusterState }}
             {{- if .Values.tls.secretName }}
             - --cert-file=/run/paxosstore/client-tls/tls.crt
             - --key-file=/run/paxosstore/client-tls/tls.key

@@ -3,6 +3,7 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 
@@ -62,6 +63,20 @@ internal sealed class CallerStore(
     // authentication is enabled, so that the client does not lose its locks. New calls must authenticate.
     private bool _renewsWithoutAuth;
 
+    /// <summary>Gets or sets the client's API and address, and a name that it has outside the store's users.</summary>
+    internal required Author Origin { get; set; }
+
+    /// <summary>Gets the caller of the last operation, or null if it was not authenticated.</summary>
+    internal Caller? LastCaller { get; private set; }
+
+    /// <summary>Gets the client, under the name of its user if it has signed in.</summary>
+    internal Author Client => LastCaller?.Sign(Origin) ?? Origin;
+
+    /// <summary>Gets whether the caller has passed the call's <see cref="AccessRule"/>.</summary>
+    internal bool IsAdmitted { get; private set; }
+
+    internal RequestMonitor Monitor => guarded.Monitor;
+
     /// <summary>Gets this member's latest state.</summary>
     internal KvView View => store.View;
 
@@ -70,6 +85,12 @@ internal sealed class CallerStore(
     /// </summary>
     /// <exception cref="KvException">The caller may not send the request.</exception>
     internal async ValueTask AdmitAsync(AccessRule rule)
+    {
+        await EnforceAsync(rule);
+        IsAdmitted = true;
+    }
+
+    private async ValueTask EnforceAsync(AccessRule rule)
     {
         await gate.PassAsync(StartupGate.MaxHold, disconnected);
         if (isLong)
@@ -107,10 +128,10 @@ internal sealed class CallerStore(
             RequestAccount.Current?.OnWrite();
             try
             {
-                var result = await store.ExecuteAsync(
-                    caller is null ? command : command with { Caller = caller },
-                    cancellation
-                );
+                var result = await store.ExecuteAsync(command with { Caller = caller, Origin = Origin }, cancellation);
+                Monitor.Audit.RecordCommand(this, command, isCertain: true);
+
+                RequestAccount.Current?.Charge((long)result.RecordCount * IReadBudget.RecordBytes, scannedBytes: 0);
 
                 // A renewal without a caller succeeds only while authentication is disabled.
                 if (renews && caller is null && _user is null)
@@ -125,6 +146,11 @@ internal sealed class CallerStore(
                 // The command was rejected because users or roles changed after the credentials were checked.
                 view = await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
             }
+            catch (Exception e) when (e is OperationCanceledException or KvException { Outcome: KvOutcome.Unknown })
+            {
+                Monitor.Audit.RecordCommand(this, command, isCertain: false);
+                throw;
+            }
         }
     }
 
@@ -132,7 +158,7 @@ internal sealed class CallerStore(
     /// Executes a cleanup command with the node's identity, because the caller may have lost its permissions.
     /// </summary>
     internal ValueTask<KvResult> UndoAsync(KvCommand command) =>
-        store.ExecuteAsync(command with { Caller = Caller.Node }, CancellationToken.None);
+        store.ExecuteAsync(command with { Caller = Caller.Node, Origin = Client }, CancellationToken.None);
 
     /// <summary>Returns a view and the caller, authenticated against that view.</summary>
     /// <exception cref="KvException">
@@ -165,16 +191,31 @@ internal sealed class CallerStore(
 
     /// <summary>
     /// Returns a view for a client's read of keys. A linearizable read fails while the CORRUPT alarm is active, because
-    /// the members' states differ and the correct one is unknown.
+    /// the members' states differ and the correct one is unknown. It also fails on standby, because another store may
+    /// have newer data.
     /// </summary>
     internal async ValueTask<KvView> ReadKeysAsync(KvOp op, bool serializable, CancellationToken cancellation)
     {
         var consistency = serializable ? ReadConsistency.Serializable : ReadConsistency.Linearizable;
         var seen = await ReadAsync(consistency, cancellation);
         seen.Demand(op);
+        if (seen.View.Cluster.IsStandby && !serializable)
+        {
+            throw new KvException(KvErrorCode.Standby);
+        }
+
         var isCorrupt = seen.View.Alarms.Count > 0 && seen.View.HasAlarm(AlarmKind.Corrupt);
         return isCorrupt && !serializable ? throw new KvException(KvErrorCode.Corrupt) : seen.View;
     }
+
+    /// <summary>Records a refused password. It leaves out an unknown name, which may be a password.</summary>
+    internal void RecordRefusedSignIn(string? user) =>
+        Monitor.Audit.RecordRefusal(
+            Origin.As(user is not null && View.Auth.Users.ContainsKey(user) ? user : ""),
+            "sign-in",
+            key: default,
+            "authentication failed"
+        );
 
     /// <summary>Opens a watcher. Call <see cref="CheckReadAsync"/> before its events go to the client.</summary>
     internal IKvWatcher Watch(WatchSpec spec) => store.Watch(spec);
@@ -258,6 +299,7 @@ internal sealed class CallerStore(
                 guarded.ByToken(view, tokenId);
             }
 
+            LastCaller = current;
             return new CallerView(view, current);
         }
 
@@ -271,6 +313,7 @@ internal sealed class CallerStore(
         var callerView = isOpen
             ? await guarded.IdentifyOnOpenApiAsync(view, credentials, cancellation)
             : await guarded.IdentifyAsync(view, credentials, isFresh, cancellation);
+        LastCaller = callerView.Caller;
         if (callerView.Caller is not { } found || callerView.View.Auth.CheckUser(found) != KvErrorCode.None)
         {
             return callerView;

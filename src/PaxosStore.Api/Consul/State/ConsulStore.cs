@@ -15,6 +15,12 @@ internal readonly record struct BlockingResult(long Index, KeyRange WatchedKeys,
 {
     /// <summary>Gets whether the result also changes when the key root moves.</summary>
     internal bool DependsOnRoot { get; init; }
+
+    /// <summary>
+    /// Gets the index for a read that does not block, if it differs. Libraries such as libkv pass the index of a single
+    /// key to a check-and-set, so it must be the key's own.
+    /// </summary>
+    internal long? ModifyIndex { get; init; }
 }
 
 /// <summary>Accesses the store for a request, with its credentials, consistency mode and blocking parameters.</summary>
@@ -84,14 +90,15 @@ internal sealed class ConsulStore(
         }
 
         var modeAfterWait = ExceedsMaxStale(call) ? ReadConsistency.Linearizable : ReadConsistency.Serializable;
-        var result = query(await ReadAsync(call, call.HasWaited ? modeAfterWait : consistency));
-        SetQueryHeaders(call, result.Index, consistency);
+        var result = Run(query, await ReadAsync(call, call.HasWaited ? modeAfterWait : consistency));
+        SetQueryHeaders(call, index == 0 ? result.ModifyIndex ?? result.Index : result.Index, consistency);
         await result.WriteAsync();
     }
 
     /// <summary>Returns false if the time runs out before a watched key changes after a revision.</summary>
     internal async ValueTask<bool> WaitForChangeAsync(ConsulCall call, KeyRange[] watched, long after, TimeSpan wait)
     {
+        call.HasBlocked = true;
         using var end = streams.Begin(requiresLeader: false, call.Aborted);
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(end.Token);
         timeout.CancelAfter(wait);
@@ -120,13 +127,20 @@ internal sealed class ConsulStore(
         }
 
         // An unchanged result is watched from the current revision, because the index may have been compacted.
-        var result = query(state);
+        var result = Run(query, state);
         var lastSeen = (ulong)result.Index <= index ? state.View.Revision : (long)index;
         call.Account?.EndRead();
         return (
             result.DependsOnRoot ? [result.WatchedKeys, CatalogTopic.KeyRoot.Range] : [result.WatchedKeys],
             lastSeen
         );
+    }
+
+    /// <summary>A restored record keeps its old revision, so only the floor shows its client a change.</summary>
+    private static BlockingResult Run(Func<CallerView, BlockingResult> query, CallerView state)
+    {
+        var result = query(state);
+        return result with { Index = Math.Max(result.Index, state.View.Cluster.IndexFloor) };
     }
 
     private async Task<bool> WatchAsync(WatchSpec watch, CancellationToken cancellation)
@@ -203,6 +217,12 @@ internal sealed class ConsulStore(
         return maxStale > TimeSpan.Zero && store.Status.TimeSinceLeaderContact > maxStale;
     }
 
-    private CallerStore ForCaller(ConsulCall call) =>
-        guarded.For(() => call.Credentials, isLong: false, call.Features, call.Aborted);
+    internal CallerStore ForCaller(ConsulCall call) =>
+        call.Store ??= guarded.For(
+            ChangeSource.Consul,
+            () => call.Credentials,
+            isLong: false,
+            call.Features,
+            call.Aborted
+        );
 }
