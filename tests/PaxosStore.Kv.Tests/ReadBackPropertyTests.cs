@@ -61,6 +61,7 @@ public class ReadBackPropertyTests
     internal static KvView AssertReadsBack(StateMachineHarness machine)
     {
         AssertSnapshotReadsBack(machine.View);
+        RecordInvariants.Check(machine.View.Reader, machine.View.Leases);
         var restored = BackupTests.Read(BackupTests.Write(machine.State)).View;
         Assert.Equal(BackupContent(machine.View), BackupContent(restored), StringComparer.Ordinal);
         return restored;

@@ -330,13 +330,13 @@ public sealed class AuthState
             };
     }
 
-    private static long SizeOf(AuthUser user) =>
+    internal static long SizeOf(AuthUser user) =>
         RecordBytes
         + user.Name.Length
         + (user.PasswordHash?.Length ?? 0)
         + user.Roles.Sum(role => RecordBytes + role.Length);
 
-    private static long SizeOf(AuthRole role) =>
+    internal static long SizeOf(AuthRole role) =>
         RecordBytes
         + role.Name.Length
         + role.Permissions.Sum(p => RecordBytes + p.Range.Start.Length + (p.Range.End?.Length ?? 0));

@@ -313,7 +313,7 @@ internal sealed class CatalogEdit
     /// Returns how long a check may stay in its current status, or zero for no limit. A critical check can deregister a
     /// service, but not a node.
     /// </summary>
-    private static TimeSpan LimitOf(CatalogCheck check) =>
+    public static TimeSpan LimitOf(CatalogCheck check) =>
         check switch
         {
             { Status: not CheckStatus.Critical } => check.Ttl,

@@ -12,6 +12,9 @@ namespace PaxosStore.Kv.Machine;
 /// </param>
 public readonly record struct RestoreOffer(ulong Id, long Length, long StateBytes, bool IsMove)
 {
+    /// <summary>The longest list in a record of a restore. The default request limits allow no longer one.</summary>
+    internal const int MaxItems = 1 << 18;
+
     private const long MaxBytes = 1L << 50;
 
     /// <summary>The part of the quota that the restore takes until it ends: its pieces and their state.</summary>

@@ -18,6 +18,9 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
     /// <summary>Reads one item.</summary>
     public delegate T Item<out T>(ref ByteReader reader);
 
+    /// <summary>The longest list to decode. A decoded item takes many times its encoded size.</summary>
+    public int MaxItems { get; init; } = int.MaxValue;
+
     public readonly int Remaining => _span.Length - _position;
 
     public byte Byte()
@@ -115,13 +118,14 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
     /// <summary>Reads an item count, and checks that at least one byte per item remains.</summary>
     public int Count()
     {
-        var count = Unsigned();
-        if (count > (uint)Remaining)
-        {
-            throw Malformed("count exceeds the remaining input");
-        }
+        var count = Length();
+        return count <= MaxItems ? count : throw Malformed($"list has more than {MaxItems} items");
+    }
 
-        return (int)count;
+    private int Length()
+    {
+        var length = Unsigned();
+        return length <= (uint)Remaining ? (int)length : throw Malformed("count exceeds the remaining input");
     }
 
     public static KeySpace Space(int number) =>
@@ -196,7 +200,7 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
 
     public ReadOnlyMemory<byte> Bytes()
     {
-        var length = Count();
+        var length = Length();
         var bytes = _input.Slice(_position, length);
         _position += length;
         return bytes;

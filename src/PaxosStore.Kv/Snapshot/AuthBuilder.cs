@@ -27,6 +27,8 @@ internal sealed class AuthBuilder
         _apis = reader.Remaining > 0 ? ApiSettings.Read(ref reader) : ApiSettings.Default;
     }
 
+    public long Bytes { get; private set; }
+
     /// <exception cref="FormatException">The record is damaged or out of order.</exception>
     public void Take(SnapshotTag tag, ref ByteReader reader)
     {
@@ -36,10 +38,12 @@ internal sealed class AuthBuilder
             case SnapshotTag.User:
                 var user = AuthRecord.ReadUser(ref reader);
                 _byName[name = user.Name] = user;
+                Bytes += AuthState.SizeOf(user);
                 break;
             case SnapshotTag.Role:
                 var role = AuthRecord.ReadRole(ref reader);
                 _rolesByName[name = role.Name] = role;
+                Bytes += AuthState.SizeOf(role);
                 break;
             default:
                 (name, var token) = AuthRecord.ReadToken(ref reader);

@@ -14,6 +14,7 @@ public sealed class RestoreImage
     {
         ArgumentNullException.ThrowIfNull(view);
         ArgumentOutOfRangeException.ThrowIfZero(id);
+        RecordInvariants.Check(view.Reader, view.Leases);
         View = view;
         var length = 0L;
         KvSnapshotReader.Verify(view, Measured());

@@ -16,7 +16,7 @@ internal sealed class RestoreLoader : IRestoreLoader
             ? SizeOf(
                 state.Store.HistoryBytes + state.Store.Authors.Bytes,
                 state.Store.Leases.Table.Count,
-                state.Auth.Bytes
+                _reader.AuthBytes
             )
             : 0;
 

@@ -32,11 +32,14 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
     /// <summary>The state so far. It is valid only after <see cref="Finish"/>.</summary>
     public KvState State => _state;
 
+    /// <summary>The size of the users and roles so far, as the quota counts.</summary>
+    public long AuthBytes => _auth?.Bytes ?? 0;
+
     /// <summary>Processes the next record.</summary>
     /// <exception cref="FormatException">The record is damaged or out of order.</exception>
     public void Take(ReadOnlyMemory<byte> record)
     {
-        var reader = new ByteReader(record);
+        var reader = new ByteReader(record) { MaxItems = takesOnlyData ? RestoreOffer.MaxItems : int.MaxValue };
         var tag = (SnapshotTag)reader.Byte();
         var withSpace = tag.HasFlag(SnapshotTag.WithSpace);
         if (withSpace)
@@ -151,6 +154,11 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
         Require(live.Keys == header.LiveKeys, $"{live.Keys} of {header.LiveKeys} keys are alive");
         Require(live.Bytes == _counters.DataBytes, $"live keys take {live.Bytes} bytes, not {_counters.DataBytes}");
         Require(checksum == _counters.Checksum, "the checksum of the live keys and leases does not match");
+        if (takesOnlyData)
+        {
+            RecordInvariants.Check(store.Reader, store.Leases.Table);
+        }
+
         return _state;
     }
 

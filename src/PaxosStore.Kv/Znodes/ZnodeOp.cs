@@ -88,7 +88,7 @@ public sealed record ZnodeCreate(
 {
     internal const byte Tag = 1;
 
-    private const long MaxTtlMs = (1L << 40) - 1;
+    internal const long MaxTtlMs = (1L << 40) - 1;
 
     private bool IsValidMode =>
         Mode switch

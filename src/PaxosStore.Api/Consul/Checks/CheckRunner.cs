@@ -134,13 +134,9 @@ internal sealed class CheckRunner(
         {
             hasChecks = true;
             var role = CheckAssignment.RoleOf(member, runners, check, catalog.SuspectedBy(check.Node, check.Id));
-            if (role != CheckRole.None)
+            if (role != CheckRole.None && Schedule(check, self, role, start) is { } scheduled)
             {
-                var key = (check.Node, check.Id);
-                schedule[key] =
-                    _schedule.TryGetValue(key, out var existing) && existing.Matches(check, self, role)
-                        ? existing
-                        : new ScheduledCheck(check, self, role, start);
+                schedule[(check.Node, check.Id)] = scheduled;
             }
         }
 
@@ -149,6 +145,25 @@ internal sealed class CheckRunner(
         _hasChecks = hasChecks;
         _scheduleRevision = catalog.CheckAssignmentRevision;
         _refreshDueAt = start + new TimeSpan(Math.Min((Now - start).Ticks * RefreshDelayFactor, MaxRefreshDelay.Ticks));
+    }
+
+    private ScheduledCheck? Schedule(CatalogCheck check, CatalogRunner self, CheckRole role, TimeSpan now)
+    {
+        if (_schedule.TryGetValue((check.Node, check.Id), out var existing) && existing.Matches(check, self, role))
+        {
+            return existing;
+        }
+
+        try
+        {
+            return new ScheduledCheck(check, self, role, now);
+        }
+        catch (Exception e) when (e is not OutOfMemoryException)
+        {
+            // A restore can bring any definition, and it must not stop the member that runs it.
+            logger.CheckFailed(e, check.Id, check.Node);
+            return null;
+        }
     }
 
     private static bool IsProbed(CatalogView catalog, CatalogCheck check) =>

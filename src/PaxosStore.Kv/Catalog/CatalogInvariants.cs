@@ -1,0 +1,105 @@
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+using static PaxosStore.Kv.Catalog.CatalogKeys;
+
+namespace PaxosStore.Kv.Catalog;
+
+/// <summary>Checks what <see cref="CatalogEdit"/> maintains and relies on, in data that comes from outside.</summary>
+internal sealed class CatalogInvariants(MvccReader reader, IReadOnlyDictionary<long, KeyLease> leases)
+{
+    private const int NumberedKeyBytes = 10;
+
+    private long _indexKeys;
+    private long _expectedIndexKeys;
+
+    /// <summary>Whether each index key that <see cref="Holds"/> has seen belongs to a record.</summary>
+    public bool IndexesMatch => _indexKeys == _expectedIndexKeys;
+
+    public bool IsSession(long lease) => Exists(Session(lease));
+
+    /// <summary>Returns whether a live record stands at its own key, with its index keys and its lease.</summary>
+    /// <exception cref="FormatException">The record cannot be decoded.</exception>
+    public bool Holds(KeyVersion record)
+    {
+        var lease = record.Lease == 0 ? null : leases[record.Lease];
+        if (record.Key.Length < 2 || lease is { Ending: not LeaseEnding.Catalog })
+        {
+            return false;
+        }
+
+        return record.Key[1] switch
+        {
+            Sessions => Holds(record, Decode(record, CatalogSession.Read)),
+            Queries => Holds(record, Decode(record, PreparedQuery.Read)),
+            Checks => Holds(record, Decode(record, CatalogCheck.Read), lease),
+            Runners => record.Key.Length == NumberedKeyBytes && lease is { Keys.Count: 1 },
+            Delays => lease is not null && !IsSession(lease.Id),
+            _ => lease is null && HoldsWithoutLease(record),
+        };
+    }
+
+    private static T Decode<T>(KeyVersion record, ByteReader.Item<T> read)
+    {
+        var bytes = new ByteReader(record.Value) { MaxItems = RestoreOffer.MaxItems };
+        return read(ref bytes);
+    }
+
+    private bool Holds(KeyVersion record, CatalogSession session)
+    {
+        var checks = session.NodeChecks.Concat(session.ServiceChecks).Append("");
+        var bindings = checks.Select(check => Binding(session.Node, check, session.Id));
+        return session.Id != 0
+            && record.Lease == session.Id
+            && IsAt(record, Session(session.Id), [.. new SortedSet<byte[]>(bindings, ByteOrder.Instance)]);
+    }
+
+    private bool Holds(KeyVersion record, PreparedQuery query) =>
+        record.Lease == query.Session
+        && (query.Session == 0 || IsSession(query.Session))
+        && IsAt(record, query.Key, query.NameKey);
+
+    private bool Holds(KeyVersion record, CatalogCheck check, KeyLease? lease) =>
+        (lease is null || (lease.Keys.Count == 1 && CatalogEdit.LimitOf(check) > TimeSpan.Zero))
+        && (check.ServiceId.Length == 0 || Exists(Of(Services, check.Node, check.ServiceId)))
+        && IsAt(record, Of(Checks, check.Node, check.Id), Of(ServiceChecks, check.Node, check.ServiceId, check.Id));
+
+    private bool HoldsWithoutLease(KeyVersion record)
+    {
+        switch (record.Key[1])
+        {
+            case Nodes:
+                var node = Decode(record, CatalogNode.Read);
+                return IsAt(record, Of(Nodes, node.Name), Of(Addresses, node.Address, node.Name));
+            case Services:
+                var service = Decode(record, CatalogService.Read);
+                var instance = Of(Instances, service.Name, service.Node, service.Id);
+                return IsAt(record, Of(Services, service.Node, service.Id), instance);
+            case Tokens:
+                var token = Decode(record, AclToken.Read);
+                return IsAt(record, Of(Tokens, token.Accessor), Of(Secrets, token.Digest, token.Accessor));
+            case Policies:
+                return IsAt(record, Of(Policies, Decode(record, AclPolicy.Read).Id));
+            case Roles:
+                return IsAt(record, Of(Roles, Decode(record, AclRole.Read).Id));
+            case Events:
+                Decode(record, CatalogEvent.Read);
+                return record.Key.Length == NumberedKeyBytes;
+            case Suspicions:
+                return record.Value.Length == sizeof(long) && Exists([record.Key[0], Checks, .. record.Key.AsSpan(2)]);
+            case Instances or Addresses or ServiceChecks or Bindings or Secrets or QueryNames or QueryTemplates:
+                _indexKeys++;
+                return true;
+            default:
+                return record.Key[1] is Markers or Bootstrap;
+        }
+    }
+
+    private bool IsAt(KeyVersion record, byte[] key, params byte[][] indexKeys)
+    {
+        _expectedIndexKeys += indexKeys.Length;
+        return key.AsSpan().SequenceEqual(record.Key) && indexKeys.All(Exists);
+    }
+
+    private bool Exists(byte[] key) => KeyTree.Find(reader.Root, key) is { IsTombstone: false };
+}
