@@ -21,7 +21,7 @@ Write durations as 90s, 30m or 1h.
   scripts/campaign.sh broken [NAME] [--runs N]    run servers with injected bugs until each bug is detected
   scripts/campaign.sh judge DIRECTORY             check the saved history of a run again
   scripts/campaign.sh plan --seed N               print the plan of a seed
-  scripts/campaign.sh report                      write the figures into docs/correctness.md
+  scripts/campaign.sh report                      write the figures into docs/internals/campaigns.md
 
 Options of blackbox and broken:
   --least-rate R   minimum acknowledged operations per second before the faults; a slower run is invalid

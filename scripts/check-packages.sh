@@ -17,7 +17,7 @@ create() {
   local guide=$1 package prerelease
   shift
   dotnet new console --output "$guide" --no-restore >/dev/null
-  awk '/^```csharp/ { inside = 1; next } inside && /^```/ { exit } inside' "$root/docs/dotnet/$guide.md" |
+  awk '/^```csharp/ { inside = 1; next } inside && /^```/ { exit } inside' "$root/docs/use/dotnet/$guide.md" |
     sed 's|"http://localhost:2379"|args[0]|' >"$guide/Program.cs"
   for package; do
     case $package in PaxosStore.*) prerelease=--prerelease ;; *) prerelease= ;; esac

@@ -106,7 +106,7 @@ check_alone() {
   show_dotnet
 }
 
-# Runs the commands of docs/install.md. OperationsDocumentTests continues from there with the other pages.
+# Runs the commands of docs/operate/install.md. OperationsDocumentTests continues from there with the other pages.
 check_hosts() (
   . "$root/scripts/machines.sh"
   create_network
@@ -117,8 +117,8 @@ check_hosts() (
   cp "$release"/paxosstore-*-"$runtime".tar.gz .
   unset -f paxosctl
   export PAXOSCTL_NEW_PASSWORD=secret
-  eval "$(sed -n '/<!-- procedure: install -->/,/^```$/p' "$root/docs/install.md" | sed '1,2d; $d')"
-  echo "ok: three hosts run as docs/install.md says"
+  eval "$(sed -n '/<!-- procedure: install -->/,/^```$/p' "$root/docs/operate/install.md" | sed '1,2d; $d')"
+  echo "ok: three hosts run as docs/operate/install.md says"
 )
 
 check_tools() {

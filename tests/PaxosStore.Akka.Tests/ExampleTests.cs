@@ -13,7 +13,7 @@ namespace PaxosStore.AkkaNet.Tests;
 [Trait("Suite", "Long")]
 public sealed class ExampleTests : StoreTestKit
 {
-    private const string Guide = "docs/dotnet/akka.md";
+    private const string Guide = "docs/use/dotnet/akka.md";
 
     // The prelude declares its own Console class to capture output, because all tests share System.Console.
     private const string Prelude = """

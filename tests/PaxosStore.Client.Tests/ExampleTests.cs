@@ -24,9 +24,9 @@ public partial class ExampleTests
 
     [Theory]
     [InlineData("README.md")]
-    [InlineData("docs/dotnet/client.md")]
-    [InlineData("docs/dotnet/extensions.md")]
-    [InlineData("docs/dotnet/embedded.md")]
+    [InlineData("docs/use/dotnet/client.md")]
+    [InlineData("docs/use/dotnet/extensions.md")]
+    [InlineData("docs/use/dotnet/embedded.md")]
     [InlineData("src/PaxosStore.Client/README.md")]
     [InlineData("src/PaxosStore.Embedded/README.md")]
     public async Task The_examples_run(string page)
@@ -36,8 +36,8 @@ public partial class ExampleTests
     }
 
     [SkippableTheory]
-    [InlineData("docs/dotnet/client.md")]
-    [InlineData("docs/dotnet/extensions.md")]
+    [InlineData("docs/use/dotnet/client.md")]
+    [InlineData("docs/use/dotnet/extensions.md")]
     public async Task The_examples_run_on_etcd(string page)
     {
         await using var server = await StartEtcdAsync();

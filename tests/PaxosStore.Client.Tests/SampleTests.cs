@@ -12,7 +12,7 @@ public partial class SampleTests
     [Fact]
     public void The_guides_quote_the_samples()
     {
-        var pages = Directory.GetFiles(InRepository("docs/dotnet"), "*.md").Append(InRepository("README.md"));
+        var pages = Directory.GetFiles(InRepository("docs/use/dotnet"), "*.md").Append(InRepository("README.md"));
         var quotes = pages.SelectMany(page => Quote().Matches(File.ReadAllText(page))).ToList();
 
         Assert.NotEmpty(quotes);

@@ -65,7 +65,7 @@ public sealed class HelpTests
     [Fact]
     public void The_reference_page_has_the_table_of_the_options()
     {
-        const string path = "docs/configuration.md";
+        const string path = "docs/reference/configuration.md";
         var page = Repository.Read(path);
         var start = page.IndexOf(TableStart, StringComparison.Ordinal) + TableStart.Length;
         var end = page.IndexOf(TableEnd, StringComparison.Ordinal);

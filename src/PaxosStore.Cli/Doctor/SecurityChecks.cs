@@ -64,12 +64,12 @@ internal static class SecurityChecks
         Report(
             member => member.Entry?.ClientUrls.Any(IsCleartext) == true,
             "client traffic crosses the network unencrypted at",
-            "Create certificates with 'paxosctl init' (docs/tls.md), and use https:// in --listen-client-urls."
+            "Create certificates with 'paxosctl init' (docs/operate/tls.md), and use https:// in --listen-client-urls."
         );
         Report(
             member => member.Entry?.PeerUrls.Any(IsCleartext) == true,
             "the peer port accepts any unencrypted connection at",
-            "Restrict the peer ports to the members, or restore a backup into a cluster with TLS (docs/tls.md)."
+            "Restrict the peer ports to the members, or restore a backup into a cluster with TLS (docs/operate/tls.md)."
         );
         Report(
             member => member[PeerCertificate] is not null && member[PeerAuthority] is null,

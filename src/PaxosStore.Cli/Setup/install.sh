@@ -15,7 +15,7 @@ fail() {
 
 [ "$(id -u)" = 0 ] || fail "run this script as root"
 [ $# -le 1 ] || fail "specify one archive, not $#"
-[ -d /run/systemd/system ] || fail "systemd is not running; see docs/install.md for other ways to run a member"
+[ -d /run/systemd/system ] || fail "systemd is not running; see docs/operate/install.md for other ways to run a member"
 for file in "$folder"/paxosstore.conf "$folder"/paxosctl.conf "$folder"/tls/*; do
   [ -f "$file" ] || fail "$file is missing; run the script in a complete folder of 'paxosctl init'"
   installed=$config/${file#"$folder"/}

@@ -55,7 +55,7 @@ internal static class HelpText
             Most other etcd flags are accepted and ignored; the log explains why.
 
             Exit codes: 0 stopped on request, 1 startup or runtime failure, 2 invalid options.
-            More: docs/configuration.md, config/paxosstore.conf, README.md
+            More: docs/reference/configuration.md, config/paxosstore.conf, README.md
 
             """
         );
@@ -80,7 +80,7 @@ internal static class HelpText
         return text.ToString();
     }
 
-    /// <summary>The table of <c>docs/configuration.md</c>.</summary>
+    /// <summary>The table of <c>docs/reference/configuration.md</c>.</summary>
     internal static string RenderMarkdown()
     {
         var text = new StringBuilder();

@@ -3,7 +3,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Operations;
 
-/// <summary>Installs three hosts as docs/install.md says, and runs the other pages' procedures on them.</summary>
+/// <summary>Installs three hosts as docs/operate/install.md says, and runs the other pages' procedures on them.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class OperationsDocumentTests
@@ -25,7 +25,7 @@ public class OperationsDocumentTests
             Programs.Require(program);
         }
 
-        await DocumentRunner.RunAsync(["install.md", "tls.md", "operations.md"], async runner =>
+        await DocumentRunner.RunAsync(["operate/install.md", "operate/tls.md", "operate/troubleshooting.md"], async runner =>
         {
             await InstallAsync(runner);
             await UseCertificatesAsync(runner);

@@ -15,7 +15,7 @@ internal static class CommandLine
           next-seed NAME                   print the first seed that no campaign has run
           note-sim NAME --from N --seeds N --seconds N --violations N
                                            record a campaign of the simulator
-          report                           write the generated parts of docs/correctness.md
+          report                           write the generated parts of docs/internals/campaigns.md
         """;
 
     public static async Task<int> RunAsync(string[] arguments)
