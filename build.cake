@@ -1,7 +1,7 @@
 // Usage: dotnet tool restore && dotnet cake --target=<task>
 //
 //   Build     compile everything, warnings are errors        Bench    compare with etcd on this machine
-//   Test      run every test project, two at a time          Cluster  start three nodes on this machine
+//   Test      run every test project, two at a time          Cluster  start three members on this machine
 //   Simulate  run the simulator (--seeds=N)                  Publish  make both native executables; needs a C compiler
 //   Pack      make the NuGet packages and both tools         Release  Pack, and archives with checksums (docs/operate/install.md)
 //   Ci        run all pre-merge checks; the last line is "N passed, N failed, N skipped"

@@ -2,7 +2,8 @@
 #
 #   prometheus.yml:  rule_files: [prometheus-alerts.yml]
 #
-# They cover every job with "etcd" or "paxosstore" in its name. docs/operate/monitoring.md shows how to scrape, and what each metric means.
+# They cover every job with "etcd" or "paxosstore" in its name.
+# docs/operate/monitoring.md shows how to scrape, and docs/reference/metrics.md what each metric means.
 # Scrape read replicas in a job whose name ends with "-replicas", so that they do not count toward the majority.
 groups:
   - name: paxosstore

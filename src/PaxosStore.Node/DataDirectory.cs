@@ -210,7 +210,7 @@ internal sealed class DataDirectory : IDisposable
         catch (UnauthorizedAccessException e)
         {
             throw new NodeStartupException(
-                $"data directory {path} is not writable ({e.Message}): make the node's user the owner of it and "
+                $"data directory {path} is not writable ({e.Message}): make the member's user the owner of it and "
                     + "of its files"
             );
         }

@@ -94,8 +94,11 @@ internal static partial class Log
     )]
     public static partial void JournalReadFailed(this ILogger log, string reason);
 
-    [LoggerMessage(16, LogLevel.Warning, "disk full={Full}: while it is full, the node serves reads but does not vote")]
-    public static partial void DiskFullChanged(this ILogger log, bool full);
+    [LoggerMessage(16, LogLevel.Warning, "the disk is full: this member serves reads but does not vote; free space")]
+    public static partial void DiskFull(this ILogger log);
+
+    [LoggerMessage(160, LogLevel.Information, "the disk has free space again")]
+    public static partial void DiskHasSpace(this ILogger log);
 
     [LoggerMessage(17, LogLevel.Information, "snapshot loaded slot={Slot} bytes={Bytes} took={Milliseconds}ms")]
     public static partial void SnapshotLoaded(this ILogger log, long slot, long bytes, long milliseconds);
@@ -106,11 +109,11 @@ internal static partial class Log
     [LoggerMessage(
         180,
         LogLevel.Warning,
-        "replacing member={Member}, which is silent, by the node name={Name} peer={PeerUrl} with an empty directory"
+        "replacing member={Member}, which is silent, by a new member name={Name} peer={PeerUrl} with an empty directory"
     )]
     public static partial void ReplacingMember(this ILogger log, string member, string name, string peerUrl);
 
-    [LoggerMessage(181, LogLevel.Information, "adding the node name={Name} peer={PeerUrl} at its own request")]
+    [LoggerMessage(181, LogLevel.Information, "adding the member name={Name} peer={PeerUrl} at its own request")]
     public static partial void AddingMember(this ILogger log, string name, string peerUrl);
 
     [LoggerMessage(
@@ -124,7 +127,7 @@ internal static partial class Log
     [LoggerMessage(
         19,
         LogLevel.Warning,
-        "the journal is damaged ({Reason}); it was set aside as {File}, and the node asks the other members "
+        "the journal is damaged ({Reason}); it was set aside as {File}, and the member asks the other members "
             + "for its content"
     )]
     public static partial void JournalSetAside(this ILogger log, string reason, string file);
@@ -141,7 +144,7 @@ internal static partial class Log
     [LoggerMessage(23, LogLevel.Information, "connected to peer={Address}")]
     public static partial void PeerConnected(this ILogger log, string address);
 
-    [LoggerMessage(24, LogLevel.Warning, "lost the connection to peer={Address}; the node will reconnect")]
+    [LoggerMessage(24, LogLevel.Warning, "lost the connection to peer={Address}; the member will reconnect")]
     public static partial void PeerLost(this ILogger log, string address);
 
     [LoggerMessage(25, LogLevel.Warning, "no connection to peer={Address}, retrying: {Reason}")]
@@ -150,11 +153,11 @@ internal static partial class Log
     [LoggerMessage(
         26,
         LogLevel.Information,
-        "this node serves reads but has no vote yet: it is waiting for the other members to admit it"
+        "this member serves reads but has no vote yet: it is waiting for the other members to admit it"
     )]
     public static partial void AwaitingAdmission(this ILogger log);
 
-    [LoggerMessage(27, LogLevel.Information, "this node votes from now on")]
+    [LoggerMessage(27, LogLevel.Information, "this member votes from now on")]
     public static partial void Votes(this ILogger log);
 
     [LoggerMessage(

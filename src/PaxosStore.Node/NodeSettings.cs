@@ -360,7 +360,7 @@ public sealed record NodeSettings
         if (!InitialCluster.TryGetValue(Name, out var own))
         {
             throw new NodeStartupException(
-                $"initial-cluster names {string.Join(", ", InitialCluster.Keys)} but not this node '{Name}': "
+                $"initial-cluster names {string.Join(", ", InitialCluster.Keys)} but not this member '{Name}': "
                     + $"add '{Name}={AdvertisePeerUrl}' or change --name"
             );
         }

@@ -187,7 +187,7 @@ public sealed class PaxosNode : IAsyncDisposable
         catch (Exception e) when (e is not NodeStartupException && e.GetBaseException() is SocketException socket)
         {
             throw new NodeStartupException(
-                $"can't listen for peers on {_settings.ListenPeerUrl} ({socket.Message}): is another node "
+                $"can't listen for peers on {_settings.ListenPeerUrl} ({socket.Message}): is another member "
                     + "running there? Choose another port with --listen-peer-urls"
             );
         }
@@ -201,7 +201,7 @@ public sealed class PaxosNode : IAsyncDisposable
         await system.WhenTerminated.ConfigureAwait(false);
         if (!_isTerminating)
         {
-            Fail("its ActorSystem terminated unexpectedly; restart the node");
+            Fail("its ActorSystem terminated unexpectedly; restart the member");
         }
     }
 
@@ -266,7 +266,7 @@ public sealed class PaxosNode : IAsyncDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            Fail($"the data directory can't be written ({e.Message}): check the disk, then start the node again");
+            Fail($"the data directory can't be written ({e.Message}): check the disk, then start the member again");
         }
     }
 

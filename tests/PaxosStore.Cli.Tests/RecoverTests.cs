@@ -78,7 +78,7 @@ public sealed class RecoverTests : IDisposable
         );
         (await Run.Async("recover", "--data-dir", _folder.Path, "--i-accept-data-loss")).AssertFailure(
             Ctl.Failure,
-            "is in use by a running node"
+            "is in use by a running member"
         );
         Assert.False(File.Exists(_folder.At("recover.json")));
     }

@@ -218,7 +218,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         (await Run.Async("snapshot", "restore", file, "--data-dir", _folder.At("empty"))).AssertSuccess();
         (await Run.Async("snapshot", "restore", file, "--data-dir", _folder.At("empty"))).AssertFailure(
             Ctl.Failure,
-            "is not empty: stop its node and move the directory away"
+            "is not empty: stop its member and move the directory away"
         );
         (await Run.Async("snapshot", "restore", file, "--data-dir", file)).AssertFailure(Ctl.Failure, "is a file");
         (await Run.Async("snapshot", "restore", _folder.At("nothing"), "--data-dir", _folder.At("n2"))).AssertFailure(

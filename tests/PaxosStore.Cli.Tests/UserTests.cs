@@ -204,7 +204,7 @@ public sealed class UserTests : IAsyncLifetime
         using var held = new FileStream(folder.At("LOCK"), FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
         (await Run.Async("auth-off", "--data-dir", folder.Path)).AssertFailure(
             Ctl.Failure,
-            "is in use by a running node"
+            "is in use by a running member"
         );
     }
 }

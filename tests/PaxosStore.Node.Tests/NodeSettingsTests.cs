@@ -30,7 +30,7 @@ public sealed class NodeSettingsTests
     }
 
     [Theory]
-    [InlineData("initial-cluster = \"x=http://127.0.0.1:2380\"", "not this node 'default'")]
+    [InlineData("initial-cluster = \"x=http://127.0.0.1:2380\"", "not this member 'default'")]
     [InlineData("initial-cluster = \"default=http://127.0.0.1:9\"", "make them equal")]
     [InlineData("initial-cluster = \"default=http://127.0.0.1:2380,default=http://127.0.0.1:2\"", "appears twice")]
     [InlineData("initial-cluster = \"default=http://127.0.0.1:2380,b=http://127.0.0.1:2380\"", "appears twice")]

@@ -87,7 +87,7 @@ public sealed class AddressTests
         Assert.True(options.Node.AdvertisePeerUrlIsDefault);
         Assert.Equal(
             $"clients will use http://{client.Authority} and members will use http://{peer.Authority}, "
-                + "because 0.0.0.0 and [::] cannot be advertised; if they can't reach this node there, set "
+                + "because 0.0.0.0 and [::] cannot be advertised; if they can't reach this member there, set "
                 + "--advertise-client-urls and --initial-advertise-peer-urls",
             Assert.Single(options.Notices)
         );

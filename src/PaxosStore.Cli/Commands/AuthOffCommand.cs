@@ -32,7 +32,7 @@ internal static class AuthOffCommand
               paxosctl user passwd root
               paxosctl auth enable
 
-            To undo this before the node has started, delete {marker}.
+            To undo this before the member has started, delete {marker}.
             """,
             new JsonObject { ["marker"] = marker }
         );

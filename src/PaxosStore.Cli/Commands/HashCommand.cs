@@ -48,7 +48,7 @@ internal static class HashCommand
         {
             throw new CtlException(
                 "members differ at the same revision: stop writing, keep all data directories, and see "
-                    + "docs/operate/troubleshooting.md"
+                    + "docs/operate/recovery.md"
             );
         }
 

@@ -23,7 +23,7 @@ internal static class LogCommands
     internal static Command Create() =>
         CtlCommand.Group(
             "log",
-            "Read the log of a stopped node.",
+            "Read the log of a stopped member.",
             CtlCommand.Offline(
                 "list",
                 "List the log entries since the last snapshot.",

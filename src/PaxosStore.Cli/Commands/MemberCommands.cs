@@ -38,7 +38,7 @@ internal static class MemberCommands
                 "Add a member that has not started yet.",
                 AddAsync,
                 [PeerUrl, Learner, Replica],
-                "A node with 'join' adds itself as a voter, so that needs no command. Otherwise add the member first, "
+                "A member with 'join' adds itself as a voter, and needs no command. Otherwise add the member first, "
                     + "then start it. It is promoted automatically once it has caught up; with --learner it waits for "
                     + "'member promote', and with --replica it never votes."
             ),
@@ -47,10 +47,10 @@ internal static class MemberCommands
             CtlCommand.Online("update", "Change the peer URL of a member.", UpdateAsync, [Member, PeerUrl]),
             CtlCommand.Online(
                 "remove",
-                "Remove a member; its node shuts down automatically.",
+                "Remove a member; it then stops by itself.",
                 RemoveAsync,
                 [Member],
-                "Fails if too few running voting members would remain. The removed node's data directory cannot be "
+                "Fails if too few running voting members would remain. The removed member's data directory cannot be "
                     + "reused."
             )
         );

@@ -18,11 +18,11 @@ internal static class RecoverCommand
     internal static CtlCommand Create() =>
         CtlCommand.Offline(
             "recover",
-            "Create a single-member cluster from a surviving node after quorum is lost.",
+            "Create a single-member cluster from a surviving member after quorum is lost.",
             RunAsync,
             [.. NodeDirectory.Options, AcceptDataLoss],
             "Use this only if you cannot restart a majority of the members. Writes that did not reach the surviving "
-                + "node are lost. Stop all members first, and choose the member with the highest applied slot. Never "
+                + "member are lost. Stop all members first, and choose the member with the highest applied slot. Never "
                 + "restart the other members with their old data directories."
         );
 
@@ -88,6 +88,6 @@ internal static class RecoverCommand
             Then bring back the other members, one at a time. Run 'paxosctl member add PEER-URL', and start the
             member with its usual configuration and an empty data directory.
 
-            To cancel the recovery before the node starts, delete {marker}.
+            To cancel the recovery before the member starts, delete {marker}.
             """;
 }

@@ -34,7 +34,7 @@ internal static class RestoreCommand
             "Create a data directory for a new cluster from a backup or from etcd data.",
             RunAsync,
             [Source, .. NodeDirectory.Options, RevisionBump, IgnoreLog],
-            "Run the command on every host, with the same FILE and a new directory. Each node loads the data when it "
+            "Run the command on every host, with the same FILE and a new directory. Each member loads the data when it "
                 + "first starts. etcd data keeps its revisions and history. For a PaxosStore backup, the revision is "
                 + "increased and the history is compacted, so clients reload their data and never see the revision "
                 + "decrease. All leases and sessions end. Use --revision-bump 0 to keep revisions, history and leases."
@@ -46,7 +46,7 @@ internal static class RestoreCommand
         if (directory.Config is { } config && config.Get("join") is not null && config.Get("initial-cluster") is null)
         {
             throw new CtlException(
-                $"{config.Path} has 'join', so this node would restore a cluster of its own: replace that key with "
+                $"{config.Path} has 'join', so this member would restore a cluster of its own: replace that key with "
                     + "'initial-cluster', and list all members in it on every host"
             );
         }
@@ -87,7 +87,7 @@ internal static class RestoreCommand
         await RestoredDirectory.WriteAsync(directory, snapshot, bump, session.Cancellation);
         var summary =
             bump > 0
-                ? $"{directory.Path} holds the backup at revision {view.Revision}; the restored node starts above "
+                ? $"{directory.Path} holds the backup at revision {view.Revision}; the restored member starts above "
                     + $"revision {view.Revision + bump}"
                 : $"{directory.Path} holds revision {view.Revision} with its history; if clients wrote after it was "
                     + $"saved, empty the directory and add --revision-bump {DefaultRevisionBump}";

@@ -74,7 +74,7 @@ internal sealed class Examination(Session session)
             var url = MemberDirectory.GetEndpoint(entry);
             var failure = url is null
                 ? "it has published no client URL"
-                : found.First(page => page.Endpoint == url).Failure ?? "another node answers at its client URL";
+                : found.First(page => page.Endpoint == url).Failure ?? "another member answers at its client URL";
             return new MemberFacts(name, entry, url, null, failure);
         }
     }

@@ -12,12 +12,12 @@ internal sealed record NodeDirectory(string Path, ConfigFile? Config)
     private static readonly Option<string> DataDirectory = Symbols.Text(
         "--data-dir",
         "DIR",
-        "Data directory of a stopped node (env PAXOSSTORE_DATA_DIR; default: that of --config-file)."
+        "Data directory of a stopped member (env PAXOSSTORE_DATA_DIR; default: that of --config-file)."
     );
     private static readonly Option<string> ServerFile = Symbols.Text(
         "--config-file",
         "FILE",
-        $"The node's configuration (env {Installation.ServerFileVariable}; default {Installation.ServerFile})."
+        $"The member's configuration (env {Installation.ServerFileVariable}; default {Installation.ServerFile})."
     );
 
     /// <summary>Gets the options that select the directory.</summary>
@@ -27,7 +27,7 @@ internal sealed record NodeDirectory(string Path, ConfigFile? Config)
     internal string HowToStart =>
         Config?.Path == Installation.ServerFile
             ? "run 'systemctl start paxosstore'"
-            : "start the node on this directory";
+            : "start the member on this directory";
 
     /// <summary>Finds the directory as the server does: a flag precedes a variable, which precedes the file.</summary>
     /// <exception cref="UsageException">Nothing names a directory.</exception>
@@ -75,7 +75,7 @@ internal sealed record NodeDirectory(string Path, ConfigFile? Config)
         }
         catch (IOException e)
         {
-            throw new CtlException($"{Path} is in use by a running node ({e.Message}): stop it first");
+            throw new CtlException($"{Path} is in use by a running member ({e.Message}): stop it first");
         }
     }
 

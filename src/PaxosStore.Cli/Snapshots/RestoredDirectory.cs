@@ -35,7 +35,7 @@ internal static class RestoredDirectory
         )
         {
             throw new CtlException(
-                $"{directory} is not empty: stop its node and move the directory away, or choose another --data-dir"
+                $"{directory} is not empty: stop its member and move the directory away, or choose another --data-dir"
             );
         }
 

@@ -108,15 +108,15 @@ internal sealed class AcceptorActor : UntypedPersistentActor
         _parent.Tell(
             new NodeFailure(
                 $"a journal write failed ({cause.GetBaseException().Message}); what reached the disk is "
-                    + "unknown, so the node stops. Check the disk or the database, then start the node again"
+                    + "unknown, so the member stops. Check the disk or the database, then start the member again"
             )
         );
 
     protected override void OnPersistRejected(Exception cause, object @event, long sequenceNr) =>
         _parent.Tell(
             new NodeFailure(
-                $"the journal rejected a write ({cause.GetBaseException().Message}), so the node stops. Check "
-                    + "the database, then start the node again"
+                $"the journal rejected a write ({cause.GetBaseException().Message}), so the member stops. Check "
+                    + "the database, then start the member again"
             )
         );
 
@@ -126,7 +126,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
         _parent.Tell(
             new NodeFailure(
                 $"the journal can't be read ({cause.Message}): check the disk or the database, then start the "
-                    + "node again"
+                    + "member again"
             )
         );
     }
@@ -209,7 +209,14 @@ internal sealed class AcceptorActor : UntypedPersistentActor
         if (isFull != _node.Health.IsDiskFull(_node.Self))
         {
             _node.Health.SetDiskFull(_node.Self, isFull);
-            _log.DiskFullChanged(isFull);
+            if (isFull)
+            {
+                _log.DiskFull();
+            }
+            else
+            {
+                _log.DiskHasSpace();
+            }
         }
 
         if (isFull || _node.Health.IsDatabaseDown || _unwritten is not { } batch)

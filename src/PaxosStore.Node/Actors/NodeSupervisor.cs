@@ -121,8 +121,8 @@ internal sealed class NodeSupervisor : UntypedActor
             {
                 NodeStartupException => error.Message,
                 IOException or UnauthorizedAccessException =>
-                    $"the node can't start ({error.Message}): check the disk, then start the node again",
-                _ => $"the node can't start: {error}",
+                    $"the member can't start ({error.Message}): check the disk, then start the member again",
+                _ => $"the member can't start: {error}",
             }
         );
 

@@ -117,7 +117,7 @@ internal sealed record JoinPolicy
         {
             return (
                 JoinVerdict.Refused,
-                $"member '{Name}' is running at {PeerUrl}: stop it first, or give this node another --name"
+                $"member '{Name}' is running at {PeerUrl}: stop it first, or give this one another --name"
             );
         }
 
@@ -141,10 +141,10 @@ internal sealed record JoinPolicy
     {
         if (request.WantsToBeAdded && request.AllowsChange && AllowsChange)
         {
-            return (JoinVerdict.Agreed, "the cluster adds this node");
+            return (JoinVerdict.Agreed, "the cluster adds this member");
         }
 
-        var remedy = request.WantsToBeAdded ? "--auto-join is off, so" : $"start this node with --join {PeerUrl}, or";
+        var remedy = request.WantsToBeAdded ? "--auto-join is off, so" : $"start this member with --join {PeerUrl}, or";
         return (
             JoinVerdict.NotMember,
             $"no member of the cluster has the name '{request.Name}' or the peer URL {request.PeerUrl}: {remedy} add "
@@ -157,14 +157,14 @@ internal sealed record JoinPolicy
         var name = NameOf(old.Id);
         if (name is null && old.Kind != MemberKind.Voter && !Journal.Met.Contains(old.Id))
         {
-            return (JoinVerdict.Vacant, $"member {old.Id} is reserved for this node");
+            return (JoinVerdict.Vacant, $"the ID {old.Id} is reserved for this member");
         }
 
         if (name is not null && name != request.Name)
         {
             return (
                 JoinVerdict.Refused,
-                $"{request.PeerUrl} belongs to member '{name}': start this node with that --name, or remove the "
+                $"{request.PeerUrl} belongs to member '{name}': start this one with that --name, or remove the "
                     + $"member first (paxosctl member remove {name})"
             );
         }
@@ -176,14 +176,14 @@ internal sealed record JoinPolicy
             return (
                 JoinVerdict.Refused,
                 $"{who} has run before with another data directory, and --auto-join is off: restore that directory, "
-                    + $"or run 'paxosctl member {remedy} {request.PeerUrl}' and start this node again"
+                    + $"or run 'paxosctl member {remedy} {request.PeerUrl}' and start this member again"
             );
         }
 
         var silence = old.Address == request.PeerUrl ? MinSilence : OtherAddressFactor * MinSilence;
         return SilenceOf(old.Id) < silence
             ? (JoinVerdict.Occupied, $"{who} at {old.Address} must be silent for {(long)silence.TotalSeconds} s")
-            : (JoinVerdict.Agreed, $"this node replaces {who}");
+            : (JoinVerdict.Agreed, $"this member replaces {who}");
     }
 
     /// <summary>Returns the member whose place the node asks for. A new member has published no name yet.</summary>

@@ -22,7 +22,7 @@ internal static class JournalReader
     }
 
     public static NodeStartupException Unreadable(string cause) =>
-        new($"the journal can't be read ({cause}): check the disk or the database, then start the node again");
+        new($"the journal can't be read ({cause}): check the disk or the database, then start the member again");
 }
 
 /// <summary>

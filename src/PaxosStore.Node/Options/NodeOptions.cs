@@ -8,7 +8,7 @@ namespace PaxosStore.Node.Options;
 /// </summary>
 public static class NodeOptions
 {
-    private const string Node = "Node";
+    private const string Node = "Member";
     private const string Clients = "Clients";
     private const string Tls = "TLS between members";
     private const string Cluster = "Cluster";
@@ -21,7 +21,7 @@ public static class NodeOptions
         Node,
         "name",
         "NAME",
-        "Unique name of this node. It must appear in --initial-cluster."
+        "Unique name of this member. It must appear in --initial-cluster."
     ) with
     {
         Expected = "a name without spaces, commas or equal signs, such as n1",
@@ -33,8 +33,8 @@ public static class NodeOptions
         Node,
         "data-dir",
         "DIR",
-        "Directory for this node's journal and snapshots. Use a fast local disk, because every write waits "
-            + "for a flush. Never share this directory or copy it to another node."
+        "Directory for this member's journal and snapshots. Use a fast local disk, because every write waits "
+            + "for a flush. Never share this directory or copy it to another member."
     ) with
     {
         DerivedDefault = "<name>.paxosstore",
@@ -89,7 +89,7 @@ public static class NodeOptions
         Clients,
         "advertise-client-urls",
         "URLS",
-        "Client URLs to publish in the member list. Set this if clients reach the node at an address other "
+        "Client URLs to publish in the member list. Set this if clients reach the member at an address other "
             + "than the one it listens on.",
         listens: false
     ) with
@@ -112,8 +112,8 @@ public static class NodeOptions
         Cluster,
         "initial-advertise-peer-urls",
         "URL",
-        "URL at which peers reach this node. It must match this node's entry in --initial-cluster. Defaults to "
-            + "this node's URL in --initial-cluster, if there is one. To change it later, see --members-moved.",
+        "URL at which peers reach this member. It must match this member's entry in --initial-cluster. Defaults to "
+            + "this member's URL in --initial-cluster, if there is one. To change it later, see --members-moved.",
         listens: false
     );
 
@@ -121,11 +121,11 @@ public static class NodeOptions
     public static readonly ConfigOption<(string Name, Uri Url)[]> InitialCluster = Members(
         Cluster,
         "initial-cluster",
-        "Names and peer URLs of all members, including this node. Use the same value on every node. A "
+        "Names and peer URLs of all members, including this one. Use the same value on every member. A "
             + "majority must be running: 3 members tolerate one failure, and 5 tolerate two."
     ) with
     {
-        DerivedDefault = "this node only",
+        DerivedDefault = "this member only",
     };
 
     /// <summary>Distinguishes clusters that use the same addresses.</summary>
@@ -133,7 +133,7 @@ public static class NodeOptions
         Cluster,
         "initial-cluster-token",
         "TEXT",
-        "Token that distinguishes clusters with the same addresses. Use the same value on every node."
+        "Token that distinguishes clusters with the same addresses. Use the same value on every member."
     );
 
     /// <summary>Whether a node without a journal founds a cluster or joins one.</summary>
@@ -141,8 +141,8 @@ public static class NodeOptions
         Cluster,
         "initial-cluster-state",
         "STATE",
-        "A node with an empty directory first asks its peers for their cluster. With 'new' it founds one if they "
-            + "have none, and with 'existing' it waits. The node ignores this option once it has a journal.",
+        "A member with an empty directory first asks its peers for their cluster. With 'new' it founds one if they "
+            + "have none, and with 'existing' it waits. The member ignores this option once it has a journal.",
         ("new", ClusterState.New),
         ("existing", ClusterState.Existing)
     );
@@ -152,8 +152,8 @@ public static class NodeOptions
         Cluster,
         "join",
         "URLS",
-        "Peer URL of a member of a running cluster, or several. A node with an empty directory adds itself to that "
-            + "cluster, and needs no --initial-cluster. The node ignores this option once it has a journal.",
+        "Peer URL of a member of a running cluster, or several. A member with an empty directory adds itself to that "
+            + "cluster, and needs no --initial-cluster. The member ignores this option once it has a journal.",
         listens: false
     ) with
     {
@@ -163,14 +163,14 @@ public static class NodeOptions
     internal static readonly ConfigOption<bool> AutoJoin = Switch(
         Cluster,
         "auto-join",
-        "Let a node with an empty directory replace the silent member of its name, or add itself with --join. With "
-            + "false, only 'paxosctl member' changes the members. Use the same value on every node."
+        "Let a member with an empty directory replace the silent member of its name, or add itself with --join. With "
+            + "false, only 'paxosctl member' changes the members. Use the same value on every member."
     );
 
     internal static readonly ConfigOption<bool> MembersMoved = Switch(
         Cluster,
         "members-moved",
-        "The members have new peer URLs: use those in --initial-cluster, and write this node's into the member list. "
+        "The members have new peer URLs: use those in --initial-cluster, and write this member's into the member list. "
             + "Set it on every member, and remove it after the move. Never set it on a copy of a data directory."
     );
 
@@ -197,7 +197,7 @@ public static class NodeOptions
         Tls,
         "peer-cert-file",
         "FILE",
-        "Path to the PEM certificate chain for inbound and outbound peer connections. The node reloads "
+        "Path to the PEM certificate chain for inbound and outbound peer connections. The member reloads "
             + "changed files without a restart."
     );
 
@@ -279,7 +279,7 @@ public static class NodeOptions
         Storage,
         "snapshot-count",
         "N",
-        "Number of log entries between snapshots. The node waits for more entries if the stored data is much larger "
+        "Number of log entries between snapshots. The member waits for more entries if the stored data is much larger "
             + "than the log. A lower value shortens restarts. A higher value lets members catch up from the log "
             + "after a longer outage."
     );
@@ -323,14 +323,14 @@ public static class NodeOptions
         Times,
         "heartbeat-interval",
         "Interval between leader heartbeats. Use at least the round-trip time between members, and the same "
-            + "value on every node."
+            + "value on every member."
     );
 
     /// <summary>The time without a heartbeat after which a node may start an election.</summary>
     public static readonly ConfigOption<TimeSpan> ElectionTimeout = Duration(
         Times,
         "election-timeout",
-        "Time without a heartbeat before a node starts an election. Use at least 5 heartbeat intervals and "
+        "Time without a heartbeat before a member starts an election. Use at least 5 heartbeat intervals and "
             + "10 round trips. A lower value speeds up failover. A higher value tolerates slower networks and "
             + "disks."
     );
@@ -345,7 +345,7 @@ public static class NodeOptions
         Times,
         "max-pending-requests",
         "N",
-        "Maximum number of pending requests on this node, counted separately for reads and writes. Further "
+        "Maximum number of pending requests on this member, counted separately for reads and writes. Further "
             + "requests fail as overloaded."
     );
 

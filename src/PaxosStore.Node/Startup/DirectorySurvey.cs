@@ -127,7 +127,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         {
             throw new NodeStartupException(
                 $"the journal's database can't be used ({error}): check the database and --storage-connection, then "
-                    + "start the node again"
+                    + "start the member again"
             );
         }
 

@@ -87,7 +87,7 @@ internal sealed class NodeStart
     /// <param name="cancellation">Ends the start.</param>
     public async Task<StartupState> RunAsync(NodeContext node, JoinStep.Enter? joined, CancellationToken cancellation)
     {
-        var (plan, survey) = _pending ?? throw new InvalidOperationException("The node has started before.");
+        var (plan, survey) = _pending ?? throw new InvalidOperationException("The member has started before.");
         _pending = null;
         var snapshots = survey.Snapshots;
         var newState = plan.Action switch
@@ -99,7 +99,7 @@ internal sealed class NodeStart
         if (joined is not null)
         {
             plan = StartDecision.Join(plan, joined, NodeIdentity.CreateRandomId());
-            _log.Joining($"this node is the new member {joined.Member} of cluster {joined.Cluster.Id:x}");
+            _log.Joining($"this is the new member {joined.Member} of cluster {joined.Cluster.Id:x}");
         }
 
         Files.DeleteUnfinished();
@@ -241,7 +241,7 @@ internal sealed class NodeStart
         {
             throw new NodeStartupException(
                 $"data directory {_directory.Path} can't be read ({e.Message}): check the disk, and that "
-                    + "the node's user owns the directory and its files"
+                    + "the member's user owns the directory and its files"
             );
         }
     }

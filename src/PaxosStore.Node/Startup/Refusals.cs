@@ -10,7 +10,7 @@ internal static class Refusals
     private const string ReplaceOrRestore = $"{Replace} Otherwise {Restore}";
 
     public static StartRefusal NoPeerToJoin { get; } =
-        new("this node must join a running cluster, but knows no other member: set --join to the peer URL of one");
+        new("this member must join a running cluster, but knows no other member: set --join to the peer URL of one");
 
     public static StartRefusal FeatureLevel(StartFlags flags, DirectoryIdentity identity) =>
         new(
@@ -34,7 +34,7 @@ internal static class Refusals
     public static StartRefusal OtherMember(StartFlags flags, DirectoryIdentity identity, string address) =>
         new(
             $"{flags.Directory} belongs to member {identity.Node.Self} ('{identity.Name}') at {address}, but "
-                + $"this node is '{flags.Founder.Name}' at {flags.PeerUrl}: start it with that --name and peer URL, "
+                + $"this one is '{flags.Founder.Name}' at {flags.PeerUrl}: start it with that --name and peer URL, "
                 + "or with another --data-dir. If the member has moved, keep its name and add --members-moved"
         );
 

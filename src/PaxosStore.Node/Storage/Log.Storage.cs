@@ -14,7 +14,7 @@ internal static partial class Log
     [LoggerMessage(
         81,
         LogLevel.Warning,
-        "data that the node does not use is kept as {Path}; delete it once the cluster is healthy"
+        "data that the member does not use is kept as {Path}; delete it once the cluster is healthy"
     )]
     public static partial void SetAside(this ILogger log, string path);
 

@@ -173,7 +173,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         {
             _log.PeerUnreachable(
                 address,
-                $"the node that answers there advertises {origin}; check DNS and the peer URLs"
+                $"the member that answers there advertises {origin}; check DNS and the peer URLs"
             );
         }
 

@@ -52,7 +52,7 @@ internal sealed class PaxosSerializer(ExtendedActorSystem system) : SerializerWi
             JoinRequestManifest => JoinCodec.FromWire(WireJoinRequest.Parser.ParseFrom(bytes)),
             JoinAnswerManifest => JoinCodec.FromWire(WireJoinAnswer.Parser.ParseFrom(bytes)),
             _ => throw new ArgumentException(
-                $"unknown manifest '{manifest}': is a newer node talking to an older one?",
+                $"unknown manifest '{manifest}': is a newer member talking to an older one?",
                 nameof(manifest)
             ),
         };

@@ -358,7 +358,7 @@ internal static class WireCodec
                 w.StateChecksum.WantsReply
             ),
             _ => throw new InvalidDataException(
-                "The peer message has an unknown type: is a newer node talking to an older one?"
+                "The peer message has an unknown type: is a newer member talking to an older one?"
             ),
         };
 

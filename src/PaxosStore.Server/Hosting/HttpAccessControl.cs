@@ -44,7 +44,7 @@ internal sealed class HttpAccessControl(ServerOptions options)
 
     private static string HostRejectedMessage(string host) =>
         $"Host \"{host}\" is not in --host-whitelist. The request was rejected to prevent DNS rebinding "
-        + "(CVE-2018-5702). Add the host name if it belongs to this node, or use https.\n";
+        + "(CVE-2018-5702). Add the host name if it belongs to this member, or use https.\n";
 
     private Task CheckPortAndHostAsync(HttpContext http, RequestDelegate next)
     {

@@ -45,10 +45,10 @@ internal static partial class Log
     )]
     internal static partial void Waiting(this ILogger logger, string members, long waitedSeconds);
 
-    [LoggerMessage(6, LogLevel.Error, "the node can't start: {Reason}")]
+    [LoggerMessage(6, LogLevel.Error, "the member can't start: {Reason}")]
     internal static partial void CannotStart(this ILogger logger, string reason);
 
-    [LoggerMessage(7, LogLevel.Error, "the node must stop: {Reason}")]
+    [LoggerMessage(7, LogLevel.Error, "the member must stop: {Reason}")]
     internal static partial void NodeFailed(this ILogger logger, string reason);
 
     [LoggerMessage(8, LogLevel.Information, "stopping")]

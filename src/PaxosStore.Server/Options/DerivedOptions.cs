@@ -31,7 +31,7 @@ internal static class DerivedOptions
         {
             notices.Add(
                 $"{Join(detected.Select(address => $"{address.UsedBy} will use {address.Urls}"))}, because 0.0.0.0 and "
-                    + "[::] cannot be advertised; if they can't reach this node there, set "
+                    + "[::] cannot be advertised; if they can't reach this member there, set "
                     + $"{Join(detected.Select(address => address.Option.Flag))}"
             );
         }

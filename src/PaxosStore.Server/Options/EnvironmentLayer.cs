@@ -11,7 +11,7 @@ internal static class EnvironmentLayer
     {
         ["ETCD_UNSUPPORTED_ARCH"] = "",
         ["ETCD_ROOT_PASSWORD"] =
-            "environment variable ETCD_ROOT_PASSWORD is ignored: anyone who can reach this node can "
+            "environment variable ETCD_ROOT_PASSWORD is ignored: anyone who can reach this member can "
             + "read and write until you run 'paxosctl user add root' and 'paxosctl auth enable'",
     };
 

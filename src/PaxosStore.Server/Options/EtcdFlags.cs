@@ -51,7 +51,7 @@ internal static class EtcdFlags
         Switch("txn-mode-write-with-shared-buffer", EtcdStorageOnly, "true"),
         Value("compaction-batch-limit", "compaction does not stop writes", "1000"),
         Value("compaction-sleep-interval", "compaction does not stop writes", "10ms"),
-        Switch("initial-election-tick-advance", "a single node becomes leader immediately", "true"),
+        Switch("initial-election-tick-advance", "a single member becomes leader immediately", "true"),
         Switch("pre-vote", AlwaysEnabled, "true", "false"),
         Value("raft-read-timeout", "heartbeats monitor peer connections", "5s"),
         Value("raft-write-timeout", "heartbeats monitor peer connections", "5s"),
@@ -68,7 +68,7 @@ internal static class EtcdFlags
         Switch("enable-lease-checkpoint-persist", AlwaysEnabled, "true", "false"),
         Switch("stop-grpc-service-on-defrag", "defragmentation does not stop the service"),
         Value("warning-apply-duration", "the threshold for logging a slow apply is fixed", "100ms"),
-        Value("wait-cluster-ready-timeout", "clients are served as soon as the node is ready", "5s"),
+        Value("wait-cluster-ready-timeout", "clients are served as soon as the member is ready", "5s"),
         Value("downgrade-check-time", "feature levels govern upgrades", "5s"),
         Switch("next-cluster-version-compatible", "feature levels govern upgrades"),
         Value("eager-slots", "writes are batched as soon as one slot is in flight", "1"),
@@ -143,8 +143,8 @@ internal static class EtcdFlags
         Switch("force-new-cluster", "it is off") with
         {
             ErrorMessage =
-                "to create a single-member cluster from this data, stop the node and run: paxosctl recover "
-                + "--data-dir {data-dir}; then start the node without the flag",
+                "to create a single-member cluster from this data, stop the member and run: paxosctl recover "
+                + "--data-dir {data-dir}; then start the member without the flag",
         },
     ];
 

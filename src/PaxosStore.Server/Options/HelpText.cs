@@ -18,18 +18,18 @@ internal static class HelpText
 
             Usage: paxosstore [--flag value | --flag=value]...
 
-            Run a local single-node cluster:
+            Run a local single-member cluster:
 
               paxosstore
               paxosctl put hello world
 
-            Run the first node of a three-node cluster (change the name and listen URLs for the others):
+            Run the first of three members (change the name and listen URLs for the others):
 
               paxosstore --name n1 \
                 --listen-client-urls http://10.0.0.1:2379 --listen-peer-urls http://10.0.0.1:2380 \
                 --initial-cluster n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380
 
-            Run a local three-node test cluster (repeat with n2.conf and n3.conf):
+            Run a local test cluster of three members (repeat with n2.conf and n3.conf):
 
               paxosstore --config-file config/three-nodes/n1.conf
 
@@ -94,7 +94,7 @@ internal static class HelpText
                     .Append("` | ")
                     .Append(FormatCell(option))
                     .Append(" | ")
-                    .Append(option.Help)
+                    .Append(Escape(option.Help))
                     .Append(" |\n");
             }
 
@@ -105,9 +105,9 @@ internal static class HelpText
     }
 
     private static string FormatCell(ConfigOption option) =>
-        option.Default is { Length: > 0 } value
-            ? $"`{value}`"
-            : option.DerivedDefault.Replace("<", "\\<", StringComparison.Ordinal);
+        option.Default is { Length: > 0 } value ? $"`{value}`" : Escape(option.DerivedDefault);
+
+    private static string Escape(string text) => text.Replace("<", "\\<").Replace("|", "\\|").Replace("*", "\\*");
 
     private static void AppendOption(StringBuilder text, ConfigOption option)
     {

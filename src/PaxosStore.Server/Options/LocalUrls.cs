@@ -92,7 +92,7 @@ internal static class LocalUrls
             return;
         }
 
-        notices.Add($"members use TCP only: this node listens on a port instead of {socket.OriginalString}");
+        notices.Add($"members use TCP only: this member listens on a port instead of {socket.OriginalString}");
         if (values.Get(NodeOptions.ListenPeerUrls).Length == 0)
         {
             var loopback = new Uri(NodeSettings.IsTls(socket) ? "https://127.0.0.1:0" : "http://127.0.0.1:0");

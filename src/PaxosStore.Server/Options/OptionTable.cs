@@ -16,7 +16,7 @@ internal static class OptionTable
     private const string History = "Storage and history";
 
     internal static readonly ConfigOption<string> ConfigFile = Path(
-        "Node",
+        "Member",
         "config-file",
         "FILE",
         "Path to a HOCON file with options under the key 'paxosstore' (see config/paxosstore.conf), or to an "
@@ -151,7 +151,7 @@ internal static class OptionTable
     internal static readonly ConfigOption<TimeSpan> KeepAliveInterval = Duration(
         Clients,
         "grpc-keepalive-interval",
-        "Idle time after which the node pings a client connection; 0 disables pings.",
+        "Idle time after which the member pings a client connection; 0 disables pings.",
         allowsZero: true
     ) with
     {
@@ -300,8 +300,8 @@ internal static class OptionTable
         Users,
         "auth-token-ttl",
         "SECONDS",
-        "Idle time after which a simple token expires. The node that issues the token applies its own value, "
-            + "so use the same value on every node."
+        "Idle time after which a simple token expires. The member that issues the token applies its own value, "
+            + "so use the same value on every member."
     ) with
     {
         Default = "300",

@@ -88,7 +88,7 @@ internal static class PeerAddresses
         if (listenUrls.Any(url => url != chosen && !(OptionValue.IsWildcard(chosen) && url.Port == chosen.Port)))
         {
             notices.Add(
-                $"this node listens for peers on {NodeSettings.FormatUrl(chosen)} only: members have one address "
+                $"this member listens for peers on {NodeSettings.FormatUrl(chosen)} only: members have one address "
                     + $"each; list only that address in {NodeOptions.ListenPeerUrls.Flag}"
             );
         }
@@ -135,7 +135,7 @@ internal static class PeerAddresses
             {
                 notices.Add(
                     $"{urls.Key} is reached at {NodeSettings.FormatUrl(url)} only: members have one address each; "
-                        + $"list only that address in {NodeOptions.InitialCluster.Flag}, the same on every node"
+                        + $"list only that address in {NodeOptions.InitialCluster.Flag}, the same on every member"
                 );
             }
         }
@@ -147,7 +147,7 @@ internal static class PeerAddresses
         {
             notices.Add(
                 $"members on other machines can't reach {local.Name} at {NodeSettings.FormatUrl(local.Url)}: "
-                    + $"specify a non-loopback address in {NodeOptions.InitialCluster.Flag}, the same on every node"
+                    + $"specify a non-loopback address in {NodeOptions.InitialCluster.Flag}, the same on every member"
             );
         }
 

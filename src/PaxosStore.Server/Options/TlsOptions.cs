@@ -12,7 +12,8 @@ internal static class TlsOptions
         Tls,
         "cert-file",
         "FILE",
-        "Path to the PEM certificate chain for https:// client URLs. The node reloads changed files without a restart."
+        "Path to the PEM certificate chain for https:// client URLs. The member reloads changed files without a "
+            + "restart."
     );
 
     internal static readonly ConfigOption<string> KeyFile = Path(
@@ -54,7 +55,7 @@ internal static class TlsOptions
         Tls,
         "auto-tls",
         "Generate a self-signed certificate for client URLs if none is configured. Traffic is encrypted, but "
-            + "clients cannot verify the node."
+            + "clients cannot verify the member."
     );
 
     internal static readonly ConfigOption<string[]> CipherSuites = Words(

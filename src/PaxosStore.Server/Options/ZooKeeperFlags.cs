@@ -70,7 +70,7 @@ internal static class ZooKeeperFlags
         Group,
         "zookeeper-max-client-connections",
         "N",
-        "Maximum number of connections from one address to this node (maxClientCnxns). 0 means no limit.",
+        "Maximum number of connections from one address to this member (maxClientCnxns). 0 means no limit.",
         min: 0
     ) with
     {
@@ -101,7 +101,7 @@ internal static class ZooKeeperFlags
         "zookeeper-jaas-file",
         "FILE",
         "Enable SASL DIGEST-MD5 for the users in the section Server of this JAAS file. Use the same users on "
-            + "every node."
+            + "every member."
     );
 
     internal static readonly ConfigOption<bool> RequireSasl = Switch(

@@ -218,7 +218,7 @@ public sealed class JoinTests
     [Theory]
     [InlineData("token", "different --initial-cluster-token")]
     [InlineData("name", "belongs to member 'c'")]
-    [InlineData("stranger", "start this node with --join url-a")]
+    [InlineData("stranger", "start this member with --join url-a")]
     [InlineData("off here", "paxosctl member replace c url-c")]
     [InlineData("off there", "paxosctl member replace c url-c")]
     [InlineData("new, off there", "--auto-join is off, so add it first")]

@@ -160,7 +160,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
 
             var write = node.Store.ExecuteAsync(Commands.Put("after", "2"), CancellationToken.None).AsTask();
             var reason = await node.Failed.WaitAsync(MaxWait);
-            Assert.Matches("does not exist(.|\n)*the database, then start the node again", reason);
+            Assert.Matches("does not exist(.|\n)*the database, then start the member again", reason);
             await Assert.ThrowsAsync<KvException>(() => write);
         }
 

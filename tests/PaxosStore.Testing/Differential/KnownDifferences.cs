@@ -8,7 +8,7 @@ namespace PaxosStore.Testing.Differential;
 
 /// <summary>
 /// All intended differences from etcd 3.4, with their reasons. Any other difference fails the comparison. The report
-/// counts how often each applied; docs/use/etcd.md lists them for users.
+/// counts how often each applied; docs/reference/etcd.md lists them for users.
 /// </summary>
 internal static class KnownDifferences
 {

@@ -19,7 +19,7 @@ internal static class AgentLease
             Ttl = Ttl,
         };
 
-    /// <summary>No registration by a client gives a TTL to a check without a kind.</summary>
+    /// <summary>Only an agent's lease has a TTL and no kind.</summary>
     internal static bool IsLease(CatalogCheck check) =>
         check is { Id: CatalogCheck.NodeAlive, Kind: CheckKind.None, Ttl.Ticks: > 0 };
 
