@@ -3,7 +3,8 @@
 //   Build     compile everything, warnings are errors        Bench    compare with etcd on this machine
 //   Test      run every test project, two at a time          Cluster  start three members on this machine
 //   Simulate  run the simulator (--seeds=N)                  Publish  make both native executables; needs a C compiler
-//   Pack      make the NuGet packages and both tools         Release  Pack, and archives with checksums (docs/operate/install.md)
+//   Pack      make the NuGet packages and both tools         Release  Pack, and archives with checksums
+//   Docs      build the site in artifacts/docs; a broken link fails
 //   Ci        run all pre-merge checks; the last line is "N passed, N failed, N skipped"
 
 #load "scripts/release.cake"
@@ -101,8 +102,24 @@ Task("CheckFormat").Does(() =>
     tally.Add(exit == 0 ? new Counts(1, 0, 0) : new Counts(0, 1, 0) { Failures = ["the format check: run 'dotnet csharpier format .'"] });
 });
 
+// The API reference comes from the assemblies that Build made.
+Task("BuildDocs")
+    .IsDependentOn("Build")
+    .Does(() =>
+    {
+        CleanDirectory(artifacts + Directory("docs"));
+        CleanDirectory(artifacts + Directory("docs-api"));
+        var exit = StartProcess("dotnet", "docfx docs/site/docfx.json --warningsAsErrors");
+        tally.Add(exit == 0 ? new Counts(1, 0, 0) : new Counts(0, 1, 0) { Failures = ["the site: run 'dotnet cake --target=Docs'"] });
+    });
+
+Task("Docs")
+    .IsDependentOn("BuildDocs")
+    .Does(() => tally.RequireGreen());
+
 Task("Ci")
     .IsDependentOn("CheckFormat")
+    .IsDependentOn("BuildDocs")
     .IsDependentOn("TestPublished")
     .IsDependentOn("RunTests")
     .IsDependentOn("RunSimulator")

@@ -1,13 +1,11 @@
 using System.Text.RegularExpressions;
 using PaxosStore.Server.Hosting;
+using PaxosStore.Testing;
 
 namespace PaxosStore.Server.Tests;
 
 public sealed class HelpTests
 {
-    private const string TableStart = "<!-- options: start -->\n";
-    private const string TableEnd = "<!-- options: end -->";
-
     public static TheoryData<string> OptionNames => [.. OptionTable.All.Select(option => option.Name)];
 
     [Theory]
@@ -63,24 +61,8 @@ public sealed class HelpTests
         Assert.DoesNotContain(HelpText.Render().Split('\n'), line => line.Length > 120);
 
     [Fact]
-    public void The_reference_page_has_the_table_of_the_options()
-    {
-        const string path = "docs/reference/configuration.md";
-        var page = Repository.Read(path);
-        var start = page.IndexOf(TableStart, StringComparison.Ordinal) + TableStart.Length;
-        var end = page.IndexOf(TableEnd, StringComparison.Ordinal);
-        if (Environment.GetEnvironmentVariable("PAXOSSTORE_UPDATE_DOCS") == "1")
-        {
-            page = page[..start] + HelpText.RenderMarkdown() + page[end..];
-            File.WriteAllText(Path.Combine(Repository.Root, path), page);
-            end = page.IndexOf(TableEnd, StringComparison.Ordinal);
-        }
-
-        Assert.True(
-            HelpText.RenderMarkdown() == page[start..end],
-            $"{path} is out of date: run this test with PAXOSSTORE_UPDATE_DOCS=1"
-        );
-    }
+    public void The_reference_page_has_the_table_of_the_options() =>
+        GeneratedSection.Verify("docs/reference/configuration.md", "options", HelpText.RenderMarkdown());
 
     [Fact]
     public void The_sample_file_lists_every_key_with_its_default()

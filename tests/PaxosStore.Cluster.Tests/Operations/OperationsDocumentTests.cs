@@ -16,6 +16,13 @@ public class OperationsDocumentTests
 
     private static readonly string[] Hosts = [N1, N2, N3];
 
+    // Any page may have a procedure, and each must run.
+    private static readonly string[] Pages = Directory.GetFiles(
+        Path.Combine(Repository.Root, "docs"),
+        "*.md",
+        SearchOption.AllDirectories
+    );
+
     [SkippableFact]
     public async Task Every_procedure_works_on_the_documented_installation()
     {
@@ -25,7 +32,7 @@ public class OperationsDocumentTests
             Programs.Require(program);
         }
 
-        await DocumentRunner.RunAsync(["operate/install.md", "operate/tls.md", "operate/troubleshooting.md"], async runner =>
+        await DocumentRunner.RunAsync(Pages, async runner =>
         {
             await InstallAsync(runner);
             await UseCertificatesAsync(runner);

@@ -1,0 +1,2 @@
+- { name: Docs, href: ../, topicHref: ../README.md }
+- { name: .NET API, href: ../../artifacts/docs-api/ }

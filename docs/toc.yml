@@ -1,0 +1,72 @@
+# The sidebar of the site.
+- { name: Overview, href: README.md }
+- { name: Get started, href: start.md }
+- { name: Concepts, href: concepts.md }
+- { name: Guarantees, href: guarantees.md }
+- name: Use
+  items:
+    - { name: The shell, href: use/shell.md }
+    - { name: etcd's clients, href: use/etcd.md }
+    - { name: Consul's clients, href: use/consul.md }
+    - { name: The Consul agent, href: use/consul-agent.md }
+    - { name: ZooKeeper's clients, href: use/zookeeper.md }
+    - { name: Kubernetes, href: use/kubernetes.md }
+    - { name: Patroni, href: use/patroni.md }
+- name: Use from .NET
+  items:
+    - { name: Client, href: use/dotnet/client.md }
+    - { name: Host extensions, href: use/dotnet/extensions.md }
+    - { name: Embedded member, href: use/dotnet/embedded.md }
+    - { name: Akka.NET, href: use/dotnet/akka.md }
+    - { name: Choosing a lock, href: use/dotnet/choosing-a-lock.md }
+    - { name: Samples, href: ../samples/README.md }
+- name: Operate
+  items:
+    - { name: Install, href: operate/install.md }
+    - { name: Docker and Kubernetes, href: operate/containers.md }
+    - { name: Sizing, href: operate/sizing.md }
+    - { name: TLS, href: operate/tls.md }
+    - { name: Users and access, href: operate/access.md }
+    - { name: Backup and restore, href: operate/backup.md }
+    - { name: Members, href: operate/members.md }
+    - { name: Read replicas, href: operate/replicas.md }
+    - { name: Restart and upgrade, href: operate/upgrade.md }
+    - { name: Monitoring, href: operate/monitoring.md }
+    - { name: Dashboard, href: operate/dashboard.md }
+    - { name: Incidents, href: operate/incidents.md }
+    - { name: Troubleshooting, href: operate/troubleshooting.md }
+    - { name: Disaster recovery, href: operate/recovery.md }
+- name: Migrate
+  items:
+    - { name: Overview, href: migrate/README.md }
+    - { name: From etcd, href: migrate/etcd.md }
+    - { name: From Consul, href: migrate/consul.md }
+    - { name: From ZooKeeper, href: migrate/zookeeper.md }
+- name: Reference
+  items:
+    - { name: Configuration, href: reference/configuration.md }
+    - { name: paxosctl, href: reference/paxosctl.md }
+    - { name: Metrics, href: reference/metrics.md }
+    - { name: Messages, href: reference/messages.md }
+    - { name: Limits, href: reference/limits.md }
+    - { name: Storage, href: reference/storage.md }
+    - { name: etcd API, href: reference/etcd.md }
+    - { name: Consul API, href: reference/consul.md }
+    - { name: ZooKeeper API, href: reference/zookeeper.md }
+    - { name: Compatibility, href: reference/compatibility.md }
+    - { name: Changelog, href: ../CHANGELOG.md }
+    - { name: Security, href: ../SECURITY.md }
+- name: Internals
+  items:
+    - { name: Architecture, href: internals/architecture.md }
+    - { name: The protocol, href: ../src/PaxosStore.Consensus/README.md }
+    - { name: The state machine, href: ../src/PaxosStore.Kv/README.md }
+    - { name: A running member, href: ../src/PaxosStore.Node/README.md }
+    - { name: The APIs, href: ../src/PaxosStore.Api/README.md }
+    - { name: Testing, href: internals/testing.md }
+    - { name: Simulator, href: internals/simulator.md }
+    - { name: Campaigns, href: internals/campaigns.md }
+    - { name: Bugs found, href: internals/bugs.md }
+    - { name: Benchmarks, href: internals/benchmarks.md }
+    - { name: The cost of replicas, href: internals/replicas.md }
+    - { name: Contributing, href: ../CONTRIBUTING.md }
