@@ -38,7 +38,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
 
     public bool IsExpectedPiece(NodeId from, SnapshotPiece piece)
     {
-        if (!IsInProgress || from != _from || _request is null)
+        if (!IsInProgress || _isStoring || from != _from || _request is null)
         {
             return false;
         }

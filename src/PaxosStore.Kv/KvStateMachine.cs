@@ -13,7 +13,8 @@ namespace PaxosStore.Kv;
 public sealed class KvStateMachine
 {
     /// <summary>
-    /// The maximum number of leases that expire per batch. The remaining leases expire in later batches.
+    /// The maximum number of leases that expire per batch. Expiry also ends after one share of the batch's work. The
+    /// remaining leases expire in later batches.
     /// </summary>
     public const int MaxLeaseExpiriesPerBatch = 1_000;
 
@@ -81,6 +82,7 @@ public sealed class KvStateMachine
         }
 
         var storeBefore = Store;
+        var awaitedJump = _state.Cluster.AwaitsRevisionJump;
         var firstEvent = Store.History.End;
         var compactedBefore = Store.CompactedBytes;
         Store.SetPins(_pins.GetRanges());
@@ -103,15 +105,19 @@ public sealed class KvStateMachine
             applied[i] = ApplyOnce(envelopes[i], i);
         }
 
-        if (Store == storeBefore)
+        if (Store != storeBefore)
         {
-            Watches.Publish(_state.TakeView(), firstEvent);
+            _pins.Clear();
+        }
+
+        // A restore replaces the history or skips revisions. No event tells a watcher of that.
+        if (Store != storeBefore || awaitedJump != _state.Cluster.AwaitsRevisionJump)
+        {
+            Watches.Install(_state.TakeView());
         }
         else
         {
-            // A restore has replaced the keys and their history.
-            _pins.Clear();
-            Watches.Install(_state.TakeView());
+            Watches.Publish(_state.TakeView(), firstEvent);
         }
 
         Memory.OnStateChanged(View.UsedBytes, Store.CompactedBytes - compactedBefore);
@@ -228,12 +234,14 @@ public sealed class KvStateMachine
 
         // Compaction comes first, so that every revision of this batch is readable on its view.
         _state.Quota.CompactUnderPressure();
-        for (
-            var i = 0;
-            i < MaxLeaseExpiriesPerBatch && Store.Leases.FindFirstExpired(_state.LogTime) is { } expiredLeaseId;
-            i++
-        )
+        var maxWork = _state.Work + BatchBudget.DefaultShare;
+        for (var i = 0; i < MaxLeaseExpiriesPerBatch && _state.Work < maxWork; i++)
         {
+            if (Store.Leases.FindFirstExpired(_state.LogTime) is not { } expiredLeaseId)
+            {
+                break;
+            }
+
             Store.Author = LeaseEndings.CauseOf(Store.Leases.Table[expiredLeaseId]);
             _state.EndLease(expiredLeaseId);
         }

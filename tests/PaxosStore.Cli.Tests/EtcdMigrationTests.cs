@@ -44,6 +44,8 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
         Assert.Contains("2 keys from etcd", rehearsal.Error, StringComparison.Ordinal);
         Assert.Equal(MovePhase.None, _cluster.Store.View.Cluster.Move);
 
+        // The failed attempt leaves etcd's users in the cluster.
+        (await MigrateAsync("--source-user=root:secret", "--stop-command=exit 3")).AssertFailure(Ctl.Failure, "code 3");
         (await MigrateAsync("--source-user=root:secret", Stop)).AssertSuccess();
 
         var first = await Run.Async(_cluster, "get", "key", "--rev=2", "--user=root:secret");
@@ -80,6 +82,16 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
 
         (await MigrateAsync(Stop)).AssertSuccess();
         Assert.True(await TakesWritesAsync(_cluster.Client));
+    }
+
+    [SkippableFact]
+    public async Task Etcd_is_not_taken_for_the_new_cluster()
+    {
+        await StartEtcdAsync();
+
+        var run = await Run.Async(Arguments("etcd", "--yes", $"--endpoints={_etcd!.Endpoint}"));
+
+        run.AssertFailure(Ctl.BadUsage, "--endpoints names etcd itself");
     }
 
     [SkippableFact]

@@ -80,6 +80,25 @@ public sealed class TreeCopyTests
     }
 
     [Fact]
+    public async Task A_copy_succeeds_even_if_its_acls_shut_the_copying_user_out()
+    {
+        using var sourceStore = new InMemoryKvStore();
+        using var targetStore = new InMemoryKvStore();
+        await using var source = await ZooKeeperHost.StartAsync(sourceStore, options =>
+            options.SuperDigest = ZkAcl.Digest("super:secret").Id
+        );
+        await using var target = await ZooKeeperHost.StartAsync(targetStore);
+        using var theirs = await ZkClient.ConnectAsync(source.Port);
+        using var ours = await ZkClient.ConnectAsync(target.Port);
+        await theirs.DoAsync(Auth(Ann), Create("/ann", "secret", acl: [ZkAcl.Digest(Ann)]));
+
+        (await CopyAsync($"{source.Port}", $"{target.Port}", "--user", "super:secret")).AssertSuccess();
+
+        await ours.DoAsync(Auth(Ann));
+        Assert.Equal(await ShowAsync(theirs, "/ann"), await ShowAsync(ours, "/ann"));
+    }
+
+    [Fact]
     public async Task An_oversized_znode_or_a_dry_run_writes_nothing()
     {
         using var store = new InMemoryKvStore();

@@ -84,6 +84,16 @@ public class SnapshotFetchTests
         Assert.False(fetch.IsExpectedPiece(Other, Piece(1)));
     }
 
+    [Fact]
+    public void A_second_copy_of_a_piece_is_ignored_while_the_first_is_being_stored()
+    {
+        var (fetch, _) = Begun();
+
+        fetch.BeginStoringPiece();
+
+        Assert.False(fetch.IsExpectedPiece(Peer, Piece(0)));
+    }
+
     [Theory]
     [InlineData(11, 1, 3)]
     [InlineData(10, 2, 3)]

@@ -135,6 +135,55 @@ public partial class ApplyCostTests
     }
 
     [Fact]
+    public void A_session_declares_its_bindings()
+    {
+        _machine.Run(ManyChecks(200, "s"));
+        var before = _machine.View.DataBytes;
+
+        Assert.IsType<SessionResult>(_machine.Run(BoundSession(200)));
+
+        Assert.InRange(_machine.View.DataBytes - before, 1, BoundSession(200).AddedBytes());
+    }
+
+    [Fact]
+    public void A_transaction_copies_a_bounded_amount_of_stored_values()
+    {
+        var puts = Many(20, i => new PutOp(Bytes.Of($"k{i}"), new byte[1 << 20]));
+        _machine.RunAll([.. puts.Select(put => new WriteCommand(put))]);
+
+        AssertTooCostly(puts.Select(put => put with { Value = default, IgnoreValue = true }));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Node_checks_that_expire_together_stay_within_a_share_and_the_quota(bool compactsAutomatically)
+    {
+        const long QuotaBytes = 16 << 20;
+        var retention = compactsAutomatically ? Retention.Default : default;
+        _machine.Run(new PublishSettingsCommand(1, new MemberSettings(1, 1, QuotaBytes, retention)));
+        _machine.Run(new ConfigureCommand([1]));
+        var checks = Many(200, i => Check($"c{i}", "") with { Ttl = TimeSpan.FromSeconds(10) });
+        _machine.Run(new CatalogRegisterCommand(Node, true, null, checks, false, false));
+        AddServices(_machine, 1_000);
+
+        while (_machine.View.LeaseCount > 0)
+        {
+            var before = _machine.View.Work;
+            _machine.Tick(10);
+            Assert.InRange(_machine.View.Work - before, 1, 2 * BatchBudget.DefaultShare);
+            Assert.InRange(_machine.View.UsedBytes, 1, QuotaBytes + (QuotaBytes / 8));
+        }
+
+        Assert.Equal(200, Catalog.Checks.Count(check => check.Record.Status == CheckStatus.Critical));
+        var marked = Math.Max(
+            Catalog.LastChange(CatalogTopic.Health("s1")),
+            Catalog.LastChange(CatalogTopic.AllHealth)
+        );
+        Assert.Equal(_machine.View.Revision, marked);
+    }
+
+    [Fact]
     public void A_registration_declares_its_real_size()
     {
         var command = Registration(new string('s', 50_000));

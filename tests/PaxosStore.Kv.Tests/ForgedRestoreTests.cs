@@ -30,28 +30,25 @@ public class ForgedRestoreTests
     public void No_forged_record_that_passes_the_check_stops_the_state_machine()
     {
         var (refused, accepted) = (0, 0);
-        Assert.All(
-            Enumerable.Range(0, Histories),
-            seed =>
+        Assert.All(Enumerable.Range(0, Histories), seed =>
+        {
+            var source = ReadBackPropertyTests.RunHistory(seed, accepted: []);
+            var random = new Random(seed);
+            for (var i = 0; i < ForgeriesPerHistory; i++)
             {
-                var source = ReadBackPropertyTests.RunHistory(seed, accepted: []);
-                var random = new Random(seed);
-                for (var i = 0; i < ForgeriesPerHistory; i++)
+                var forged = source.On(Forge(source.View, store => ChangeOneRecord(store, random)));
+                if (Record.Exception(() => RecordInvariants.Check(forged.View.Reader, forged.View.Leases)) is { } e)
                 {
-                    var forged = source.On(Forge(source.View, store => ChangeOneRecord(store, random)));
-                    if (Record.Exception(() => RecordInvariants.Check(forged.View.Reader, forged.View.Leases)) is { } e)
-                    {
-                        Assert.IsType<FormatException>(e);
-                        refused++;
-                    }
-                    else
-                    {
-                        Exercise(forged, random);
-                        accepted++;
-                    }
+                    Assert.IsType<FormatException>(e);
+                    refused++;
+                }
+                else
+                {
+                    Exercise(forged, random);
+                    accepted++;
                 }
             }
-        );
+        });
 
         Assert.True(Math.Min(refused, accepted) > Histories, $"{refused} were refused and {accepted} accepted.");
     }

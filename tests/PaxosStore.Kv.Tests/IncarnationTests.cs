@@ -1,6 +1,8 @@
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Watch;
 using PaxosStore.Kv.Znodes;
 using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, string>;
 
@@ -64,6 +66,20 @@ public class IncarnationTests
             state.Apply(new LogBatch(state.View.AppliedSlot + 1, 1, state.View.LogTime, unixMs, [open]));
             return state;
         }
+    }
+
+    [Fact]
+    public void A_client_that_resumes_before_the_revision_jumps_learns_of_the_restore()
+    {
+        var state = BackupTests.Read(BackupTests.Write(new StateMachineHarness().State), new RestoreOptions());
+        Assert.Equal(state.View.Revision, state.View.Cluster.IndexFloor);
+        using var watcher = state.Watches.Open(new WatchSpec(Bytes.AllKeys, state.View.Revision + 50));
+
+        var open = CommandCodec.Encode(OtherClient, 0, 0, new OpenClientSessionCommand());
+        state.Apply(new LogBatch(state.View.AppliedSlot + 1, 1, state.View.LogTime, 1_800_000_000_000, [open]));
+
+        Assert.Equal(KvErrorCode.Compacted, Assert.Throws<KvException>(() => watcher.TryRead(1_000)).Code);
+        Assert.Equal(state.View.Revision, state.View.Cluster.IndexFloor);
     }
 
     [Fact]

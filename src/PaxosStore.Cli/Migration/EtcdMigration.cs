@@ -1,3 +1,4 @@
+using Grpc.Core;
 using System.CommandLine;
 using System.Diagnostics;
 using PaxosStore.Cli.Output;
@@ -90,19 +91,33 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
         );
     }
 
+    /// <summary>Chooses the user for the cluster, and returns how far an earlier attempt has come.</summary>
+    private async Task<RestoreStatus> ConnectAsync(ulong etcdClusterId)
+    {
+        const string NamesEtcd = "--endpoints names etcd itself; specify the members of the new cluster";
+        RestoreStatus status;
+        try
+        {
+            status = await _cluster.GetStatusAsync(session.Cancellation);
+        }
+        catch (PaxosStoreException e) when (e.InnerException is RpcException { StatusCode: StatusCode.Unimplemented })
+        {
+            throw new UsageException(NamesEtcd);
+        }
+
+        // The cluster has etcd's users from its first copy on.
+        var hasEtcdUsers = status is { Move: Move.Waiting or Move.Copied, RestoreId: not 0 };
+        var client = hasEtcdUsers ? session.Cluster.ConnectAs(etcd.Access.Credentials) : session.Client;
+        _cluster = new RestoreCalls(session, client);
+        var clusterId = (await client.Maintenance.GetStatusAsync(session.Cancellation)).ClusterId;
+        return clusterId == etcdClusterId ? throw new UsageException(NamesEtcd) : status;
+    }
+
     /// <summary>Checks both sides, and rehearses the copy and the comparison on the running etcd.</summary>
     private async Task<MigrationPlan> PlanAsync(EtcdMember[] members)
     {
-        if (
-            (await session.Client.Maintenance.GetStatusAsync(session.Cancellation)).ClusterId
-            == members[0].Status.ClusterId
-        )
-        {
-            throw new UsageException("--endpoints names etcd itself; specify the members of the new cluster");
-        }
-
+        var status = await ConnectAsync(members[0].Status.ClusterId);
         var summary = await _cluster.GetSummaryAsync();
-        var status = await _cluster.GetStatusAsync(session.Cancellation);
 
         // The other cluster may be serving, and a failure here would thaw etcd.
         if (status.Move == Move.None && await etcd.IsFrozenAsync())

@@ -86,9 +86,9 @@ internal sealed class TreeCopy(Session session, string? digest)
             await CheckAclsAsync(destination);
         }
 
-        // Writing takes two passes, and comparing reads both sides.
+        // Writing takes up to three passes, and comparing reads both sides.
         var size = Units.Size(_nodes.Sum(node => (long)node.Stat.DataLength));
-        _plan.Pause = 4 * time.Elapsed;
+        _plan.Pause = 5 * time.Elapsed;
         _plan.Moves.Add($"{Units.Count(_nodes.Count, "znode")} with {size}, and their ACLs, versions and zxids");
         _plan.Stays.AddRange(
             $"sessions and {Units.Count(_ephemerals, "ephemeral znode")}, which their clients must recreate",
@@ -102,9 +102,6 @@ internal sealed class TreeCopy(Session session, string? digest)
         time.Restart();
         using var client = await ConnectAsync(_to);
         await session.Prompts.ShowProgressAsync($"writing {_to}", report => WriteAsync(client, report));
-        await CompareAsync(client, _to);
-        using var source = await ConnectAsync(_from);
-        await CompareAsync(source, _from);
         _plan.Finish(
             session,
             $"copied {Units.Count(_nodes.Count, "znode")} with {size} from {_from} to {_to}; both sides are equal",
@@ -137,12 +134,15 @@ internal sealed class TreeCopy(Session session, string? digest)
             var replies = await client.SendAsync(paths.SelectMany(ReadAll));
             foreach (var (node, found) in batch.Zip(replies.Chunk(3)))
             {
-                if (!node.Matches(found[0], found[1]) || (tree == _from && HasNewChild(node, found[2])))
+                var isSame =
+                    tree == _to
+                        ? node.Matches(found[0], acl: null)
+                        : node.Matches(found[0], found[1]) && !HasNewChild(node, found[2]);
+                if (!isSame)
                 {
                     throw new CtlException(
                         $"{tree.Path(node.RelativePath)} at {tree.Server.Authority} has changed during the copy: "
-                            + $"stop the program that writes it, delete the copy at {_to} (zkCli.sh deleteall), and "
-                            + "copy again"
+                            + "stop the program that writes it"
                     );
                 }
             }
@@ -279,9 +279,23 @@ internal sealed class TreeCopy(Session session, string? digest)
                     ? [new(OpCode.SetData, path, request => request.Buffer(node.Data).Int(0))]
                     : [];
             });
+
+            // The destination continues above the pzxid, so fencing tokens never decrease.
+            await WriteBatchesAsync(client, report, "set the metadata of", (node, path) =>
+            {
+                var stat = node.Stat with { Pzxid = _lastZxid, Aversion = AclVersion(node, path) };
+                return [new(OpCode.Restore, path, request => request.Stat(stat))];
+            });
+
+            // The final ACLs may shut this client out. Their replies confirm them.
+            await CompareAsync(client, _to);
             await WriteBatchesAsync(client, report, "finished", (node, path) =>
-                Finish(node, path, currentAcl: path == "/" ? ZnodeAcl.Open : temporaryAcl)
+                HasFinalAcl(node, path)
+                    ? []
+                    : [new(OpCode.SetAcl, path, request => request.Acl(node.Acl).Int(AclVersion(node, path)))]
             );
+            using var source = await ConnectAsync(_from);
+            await CompareAsync(source, _from);
         }
         catch (CtlException e)
         {
@@ -290,25 +304,12 @@ internal sealed class TreeCopy(Session session, string? digest)
                     + "before you copy again"
             );
         }
-    }
 
-    /// <summary>Returns the requests that give a copied znode its metadata and its ACL.</summary>
-    private ZnodeRequest[] Finish(SourceZnode node, string path, ImmutableArray<AclEntry> currentAcl)
-    {
-        // The destination continues above the pzxid, so fencing tokens never decrease.
-        var stat = node.Stat with { Pzxid = _lastZxid };
-        if (node.Acl.SequenceEqual(currentAcl))
-        {
-            return [new(OpCode.Restore, path, request => request.Stat(stat))];
-        }
+        bool HasFinalAcl(SourceZnode node, string path) =>
+            node.Acl.SequenceEqual(path == "/" ? ZnodeAcl.Open : temporaryAcl);
 
         // Setting the ACL increments its version.
-        var aclVersion = stat.Aversion - 1;
-        return
-        [
-            new(OpCode.Restore, path, request => request.Stat(stat with { Aversion = aclVersion })),
-            new(OpCode.SetAcl, path, request => request.Acl(node.Acl).Int(aclVersion)),
-        ];
+        int AclVersion(SourceZnode node, string path) => node.Stat.Aversion - (HasFinalAcl(node, path) ? 0 : 1);
     }
 
     /// <summary>Sends the largest create as a read. The server checks the size and ignores the extra bytes.</summary>
@@ -426,10 +427,10 @@ internal sealed class TreeCopy(Session session, string? digest)
         ImmutableArray<AclEntry> Acl
     )
     {
-        /// <summary>Compares the znode with the replies to GetData and GetAcl.</summary>
-        public bool Matches(ZnodeReply data, ZnodeReply acl)
+        /// <summary>Compares the znode with the reply to GetData, and to GetAcl unless that is null.</summary>
+        public bool Matches(ZnodeReply data, ZnodeReply? acl)
         {
-            if (data.Error != ZnodeError.None || acl.Error != ZnodeError.None)
+            if (data.Error != ZnodeError.None || acl is { Error: not ZnodeError.None })
             {
                 return false;
             }
@@ -437,9 +438,10 @@ internal sealed class TreeCopy(Session session, string? digest)
             var hasSameData = data.Body.Buffer().GetValueOrDefault().Span.SequenceEqual(Data.GetValueOrDefault().Span);
             var stat = data.Body.Stat();
             return hasSameData
-                && acl.Body.Acl().ToHashSet().SetEquals(Acl)
-                && (stat.Czxid, stat.Mzxid, stat.Version, stat.Aversion)
-                    == (Stat.Czxid, Stat.Mzxid, Stat.Version, Stat.Aversion);
+                && (stat.Czxid, stat.Mzxid, stat.Version) == (Stat.Czxid, Stat.Mzxid, Stat.Version)
+                && (
+                    acl is not { } set || (stat.Aversion == Stat.Aversion && set.Body.Acl().ToHashSet().SetEquals(Acl))
+                );
         }
     }
 

@@ -3,6 +3,7 @@
 #
 #   ./install.sh paxosstore-VERSION-RUNTIME.tar.gz
 #
+# Before a restore, put --no-start first: members that start without data found a new, empty cluster.
 # Omit the archive if paxosstore and paxosctl are installed already. "paxosctl init" writes the folder.
 set -eu
 folder=$(dirname "$0")
@@ -12,6 +13,12 @@ fail() {
   echo "install.sh: $*" >&2
   exit 1
 }
+
+starts=true
+if [ "${1:-}" = --no-start ]; then
+  starts=false
+  shift
+fi
 
 [ "$(id -u)" = 0 ] || fail "run this script as root"
 [ $# -le 1 ] || fail "specify one archive, not $#"
@@ -55,5 +62,10 @@ done
 
 install -m 644 "$folder/paxosstore.service" /etc/systemd/system
 systemctl daemon-reload
-systemctl enable --quiet --now paxosstore || fail "the service did not start; 'journalctl -u paxosstore' shows why"
+systemctl enable --quiet paxosstore
+if [ $starts = false ]; then
+  echo "paxosstore is installed; start it with 'systemctl start paxosstore'"
+  exit
+fi
+systemctl start paxosstore || fail "the service did not start; 'journalctl -u paxosstore' shows why"
 echo "paxosstore is running: $(systemctl show --property StatusText --value paxosstore)"

@@ -560,6 +560,11 @@ internal sealed class CatalogEdit
         {
             Mark(CatalogTopic.Health(check.ServiceName));
         }
+        else if (_state is { Quota.AllowsRewrite: false })
+        {
+            // Expiry cannot be refused, and a marker for each service would grow the history without a limit.
+            Mark(CatalogTopic.AllHealth);
+        }
         else if (_markedNodes.Add(CatalogKeys.Of(CatalogKeys.Nodes, check.Node)))
         {
             // Each node is processed only once. A service that is added later updates its own marker.

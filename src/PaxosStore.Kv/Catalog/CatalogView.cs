@@ -286,11 +286,17 @@ public readonly struct CatalogTopic
     /// <summary>Moves of the key root, which change the result of every query for keys.</summary>
     public static CatalogTopic KeyRoot { get; } = new("root");
 
+    /// <summary>Changes that may concern the <see cref="Health"/> of any service. Only a full store marks it.</summary>
+    public static CatalogTopic AllHealth { get; } = new("health");
+
     /// <summary>A topic that never changes, for unsupported features.</summary>
     public static CatalogTopic Nothing { get; } = new("nothing");
 
     /// <summary>The keys to watch.</summary>
     public KeyRange Range => KeyRange.SingleKey(Key.AsMemory(1)) with { Space = KeySpace.Catalog };
+
+    /// <summary>Whether a query of this topic also depends on <see cref="AllHealth"/>.</summary>
+    public bool IsHealth { get; private init; }
 
     internal byte[] Key { get; }
 
@@ -310,5 +316,5 @@ public readonly struct CatalogTopic
 
     /// <summary>Changes to the instances of a service, their nodes or their checks.</summary>
     public static CatalogTopic Health(string service) =>
-        new("health", service) { Subject = CatalogKeys.Of(CatalogKeys.Instances, service) };
+        new("health", service) { Subject = CatalogKeys.Of(CatalogKeys.Instances, service), IsHealth = true };
 }

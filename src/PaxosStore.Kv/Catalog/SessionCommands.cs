@@ -11,6 +11,14 @@ public sealed record SessionCreateCommand(CatalogSession Session) : CatalogComma
 
     internal override bool UsesReserve => true;
 
+    /// <summary>Includes the index key that binds the session to each of its checks.</summary>
+    public override long AddedBytes()
+    {
+        var bindingBytes = RecordBytes + CatalogKeys.Binding(Session.Node, "", 0).Length;
+        var checks = Session.NodeChecks.Concat(Session.ServiceChecks);
+        return base.AddedBytes() + checks.Sum(check => (long)bindingBytes + CatalogKeys.Of(0, check).Length);
+    }
+
     internal static SessionCreateCommand Read(ref ByteReader reader) => new(CatalogSession.Read(ref reader));
 
     internal override void Write(ByteWriter writer) => Session.Write(writer.Byte(Tag));

@@ -80,10 +80,13 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
         }
 
         var lacksLease = Lease != 0 && !transaction.Store.Leases.IsClientLease(Lease);
-        var lacksKey =
-            (IgnoreValue || IgnoreLease)
-            && KeyTree.Find(transaction.Before.Root, KeyRange.InternalKey(Space, Key.Span))
-                is not { IsTombstone: false };
+        var needsKey = IgnoreValue || IgnoreLease;
+        var stored = needsKey ? KeyTree.Find(transaction.Before.Root, KeyRange.InternalKey(Space, Key.Span)) : null;
+        var lacksKey = needsKey && stored is not { IsTombstone: false };
+        if (IgnoreValue && stored is not null && transaction.HasBranches)
+        {
+            transaction.ChargeCopy(stored);
+        }
 
         // If both are missing, etcd reports the lease for a standalone put, and the key inside a transaction.
         if (lacksLease && !(lacksKey && transaction.HasBranches))

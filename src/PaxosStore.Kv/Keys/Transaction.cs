@@ -54,8 +54,15 @@ internal sealed class Transaction
     /// <summary>Charges a scan before it runs; false if earlier scans have exhausted the budget.</summary>
     public bool TryCharge(RangeOp scan)
     {
-        IsTooCostly = !Reads.TryAdd(scan);
+        IsTooCostly |= !Reads.TryAdd(scan);
         return !IsTooCostly;
+    }
+
+    /// <summary>Charges a stored value that a put writes again. A snapshot holds a copy for each version.</summary>
+    public void ChargeCopy(KeyVersion stored)
+    {
+        IsTooCostly |= _budget.IsExhausted;
+        _budget.Charge(stored.Value.Length / MvccStore.WrittenBytesPerUnit);
     }
 
     /// <inheritdoc cref="ReadMeter.RecordLast"/>

@@ -132,7 +132,6 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
             return;
         }
 
-        Cluster = Cluster with { AwaitsRevisionJump = false };
         var revision = Math.Clamp(BatchUnixMs, 0, MaxUnixMs) * RevisionsPerMs;
         if (revision > Store.Revision)
         {
@@ -143,6 +142,8 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
             // This clock is behind that of an earlier restore.
             Store.CompactAll(RestoreOptions.DefaultRevisionBump);
         }
+
+        Cluster = Cluster with { AwaitsRevisionJump = false, IndexFloor = Store.Revision };
     }
 
     /// <summary>Drops the unfinished restore, if there is one.</summary>
@@ -176,7 +177,6 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         Store.CompactAll(Math.Max(0, replaced.Revision - Store.Revision) + 2);
         Cluster = Cluster with { AwaitsRevisionJump = true };
         JumpRevision();
-        Cluster = Cluster with { IndexFloor = Store.Revision };
     }
 
     /// <summary>
@@ -201,6 +201,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
             {
                 MovedFrom = keepsSignedTokens ? Cluster.LastIncarnation : 0,
                 AwaitsRevisionJump = options.RevisionBump >= RestoreOptions.DefaultRevisionBump,
+                IndexFloor = options.RevisionBump > 0 ? Store.Revision : 0,
             },
             Auth = Auth.With(AuthTokens.None),
             Term = Term,

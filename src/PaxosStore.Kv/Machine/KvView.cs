@@ -226,6 +226,9 @@ public sealed class KvView
     public KvResult? FindCachedResult(ulong clientId, long requestNumber) =>
         Sessions.TryGetValue(clientId, out var session) ? session.Find(requestNumber) : null;
 
+    /// <summary>Returns whether a client session is open. An expired one has forgotten its results.</summary>
+    public bool HasSession(ulong clientId) => Sessions.ContainsKey(clientId);
+
     /// <summary>IDs of all leases in ascending order.</summary>
     public IReadOnlyList<long> LeaseIds()
     {

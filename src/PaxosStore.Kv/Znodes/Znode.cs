@@ -178,7 +178,11 @@ public sealed record Znode(ReadOnlyMemory<byte>? Data, ImmutableArray<AclEntry> 
     /// </summary>
     internal static ZnodeChange ChangeOf(ReadOnlyMemory<byte> record) => (ZnodeChange)record.Span[0];
 
-    internal static Znode Decode(ReadOnlyMemory<byte> record, ChildCounters children = default, int maxAclEntries = int.MaxValue)
+    internal static Znode Decode(
+        ReadOnlyMemory<byte> record,
+        ChildCounters children = default,
+        int maxAclEntries = int.MaxValue
+    )
     {
         var reader = new ByteReader(record[1..]) { MaxItems = maxAclEntries };
         return new Znode(reader.OptionalBytes(), ZnodeAcl.Read(ref reader))

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
@@ -256,14 +257,18 @@ internal sealed class RequestTracker
     public void OnInstalled(KvView view, TimeSpan now)
     {
         _view = view;
+        var hasLostResults = _isSessionOpen && !view.HasSession(_clientId);
         foreach (var write in _pendingWrites.Values.ToArray())
         {
-            if (view.FindCachedResult(_clientId, write.Number) is not { } result)
+            var result = hasLostResults
+                ? new RefusedResult(KvErrorCode.RequestForgotten)
+                : view.FindCachedResult(_clientId, write.Number);
+            if (result is null)
             {
                 continue;
             }
 
-            // The write was applied, but its result was too large to cache.
+            // The write may have been applied, but its result was too large to cache, or has expired with the session.
             if (result is RefusedResult { Code: KvErrorCode.RequestForgotten })
             {
                 write.Completion.TrySetException(new KvException(KvErrorCode.Timeout, KvOutcome.Unknown));
@@ -449,8 +454,9 @@ internal sealed class RequestTracker
             return;
         }
 
+        // Opening the session again would revive an expired one, and RenewSession relies on its end.
         _sessionUsedAt = now;
-        Write(new PendingWrite(new OpenClientSessionCommand()), now);
+        Write(new PendingWrite(new SequenceCommand([]) { Caller = Caller.Node }), now);
     }
 
     private void Complete(PendingWrite write, KvResult result, TimeSpan now)

@@ -187,7 +187,8 @@ internal static class AkkaConfig
                     replay-dispatcher = "akka.actor.default-dispatcher"
                     replay-filter.mode = off
                     recovery-event-timeout = 120s
-                    circuit-breaker { max-failures = 1, call-timeout = 20s, reset-timeout = 5s }
+                    # Truncation shares the breaker with writes, and may fail without harm.
+                    circuit-breaker { max-failures = {{int.MaxValue}}, call-timeout = 20s, reset-timeout = 5s }
                   }
                   sql {
                     class = "Akka.Persistence.Sql.Journal.SqlWriteJournal, Akka.Persistence.Sql"

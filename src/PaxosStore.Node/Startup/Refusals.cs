@@ -12,6 +12,12 @@ internal static class Refusals
     public static StartRefusal NoPeerToJoin { get; } =
         new("this member must join a running cluster, but knows no other member: set --join to the peer URL of one");
 
+    public static StartRefusal RestoreWhileJoining(StartFlags flags) =>
+        new(
+            $"{flags.Directory} holds a backup, so this member would restore a cluster of its own instead of joining "
+                + "one: list all members in --initial-cluster on every host, or empty the directory to join"
+        );
+
     public static StartRefusal FeatureLevel(StartFlags flags, DirectoryIdentity identity) =>
         new(
             $"{flags.Directory} needs feature level {identity.FeatureLevel}, but this program understands only level "

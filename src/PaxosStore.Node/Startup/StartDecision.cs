@@ -129,7 +129,8 @@ internal static class StartDecision
         // An interrupted import may have left its snapshot.
         if (disk.Backup is { } backup)
         {
-            return Import(backup, disk, flags);
+            var isAlone = founder.Start.Configurations[^1].Configuration.Members.Length == 1;
+            return flags.Joins && isAlone ? Refusals.RestoreWhileJoining(flags) : Import(backup, disk, flags);
         }
 
         if (disk.HasSnapshotFiles)

@@ -155,6 +155,23 @@ public sealed class RequestMonitorTests : IDisposable, IAuditSink, ILogger<Reque
         Assert.Equal([("change", 1), ("gap", 1)], CountEvents());
     }
 
+    [Fact]
+    public async Task A_write_that_its_own_compaction_overtakes_still_names_its_client()
+    {
+        using var writer = new AuditWriter(_store, _audit, this, _time);
+        writer.WriteNext();
+        _audit.RecordWrite(Alice, await PutAsync());
+        writer.WriteNext();
+
+        var revision = await PutAsync();
+        _audit.RecordWrite(Alice, revision);
+        await _store.ExecuteAsync(new CompactCommand(revision), default);
+        writer.WriteNext();
+
+        Assert.Equal([("change", 1), ("gap", 1), ("write", 1)], CountEvents());
+        Assert.Matches($"alice.*\"revision\":{revision}", _lines[^1]);
+    }
+
     public void Dispose()
     {
         _listener.Dispose();

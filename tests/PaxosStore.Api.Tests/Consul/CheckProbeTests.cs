@@ -1,3 +1,5 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Catalog;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Consul;
@@ -34,6 +36,18 @@ public class CheckProbeTests(CheckTarget target) : IClassFixture<CheckTarget>
         await using var host = await StartAsync();
 
         Assert.Matches("^" + expected, await RunAsync(host.Address, fields));
+    }
+
+    [Fact]
+    public async Task An_unreadable_definition_from_a_restore_stops_no_other_check()
+    {
+        await using var host = await StartAsync();
+        var none = ImmutableSortedDictionary<string, string>.Empty;
+        var node = new CatalogNode("forged", "", "127.0.0.1", none, none, IsImplied: false);
+        var check = new CatalogCheck("forged", "c", "c", Kind: CheckKind.Tcp, Definition: "{");
+        await host.Store.ExecuteAsync(new CatalogRegisterCommand(node, false, null, [check], false, false), default);
+
+        Assert.StartsWith("passing", await RunAsync(host.Address, "'TCP':':$http'"), StringComparison.Ordinal);
     }
 
     [SkippableFact]

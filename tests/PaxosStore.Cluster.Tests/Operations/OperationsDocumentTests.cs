@@ -111,7 +111,9 @@ public class OperationsDocumentTests
         await runner.FollowAsync("restore");
         await AssertRestoredAsync(runner, N2);
 
-        await runner.ShellAsync("paxosctl put later 2");
+        await runner.ShellAsync($"paxosctl put later 2; destroy {N2}; boot {N2}");
+        await runner.FollowAsync("reinstall");
+        await runner.ShellAsync("[ ! -e /var/lib/paxosstore/data ]", N2);
         await runner.FollowAsync("stop-all");
         await runner.FollowAsync("log", N1);
         await Task.WhenAll(Hosts.Select(host => runner.FollowAsync("restore-offline", host)));

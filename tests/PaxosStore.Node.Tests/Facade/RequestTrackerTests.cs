@@ -245,7 +245,40 @@ public sealed class RequestTrackerTests
         _harness.Tick(OneMillisecond);
         Assert.Equal(1, _harness.Tracker.PendingWrites);
         _harness.Tracker.OnLeaderChanged(TrackerHarness.Leader, _harness.Now);
-        Assert.IsType<OpenClientSessionCommand>(CommandCodec.Decode(_harness.ExpectProposal().Commands[0]).Command);
+        Assert.Single(_harness.ExpectProposal().Commands);
+    }
+
+    [Fact]
+    public void A_keep_alive_does_not_revive_an_expired_session_and_double_a_write()
+    {
+        _harness.OpenSession();
+        _harness.Tracker.OnLeaderChanged(null, _harness.Now);
+        _harness.Now += TimeSpan.FromMinutes(10);
+        _harness.Write("before");
+        _harness.Tick(OneMillisecond);
+        var write = _harness.Write("after");
+        _harness.AdvanceLogTime(TimeSpan.FromHours(2));
+        var revision = _harness.View.Revision;
+
+        _harness.Tracker.OnLeaderChanged(TrackerHarness.Leader, _harness.Now);
+        while (!write.Completion.Task.IsCompleted)
+        {
+            _harness.Choose(_harness.ExpectProposal());
+        }
+
+        Assert.Equal(revision + 2, _harness.View.Revision);
+    }
+
+    [Fact]
+    public void A_write_whose_session_a_snapshot_has_forgotten_is_not_sent_again()
+    {
+        _harness.OpenSession();
+        var write = _harness.Write("key");
+
+        _harness.Install(TimeSpan.FromHours(2), _harness.ExpectProposal());
+
+        AssertFailed(write.Completion.Task, KvErrorCode.Timeout, KvOutcome.Unknown);
+        Assert.Empty(_harness.TakeSent());
     }
 
     [Fact]

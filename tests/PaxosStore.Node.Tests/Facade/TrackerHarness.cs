@@ -66,6 +66,14 @@ internal sealed class TrackerHarness
         Tracker.OnInstalled(_state.View, Now);
     }
 
+    /// <summary>Chooses a proposal, which this node learns from a much later snapshot.</summary>
+    public void Install(TimeSpan later, Propose proposal)
+    {
+        Apply([proposal]);
+        _logTime += later;
+        Install();
+    }
+
     /// <summary>Gives the tracker a leader and opens its session.</summary>
     public TrackerHarness OpenSession()
     {

@@ -86,6 +86,14 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_member_that_joins_does_not_restore_a_cluster_of_its_own()
+    {
+        await StartAsync();
+        await RestoreAsync();
+        await RefusedAsync("a cluster of its own", settings => settings with { ClusterState = ClusterState.Existing });
+    }
+
+    [Fact]
     public async Task A_lost_and_found_directory_does_not_count_as_data()
     {
         Directory.CreateDirectory(Path.Combine(Home, "lost+found"));

@@ -287,7 +287,8 @@ internal sealed partial class Users : IWorkload
         var envelope = CommandCodec.Decode(bytes);
         var command = call?.Command ?? envelope.Command;
         HistoryChecker.Check(
-            envelope.ClientId == id && (call is not null || command is OpenClientSessionCommand),
+            envelope.ClientId == id
+                && (call is not null || command is OpenClientSessionCommand or SequenceCommand { Commands: [] }),
             "validity",
             $"a node sends {command} that nobody asked for"
         );

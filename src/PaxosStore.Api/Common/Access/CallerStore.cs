@@ -129,7 +129,7 @@ internal sealed class CallerStore(
             try
             {
                 var result = await store.ExecuteAsync(command with { Caller = caller, Origin = Origin }, cancellation);
-                Monitor.Audit.RecordCommand(this, command, isCertain: true);
+                Monitor.Audit.RecordCommand(this, command, result);
 
                 RequestAccount.Current?.Charge((long)result.RecordCount * IReadBudget.RecordBytes, scannedBytes: 0);
 
@@ -148,7 +148,7 @@ internal sealed class CallerStore(
             }
             catch (Exception e) when (e is OperationCanceledException or KvException { Outcome: KvOutcome.Unknown })
             {
-                Monitor.Audit.RecordCommand(this, command, isCertain: false);
+                Monitor.Audit.RecordCommand(this, command, result: null);
                 throw;
             }
         }
@@ -327,6 +327,12 @@ internal sealed class CallerStore(
         if (found.GuestOf is not null)
         {
             _guest = (credentials, view.Auth.Revision);
+
+            // An open API accepts an administrator's password, so it can be guessed here too.
+            if (credentials.Login is { } login && view.Auth.Users.GetValueOrDefault(login.User) is { IsRoot: true })
+            {
+                RecordRefusedSignIn(login.User);
+            }
         }
         else if (isLong)
         {

@@ -12,6 +12,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Kv.Users;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Api.Common;
 
@@ -31,9 +32,14 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
     /// <summary>The lines that may wait for a slow disk.</summary>
     public const int MaxQueuedLines = 2_048;
 
+    private const int MaxRememberedWrites = 8_192;
+
     private static readonly JsonWriterOptions Json = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
     private readonly Channel<string> _queue = Channel.CreateBounded<string>(MaxQueuedLines);
+    private readonly Channel<(Author Client, long Revision)> _writes = Channel.CreateBounded<(Author, long)>(
+        MaxRememberedWrites
+    );
     private readonly Counter<long>? _lost = sink is null
         ? null
         : meters
@@ -69,15 +75,63 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
 
     public void CountLost(long lines) => _lost?.Add(lines);
 
-    /// <summary>Records a command if it changes users, permissions or the store as a whole.</summary>
+    /// <summary>Records an administrator's command, or remembers who sent a change of data.</summary>
     /// <param name="sender">The sender.</param>
     /// <param name="command">The command.</param>
-    /// <param name="isCertain">False if the command may or may not have been applied.</param>
-    public void RecordCommand(CallerStore sender, KvCommand command, bool isCertain)
+    /// <param name="result">The result, or null if the command may or may not have been applied.</param>
+    public void RecordCommand(CallerStore sender, KvCommand command, KvResult? result)
     {
-        if (sink is not null && Describe(command) is var (operation, subject))
+        if (sink is null)
         {
-            RecordAdministration(sender.Client, operation, subject, isCertain);
+            return;
+        }
+
+        if (Describe(command) is var (operation, subject))
+        {
+            RecordAdministration(sender.Client, operation, subject, isCertain: result is not null);
+        }
+        else if (command is not (LeaseKeepAliveCommand or SessionRenewCommand or ZnodeRenewCommand))
+        {
+            RecordWrite(sender.Client, result?.Revision);
+        }
+    }
+
+    /// <summary>
+    /// Remembers the sender of a write until the history has shown it. A large write can cause its own compaction.
+    /// </summary>
+    /// <param name="client">The sender.</param>
+    /// <param name="revision">The revision after the write, or null if its outcome is unknown.</param>
+    public void RecordWrite(Author client, long? revision)
+    {
+        if (revision is { } known)
+        {
+            _writes.Writer.TryWrite((client, known));
+        }
+        else
+        {
+            Enqueue("write", client, json => json.WriteString("outcome", "unknown"));
+        }
+    }
+
+    /// <summary>Forgets the writes that the history has shown, and returns lines for those that it has lost.</summary>
+    /// <param name="writtenThrough">The last revision that the writer has passed.</param>
+    /// <param name="lostThrough">The last revision of the latest gap.</param>
+    public IEnumerable<string> TakeLostWrites(long writtenThrough, long lostThrough)
+    {
+        for (var i = 0; i < MaxRememberedWrites; i++)
+        {
+            if (!_writes.Reader.TryPeek(out var write) || write.Revision > writtenThrough)
+            {
+                yield break;
+            }
+
+            _writes.Reader.TryRead(out _);
+            if (write.Revision <= lostThrough)
+            {
+                yield return Format("write", time.GetUtcNow(), write.Client, json =>
+                    json.WriteNumber("revision", write.Revision)
+                );
+            }
         }
     }
 
@@ -162,8 +216,8 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
             return;
         }
 
-        // Anybody can cause refusals, so they must leave room for the lines of administrators.
-        var hasRoom = kind != "refused" || Queue.Count < MaxQueuedLines / 4 * 3;
+        // Anybody can cause the other lines, so they must leave room for those of administrators.
+        var hasRoom = kind == "admin" || Queue.Count < MaxQueuedLines / 4 * 3;
         if (!hasRoom || !_queue.Writer.TryWrite(Format(kind, time.GetUtcNow(), client, writeFields)))
         {
             CountLost(1);

@@ -18,12 +18,14 @@ internal sealed class AuditWriter(IKvStore store, AuditLog log, IAuditSink sink,
 
     private readonly long _startedAtUnixMs = time.GetUtcNow().ToUnixTimeMilliseconds();
     private long? _writtenThrough;
+    private long _lostThrough;
     private ulong _restoreId;
 
     /// <summary>Writes some of the waiting lines, and returns whether more may be waiting.</summary>
     internal bool WriteNext()
     {
         var lines = store.HasState ? ReadChanges() : [];
+        lines.AddRange(log.TakeLostWrites(_writtenThrough ?? 0, _lostThrough));
         for (var i = 0; i < LinesPerTurn && log.Queue.TryRead(out var line); i++)
         {
             lines.Add(line);
@@ -74,7 +76,7 @@ internal sealed class AuditWriter(IKvStore store, AuditLog log, IAuditSink sink,
                 // A restore skips revisions that never existed.
                 log.CountLost(view.Cluster.RestoreId == _restoreId ? view.CompactRevision - after : 0);
                 lines.Add(log.FormatGap(after, view.CompactRevision));
-                _writtenThrough = after = view.CompactRevision;
+                _writtenThrough = after = _lostThrough = view.CompactRevision;
             }
 
             _restoreId = view.Cluster.RestoreId;

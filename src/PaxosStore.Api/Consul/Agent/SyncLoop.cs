@@ -21,6 +21,7 @@ internal sealed class SyncLoop(
 
     private readonly LogThrottle _logThrottle = new(time);
     private string _version = "";
+    private ulong? _incarnation;
     private bool _isInSync;
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
@@ -73,7 +74,9 @@ internal sealed class SyncLoop(
             await checks.AssignAsync(reply.Checks);
         }
 
-        if (!reply.HasManifest)
+        var wasRestored = reply.Incarnation != (_incarnation ?? reply.Incarnation);
+        _incarnation = reply.Incarnation;
+        if (!reply.HasManifest || wasRestored)
         {
             files.RequestRegistration();
         }

@@ -27,7 +27,8 @@ internal sealed record SyncRequest(string Version, CheckState[] Results);
 /// <param name="Version">Changes whenever one of the checks changes.</param>
 /// <param name="Checks">The checks, or null if the agent has this version.</param>
 /// <param name="HasManifest">False if the agent has not registered its files since the node was created.</param>
-internal sealed record SyncReply(string Version, AssignedCheck[]? Checks, bool HasManifest);
+/// <param name="Incarnation">Changes with a restore, which brings back an older registration.</param>
+internal sealed record SyncReply(string Version, AssignedCheck[]? Checks, bool HasManifest, ulong Incarnation);
 
 /// <summary>A check's result. The store discards it if the check has changed since the revision.</summary>
 internal sealed record CheckState(string Id, long Revision, CheckStatus Status, string Output);

@@ -6,6 +6,7 @@ using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.AgentSupport;
@@ -33,7 +34,7 @@ internal sealed class AgentSyncEndpoint(ConsulStore store, IKvStore unguarded) :
         var results = request.Results.DistinctBy(result => result.Id, StringComparer.OrdinalIgnoreCase);
         await Task.WhenAll(results.Select(result => WriteResultAsync(agent, catalog, result, call.Aborted)));
 
-        var reply = CreateReply(agent, new CatalogView(store.View), request.Version);
+        var reply = CreateReply(agent, store.View, request.Version);
         var body = JsonSerializer.SerializeToUtf8Bytes(reply, AgentJson.Default.SyncReply);
         await call.WriteAsync(body, "application/json");
 
@@ -149,8 +150,9 @@ internal sealed class AgentSyncEndpoint(ConsulStore store, IKvStore unguarded) :
         );
     }
 
-    private static SyncReply CreateReply(AgentIdentity agent, CatalogView catalog, string knownVersion)
+    private static SyncReply CreateReply(AgentIdentity agent, KvView view, string knownVersion)
     {
+        var catalog = new CatalogView(view);
         var checks = catalog
             .ChecksOf(agent.Node)
             .Where(check => AgentLease.IsRunByAgent(catalog, check.Record))
@@ -163,7 +165,7 @@ internal sealed class AgentSyncEndpoint(ConsulStore store, IKvStore unguarded) :
         // A removal lowers the count, and any other change raises the highest revision.
         var version = $"{checks.Length}-{checks.Select(check => check.Stored.Revision).DefaultIfEmpty().Max()}";
         var hasManifest = AgentLease.Find(catalog, agent.Node) is { Definition.Length: > 0 };
-        return new SyncReply(version, version == knownVersion ? null : checks, hasManifest);
+        return new SyncReply(version, version == knownVersion ? null : checks, hasManifest, view.Cluster.Incarnation);
     }
 
     private static async Task<T> ReadAsync<T>(ConsulCall call, JsonTypeInfo<T> type)

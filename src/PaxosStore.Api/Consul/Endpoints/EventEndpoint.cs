@@ -58,7 +58,10 @@ internal sealed class EventEndpoint(ConsulStore store, ClientNodes nodes) : ICon
             .Where(IsTargeted)
             .ToArray();
         var index = events.LastOrDefault()?.LTime ?? 0;
-        return new BlockingResult(index, CatalogTopic.Events.Range, () => call.WriteJsonAsync(events));
+        return new BlockingResult(index, CatalogTopic.Events.Range, () => call.WriteJsonAsync(events))
+        {
+            IndexIsId = true,
+        };
 
         // Compiling is slow, and events often repeat their filters.
         bool IsTargeted(UserEvent fired)

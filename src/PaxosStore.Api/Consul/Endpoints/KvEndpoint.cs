@@ -74,18 +74,12 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
         GuardedStore.ThrowIfError(state.Check(range));
         var entry = new CatalogView(state.View).Key(key);
         var index = entry?.ModRevision ?? LastChangeOfAnyKey(state);
-        return Result(state, index, range, () => WriteEntryAsync(call, entry)) with
-        {
-            ModifyIndex = entry?.ModRevision,
-        };
+        return Result(index, range, () => WriteEntryAsync(call, entry)) with { ModifyIndex = entry?.ModRevision };
     }
 
     /// <summary>A move of the root counts as a change of every key.</summary>
-    private static BlockingResult Result(CallerView state, long index, KeyRange keys, Func<Task> writeAsync)
-    {
-        var moved = new CatalogView(state.View).LastChange(CatalogTopic.KeyRoot);
-        return new BlockingResult(Math.Max(index, moved), keys, writeAsync) { DependsOnRoot = true };
-    }
+    private static BlockingResult Result(long index, KeyRange keys, Func<Task> writeAsync) =>
+        new(index, keys, writeAsync) { WiderTopic = CatalogTopic.KeyRoot };
 
     private static byte[] UnderRoot(CallerView state, ReadOnlySpan<byte> key) => state.View.Auth.Apis.UnderRoot(key);
 
@@ -115,7 +109,7 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
         var range = KeyRange.Prefix(UnderRoot(state, prefix));
         var lastChange = state.View.LastChange(range);
         var index = lastChange > 0 ? lastChange : LastChangeOfAnyKey(state);
-        return Result(state, index, range, () => WriteListAsync(call, ReadEntries(), prefix.Length));
+        return Result(index, range, () => WriteListAsync(call, ReadEntries(), prefix.Length));
 
         ConsulEntry[] ReadEntries() =>
             [

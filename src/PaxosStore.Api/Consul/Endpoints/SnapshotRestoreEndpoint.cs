@@ -56,7 +56,9 @@ internal sealed class SnapshotRestoreEndpoint(ConsulStore store) : IConsulEndpoi
         }
 
         bool ReachesOtherApis(KvView state) =>
-            new CatalogView(state).HasOtherApisData || state.Auth.Apis.ConsulRoot != view.Auth.Apis.ConsulRoot;
+            state.Auth.Enabled
+            || new CatalogView(state).HasOtherApisData
+            || state.Auth.Apis.ConsulRoot != view.Auth.Apis.ConsulRoot;
     }
 
     private static async Task<RestoreImage> LoadAsync(ConsulCall call)

@@ -13,8 +13,11 @@ namespace PaxosStore.Api.Consul.State;
 /// <param name="WriteAsync">Writes the response body.</param>
 internal readonly record struct BlockingResult(long Index, KeyRange WatchedKeys, Func<Task> WriteAsync)
 {
-    /// <summary>Gets whether the result also changes when the key root moves.</summary>
-    internal bool DependsOnRoot { get; init; }
+    /// <summary>Gets a wider topic whose changes also count as changes of the result.</summary>
+    internal CatalogTopic? WiderTopic { get; init; }
+
+    /// <summary>Gets whether clients derive an ID from the index, so that a restore must not raise it.</summary>
+    internal bool IndexIsId { get; init; }
 
     /// <summary>
     /// Gets the index for a read that does not block, if it differs. Libraries such as libkv pass the index of a single
@@ -69,7 +72,10 @@ internal sealed class ConsulStore(
         {
             var catalog = OpenCatalog(state);
             var index = catalog.Records.LastChange(topic);
-            return new BlockingResult(index, topic.Range, () => call.WriteJsonAsync(query(catalog)));
+            return new BlockingResult(index, topic.Range, () => call.WriteJsonAsync(query(catalog)))
+            {
+                WiderTopic = topic.IsHealth ? CatalogTopic.AllHealth : null,
+            };
         });
     }
 
@@ -130,17 +136,16 @@ internal sealed class ConsulStore(
         var result = Run(query, state);
         var lastSeen = (ulong)result.Index <= index ? state.View.Revision : (long)index;
         call.Account?.EndRead();
-        return (
-            result.DependsOnRoot ? [result.WatchedKeys, CatalogTopic.KeyRoot.Range] : [result.WatchedKeys],
-            lastSeen
-        );
+        return (result.WiderTopic is { } wider ? [result.WatchedKeys, wider.Range] : [result.WatchedKeys], lastSeen);
     }
 
     /// <summary>A restored record keeps its old revision, so only the floor shows its client a change.</summary>
     private static BlockingResult Run(Func<CallerView, BlockingResult> query, CallerView state)
     {
         var result = query(state);
-        return result with { Index = Math.Max(result.Index, state.View.Cluster.IndexFloor) };
+        var floor = result.IndexIsId ? 0 : state.View.Cluster.IndexFloor;
+        var widerChange = result.WiderTopic is { } wider ? new CatalogView(state.View).LastChange(wider) : 0;
+        return result with { Index = Math.Max(result.Index, Math.Max(floor, widerChange)) };
     }
 
     private async Task<bool> WatchAsync(WatchSpec watch, CancellationToken cancellation)

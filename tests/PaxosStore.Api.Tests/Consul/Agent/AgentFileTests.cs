@@ -1,4 +1,7 @@
 using PaxosStore.Api.Consul.Agent;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Snapshot;
 
 namespace PaxosStore.Api.Tests.Consul.Agent;
 
@@ -6,7 +9,7 @@ public sealed class AgentFileTests : AgentTestBase
 {
     [Fact]
     [Trait("Suite", "Long")]
-    public async Task The_node_follows_its_files_across_a_reload_a_restart_and_its_removal()
+    public async Task The_node_follows_its_files_across_a_reload_a_restart_its_removal_and_a_restore()
     {
         WriteFile("a.json", """{"services":[{"name":"web"},{"name":"old"}],"check":{"name":"disk","ttl":"1h"}}""");
         var agent = await StartAgentAsync();
@@ -32,6 +35,16 @@ public sealed class AgentFileTests : AgentTestBase
 
         await Server.OkAsync("PUT agent/force-leave/app");
         await UntilAsync(agent, "agent/services", "new");
+
+        using var backup = new KvSnapshotReader();
+        backup.Add([.. KvSnapshot.Write(Host.Store.View).SelectMany(chunk => chunk.ToArray())]);
+        var image = new RestoreImage(backup.Complete(new RestoreOptions()).View, id: 1, isMove: false);
+        WriteFile("a.json", """{"service":{"name":"later"}}""");
+        await agent.OkAsync("PUT agent/reload");
+        KvCommand[] restore = [new RestoreBeginCommand(image.Offer), .. image.Pieces(), new RestoreCommitCommand(1)];
+        await Host.Store.ExecuteAsync(new SequenceCommand([.. restore]), default);
+        Assert.Equal(1UL, Host.Store.View.Cluster.RestoreId);
+        await UntilAsync(agent, "agent/services", "later");
 
         async Task<string> ListAsync(string kind) =>
             string.Join(' ', (await agent.OkAsync("GET agent/" + kind)).Json.AsObject().Select(item => item.Key));

@@ -1,14 +1,49 @@
+using System.IO.Compression;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Storage;
 
-/// <summary>Restores a backup that a running member wrote on its schedule.</summary>
+/// <summary>
+/// Every version reads its own backups, and the data directories and backups in <c>Fixtures/</c>. Never replace the
+/// fixture of a released level.
+/// </summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
-public sealed class ScheduledBackupRestoreTests
+public sealed class StoredFormatTests
 {
     private static readonly string[] Places = ["snapshot", "journal"];
+    private static readonly string Fixtures = Path.Combine(Repository.Root, "tests/PaxosStore.Cluster.Tests/Fixtures");
+
+    [Fact]
+    public async Task The_directory_and_the_backup_of_every_level_hold_the_data_of_all_apis()
+    {
+        var latest = Path.Combine(Fixtures, $"level-{FeatureLevel.Latest}.zip");
+        if (!File.Exists(latest))
+        {
+            await AllApisCluster.RunAsync(1, ["--snapshot-count=100"], node => RecordAsync(node, latest));
+            Assert.Fail($"The latest level had no fixture. Commit {latest}.");
+        }
+
+        foreach (var archive in Directory.GetFiles(Fixtures))
+        {
+            await AllApisCluster.RunAsync(1, [], async node =>
+            {
+                var fixture = Path.Combine(node.Cluster.Directory, "fixture");
+                await ZipFile.ExtractToDirectoryAsync(archive, fixture);
+                Wipe(node);
+                Directory.Move(Path.Combine(fixture, "data"), node.Process.DataDirectory);
+                await AssertDataAsync(node, hasLeases: true);
+                Assert.Contains("snapshot loaded", node.Process.LogSinceStart, StringComparison.Ordinal);
+
+                Wipe(node);
+                var backup = Path.Combine(fixture, "backup.snapshot");
+                await PaxosctlAsync("snapshot", "restore", backup, "--data-dir", node.Process.DataDirectory);
+                await AssertDataAsync(node, hasLeases: false);
+            });
+        }
+    }
 
     [Fact]
     public async Task A_scheduled_backup_restores_the_data_of_all_apis()
@@ -27,7 +62,7 @@ public sealed class ScheduledBackupRestoreTests
 
             var newest = backups.GetFiles("*.snapshot").Max(file => file.FullName)!;
             await PaxosctlAsync("snapshot", "restore", newest, "--data-dir", node.Process.DataDirectory);
-            await AssertDataAsync(node);
+            await AssertDataAsync(node, hasLeases: false);
 
             // The restored member rotates its own backups, and leaves those of its predecessor.
             await Poll.UntilAsync("backups rotate", () => Task.FromResult(Written() >= 3));
@@ -36,13 +71,25 @@ public sealed class ScheduledBackupRestoreTests
         backups.Delete(recursive: true);
     }
 
+    private static async Task RecordAsync(AllApisCluster node, string archive)
+    {
+        await WriteDataAsync(node);
+        var fixture = Directory.CreateDirectory(Path.Combine(node.Cluster.Directory, "fixture")).FullName;
+        var backup = Path.Combine(fixture, "backup.snapshot");
+        await PaxosctlAsync("--endpoints", node.Process.ClientUrl, "snapshot", "save", backup);
+        await node.Process.StopAsync(AllApisCluster.Timeout);
+        Directory.Move(node.Process.DataDirectory, Path.Combine(fixture, "data"));
+        Directory.CreateDirectory(Fixtures);
+        await ZipFile.CreateFromDirectoryAsync(fixture, archive);
+    }
+
     private static void Wipe(AllApisCluster node)
     {
         node.Process.Kill();
         Directory.Delete(node.Process.DataDirectory, recursive: true);
     }
 
-    private static async Task AssertDataAsync(AllApisCluster node)
+    private static async Task AssertDataAsync(AllApisCluster node, bool hasLeases)
     {
         await node.Cluster.StartAllAsync();
         using var zooKeeper = await ZkClient.ConnectAsync(node.ZooKeeperPort);
@@ -58,9 +105,10 @@ public sealed class ScheduledBackupRestoreTests
             );
             Assert.Equal([place], (await node.Grpc.Auth.UserGetAsync(new() { Name = place })).Roles);
 
-            // The restore bumps the revision, which ends sessions and leases.
-            Assert.DoesNotContain(place, await node.Consul.GetStringAsync("session/list"), StringComparison.Ordinal);
-            Assert.Equal(-1, (await node.Grpc.Lease.LeaseTimeToLiveAsync(new() { ID = place.Length })).TTL);
+            // A restore bumps the revision, which ends sessions and leases.
+            var sessions = await node.Consul.GetStringAsync("session/list");
+            Assert.Equal(hasLeases, sessions.Contains(place, StringComparison.Ordinal));
+            Assert.Equal(hasLeases, (await node.Grpc.Lease.LeaseTimeToLiveAsync(new() { ID = place.Length })).TTL > 0);
         }
     }
 
