@@ -91,7 +91,7 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
 
         var run = await Run.Async(Arguments("etcd", "--yes", $"--endpoints={_etcd!.Endpoint}"));
 
-        run.AssertFailure(Ctl.BadUsage, "--endpoints names etcd itself");
+        run.AssertFailure(Ctl.Usage, "--endpoints names etcd itself");
     }
 
     [SkippableFact]

@@ -1,4 +1,6 @@
 using System.Diagnostics;
+using System.Net;
+using System.Net.Sockets;
 using Grpc.Core;
 using PaxosStore.Testing;
 using Failures = PaxosStore.Kv.Primitives;
@@ -73,6 +75,28 @@ public class RetryTests
             new PaxosStoreClientOptions { Endpoints = [FreeUrl()], RequestTimeout = TimeSpan.FromSeconds(0.3) }
         );
         await FailsAsync(StoreError.Unavailable, client.PutAsync("k", "v"));
+    }
+
+    [SkippableFact]
+    public async Task A_write_that_is_unsafe_to_repeat_passes_over_a_host_that_is_down()
+    {
+        Skip.IfNot(OperatingSystem.IsLinux(), "only Linux drops the packets for a full backlog");
+        await using var healthy = await ApiHost.StartAsync();
+        using var silent = new TcpListener(IPAddress.Loopback, 0);
+        silent.Start(backlog: 0);
+        using var backlog = new TcpClient();
+        await backlog.ConnectAsync((IPEndPoint)silent.LocalEndpoint);
+        using var client = new PaxosStoreClient(
+            new PaxosStoreClientOptions
+            {
+                Endpoints = [$"http://{silent.LocalEndpoint}", healthy.Endpoint],
+                ConfigureHandler = handler => handler.ConnectTimeout = Timeout.InfiniteTimeSpan,
+            }
+        );
+
+        await client.Auth.AddRoleAsync("role");
+
+        Assert.Contains("role", healthy.Store.View.Auth.Roles.Keys);
     }
 
     [Fact]

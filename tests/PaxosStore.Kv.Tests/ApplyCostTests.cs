@@ -135,6 +135,30 @@ public partial class ApplyCostTests
     }
 
     [Fact]
+    public void A_small_request_decodes_a_bounded_number_of_strings()
+    {
+        var services = Many(8, i => Registration($"s{i}").Service! with { Tags = Many(120_000, _ => "t") });
+        _machine.RunAll([.. services.Select(service => Registration(service.Id) with { Service = service })]);
+        var gets = Many(60, i => (ConsulOp)new CatalogOp(ConsulVerb.Get, 0, Registration($"s{i % 8}").Service!));
+
+        Assert.Equal(KvErrorCode.TooCostly, ((RefusedResult)_machine.Run(new CatalogTxnCommand(gets))).Code);
+
+        AddTokens(_machine, 1);
+        var catalog = KeyRange.Prefix(default) with { Space = AclRule.KeyOf(AclResource.Service, "").Space };
+        _machine.Run(
+            new RoleGrantCommand("r", new Permission(Access: Access.ReadWrite, Range: catalog)) { Caller = Caller.Node }
+        );
+        var checks = Many(256, i => Check($"c{i}", $"s{i % 8}"));
+        var user = new Caller(Token(0).Token.User, _machine.View.Auth.Revision);
+        var registration = new CatalogRegisterCommand(Node, true, null, checks, true, false) { Caller = user };
+        var before = _machine.View.Work;
+
+        Assert.Equal(KvErrorCode.TooCostly, _machine.View.Check(user, registration));
+        Assert.Equal(KvErrorCode.TooCostly, ((RefusedResult)_machine.Run(registration)).Code);
+        Assert.InRange(_machine.View.Work - before, 1, 2 * WorkBudget.MaxUnits);
+    }
+
+    [Fact]
     public void A_session_declares_its_bindings()
     {
         _machine.Run(ManyChecks(200, "s"));

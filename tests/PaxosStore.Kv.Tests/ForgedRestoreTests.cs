@@ -75,6 +75,44 @@ public class ForgedRestoreTests
     }
 
     [Fact]
+    public void A_version_that_the_next_write_would_overflow_is_refused()
+    {
+        var source = new StateMachineHarness();
+        source.Put("key", "value");
+        source.View.Find(Bytes.InternalKey("key"))!.Version = long.MaxValue;
+
+        Assert.Throws<FormatException>(() => RecordInvariants.Check(source.View.Reader, source.View.Leases));
+    }
+
+    [Fact]
+    public void A_session_that_repeats_a_check_builds_its_binding_once()
+    {
+        var session = new CatalogSession(1, "", "n", default, false, "", default, ["a", "A", ""], ["a"]);
+
+        Assert.Equal(2, session.Bindings.Count());
+    }
+
+    [Fact]
+    public void No_command_writes_a_list_that_a_restore_would_refuse()
+    {
+        var source = new StateMachineHarness();
+        var node = ExtremeCommandTests.RegisterNode.Node;
+        var service = new CatalogService("a", "s", "s", [], "", 0, node.Meta, node.Meta, 1, 1, false);
+
+        Assert.IsType<RefusedResult>(Register(RestoreOffer.MaxItems + 1));
+        Assert.IsType<DoneResult>(Register(RestoreOffer.MaxItems));
+        RecordInvariants.Check(source.View.Reader, source.View.Leases);
+
+        KvResult Register(int tags) =>
+            source.Run(
+                ExtremeCommandTests.RegisterNode with
+                {
+                    Service = service with { Tags = [.. Enumerable.Repeat("", tags)] },
+                }
+            );
+    }
+
+    [Fact]
     public void Users_count_towards_the_offer_before_the_file_is_complete()
     {
         var source = new StateMachineHarness();

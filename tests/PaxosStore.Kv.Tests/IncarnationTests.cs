@@ -1,7 +1,7 @@
-using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 using PaxosStore.Kv.Znodes;
 using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, string>;

@@ -88,6 +88,18 @@ public class ZnodeTests
     }
 
     [Fact]
+    public void Counting_a_quota_is_charged_by_the_size_of_its_tree()
+    {
+        const string RootStats = "/zookeeper/quota/zookeeper_stats";
+        AssertWrite([.. Enumerable.Range(0, 50_000).Select(i => Create($"/n{i}"))]);
+        ZnodeOp[] recount = [Create(RootStats), new ZnodeDelete(RootStats)];
+
+        AssertWrite([.. recount]);
+
+        Assert.Equal(ZnodeError.BadArguments, Write([.. Enumerable.Repeat(recount, 6).SelectMany(ops => ops)]).Error);
+    }
+
+    [Fact]
     public void Etcd_commands_cannot_access_sessions_or_timers()
     {
         AssertWrite(

@@ -1,6 +1,6 @@
-using Grpc.Core;
 using System.CommandLine;
 using System.Diagnostics;
+using Grpc.Core;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Restores;

@@ -1,4 +1,6 @@
+using System.Net;
 using System.Net.Security;
+using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 
 namespace PaxosStore.Client.Transport;
@@ -6,6 +8,9 @@ namespace PaxosStore.Client.Transport;
 /// <summary>Turns the client's options into addresses and an HTTP client.</summary>
 internal static class HttpSetup
 {
+    // Long enough for one lost packet, which TCP sends again after a second.
+    private static readonly TimeSpan MinTcpTimeout = TimeSpan.FromSeconds(2);
+
     internal static Uri[] ParseEndpoints(PaxosStoreClientOptions options)
     {
         if (options.Endpoints.Count == 0)
@@ -33,6 +38,13 @@ internal static class HttpSetup
             KeepAlivePingTimeout = TimeSpan.FromSeconds(5),
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
         };
+        if (options.Endpoints.Count > 1)
+        {
+            var timeout = options.AttemptTimeout > MinTcpTimeout ? options.AttemptTimeout : MinTcpTimeout;
+            handler.ConnectCallback = (context, cancellation) =>
+                ConnectAsync(context.DnsEndPoint, timeout, cancellation);
+        }
+
         options.ConfigureHandler?.Invoke(handler);
         return new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
     }
@@ -56,6 +68,32 @@ internal static class HttpSetup
         }
 
         return ssl;
+    }
+
+    /// <summary>
+    /// Gives up early on a host that is down. A write that is not safe to retry has no attempt timeout, and would spend
+    /// its whole time there.
+    /// </summary>
+    private static async ValueTask<Stream> ConnectAsync(EndPoint host, TimeSpan timeout, CancellationToken cancellation)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(timeout);
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        try
+        {
+            await socket.ConnectAsync(host, limit.Token).ConfigureAwait(false);
+            return new NetworkStream(socket, ownsSocket: true);
+        }
+        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
+        {
+            socket.Dispose();
+            throw new SocketException((int)SocketError.TimedOut);
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
     }
 
     private static Uri Parse(string endpoint, bool needsTls)

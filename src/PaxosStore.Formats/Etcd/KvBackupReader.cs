@@ -301,7 +301,7 @@ public sealed class KvBackupReader
             return new KeyVersion(key, default, revision, isTombstone: true);
         }
 
-        if (modified != revision || created < 1 || created > revision || version < 1)
+        if (modified != revision || created < 1 || created > revision || version is < 1 or > RestoreOffer.MaxCounter)
         {
             throw new FormatException($"the key at revision {revision} has inconsistent metadata");
         }

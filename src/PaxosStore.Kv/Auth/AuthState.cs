@@ -21,7 +21,7 @@ public sealed class AuthState
     internal const int MaxExpiriesPerBatch = 1_000;
 
     // The quota cost of a user, a role, a permission or a grant, besides its names and keys.
-    private const long RecordBytes = 256;
+    internal const long RecordBytes = 256;
 
     internal static readonly ImmutableSortedSet<string> NoNames = ImmutableSortedSet.Create<string>(
         StringComparer.Ordinal

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Kv.Catalog;
 
@@ -15,6 +16,7 @@ internal sealed class AclEdit
     private ImmutableSortedDictionary<string, AuthRole> _roles;
     private AuthTokens _signedIn;
     private string _root;
+    private long _addedPermissions;
 
     /// <summary>
     /// Creates the built-in records if they are missing, and removes expired tokens. The APIs reject expired tokens
@@ -89,8 +91,7 @@ internal sealed class AclEdit
             )
         )
         {
-            // A policy can always be deleted, because that shrinks the roles.
-            if (policy is not null && !_edit.TryContinue())
+            if (!MayContinue(isDelete: policy is null))
             {
                 return;
             }
@@ -115,8 +116,7 @@ internal sealed class AclEdit
         var defaults = Defaults;
         foreach (var token in Tokens.Where(token => token.RoleIds().Contains(id)))
         {
-            // Like a policy, a role can always be deleted.
-            if (role is not null && !_edit.TryContinue())
+            if (!MayContinue(isDelete: role is null))
             {
                 return;
             }
@@ -201,6 +201,10 @@ internal sealed class AclEdit
         _edit.State.Auth = _edit.State.Auth.Changed(_users, _roles, _signedIn);
     }
 
+    /// <summary>A delete needs no budget while it shrinks the roles, as it does unless a restore forged them.</summary>
+    private bool MayContinue(bool isDelete) =>
+        (isDelete && _addedPermissions <= RestoreOffer.MaxItems) || _edit.TryContinue();
+
     private IEnumerable<AclRole> RolesOf(AclToken token) => token.RoleIds().Select(Role).OfType<AclRole>();
 
     private IEnumerable<string> PoliciesOf(AclToken token) =>
@@ -224,7 +228,9 @@ internal sealed class AclEdit
         var old = _roles.GetValueOrDefault(token.User)?.Permissions ?? [];
         budget.AllowChange(old.Sum(permission => RuleBytes + permission.Range.Start.Length));
         budget.ChargeBytes(rules.Concat(defaults).Sum(rule => RuleBytes + rule.Name.Length));
-        _roles = _roles.SetItem(token.User, new AuthRole(token.User, AclRule.Permissions(rules, defaults)));
+        var role = new AuthRole(token.User, AclRule.Permissions(rules, defaults));
+        _addedPermissions += role.Permissions.Length - old.Length;
+        _roles = _roles.SetItem(token.User, role);
     }
 
     private AclRule UnderRoot(AclRule rule) =>

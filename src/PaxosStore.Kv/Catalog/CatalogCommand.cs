@@ -33,9 +33,13 @@ public abstract record CatalogCommand : KvCommand
     internal sealed override KvErrorCode Check(in Authorizer caller, KvView view)
     {
         var error = Check(caller);
-        return error != KvErrorCode.None || MayRun(caller, new CatalogEdit(view))
-            ? error
-            : KvErrorCode.PermissionDenied;
+        if (error != KvErrorCode.None)
+        {
+            return error;
+        }
+
+        var edit = new CatalogEdit(view);
+        return MayRun(caller, edit) ? edit.Validate(admittedBytes: 0) : KvErrorCode.PermissionDenied;
     }
 
     internal sealed override KvResult Apply(KvState state)
@@ -120,7 +124,7 @@ public sealed record CatalogRegisterCommand(
             && (Service is not null || !Checks.IsEmpty || rights.Write(AclResource.Session, Node.Name));
         return (createsNodeImplicitly || rights.Put(Node, KeepsNode))
             && (Service is null || rights.Put(Service))
-            && Checks.All(rights.Put);
+            && rights.Put(Checks);
     }
 
     internal override KvResult Change(CatalogEdit edit)

@@ -18,6 +18,9 @@ internal sealed class CatalogEdit
     private const int MinCachedBytes = 256;
     private const int CacheBytes = 512 << 10;
 
+    // A decoded string is an object, and a reply keeps it.
+    private const int UnitsPerText = 2;
+
     // The staged deadlines by lease ID. Null removes the lease.
     private readonly SortedDictionary<long, TimeSpan?> _leases = [];
     private readonly SortedDictionary<byte[], CatalogTopic> _changedTopics = new(ByteOrder.Instance);
@@ -372,9 +375,9 @@ internal sealed class CatalogEdit
     {
         _leases[session.Id] = DeadlineOf(session);
         Write(CatalogKeys.Session(session.Id), session.Write, session.Id);
-        foreach (var check in session.NodeChecks.Concat(session.ServiceChecks).Append(""))
+        foreach (var binding in session.Bindings)
         {
-            Keys.Put(CatalogKeys.Binding(session.Node, check, session.Id), default);
+            Keys.Put(binding, default);
         }
 
         Mark(CatalogTopic.Sessions);
@@ -420,9 +423,9 @@ internal sealed class CatalogEdit
             }
         }
 
-        foreach (var check in session.NodeChecks.Concat(session.ServiceChecks).Append(""))
+        foreach (var binding in session.Bindings)
         {
-            Keys.Delete(CatalogKeys.Binding(session.Node, check, session.Id));
+            Keys.Delete(binding);
         }
 
         Keys.Delete(CatalogKeys.Session(session.Id));
@@ -618,6 +621,9 @@ internal sealed class CatalogEdit
         var writer = new ByteWriter(256);
         write(writer);
         _budget.ChargeBytes(writer.Written.Length);
+
+        // Whatever can be written can be restored.
+        _isIncomplete |= writer.LongestList > RestoreOffer.MaxItems;
         var content = new KeyContent(writer.Written.ToArray(), lease);
         if (Keys.Find(key) == content)
         {
@@ -647,6 +653,7 @@ internal sealed class CatalogEdit
         var record = read(ref reader);
         if (isLarge)
         {
+            _budget.Charge((long)reader.TextCount * UnitsPerText);
             Cache(key, content.Value, record);
         }
 

@@ -45,14 +45,8 @@ internal sealed class CatalogInvariants(MvccReader reader, IReadOnlyDictionary<l
         return read(ref bytes);
     }
 
-    private bool Holds(KeyVersion record, CatalogSession session)
-    {
-        var checks = session.NodeChecks.Concat(session.ServiceChecks).Append("");
-        var bindings = checks.Select(check => Binding(session.Node, check, session.Id));
-        return session.Id != 0
-            && record.Lease == session.Id
-            && IsAt(record, Session(session.Id), [.. new SortedSet<byte[]>(bindings, ByteOrder.Instance)]);
-    }
+    private bool Holds(KeyVersion record, CatalogSession session) =>
+        session.Id != 0 && record.Lease == session.Id && IsAt(record, Session(session.Id), session.Bindings);
 
     private bool Holds(KeyVersion record, PreparedQuery query) =>
         record.Lease == query.Session
@@ -95,10 +89,18 @@ internal sealed class CatalogInvariants(MvccReader reader, IReadOnlyDictionary<l
         }
     }
 
-    private bool IsAt(KeyVersion record, byte[] key, params byte[][] indexKeys)
+    private bool IsAt(KeyVersion record, byte[] key, params IEnumerable<byte[]> indexKeys)
     {
-        _expectedIndexKeys += indexKeys.Length;
-        return key.AsSpan().SequenceEqual(record.Key) && indexKeys.All(Exists);
+        foreach (var indexKey in indexKeys)
+        {
+            _expectedIndexKeys++;
+            if (!Exists(indexKey))
+            {
+                return false;
+            }
+        }
+
+        return key.AsSpan().SequenceEqual(record.Key);
     }
 
     private bool Exists(byte[] key) => KeyTree.Find(reader.Root, key) is { IsTombstone: false };

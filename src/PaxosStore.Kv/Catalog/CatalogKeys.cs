@@ -78,7 +78,7 @@ internal static class CatalogKeys
         var key = new List<byte> { (byte)KeySpace.Catalog, table };
         foreach (var name in names)
         {
-            key.AddRange(Encoding.UTF8.GetBytes(name.ToLowerInvariant().Replace('\0', '\uFFFD')));
+            key.AddRange(Encoding.UTF8.GetBytes(Fold(name)));
             key.Add(0);
         }
 
@@ -103,6 +103,25 @@ internal static class CatalogKeys
     public static long SessionOf(ReadOnlySpan<byte> key) => BinaryPrimitives.ReadInt64BigEndian(key[^8..]);
 
     public static byte[] Delay(ReadOnlySpan<byte> userKey) => [(byte)KeySpace.Catalog, Delays, .. userKey];
+
+    /// <summary>
+    /// Lowercases Latin, Greek and Cyrillic letters. Later scripts gain letters with each version of Unicode, so members
+    /// on different hosts could fold them differently.
+    /// </summary>
+    public static string Fold(string name) => string.Create(name.Length, name, FoldInto);
+
+    private static void FoldInto(Span<char> folded, string name)
+    {
+        for (var i = 0; i < name.Length; i++)
+        {
+            folded[i] = name[i] switch
+            {
+                '\0' => '\uFFFD',
+                < '\u0530' and var letter => char.ToLowerInvariant(letter),
+                var other => other,
+            };
+        }
+    }
 
     private static byte[] Of(byte table, long number)
     {

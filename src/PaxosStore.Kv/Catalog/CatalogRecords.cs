@@ -232,6 +232,14 @@ public sealed record CatalogSession(
     ImmutableArray<string> ServiceChecks
 )
 {
+    /// <summary>The index keys that bind the session to its node and to each of its checks.</summary>
+    internal IEnumerable<byte[]> Bindings =>
+        NodeChecks
+            .Concat(ServiceChecks)
+            .Append("")
+            .DistinctBy(CatalogKeys.Fold)
+            .Select(check => CatalogKeys.Binding(Node, check, Id));
+
     internal static CatalogSession Read(ref ByteReader reader) =>
         new(
             Id: reader.Signed(),

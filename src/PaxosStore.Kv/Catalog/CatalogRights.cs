@@ -32,6 +32,9 @@ internal sealed class CatalogRights(CatalogEdit edit, Authorizer caller)
     /// <summary>Returns whether the caller may write a check, and any existing check with the same ID.</summary>
     public bool Put(CatalogCheck check) => Owns(check) && ChangeCheck(check.Node, check.Id);
 
+    /// <summary>Stops when the budget is exhausted. The edit is then incomplete, and cannot be committed.</summary>
+    public bool Put(IEnumerable<CatalogCheck> checks) => checks.TakeWhile(_ => edit.TryContinue()).All(Put);
+
     // A missing record needs no permission: the command changes nothing, or fails.
 
     public bool ChangeService(string node, string id) =>

@@ -47,15 +47,21 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
         KvResult.Of(view.Check(caller, this)).OrThrow(view);
         var edit = new CatalogEdit(view);
         var authorizer = new Authorizer(view.Auth, view.Leases, caller);
-        return Ops.Any(op => op.MayWrite(edit))
-            ? new CatalogTxnResult([], FindDenied(edit, authorizer))
-            : (CatalogTxnResult)Prepare(edit, authorizer, Ops).OrThrow(view);
+        if (!Ops.Any(op => edit.TryContinue() && op.MayWrite(edit)))
+        {
+            return (CatalogTxnResult)Prepare(edit, authorizer, Ops).OrThrow(view);
+        }
+
+        var denied = FindDenied(edit, authorizer);
+        KvResult.Of(edit.Validate(admittedBytes: 0)).OrThrow(view);
+        return new CatalogTxnResult([], denied);
     }
 
     /// <summary>Authorizes all operations against the state before the transaction, as Consul does.</summary>
     private ImmutableArray<ConsulFailure> FindDenied(CatalogEdit edit, Authorizer caller) =>
         [
             .. Ops.Index()
+                .TakeWhile(_ => edit.TryContinue())
                 .Where(op => op.Item.IsDenied(edit, caller))
                 .Select(op => new ConsulFailure(op.Index, ConsulError.PermissionDenied, 0)),
         ];

@@ -48,7 +48,8 @@ public sealed record SessionCreateCommand(CatalogSession Session) : CatalogComma
 
         var session = Session with { Id = edit.NewLease() };
         edit.Begin(session);
-        return new SessionResult(session);
+        var error = edit.Validate(admittedBytes: 0);
+        return error == KvErrorCode.None ? new SessionResult(session) : new RefusedResult(error);
     }
 }
 

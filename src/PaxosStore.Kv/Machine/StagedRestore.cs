@@ -12,8 +12,11 @@ namespace PaxosStore.Kv.Machine;
 /// </param>
 public readonly record struct RestoreOffer(ulong Id, long Length, long StateBytes, bool IsMove)
 {
-    /// <summary>The longest list in a record of a restore. The default request limits allow no longer one.</summary>
+    /// <summary>The longest list in a catalog record or a znode.</summary>
     internal const int MaxItems = 1 << 18;
+
+    /// <summary>The highest version or revision in a restore. No store counts from here to an overflow.</summary>
+    public const long MaxCounter = 1L << 62;
 
     private const long MaxBytes = 1L << 50;
 

@@ -23,6 +23,9 @@ internal sealed class ByteWriter(int capacity, bool onlyCounts = false)
 
     public int Length => _length;
 
+    /// <summary>The number of items in the longest list that has been written.</summary>
+    public int LongestList { get; private set; }
+
     /// <summary>The number of bytes written, including discarded ones.</summary>
     public long Count => _discarded + _length;
 
@@ -132,7 +135,7 @@ internal sealed class ByteWriter(int capacity, bool onlyCounts = false)
     /// <summary>Writes the number of items, then each item.</summary>
     public ByteWriter List<T>(ImmutableArray<T> items, Action<ByteWriter, T> write)
     {
-        Unsigned((uint)items.AsSpan().Length);
+        ItemCount(items.AsSpan().Length);
         foreach (var item in items.AsSpan())
         {
             write(this, item);
@@ -149,7 +152,7 @@ internal sealed class ByteWriter(int capacity, bool onlyCounts = false)
     /// <summary>Writes name-value pairs, sorted by name.</summary>
     public ByteWriter Texts(ImmutableSortedDictionary<string, string> texts)
     {
-        Unsigned((uint)texts.Count);
+        ItemCount(texts.Count);
         foreach (var (name, value) in texts)
         {
             Text(name).Text(value);
@@ -164,6 +167,12 @@ internal sealed class ByteWriter(int capacity, bool onlyCounts = false)
         ++_nesting <= ByteCodec.MaxNesting ? this : throw new ArgumentException("Transactions nest too deep.");
 
     public void Leave() => _nesting--;
+
+    private void ItemCount(int count)
+    {
+        LongestList = Math.Max(LongestList, count);
+        Unsigned((uint)count);
+    }
 
     private void Reserve(int more)
     {

@@ -29,8 +29,8 @@ public sealed class KvSnapshotReader : IDisposable
     /// <summary>Gets whether the entire snapshot has been read and verified.</summary>
     public bool IsComplete { get; private set; }
 
-    /// <summary>Whether the snapshot is that of a restore, and may hold nothing that belongs to a cluster.</summary>
-    internal bool TakesOnlyData { get; init; }
+    /// <summary>Set for a restore, which comes from outside and may hold nothing that belongs to a cluster.</summary>
+    internal RestoreOffer? Offer { get; init; }
 
     /// <summary>The state as far as it has been read; null before the header.</summary>
     internal KvState? PartialState => _state ?? _builder?.State;
@@ -145,7 +145,7 @@ public sealed class KvSnapshotReader : IDisposable
             }
 
             Header = KvSnapshotHeader.Parse(_buffer);
-            _builder = new StateBuilder(Header, _verifier, TakesOnlyData);
+            _builder = new StateBuilder(Header, _verifier, Offer);
             _hash.AppendData(_buffer, 0, KvSnapshotHeader.Length);
             position = KvSnapshotHeader.Length;
             _offset = position;

@@ -1,4 +1,5 @@
 using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Znodes;
@@ -27,7 +28,7 @@ internal static class RecordInvariants
                 KeySpace.Znodes => znodes.Holds(record),
                 _ => record.Lease == 0 || MayHoldKeys(leases[record.Lease]),
             };
-            if (!holds)
+            if (!holds || record.Version > RestoreOffer.MaxCounter)
             {
                 var key = Convert.ToHexStringLower(record.Key, 1, Math.Min(record.Key.Length - 1, MaxShownBytes));
                 throw new FormatException($"record {key} of the key space {space} contradicts the other records");

@@ -48,7 +48,7 @@ public sealed record RestoreBeginCommand(RestoreOffer Offer) : RestoreStepComman
 
         state.DropRestore();
         state.Restore = new StagedRestore(Offer, state.LogTime + StagedRestore.IdleTime);
-        state.RestoreLoader = new RestoreLoader();
+        state.RestoreLoader = new RestoreLoader(Offer);
         return new DoneResult();
     }
 }
@@ -120,9 +120,6 @@ public sealed record RestoreCommitCommand(ulong Id) : RestoreStepCommand
 {
     internal const byte Tag = 112;
 
-    // Leaves room for the revisions of later writes and restores.
-    private const long MaxRevision = long.MaxValue / 4 * 3;
-
     internal static RestoreCommitCommand Read(ref ByteReader reader) => new(reader.Fixed64());
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Fixed64(Id);
@@ -138,7 +135,11 @@ public sealed record RestoreCommitCommand(ulong Id) : RestoreStepCommand
 
         var restored = state.RestoreLoader!.State;
         state.DropRestore();
-        if (restored is null || restored.Store.Revision > MaxRevision || restored.Auth.Revision > MaxRevision)
+        if (
+            restored is null
+            || restored.Store.Revision > Math.Max(state.Store.Revision, RestoreOffer.MaxCounter)
+            || restored.Auth.Revision > Math.Max(state.Auth.Revision, RestoreOffer.MaxCounter)
+        )
         {
             return new RefusedResult(KvErrorCode.RestoreInvalid);
         }

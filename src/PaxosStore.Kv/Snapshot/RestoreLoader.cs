@@ -3,9 +3,9 @@ using PaxosStore.Kv.Machine;
 namespace PaxosStore.Kv.Snapshot;
 
 /// <summary>Loads a restore with the reader that also loads a member's own snapshots.</summary>
-internal sealed class RestoreLoader : IRestoreLoader
+internal sealed class RestoreLoader(RestoreOffer offer) : IRestoreLoader
 {
-    private readonly KvSnapshotReader _reader = new() { TakesOnlyData = true };
+    private readonly KvSnapshotReader _reader = new() { Offer = offer };
 
     /// <inheritdoc/>
     public KvState? State => _reader.IsComplete ? _reader.PartialState : null;

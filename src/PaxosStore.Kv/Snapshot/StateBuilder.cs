@@ -1,3 +1,4 @@
+using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
@@ -7,8 +8,8 @@ namespace PaxosStore.Kv.Snapshot;
 /// <summary>Builds a state from snapshot records, and rejects inconsistent records.</summary>
 /// <param name="header">The header of the snapshot.</param>
 /// <param name="verifier">If not null, receives the key versions, which are then not added to the state.</param>
-/// <param name="takesOnlyData">See <see cref="KvSnapshotReader.TakesOnlyData"/>.</param>
-internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? verifier, bool takesOnlyData)
+/// <param name="offer">See <see cref="KvSnapshotReader.Offer"/>.</param>
+internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? verifier, RestoreOffer? offer)
 {
     private readonly KvState _state = new(LeaseEndings.End)
     {
@@ -39,7 +40,9 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
     /// <exception cref="FormatException">The record is damaged or out of order.</exception>
     public void Take(ReadOnlyMemory<byte> record)
     {
-        var reader = new ByteReader(record) { MaxItems = takesOnlyData ? RestoreOffer.MaxItems : int.MaxValue };
+        // The lists of a restore are grants and permissions, and its offer must cover each.
+        var maxItems = Math.Min(offer?.StateBytes / AuthState.RecordBytes ?? int.MaxValue, int.MaxValue);
+        var reader = new ByteReader(record) { MaxItems = (int)maxItems };
         var tag = (SnapshotTag)reader.Byte();
         var withSpace = tag.HasFlag(SnapshotTag.WithSpace);
         if (withSpace)
@@ -56,7 +59,7 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
             "the counters must appear exactly once, as the first record"
         );
         Require(Order(tag) >= Order(_last), "the record is out of order");
-        Require(!takesOnlyData || !BelongsToCluster(tag), "a restore holds the records of a running cluster");
+        Require(offer is null || !BelongsToCluster(tag), "a restore holds the records of a running cluster");
         Require(_last != SnapshotTag.Author || tag is SnapshotTag.Put or SnapshotTag.Delete, "an author has no event");
         _last = tag;
         switch (tag)
@@ -154,7 +157,7 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
         Require(live.Keys == header.LiveKeys, $"{live.Keys} of {header.LiveKeys} keys are alive");
         Require(live.Bytes == _counters.DataBytes, $"live keys take {live.Bytes} bytes, not {_counters.DataBytes}");
         Require(checksum == _counters.Checksum, "the checksum of the live keys and leases does not match");
-        if (takesOnlyData)
+        if (offer is not null)
         {
             RecordInvariants.Check(store.Reader, store.Leases.Table);
         }
@@ -181,7 +184,7 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
         Require(_state.Restore is null, "the restore appears twice");
         Require(restore.Offer.IsValid, "the restore is invalid");
         _state.Restore = restore;
-        _state.RestoreLoader = verifier is null ? new RestoreLoader() : null;
+        _state.RestoreLoader = verifier is null ? new RestoreLoader(restore.Offer) : null;
     }
 
     private void TakeRestorePiece(ReadOnlyMemory<byte> piece)

@@ -178,6 +178,10 @@ public sealed record Znode(ReadOnlyMemory<byte>? Data, ImmutableArray<AclEntry> 
     /// </summary>
     internal static ZnodeChange ChangeOf(ReadOnlyMemory<byte> record) => (ZnodeChange)record.Span[0];
 
+    /// <summary>Returns the length of a record's data, without decoding its ACL.</summary>
+    internal static int LengthOf(ReadOnlyMemory<byte> record) =>
+        new ByteReader(record[1..]).OptionalBytes()?.Length ?? 0;
+
     internal static Znode Decode(
         ReadOnlyMemory<byte> record,
         ChildCounters children = default,

@@ -12,8 +12,9 @@ namespace PaxosStore.Kv.Znodes;
 /// </summary>
 internal sealed class ZnodeEdit
 {
-    // Counting a quota's subtree has a fixed cost. Nine counts exhaust the budget.
+    // Counting a quota's subtree also scans the staged changes. At most nine counts fit into the budget.
     private const long RecountUnits = (WorkBudget.MaxUnits / 9) + 1;
+    private const long RecountUnitsPerZnode = 4;
 
     /// <summary>
     /// How long a container or an expired TTL node is kept after its last child is deleted. The delay lets client
@@ -136,7 +137,7 @@ internal sealed class ZnodeEdit
             return node;
         }
 
-        _budget.Charge(RecountUnits);
+        _budget.Charge(RecountUnits + (RecountUnitsPerZnode * Stored.CountDescendants(counted)));
         SetUsage(path, ZnodeQuota.GetUsage(Stored, _seen, counted));
         return node;
     }

@@ -97,7 +97,7 @@ public readonly struct ZnodeTree
     internal long BytesOfDescendants(string path) =>
         Live(ZnodeKeys.Children(path))
             .Concat(Live(ZnodeKeys.BelowChildren(path)))
-            .Sum(version => (long)Znode.Decode(version.Value).Length);
+            .Sum(version => (long)Znode.LengthOf(version.Value));
 
     internal ChildCounters CountersOf(string path) =>
         Live(ZnodeKeys.Of(ZnodeKeys.Counters, path)) is { } counters

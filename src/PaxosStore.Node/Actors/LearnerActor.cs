@@ -43,6 +43,7 @@ internal sealed class LearnerActor : UntypedActor
     private readonly ICancelable _watchdogTimer;
     private ImmutableArray<EffectiveConfiguration> _activeConfigurations;
     private bool _needsSnapshot;
+    private long? _receivingSlot;
     private bool _mayServe;
     private long _loggedPins;
 
@@ -169,6 +170,7 @@ internal sealed class LearnerActor : UntypedActor
 
         if (output.PieceToStore is { } piece)
         {
+            _receivingSlot = piece.Base.Through.Number;
             _snapshots.Tell(new ReceiveSnapshotPiece(piece));
         }
 
@@ -177,6 +179,12 @@ internal sealed class LearnerActor : UntypedActor
         foreach (var chosen in output.ValuesToApply)
         {
             Apply(chosen);
+        }
+
+        if (_state.View.AppliedSlot >= _receivingSlot)
+        {
+            _receivingSlot = null;
+            _snapshots.Tell(new SnapshotObsolete());
         }
 
         _progress.RecordChosen(Learner.HighestChosenSlot.Number);

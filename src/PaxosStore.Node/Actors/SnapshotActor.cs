@@ -30,6 +30,9 @@ internal sealed record SnapshotPieceStored(SnapshotPiece Piece);
 /// <summary>All pieces are stored; the snapshot is verified and durable.</summary>
 internal sealed record SnapshotReceived(LogBase Base, KvStateMachine State, long Bytes);
 
+/// <summary>The member has applied the slot of the snapshot that it was receiving, so it needs no more pieces.</summary>
+internal sealed record SnapshotObsolete;
+
 /// <summary>The received pieces are unusable.</summary>
 internal sealed record SnapshotRejected(string Reason);
 
@@ -50,6 +53,8 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
     // Newest first.
     private readonly List<SnapshotManifest> _manifests;
     private SnapshotReceiver? _receiver;
+    private bool _isReceiverBusy;
+    private bool _isReceiverObsolete;
 
     public SnapshotActor(
         NodeContext node,
@@ -93,7 +98,13 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
                 Receive(m.Piece);
                 break;
             case PieceProcessed m:
+                _isReceiverBusy = false;
                 OnPieceProcessed(m);
+                DropObsoleteReceiver();
+                break;
+            case SnapshotObsolete:
+                _isReceiverObsolete = true;
+                DropObsoleteReceiver();
                 break;
         }
     }
@@ -263,6 +274,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         {
             _receiver?.Dispose();
             _receiver = new SnapshotReceiver(_files, piece);
+            _isReceiverObsolete = false;
         }
 
         if (_receiver is not { } receiver)
@@ -271,6 +283,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             return;
         }
 
+        _isReceiverBusy = true;
         Task.Run(() => receiver.Add(piece))
             .PipeTo(
                 Self,
@@ -278,6 +291,16 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
                 () => new PieceProcessed(learner, piece, null, ""),
                 error => new PieceProcessed(learner, piece, null, error.GetBaseException().Message)
             );
+    }
+
+    /// <summary>Frees an unfinished transfer, which can hold almost a second state.</summary>
+    private void DropObsoleteReceiver()
+    {
+        if (_isReceiverObsolete && !_isReceiverBusy)
+        {
+            _receiver?.Dispose();
+            _receiver = null;
+        }
     }
 
     private void OnPieceProcessed(PieceProcessed m)
@@ -310,6 +333,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
                 return;
             }
 
+            _isReceiverBusy = true;
             Task.Run(receiver.Complete)
                 .PipeTo(
                     Self,

@@ -379,6 +379,8 @@ internal sealed class RequestTracker
                 return;
             }
 
+            // A deferred write goes first, or newer writes could spend its caller's share for ever.
+            writes.Sort(static (a, b) => a.Number.CompareTo(b.Number));
             _sessionUsedAt = now;
             Send(leader, writes, now);
         }

@@ -15,7 +15,8 @@ internal static class Refusals
     public static StartRefusal RestoreWhileJoining(StartFlags flags) =>
         new(
             $"{flags.Directory} holds a backup, so this member would restore a cluster of its own instead of joining "
-                + "one: list all members in --initial-cluster on every host, or empty the directory to join"
+                + "one. To restore, list all members in --initial-cluster, and remove --join and --initial-cluster-state. "
+                + "To join, empty the directory"
         );
 
     public static StartRefusal FeatureLevel(StartFlags flags, DirectoryIdentity identity) =>

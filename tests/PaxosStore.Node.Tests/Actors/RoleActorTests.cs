@@ -9,6 +9,7 @@ using PaxosStore.Node.Facade;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Messages;
 using PaxosStore.Node.Startup;
+using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Tests.Actors;
@@ -48,6 +49,35 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         Assert.Equal(7UL, Assert.Single(applied.Commands).ClientId);
         Assert.Same(applied.View, progress.View);
         Assert.Equal(new Slot(1), ((Learned)acceptor.ExpectMsg<PeerMessage>().Message).Through);
+    }
+
+    [Fact]
+    public void An_obsolete_snapshot_transfer_is_dropped()
+    {
+        var folder = Directory.CreateTempSubdirectory("paxosstore-transfer-");
+        var files = new SnapshotFiles(folder.FullName, NullLogger.Instance);
+        var snapshots = Sys.ActorOf(
+            Props.Create(() =>
+                new SnapshotActor(
+                    _node,
+                    files,
+                    new List<SnapshotManifest>(),
+                    _ => true,
+                    NullLogger.Instance,
+                    CancellationToken.None
+                )
+            )
+        );
+        var first = new SnapshotPiece(new LogBase(new Slot(7), default, []), 3, 0, default, new byte[1]);
+        snapshots.Tell(new ReceiveSnapshotPiece(first), TestActor);
+        snapshots.Tell(new SnapshotObsolete());
+        ExpectMsg<SnapshotPieceStored>();
+
+        snapshots.Tell(new ReceiveSnapshotPiece(first with { Index = 1 }), TestActor);
+
+        ExpectMsg<SnapshotRejected>();
+        Assert.Empty(folder.GetFiles("*", SearchOption.AllDirectories));
+        folder.Delete(recursive: true);
     }
 
     [Fact]

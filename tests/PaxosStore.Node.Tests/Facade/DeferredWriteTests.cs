@@ -39,6 +39,20 @@ public sealed class DeferredWriteTests
     }
 
     [Fact]
+    public void A_deferred_write_is_not_overtaken_by_a_newer_one()
+    {
+        PendingWrite[] older = [Touch(), Touch()];
+        var first = _harness.ExpectProposal();
+        var newer = new PendingWrite(older[0].Command!);
+        _harness.Tracker.Write(newer, _harness.Now);
+
+        _harness.Choose(first);
+        _harness.Choose(_harness.ExpectProposal());
+
+        Assert.Equal((true, false), (older[1].Completion.Task.IsCompleted, newer.Completion.Task.IsCompleted));
+    }
+
+    [Fact]
     public void A_write_that_was_deferred_in_a_slot_of_an_installed_snapshot_is_resent()
     {
         PendingWrite[] writes = [Touch(), Touch()];

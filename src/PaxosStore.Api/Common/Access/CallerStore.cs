@@ -129,7 +129,7 @@ internal sealed class CallerStore(
             try
             {
                 var result = await store.ExecuteAsync(command with { Caller = caller, Origin = Origin }, cancellation);
-                Monitor.Audit.RecordCommand(this, command, result);
+                Monitor.Audit.RecordCommand(this, command, view.Revision, result);
 
                 RequestAccount.Current?.Charge((long)result.RecordCount * IReadBudget.RecordBytes, scannedBytes: 0);
 
@@ -148,7 +148,7 @@ internal sealed class CallerStore(
             }
             catch (Exception e) when (e is OperationCanceledException or KvException { Outcome: KvOutcome.Unknown })
             {
-                Monitor.Audit.RecordCommand(this, command, result: null);
+                Monitor.Audit.RecordCommand(this, command, view.Revision, result: null);
                 throw;
             }
         }

@@ -12,7 +12,6 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Kv.Users;
-using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Api.Common;
 
@@ -78,8 +77,9 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
     /// <summary>Records an administrator's command, or remembers who sent a change of data.</summary>
     /// <param name="sender">The sender.</param>
     /// <param name="command">The command.</param>
+    /// <param name="before">The member's revision before the command was sent.</param>
     /// <param name="result">The result, or null if the command may or may not have been applied.</param>
-    public void RecordCommand(CallerStore sender, KvCommand command, KvResult? result)
+    public void RecordCommand(CallerStore sender, KvCommand command, long before, KvResult? result)
     {
         if (sink is null)
         {
@@ -90,7 +90,7 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
         {
             RecordAdministration(sender.Client, operation, subject, isCertain: result is not null);
         }
-        else if (command is not (LeaseKeepAliveCommand or SessionRenewCommand or ZnodeRenewCommand))
+        else if (result?.Revision != before && command is not (LeaseKeepAliveCommand or SessionRenewCommand))
         {
             RecordWrite(sender.Client, result?.Revision);
         }
