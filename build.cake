@@ -109,7 +109,7 @@ Task("BuildDocs")
     {
         CleanDirectory(artifacts + Directory("docs"));
         CleanDirectory(artifacts + Directory("docs-api"));
-        var exit = StartProcess("dotnet", "docfx docs/site/docfx.json --warningsAsErrors");
+        var exit = StartProcess("dotnet", "docfx docfx.json --warningsAsErrors");
         tally.Add(exit == 0 ? new Counts(1, 0, 0) : new Counts(0, 1, 0) { Failures = ["the site: run 'dotnet cake --target=Docs'"] });
     });
 
