@@ -5,7 +5,7 @@ namespace PaxosStore.Testing;
 /// <summary>A part of a documentation page, between two marks, whose text comes from the code.</summary>
 internal static class GeneratedSection
 {
-    private const string UpdateVariable = "PAXOSSTORE_UPDATE_DOCS";
+    private const string UpdateVariable = "PAXOSTEST_UPDATE";
 
     /// <summary>Asserts that the section has this text, or writes the text there on request.</summary>
     public static void Verify(string page, string name, string expected)
