@@ -313,7 +313,7 @@ internal sealed class CatalogEdit
     /// Returns how long a check may stay in its current status, or zero for no limit. A critical check can deregister a
     /// service, but not a node.
     /// </summary>
-    private static TimeSpan LimitOf(CatalogCheck check) =>
+    public static TimeSpan LimitOf(CatalogCheck check) =>
         check switch
         {
             { Status: not CheckStatus.Critical } => check.Ttl,
@@ -559,6 +559,11 @@ internal sealed class CatalogEdit
         if (check.ServiceId.Length > 0)
         {
             Mark(CatalogTopic.Health(check.ServiceName));
+        }
+        else if (_state is { Quota.AllowsRewrite: false })
+        {
+            // Expiry cannot be refused, and a marker for each service would grow the history without a limit.
+            Mark(CatalogTopic.AllHealth);
         }
         else if (_markedNodes.Add(CatalogKeys.Of(CatalogKeys.Nodes, check.Node)))
         {
