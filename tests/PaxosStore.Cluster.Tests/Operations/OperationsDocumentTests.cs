@@ -3,7 +3,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Operations;
 
-/// <summary>Installs three hosts as docs/operate/install.md says, and runs the other pages' procedures on them.</summary>
+/// <summary>Installs three hosts as docs/operate/install.md says, and runs all other procedures on them.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class OperationsDocumentTests

@@ -17,7 +17,8 @@ internal sealed record EtcdctlStep(
 )
 {
     /// <summary>
-    /// Gets the reason for an intended difference in the output (docs/reference/etcd.md). The exit codes must still be equal.
+    /// Gets the reason for an intended difference in the output (docs/reference/etcd.md). The exit codes must
+    /// still be equal.
     /// </summary>
     public string? KnownDifference { get; init; }
 
