@@ -74,14 +74,17 @@ internal static class HttpSetup
     /// Gives up early on a host that is down. A write that is not safe to retry has no attempt timeout, and would spend
     /// its whole time there.
     /// </summary>
-    private static async ValueTask<Stream> ConnectAsync(EndPoint host, TimeSpan timeout, CancellationToken cancellation)
+    private static async ValueTask<Stream> ConnectAsync(DnsEndPoint host, TimeSpan timeout, CancellationToken cancellation)
     {
+        var addresses = IPAddress.TryParse(host.Host, out var address)
+            ? [address]
+            : await Dns.GetHostAddressesAsync(host.Host, cancellation).ConfigureAwait(false);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(timeout);
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try
         {
-            await socket.ConnectAsync(host, limit.Token).ConfigureAwait(false);
+            await socket.ConnectAsync(addresses, host.Port, limit.Token).ConfigureAwait(false);
             return new NetworkStream(socket, ownsSocket: true);
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)

@@ -201,7 +201,7 @@ internal sealed class AclEdit
         _edit.State.Auth = _edit.State.Auth.Changed(_users, _roles, _signedIn);
     }
 
-    /// <summary>A delete needs no budget while it shrinks the roles, as it does unless a restore forged them.</summary>
+    /// <summary>A delete needs no budget unless it makes the roles much larger, as the end of a deny rule can.</summary>
     private bool MayContinue(bool isDelete) =>
         (isDelete && _addedPermissions <= RestoreOffer.MaxItems) || _edit.TryContinue();
 

@@ -105,8 +105,8 @@ internal static class CatalogKeys
     public static byte[] Delay(ReadOnlySpan<byte> userKey) => [(byte)KeySpace.Catalog, Delays, .. userKey];
 
     /// <summary>
-    /// Lowercases Latin, Greek and Cyrillic letters. Later scripts gain letters with each version of Unicode, so members
-    /// on different hosts could fold them differently.
+    /// Lowercases the basic Latin, Greek and Cyrillic blocks. Later blocks gain letters with each version of Unicode,
+    /// so members on different hosts could fold them differently.
     /// </summary>
     public static string Fold(string name) => string.Create(name.Length, name, FoldInto);
 

@@ -379,11 +379,28 @@ internal sealed class RequestTracker
                 return;
             }
 
-            // A deferred write goes first, or newer writes could spend its caller's share for ever.
-            writes.Sort(static (a, b) => a.Number.CompareTo(b.Number));
+            if (writes.Exists(static write => write.Attempts > 0))
+            {
+                writes = OldestFirstForEachUser(writes);
+            }
+
             _sessionUsedAt = now;
             Send(leader, writes, now);
         }
+    }
+
+    /// <summary>
+    /// Newer writes must not spend a user's share before a deferred one, or it could wait for ever. Each user keeps the
+    /// same places, so that deferred writes hold up nobody else.
+    /// </summary>
+    private static List<PendingWrite> OldestFirstForEachUser(List<PendingWrite> writes)
+    {
+        var places = writes.ConvertAll(write => (User: write.Command?.Caller?.User ?? "", Write: write));
+        var queues = places
+            .OrderBy(place => place.Write.Number)
+            .GroupBy(place => place.User, place => place.Write)
+            .ToDictionary(user => user.Key, user => new Queue<PendingWrite>(user));
+        return places.ConvertAll(place => queues[place.User].Dequeue());
     }
 
     private void Send(NodeId leader, List<PendingWrite> writes, TimeSpan now)

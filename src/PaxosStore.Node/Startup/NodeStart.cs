@@ -76,6 +76,7 @@ internal sealed class NodeStart
             Founds = action == StartAction.Found ? Identity.ClusterId : null,
             AllowsChange = Settings.AutoJoin,
             WantsToBeAdded = Settings.JoinUrls.Count > 0,
+            IsMarkedExisting = settings.ClusterState == ClusterState.Existing,
         };
         var peers = Settings.InitialCluster.Values.Concat(Settings.JoinUrls).Select(NodeSettings.FormatUrl);
         return new JoinAttempt(request, peers, Settings.Paxos);

@@ -301,7 +301,7 @@ internal static class StartDecision
 
         // A member that was moved while it was down knows its new address only from the flags. Without a sign of that,
         // the directory may be a copy of one that is in use.
-        var mayHaveMoved = isAlone || flags.Joins || log.MayList(identity.Node.Self, flags.PeerUrl);
+        var mayHaveMoved = isAlone || flags.IsMarkedExisting || log.MayList(identity.Node.Self, flags.PeerUrl);
         var moved = plan with
         {
             Warning = $"the member list here has {address}, not {flags.PeerUrl}; 'paxosctl member update' changes it",

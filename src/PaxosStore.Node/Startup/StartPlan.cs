@@ -11,6 +11,9 @@ internal sealed record StartFlags(string Directory, DirectoryIdentity Founder, u
     /// <summary>Whether a node without data must not found a cluster.</summary>
     public bool Joins { get; init; }
 
+    /// <summary>Whether the cluster state is <c>existing</c>, which etcd's procedure for a moved member sets.</summary>
+    public bool IsMarkedExisting { get; init; }
+
     /// <summary>Whether the flags name another node.</summary>
     public bool HasPeers { get; init; }
 

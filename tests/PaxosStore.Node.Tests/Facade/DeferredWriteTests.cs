@@ -1,3 +1,4 @@
+using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
@@ -53,6 +54,24 @@ public sealed class DeferredWriteTests
     }
 
     [Fact]
+    public void The_deferred_writes_of_busy_users_do_not_overtake_another_user()
+    {
+        foreach (var user in "aabbccdd")
+        {
+            Touch(user: $"{user}");
+        }
+
+        var first = _harness.ExpectProposal();
+        var light = new PendingWrite(Commands.Put("light", "1"));
+        _harness.Tracker.Write(light, _harness.Now);
+
+        _harness.Choose(first);
+        _harness.Choose(_harness.ExpectProposal());
+
+        Assert.IsType<WriteResult>(GetResult(light));
+    }
+
+    [Fact]
     public void A_write_that_was_deferred_in_a_slot_of_an_installed_snapshot_is_resent()
     {
         PendingWrite[] writes = [Touch(), Touch()];
@@ -80,10 +99,10 @@ public sealed class DeferredWriteTests
         return write.Completion.Task.Result;
     }
 
-    private PendingWrite Touch(bool returnsPrevious = false)
+    private PendingWrite Touch(bool returnsPrevious = false, string? user = null)
     {
         var put = new PutOp(Commands.Bytes("large"), default) { IgnoreValue = true, PreviousKv = returnsPrevious };
-        var write = new PendingWrite(new WriteCommand(put));
+        var write = new PendingWrite(new WriteCommand(put) { Caller = user is null ? null : new Caller(user, 1) });
         _harness.Tracker.Write(write, _harness.Now);
         return write;
     }

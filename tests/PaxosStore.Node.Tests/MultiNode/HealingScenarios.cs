@@ -61,13 +61,14 @@ public sealed class HealingScenarios
 
         var refusal = Assert.Throws<NodeStartupException>(() => StartAsC("copy"));
         Assert.Contains("belongs to member", refusal.Message, StringComparison.Ordinal);
+        Assert.Throws<NodeStartupException>(() => StartAsC("copy", new Uri(fleet.PeerUrl("a"))));
         StartAsC("twin");
 
         Assert.Contains("member 'c' is running", await fleet.FailureAsync("twin"), StringComparison.Ordinal);
         Assert.Contains(fleet["a"].Store.Status.Members, member => member.Id == fleet["c"].Store.Status.MemberId);
 
-        void StartAsC(string node) =>
-            fleet.Start(node, ["a", "b", node], adjust: settings => settings with { Name = "c" });
+        void StartAsC(string node, params Uri[] join) =>
+            fleet.Start(node, ["a", "b", node], adjust: settings => settings with { Name = "c", JoinUrls = join });
     }
 
     /// <summary>The founder's flags name no other member, so it must learn of them from their calls.</summary>
