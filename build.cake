@@ -91,8 +91,8 @@ Task("TestPublished")
     .IsDependentOn("Publish")
     .Does(() =>
     {
-        programsUnderTest["PAXOSSTORE_SERVER_DLL"] = MakeAbsolute(published + File("paxosstore")).FullPath;
-        programsUnderTest["PAXOSSTORE_CTL_DLL"] = MakeAbsolute(published + File("paxosctl")).FullPath;
+        programsUnderTest["PAXOSTEST_SERVER"] = MakeAbsolute(published + File("paxosstore")).FullPath;
+        programsUnderTest["PAXOSTEST_CTL"] = MakeAbsolute(published + File("paxosctl")).FullPath;
     });
 
 Task("CheckFormat").Does(() =>

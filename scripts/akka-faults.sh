@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 dotnet build -c Release tests/PaxosStore.Akka.Tests --nologo --verbosity quiet
-export PAXOSSTORE_OWN_NAMESPACES=1 PAXOSSTORE_AKKA_FAULTS=all
+export PAXOSTEST_OWN_NAMESPACES=1 PAXOSTEST_PROFILE=full
 exec unshare --net --mount --pid --fork --kill-child --mount-proc sh -c 'ip link set lo up && exec "$@"' sh \
   dotnet test -c Release --no-build tests/PaxosStore.Akka.Tests --filter 'SampleTests.One_cluster_survives' \
   --logger 'console;verbosity=detailed'

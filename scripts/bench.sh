@@ -8,8 +8,8 @@ dotnet build -c Release "$repo/tests/PaxosStore.Tools" --nologo -v q -nodeReuse:
 case " $* " in
   *" --help "* | *" -h "*) ;;
   *)
-    PAXOSSTORE_SERVER_DLL=$("$repo/scripts/publish.sh")
-    export PAXOSSTORE_SERVER_DLL
+    PAXOSTEST_SERVER=$("$repo/scripts/publish.sh")
+    export PAXOSTEST_SERVER
     ;;
 esac
 exec dotnet "$repo/tests/PaxosStore.Tools/bin/Release/net10.0/PaxosStore.Tools.dll" bench "$@"

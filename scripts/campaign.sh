@@ -33,7 +33,7 @@ s. "sim" spends half of its time on the whole store (--whole).
 
 If permitted, black-box nodes run in separate network and mount namespaces, which packet loss and full-disk faults
 require. The script lists and skips faults that this machine does not support (see scripts/install-test-tools.sh). It
-tests the published server, unless PAXOSSTORE_SERVER_DLL is set.
+tests the published server, unless PAXOSTEST_SERVER is set.
 
 Exit status: 0 no violation; 1 a violation or no valid run; 2 usage error.
 TEXT
@@ -53,15 +53,15 @@ seconds() {
 build() { dotnet build -c Release "$repo/tests/$1" --nologo -v q -nodeReuse:false </dev/null; }
 
 publish() {
-  PAXOSSTORE_SERVER_DLL=$("$repo/scripts/publish.sh" "$@")
-  export PAXOSSTORE_SERVER_DLL
+  PAXOSTEST_SERVER=$("$repo/scripts/publish.sh" "$@")
+  export PAXOSTEST_SERVER
 }
 
 # The namespaces isolate network and mount changes, and ensure that all nodes stop when the run exits.
 isolated() {
   local inside=(unshare --net --mount --pid --fork --kill-child --mount-proc)
-  if [ -z "${PAXOSSTORE_OWN_NAMESPACES:-}" ] && "${inside[@]}" sh -c 'ip link set lo up' 2>/dev/null; then
-    PAXOSSTORE_OWN_NAMESPACES=1 exec "${inside[@]}" sh -c 'ip link set lo up && exec "$@"' sh "$@"
+  if [ -z "${PAXOSTEST_OWN_NAMESPACES:-}" ] && "${inside[@]}" sh -c 'ip link set lo up' 2>/dev/null; then
+    PAXOSTEST_OWN_NAMESPACES=1 exec "${inside[@]}" sh -c 'ip link set lo up && exec "$@"' sh "$@"
   fi
   exec "$@"
 }

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Builds the server for this machine and prints its path: the native executable if there is a linker, or else an
-# assembly for "dotnet". --managed always builds the assembly. With PAXOSSTORE_SERVER_DLL set, it prints that path.
+# assembly for "dotnet". --managed always builds the assembly. With PAXOSTEST_SERVER set, it prints that path.
 set -euo pipefail
 
-if [ -n "${PAXOSSTORE_SERVER_DLL:-}" ]; then
-  echo "$PAXOSSTORE_SERVER_DLL"
+if [ -n "${PAXOSTEST_SERVER:-}" ]; then
+  echo "$PAXOSTEST_SERVER"
   exit
 fi
 

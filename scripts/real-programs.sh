@@ -25,8 +25,8 @@ into artifacts/tools, from conda-forge and Debian. Logs stay in artifacts/real-p
 minutes.
 
 Environment:
-  PAXOSSTORE_SERVER_DLL  run this server instead of building one
-  PAXOSSTORE_CTL_DLL     run this paxosctl instead of building one
+  PAXOSTEST_SERVER  run this server instead of building one
+  PAXOSTEST_CTL     run this paxosctl instead of building one
 TEXT
 }
 
@@ -73,10 +73,10 @@ for tool in dotnet ip ss unshare nsenter setpriv curl jq; do
   command -v "$tool" >/dev/null || die "$tool is not in the PATH; install it"
 done
 
-PAXOSSTORE_SERVER_DLL=$("$repo/scripts/publish.sh") || die "the build failed"
-[ -f "$PAXOSSTORE_SERVER_DLL" ] || die "there is no server at $PAXOSSTORE_SERVER_DLL; check PAXOSSTORE_SERVER_DLL"
-PAXOSSTORE_SERVER_DLL=$(realpath "$PAXOSSTORE_SERVER_DLL")
-export PAXOSSTORE_SERVER_DLL
+PAXOSTEST_SERVER=$("$repo/scripts/publish.sh") || die "the build failed"
+[ -f "$PAXOSTEST_SERVER" ] || die "there is no server at $PAXOSTEST_SERVER; check PAXOSTEST_SERVER"
+PAXOSTEST_SERVER=$(realpath "$PAXOSTEST_SERVER")
+export PAXOSTEST_SERVER
 
 trap 'exit 130' INT
 failed=()

@@ -8,10 +8,3 @@ public class ProcessCollection
 {
     public const string Name = "processes";
 }
-
-/// <summary>Reads the size of a scenario from an environment variable.</summary>
-internal static class TestSize
-{
-    public static int FromEnvironment(string variable, int defaultValue) =>
-        int.TryParse(Environment.GetEnvironmentVariable(variable), out var amount) ? amount : defaultValue;
-}

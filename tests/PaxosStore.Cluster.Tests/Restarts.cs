@@ -8,10 +8,10 @@ namespace PaxosStore.Cluster.Tests;
 internal static class Restarts
 {
     /// <summary>
-    /// Kills each node in turn and asserts that it serves again within PAXOSSTORE_READY_MS. Then kills all nodes
-    /// together and only reports the restart time, because the nodes compete for the same processors.
+    /// Kills each node in turn and asserts that it serves again within the limit. Then kills all nodes together
+    /// and only reports the restart time, because the nodes compete for the same processors.
     /// </summary>
-    public static async Task MeasureAsync(TestCluster cluster, ITestOutputHelper output)
+    public static async Task MeasureAsync(TestCluster cluster, TimeSpan limit, ITestOutputHelper output)
     {
         var stopwatch = new Stopwatch();
         foreach (var node in cluster.Nodes)
@@ -23,11 +23,7 @@ internal static class Restarts
                 output,
                 $"{node.Name} killed, serves again after {stopwatch.Elapsed.TotalSeconds:F1} s"
             );
-            Assert.InRange(
-                stopwatch.Elapsed.TotalMilliseconds,
-                0,
-                TestSize.FromEnvironment("PAXOSSTORE_READY_MS", defaultValue: 30_000)
-            );
+            Assert.InRange(stopwatch.Elapsed, TimeSpan.Zero, limit);
         }
 
         foreach (var node in cluster.Nodes)

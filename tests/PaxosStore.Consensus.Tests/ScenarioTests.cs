@@ -1,10 +1,11 @@
 using System.Runtime.CompilerServices;
+using PaxosStore.Testing;
 
 namespace PaxosStore.Consensus.Tests;
 
 /// <summary>
 /// Scripts with reviewed output. A line at the left margin is a step; the indented lines after it are its effects.
-/// PAXOSSTORE_UPDATE_SCENARIOS=1 writes the current output into the scripts; review the difference.
+/// PAXOSTEST_UPDATE=1 writes the current output into the scripts; review the difference.
 /// </summary>
 public class ScenarioTests
 {
@@ -30,7 +31,7 @@ public class ScenarioTests
             .TrimEnd()
             .Split(Environment.NewLine);
 
-        if (Environment.GetEnvironmentVariable("PAXOSSTORE_UPDATE_SCENARIOS") == "1")
+        if (TestEnvironment.UpdatesFiles)
         {
             File.WriteAllLines(path, actual);
         }

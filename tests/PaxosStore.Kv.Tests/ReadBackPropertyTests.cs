@@ -1,4 +1,3 @@
-using System.Globalization;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.History;
@@ -8,6 +7,7 @@ using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Kv.Users;
 using PaxosStore.Kv.Znodes;
+using PaxosStore.Testing;
 
 namespace PaxosStore.Kv.Tests;
 
@@ -15,7 +15,6 @@ namespace PaxosStore.Kv.Tests;
 public class ReadBackPropertyTests
 {
     private const int StatesPerHistory = 20;
-    private const int MinStates = 2_400;
 
     private static readonly Type[] CommandTypes = CommandGenerator.Subtypes(typeof(KvCommand));
 
@@ -46,8 +45,7 @@ public class ReadBackPropertyTests
     [Fact]
     public void Every_reachable_state_round_trips()
     {
-        var setting = Environment.GetEnvironmentVariable("PAXOSSTORE_READBACK_STATES") ?? "0";
-        var states = Math.Max(MinStates, int.Parse(setting, CultureInfo.InvariantCulture));
+        var states = Profile.Choose(ci: 2_400, full: 100_000);
         var accepted = new List<Type>();
 
         Assert.All(Enumerable.Range(0, states / StatesPerHistory), seed => RunHistory(seed, accepted));

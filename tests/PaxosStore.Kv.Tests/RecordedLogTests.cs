@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using System.Text.Json;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Testing;
 
 namespace PaxosStore.Kv.Tests;
 
@@ -14,11 +15,11 @@ public class RecordedLogTests
 {
     private const int Histories = 120;
 
-    /// <summary>To record the log of a new level, set <c>PAXOSSTORE_RECORD_LOG</c> to the path of a new file.</summary>
+    /// <summary>To record the log of a new level, set <c>PAXOSTEST_RECORD_LOG</c> to the path of a new file.</summary>
     [Fact]
     public void Recorded_logs_have_the_same_effect_as_when_they_were_recorded()
     {
-        if (Environment.GetEnvironmentVariable("PAXOSSTORE_RECORD_LOG") is { } newFile)
+        if (TestEnvironment.LogToRecord is { } newFile)
         {
             using var output = new BrotliStream(File.Open(newFile, FileMode.CreateNew), CompressionLevel.Optimal);
             JsonSerializer.Serialize(output, Enumerable.Range(0, Histories).Select(Record));

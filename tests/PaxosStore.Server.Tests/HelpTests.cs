@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using PaxosStore.Server.Hosting;
+using PaxosStore.Testing;
 
 namespace PaxosStore.Server.Tests;
 
@@ -69,7 +70,7 @@ public sealed class HelpTests
         var page = Repository.Read(path);
         var start = page.IndexOf(TableStart, StringComparison.Ordinal) + TableStart.Length;
         var end = page.IndexOf(TableEnd, StringComparison.Ordinal);
-        if (Environment.GetEnvironmentVariable("PAXOSSTORE_UPDATE_DOCS") == "1")
+        if (TestEnvironment.UpdatesFiles)
         {
             page = page[..start] + HelpText.RenderMarkdown() + page[end..];
             File.WriteAllText(Path.Combine(Repository.Root, path), page);
@@ -78,7 +79,7 @@ public sealed class HelpTests
 
         Assert.True(
             HelpText.RenderMarkdown() == page[start..end],
-            $"{path} is out of date: run this test with PAXOSSTORE_UPDATE_DOCS=1"
+            $"{path} is out of date: run this test with PAXOSTEST_UPDATE=1"
         );
     }
 

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Server.Tests;
@@ -33,8 +34,7 @@ internal sealed class ServerProcess : IAsyncDisposable
 
     /// <summary>Gets the published server if the environment names one, or else the one built with the tests.</summary>
     internal static string Program { get; } =
-        Environment.GetEnvironmentVariable("PAXOSSTORE_SERVER_DLL")
-        ?? Path.Combine(AppContext.BaseDirectory, "PaxosStore.Server.dll");
+        TestEnvironment.Server ?? Path.Combine(AppContext.BaseDirectory, "PaxosStore.Server.dll");
 
     /// <summary>Gets the log so far.</summary>
     internal string Log => string.Join('\n', _log);

@@ -80,7 +80,7 @@ internal static class Needs
     private static string Found(string? path, string what)
     {
         Assert.True(
-            path is not null || Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") != "1",
+            path is not null || !TestEnvironment.RequiresAll,
             $"{what} is missing and PAXOSSTORE_REQUIRE_ALL=1 (scripts/install-test-tools.sh)"
         );
         Skip.If(path is null, $"{what} is not there (scripts/install-test-tools.sh)");

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Text.RegularExpressions;
+using PaxosStore.Testing;
 
 namespace PaxosStore.Simulator.Tests;
 
@@ -71,7 +72,7 @@ public sealed partial class ModelTests : IDisposable
         var folders = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator);
         var isFound = folders.Any(folder => File.Exists(Path.Combine(folder, program)));
         var missing = $"{program} is not on the PATH: run scripts/install-test-tools.sh";
-        Assert.True(isFound || Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") != "1", missing);
+        Assert.True(isFound || !TestEnvironment.RequiresAll, missing);
         Skip.IfNot(isFound, missing);
     }
 

@@ -23,7 +23,7 @@ public sealed class PostgresServer : IAsyncLifetime
             return;
         }
 
-        if (Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") == "1")
+        if (TestEnvironment.RequiresAll)
         {
             throw new InvalidOperationException(missing);
         }

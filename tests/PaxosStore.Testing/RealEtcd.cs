@@ -34,8 +34,8 @@ public sealed class RealEtcd : IAsyncDisposable
             return null;
         }
 
-        const string reason = "No etcd found on the PATH (nor named by PAXOSSTORE_ETCD): nothing to compare with.";
-        if (Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") == "1")
+        const string reason = "No etcd found on the PATH: nothing to compare with.";
+        if (TestEnvironment.RequiresAll)
         {
             throw new InvalidOperationException(reason);
         }
@@ -43,17 +43,9 @@ public sealed class RealEtcd : IAsyncDisposable
         return reason;
     }
 
-    /// <summary>
-    /// Returns the path of a program, from <c>PAXOSSTORE_(NAME)</c> or the PATH, or null if there is none.
-    /// </summary>
+    /// <summary>Returns the path of a program on the PATH, or null if there is none.</summary>
     public static string? Find(string program)
     {
-        var named = Environment.GetEnvironmentVariable("PAXOSSTORE_" + program.ToUpperInvariant());
-        if (!string.IsNullOrEmpty(named) && File.Exists(named))
-        {
-            return named;
-        }
-
         var folders = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(
             Path.PathSeparator,
             StringSplitOptions.RemoveEmptyEntries
@@ -82,7 +74,12 @@ public sealed class RealEtcd : IAsyncDisposable
         var folder = Directory.CreateTempSubdirectory("paxosstore-etcd-").FullName;
         var client = $"http://127.0.0.1:{ports[0]}";
         var peer = $"http://127.0.0.1:{ports[1]}";
-        var start = new ProcessStartInfo(program) { RedirectStandardError = true, RedirectStandardOutput = true };
+        var command = Processes.Programs.GetCommand(program);
+        var start = new ProcessStartInfo(command[0], command[1..])
+        {
+            RedirectStandardError = true,
+            RedirectStandardOutput = true,
+        };
         string[] arguments =
         [
             "--name",

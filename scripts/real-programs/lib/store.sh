@@ -1,6 +1,6 @@
 # Runs the three members and the Consul agents.
 
-paxosstore=("${PAXOSSTORE_SERVER_DLL:-}")
+paxosstore=("${PAXOSTEST_SERVER:-}")
 [[ ${paxosstore[0]} != *.dll ]] || paxosstore=(dotnet "${paxosstore[0]}")
 
 members=(m1 m2 m3)

@@ -1,14 +1,15 @@
 using PaxosStore.AkkaNet.Downing;
+using PaxosStore.Testing;
 
 namespace PaxosStore.AkkaNet.Tests.Downing;
 
-/// <summary>Runs each story with the default settings. PAXOSSTORE_AKKA_SEEDS sets the number of seeds.</summary>
+/// <summary>Runs each story with the default settings.</summary>
 public sealed class SimulationTests
 {
     // Seconds that are enough for a node to notice a fault and for two roll calls that wait in vain.
     private const double Settle = 75;
 
-    private static readonly int Seeds = int.Parse(Environment.GetEnvironmentVariable("PAXOSSTORE_AKKA_SEEDS") ?? "50");
+    private static readonly int Seeds = Profile.Choose(ci: 50, full: 2_000);
 
     [Fact]
     public void The_larger_side_of_a_partition_survives() => WithCluster(minSize: 3, (world, nodes) =>

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
 
@@ -62,9 +63,8 @@ public sealed class SampleTests(ITestOutputHelper output)
     [Fact]
     public async Task One_cluster_survives_each_fault_and_the_ledger_accepts_no_old_holder()
     {
-        var runsAll = Environment.GetEnvironmentVariable("PAXOSSTORE_AKKA_FAULTS") == "all";
         await using var embedded = new SampleCluster(servers: null);
-        if (!runsAll)
+        if (!Profile.IsFull)
         {
             await RunAsync(embedded, CommonFaults[..1]);
             return;

@@ -1,4 +1,3 @@
-using System.Globalization;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Consul;
@@ -13,14 +12,8 @@ public class ConsulDifferentialTests
     public async Task Random_requests_are_answered_as_by_consul()
     {
         Skip.IfNot(RealConsul.GetSkipReason() is null, RealConsul.GetSkipReason());
-        var wanted = int.Parse(
-            Environment.GetEnvironmentVariable("PAXOSSTORE_CONSUL_REQUESTS") ?? "3000",
-            CultureInfo.InvariantCulture
-        );
-        var seed = int.Parse(
-            Environment.GetEnvironmentVariable("PAXOSSTORE_CONSUL_SEED") ?? "1",
-            CultureInfo.InvariantCulture
-        );
+        var wanted = Profile.Choose(ci: 3_000, full: 100_000);
+        var seed = TestEnvironment.Seed ?? 1;
         await using var real = await RealConsul.StartAsync();
         await using var host = await ConsulHost.StartAsync();
         using var theirs = new ConsulSide(real.Address);

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Google.Protobuf;
 using Grpc.Core;
 using PaxosStore.Formats.Etcd;
@@ -13,7 +12,7 @@ using PermissionType = Authpb.Permission.Types.Type;
 
 namespace PaxosStore.Api.Tests.Etcd;
 
-/// <summary>Imports random databases from a real etcd. <c>PAXOSSTORE_ETCD_IMPORTS</c> sets how many.</summary>
+/// <summary>Imports random databases from a real etcd.</summary>
 [Trait("Suite", "Long")]
 public class EtcdImportTests(ITestOutputHelper output)
 {
@@ -29,10 +28,9 @@ public class EtcdImportTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task An_imported_database_matches_etcd_and_survives_a_snapshot()
     {
-        var isRequired = Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") == "1";
+        var isRequired = TestEnvironment.RequiresAll;
         Skip.IfNot(isRequired || File.Exists(Etcd35), $"{Etcd35} is missing; run scripts/install-test-tools.sh.");
-        var setting = Environment.GetEnvironmentVariable("PAXOSSTORE_ETCD_IMPORTS");
-        var databases = setting is null ? DatabasesPerProcess : int.Parse(setting, CultureInfo.InvariantCulture);
+        var databases = Profile.Choose(ci: DatabasesPerProcess, full: 1_000);
 
         for (var first = 0; first < databases; first += DatabasesPerProcess)
         {

@@ -5,9 +5,7 @@ using static PaxosStore.Testing.ZkRequest;
 namespace PaxosStore.Api.Tests.ZooKeeper;
 
 /// <summary>
-/// Compares responses with those of a real ZooKeeper, except for the cases in <c>ZooKeeperDifferences</c>. Set
-/// <c>PAXOSSTORE_ZOOKEEPER_REQUESTS=100000</c> for a long run, and <c>PAXOSSTORE_ZOOKEEPER_SEED</c> to choose the first
-/// seed.
+/// Compares responses with those of a real ZooKeeper, except for the cases in <c>ZooKeeperDifferences</c>.
 /// </summary>
 [Trait("Suite", "Long")]
 public sealed class ZooKeeperDifferentialTests(ITestOutputHelper output) : ZooKeeperTest
@@ -16,8 +14,8 @@ public sealed class ZooKeeperDifferentialTests(ITestOutputHelper output) : ZooKe
     public async Task Responses_to_random_requests_match_ZooKeeper()
     {
         Skip.IfNot(RealZooKeeper.GetSkipReason() is null, RealZooKeeper.GetSkipReason());
-        var requestCount = int.Parse(Environment.GetEnvironmentVariable("PAXOSSTORE_ZOOKEEPER_REQUESTS") ?? "5000");
-        var seed = int.Parse(Environment.GetEnvironmentVariable("PAXOSSTORE_ZOOKEEPER_SEED") ?? "1");
+        var requestCount = Profile.Choose(ci: 5_000, full: 100_000);
+        var seed = TestEnvironment.Seed ?? 1;
         var super = ZkAcl.Digest(ZooKeeperRun.Super).Id;
         await using var real = await RealZooKeeper.StartAsync(
             2000,
@@ -38,7 +36,7 @@ public sealed class ZooKeeperDifferentialTests(ITestOutputHelper output) : ZooKe
             using var run = new ZooKeeperRun(real.Port, host.Port, seed);
             if (await run.CompareAsync() is { } trace)
             {
-                differences.Add($"PAXOSSTORE_ZOOKEEPER_SEED={seed}:\n{trace}");
+                differences.Add($"PAXOSTEST_SEED={seed}:\n{trace}");
             }
 
             requests += run.Requests;

@@ -15,8 +15,8 @@ namespace PaxosStore.Cluster.Tests.Availability;
 public sealed class ConsulAgentTests(ITestOutputHelper output)
 {
     // The pause is longer than the lease and the service's TTL, both 12 seconds.
-    private static readonly int PauseSeconds = TestSize.FromEnvironment("PAXOSSTORE_AGENT_PAUSE_SECONDS", 14);
-    private static readonly int LockDelay = TestSize.FromEnvironment("PAXOSSTORE_AGENT_LOCK_DELAY_SECONDS", 0);
+    private static readonly int PauseSeconds = Profile.Choose(ci: 14, full: 60);
+    private static readonly int LockDelay = Profile.Choose(ci: 0, full: 15);
 
     private readonly Uri[] _servers =
     [

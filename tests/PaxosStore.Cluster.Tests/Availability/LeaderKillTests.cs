@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
 using PaxosStore.Testing.Load;
@@ -15,11 +16,10 @@ public class LeaderKillTests(ITestOutputHelper output)
     private static readonly TimeSpan RecoveryBound = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan LoadBound = TimeSpan.FromSeconds(30);
 
-    /// <summary>PAXOSSTORE_KILLS sets the number of kills.</summary>
     [SkippableFact]
     public async Task Repeated_leader_kills_lose_no_writes()
     {
-        var kills = TestSize.FromEnvironment("PAXOSSTORE_KILLS", defaultValue: 4);
+        var kills = Profile.Choose(ci: 4, full: 100);
         var recorder = new HistoryRecorder();
         await using var cluster = await TestCluster.StartAsync("leader-kill");
         await cluster.RunAsync(async () =>
@@ -68,11 +68,10 @@ public class LeaderKillTests(ITestOutputHelper output)
         });
     }
 
-    /// <summary>PAXOSSTORE_CLUSTER_KILLS sets the number of kills.</summary>
     [SkippableFact]
     public async Task Killing_all_nodes_together_loses_no_writes()
     {
-        var kills = TestSize.FromEnvironment("PAXOSSTORE_CLUSTER_KILLS", defaultValue: 2);
+        var kills = Profile.Choose(ci: 2, full: 30);
         var recorder = new HistoryRecorder();
         await using var cluster = await TestCluster.StartAsync("all-killed");
         await cluster.RunAsync(async () =>

@@ -1,3 +1,4 @@
+using PaxosStore.Testing;
 using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
 using PaxosStore.Testing.Load;
@@ -15,9 +16,7 @@ public class MembershipTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
-    /// <summary>
-    /// PAXOSSTORE_SILENCE_MS sets the maximum time without an acknowledged write; 1800 is three election timeouts.
-    /// </summary>
+    /// <summary>In the full profile, writes may wait three election timeouts at most.</summary>
     [SkippableFact]
     public async Task Adding_replacing_and_removing_members_loses_no_writes()
     {
@@ -98,6 +97,6 @@ public class MembershipTests(ITestOutputHelper output)
 
         Measurements.Report(output, $"members changed ({cluster.Nodes.Length} now): {outage}");
         HistoryAssert.IsConsistent(recorder, await cluster.DumpAsync(), minAcknowledged: 400);
-        Assert.InRange(outage.Milliseconds, 0, TestSize.FromEnvironment("PAXOSSTORE_SILENCE_MS", defaultValue: 5_000));
+        Assert.InRange(outage.Milliseconds, 0, Profile.Choose(ci: 5_000, full: 1_800));
     }
 }

@@ -1,3 +1,4 @@
+using PaxosStore.Testing;
 using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
 using PaxosStore.Testing.Load;
@@ -15,12 +16,11 @@ public class RollingRestartTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
 
-    /// <summary>PAXOSSTORE_ROLLING_ROUNDS sets how often each node restarts.</summary>
     [SkippableFact]
     public async Task A_rolling_restart_loses_no_writes_and_needs_at_most_one_retry()
     {
         Skip.If(Target.UnderTest.IsEtcd, "the bound on retries is a promise of PaxosStore only");
-        var rounds = TestSize.FromEnvironment("PAXOSSTORE_ROLLING_ROUNDS", defaultValue: 1);
+        var rounds = Profile.Choose(ci: 1, full: 10);
         var recorder = new HistoryRecorder();
         var plan = new ClusterPlan("rolling", 3, "--snapshot-count", "1000");
         await using var cluster = await TestCluster.StartAsync(plan);

@@ -11,7 +11,6 @@ namespace PaxosStore.Cluster.Tests.Blackbox;
 [Trait("Suite", "Long")]
 public class BlackboxTests(ITestOutputHelper output)
 {
-    /// <summary>PAXOSSTORE_BLACKBOX_RATE sets the minimum number of operations per second for a valid run.</summary>
     [SkippableTheory]
     [InlineData("kill", "leader", "one-way", "leader", 0)]
     [InlineData("pause", "leader", "reset", "all", 200)]
@@ -90,7 +89,7 @@ public class BlackboxTests(ITestOutputHelper output)
     {
         var options = new RunOptions
         {
-            MinRate = TestSize.FromEnvironment("PAXOSSTORE_BLACKBOX_RATE", defaultValue: plan.UsesSql ? 5 : 20),
+            MinRate = plan.UsesSql ? 5 : 20,
             Failures = Path.Combine(Repository.Results, "blackbox"),
         };
         var outcome = await BlackboxRun.RunAsync(plan, options);

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Load;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
@@ -15,21 +16,16 @@ public class BigStateTests(ITestOutputHelper output)
     private const int ValueBytes = 256;
     private const int Clients = 32;
 
-    /// <summary>
-    /// PAXOSSTORE_BIG_KEYS sets the number of keys. PAXOSSTORE_BIG_SECONDS sets how long writes are measured.
-    /// PAXOSSTORE_BIG_SNAPSHOT_COUNT sets the maximum number of log entries between snapshots. PAXOSSTORE_READY_MS sets
-    /// the maximum restart time.
-    /// </summary>
     [SkippableFact]
     public async Task A_large_state_is_snapshotted_transferred_and_loaded()
     {
-        var keys = TestSize.FromEnvironment("PAXOSSTORE_BIG_KEYS", defaultValue: 30_000);
-        var seconds = TestSize.FromEnvironment("PAXOSSTORE_BIG_SECONDS", defaultValue: 5);
+        var keys = Profile.Choose(ci: 30_000, full: 1_000_000);
+        var seconds = Profile.Choose(ci: 5, full: 60);
         await using var cluster = await TestCluster.StartAsync(
             "big-state",
             3,
             "--snapshot-count",
-            $"{TestSize.FromEnvironment("PAXOSSTORE_BIG_SNAPSHOT_COUNT", defaultValue: 100)}",
+            $"{Profile.Choose(ci: 100, full: 2_000)}",
             "--quota-backend-bytes",
             $"{8L << 30}"
         );
@@ -45,7 +41,7 @@ public class BigStateTests(ITestOutputHelper output)
             await TimeWritesAsync(cluster, load, TimeSpan.FromSeconds(seconds));
             await ReplaceAsync(cluster, load);
             await load.AssertNoLostWritesAsync();
-            await Restarts.MeasureAsync(cluster, output);
+            await Restarts.MeasureAsync(cluster, TimeSpan.FromSeconds(Profile.Choose(ci: 30, full: 20)), output);
             await load.AssertNoLostWritesAsync();
             foreach (var node in cluster.Nodes)
             {

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Etcdserverpb;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Load;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
@@ -16,13 +17,10 @@ public class BoundedLogTests(ITestOutputHelper output)
     private const long AllowedOverheadMegabytes = 64;
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
 
-    /// <summary>
-    /// PAXOSSTORE_BOUNDED_PUTS sets the number of writes. PAXOSSTORE_READY_MS sets the maximum restart time.
-    /// </summary>
     [SkippableFact]
     public async Task Data_directories_and_memory_stay_bounded_by_the_live_data()
     {
-        var puts = TestSize.FromEnvironment("PAXOSSTORE_BOUNDED_PUTS", defaultValue: 60_000);
+        var puts = Profile.Choose(ci: 60_000, full: 5_000_000);
         await using var cluster = await TestCluster.StartAsync(
             "bounded",
             3,
@@ -59,7 +57,7 @@ public class BoundedLogTests(ITestOutputHelper output)
             }
 
             await load.AssertNoLostWritesAsync();
-            await Restarts.MeasureAsync(cluster, output);
+            await Restarts.MeasureAsync(cluster, TimeSpan.FromSeconds(Profile.Choose(ci: 30, full: 5)), output);
             await load.AssertNoLostWritesAsync();
         });
     }

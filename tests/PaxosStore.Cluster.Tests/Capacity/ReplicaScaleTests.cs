@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Load;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
@@ -10,15 +11,15 @@ namespace PaxosStore.Cluster.Tests.Capacity;
 
 /// <summary>
 /// Measures the CPU per write of three voters, with watchers on the voters and on two read replicas.
-/// <c>scripts/scale.sh</c> runs it with 10,000 watchers.
+/// The full profile has 10,000 watchers.
 /// </summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class ReplicaScaleTests(ITestOutputHelper output)
 {
     private const int Streams = 100;
-    private static readonly int Keys = TestSize.FromEnvironment("PAXOSSTORE_SCALE_KEYS", 100);
-    private static readonly int Percent = TestSize.FromEnvironment("PAXOSSTORE_SCALE_PERCENT", 2);
+    private const int Keys = 100;
+    private static readonly int Percent = Profile.Choose(ci: 2, full: 100);
     private static readonly int Watchers = 100 * Percent;
     private static readonly int Writes = 100 * Math.Clamp(Percent / 10, 1, 10) / Keys * Keys;
     private static readonly TimeSpan WriteInterval = TimeSpan.FromMilliseconds(20);

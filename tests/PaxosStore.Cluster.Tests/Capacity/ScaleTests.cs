@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Etcdserverpb;
 using Google.Protobuf;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Load;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
@@ -8,7 +9,7 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Capacity;
 
 /// <summary>
-/// Verifies that one node handles many watchers, leases and connections. <c>scripts/scale.sh</c> runs these tests at
+/// Verifies that one node handles many watchers, leases and connections. The full profile runs these tests at
 /// full size.
 /// </summary>
 [Collection(ProcessCollection.Name)]
@@ -18,7 +19,7 @@ public class ScaleTests(ITestOutputHelper output)
     private const int Rounds = 5;
     private const int ValueBytes = 50_000;
     private const double AllowedMegabytes = 60;
-    private static readonly int Percent = TestSize.FromEnvironment("PAXOSSTORE_SCALE_PERCENT", 2);
+    private static readonly int Percent = Profile.Choose(ci: 2, full: 100);
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     [SkippableFact]

@@ -15,11 +15,10 @@ public class DotNetClientTests(ITestOutputHelper output)
 
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(2);
 
-    /// <summary>PAXOSSTORE_KILLS=20 runs the full size of 10,000 writes.</summary>
     [SkippableFact]
     public async Task Retried_writes_are_applied_and_watched_exactly_once()
     {
-        var kills = TestSize.FromEnvironment("PAXOSSTORE_KILLS", 4);
+        var kills = Profile.Choose(ci: 4, full: 20);
         var total = kills * WritesPerKill;
         await using var cluster = await TestCluster.StartAsync("exactly-once", 3, "--snapshot-count=100");
         await cluster.RunAsync(async () =>

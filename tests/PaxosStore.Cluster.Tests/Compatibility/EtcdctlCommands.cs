@@ -66,10 +66,7 @@ internal static class EtcdctlCommands
             ],
         };
 
-    /// <summary>
-    /// Gets the slow <c>check</c> commands. They run only with PAXOSSTORE_ETCDCTL_CHECKS=1, and only PASS or FAIL is
-    /// checked.
-    /// </summary>
+    /// <summary>Gets the slow <c>check</c> commands. Only the full profile runs them.</summary>
     public static IReadOnlyList<EtcdctlStep> Checks { get; } =
     [
         new(["check", "perf", "--load=s", "--auto-compact", "--auto-defrag", "--prefix=/perf/"]),

@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
 
@@ -92,17 +93,11 @@ public partial class EtcdctlTests(ITestOutputHelper output)
         yield return batch;
     }
 
-    /// <summary>
-    /// Each check takes a minute or more, so they run only with PAXOSSTORE_ETCDCTL_CHECKS=1 (scripts/endurance.sh
-    /// checks).
-    /// </summary>
+    /// <summary>Each check takes a minute or more.</summary>
     [SkippableFact]
     public async Task Checks_of_performance_and_data_scale_pass()
     {
-        Skip.If(
-            TestSize.FromEnvironment("PAXOSSTORE_ETCDCTL_CHECKS", defaultValue: 0) == 0,
-            "PAXOSSTORE_ETCDCTL_CHECKS=1 runs it"
-        );
+        Skip.IfNot(Profile.IsFull, "PAXOSTEST_PROFILE=full runs it");
         Programs.Require("etcdctl");
         await using var subject = await TestCluster.StartAsync("etcdctl-checks");
         await subject.RunAsync(async () =>
@@ -124,10 +119,7 @@ public partial class EtcdctlTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task Checks_with_the_largest_load_are_reported_for_PaxosStore_and_etcd()
     {
-        Skip.If(
-            TestSize.FromEnvironment("PAXOSSTORE_ETCDCTL_CHECKS", defaultValue: 0) == 0,
-            "PAXOSSTORE_ETCDCTL_CHECKS=1 runs it"
-        );
+        Skip.IfNot(Profile.IsFull, "PAXOSTEST_PROFILE=full runs it");
         Programs.Require("etcd");
         Programs.Require("etcdctl");
         foreach (var target in (Target[])[Target.PaxosStore, Target.Etcd, Target.PaxosStore, Target.Etcd])

@@ -2,15 +2,13 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net;
 using System.Text.Json;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Compatibility;
 
-/// <summary>
-/// Verifies that kube-apiserver sees every change in order while the leader is killed. Run it with
-/// scripts/kubernetes.sh.
-/// </summary>
+/// <summary>Verifies that kube-apiserver sees every change in order while the leader is killed.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class KubernetesTests(ITestOutputHelper output)
@@ -24,10 +22,8 @@ public sealed class KubernetesTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task Objects_are_created_patched_listed_watched_and_deleted_while_the_leader_is_killed()
     {
-        Skip.If(
-            KubeApiServer.Program is null,
-            "run by scripts/kubernetes.sh: PAXOSSTORE_KUBE_APISERVER names no kube-apiserver"
-        );
+        Skip.IfNot(Profile.IsFull, "PAXOSTEST_PROFILE=full runs it");
+        Skip.IfNot(File.Exists(KubeApiServer.Program), "'scripts/real-programs.sh kubernetes' installs kube-apiserver");
         await using var cluster = await TestCluster.StartAsync("kubernetes");
         await cluster.RunAsync(async () =>
         {

@@ -8,7 +8,7 @@ namespace PaxosStore.Cluster.Tests.Fuzzing;
 
 /// <summary>
 /// Under broken requests a node stays up, answers quickly, needs little memory and logs no error.
-/// <c>scripts/fuzz.sh</c> attacks for longer.
+/// The full profile attacks each API for ten minutes.
 /// </summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
@@ -31,9 +31,10 @@ public class FuzzTests(ITestOutputHelper output)
     public async Task A_node_survives_fuzzing(string api)
     {
         Skip.If(Target.UnderTest.IsEtcd, "the test checks PaxosStore's log messages");
-        var seconds = TestSize.FromEnvironment("PAXOSSTORE_FUZZ_SECONDS", 3);
-        var seed = TestSize.FromEnvironment("PAXOSSTORE_FUZZ_SEED", 20);
-        var longest = TimeSpan.FromMilliseconds(TestSize.FromEnvironment("PAXOSSTORE_FUZZ_WAIT_MS", 5000));
+        var seconds = Profile.Choose(ci: 3, full: 600);
+        var seed = TestEnvironment.Seed ?? Profile.Choose(ci: 20, full: Random.Shared.Next(1_000_000));
+        var longest = TimeSpan.FromMilliseconds(Profile.Choose(ci: 5000, full: 1000));
+        output.WriteLine($"PAXOSTEST_SEED={seed}");
         using var certificates = new TestCertificates();
         var secure = FreePorts.One();
         var consul = FreePorts.One();

@@ -11,7 +11,7 @@ namespace PaxosStore.Cluster.Tests.Pressure;
 
 /// <summary>
 /// Sends the most expensive form of every request from 50 connections to three nearly full members with 512 MB. CI
-/// runs a slice. <c>PAXOSSTORE_PRESSURE</c> is a regular expression that selects other attacks; <c>.</c> runs all.
+/// runs a slice, and the full profile all. <c>PAXOSTEST_PRESSURE</c> selects attacks by a regular expression.
 /// </summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
@@ -32,7 +32,7 @@ public sealed class PressureTests(ITestOutputHelper output)
     [Fact]
     public async Task No_request_stops_a_member_or_starves_another_client()
     {
-        var selection = new Regex(Environment.GetEnvironmentVariable("PAXOSSTORE_PRESSURE") ?? Slice);
+        var selection = new Regex(TestEnvironment.Attacks ?? Profile.Choose(ci: Slice, full: "."));
         Attack[] all =
         [
             .. EtcdAttacks.All,

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
 using PaxosStore.Testing.Load;
@@ -20,18 +21,15 @@ public class KillSweepTests(ITestOutputHelper output)
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(3);
 
-    /// <summary>
-    /// With PAXOSSTORE_KILL_SWEEP=N, the test kills a node at each of the first N calls instead of at a sample of them.
-    /// </summary>
     [SkippableFact]
     public async Task A_node_killed_at_its_nth_durable_call_loses_nothing()
     {
         Skip.If(Target.UnderTest.IsEtcd, "etcd makes its system calls without the C library");
         using var kill = await KillAtCall.PrepareAsync();
-        var all = TestSize.FromEnvironment("PAXOSSTORE_KILL_SWEEP", defaultValue: 0);
+        var calls = Profile.Choose(ci: DefaultCalls.AsEnumerable(), full: Enumerable.Range(1, 300));
         var acknowledged = new ConcurrentDictionary<int, int>();
         var options = new ParallelOptions { MaxDegreeOfParallelism = Parallelism };
-        await Parallel.ForEachAsync(all > 0 ? Enumerable.Range(1, all) : DefaultCalls, options, async (call, _) =>
+        await Parallel.ForEachAsync(calls, options, async (call, _) =>
             acknowledged[call] = await KillAndRestartAsync(kill, call)
         );
         Measurements.Report(

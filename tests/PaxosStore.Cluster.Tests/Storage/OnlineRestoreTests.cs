@@ -1,12 +1,12 @@
-using System.Globalization;
 using Etcdserverpb;
 using Google.Protobuf;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Storage;
 
-/// <summary>Kills the leader during restores. <c>PAXOSSTORE_RESTORE_ROUNDS</c> sets their number.</summary>
+/// <summary>Kills the leader during restores.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class OnlineRestoreTests(ITestOutputHelper output)
@@ -20,10 +20,7 @@ public sealed class OnlineRestoreTests(ITestOutputHelper output)
     [Fact]
     public async Task All_members_end_with_the_old_or_the_new_state()
     {
-        var rounds = int.Parse(
-            Environment.GetEnvironmentVariable("PAXOSSTORE_RESTORE_ROUNDS") ?? "2",
-            CultureInfo.InvariantCulture
-        );
+        var rounds = Profile.Choose(ci: 2, full: 20);
         await using var cluster = await TestCluster.StartAsync(
             new ClusterPlan("restore", 3) { Target = Target.PaxosStore }
         );

@@ -15,7 +15,7 @@ public sealed partial class ZooKeeperTests
     [SkippableFact]
     public async Task Pipelined_creates_leave_a_prefix_when_the_leader_is_killed()
     {
-        for (var round = 0; round < TestSize.FromEnvironment("PAXOSSTORE_ZOOKEEPER_KILLS", 2); round++)
+        for (var round = 0; round < Profile.Choose(ci: 2, full: 10); round++)
         {
             await ensemble.RunAsync(async leader =>
             {

@@ -1,4 +1,5 @@
 using Microsoft.Playwright;
+using PaxosStore.Testing;
 
 namespace PaxosStore.Dashboard.Tests.Browser;
 
@@ -6,7 +7,7 @@ namespace PaxosStore.Dashboard.Tests.Browser;
 internal static class Pages
 {
     /// <summary>Gets the directory for screenshots, or null if none are wanted.</summary>
-    public static string? ScreenshotDirectory { get; } = Environment.GetEnvironmentVariable("PAXOSSTORE_SCREENSHOTS");
+    public static string? ScreenshotDirectory { get; } = TestEnvironment.Screenshots;
 
     public static async Task<IPage> OpenAsync(this IBrowserContext profile, AllApisCluster cluster, string address)
     {

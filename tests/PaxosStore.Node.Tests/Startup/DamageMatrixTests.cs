@@ -5,7 +5,7 @@ namespace PaxosStore.Node.Tests.Startup;
 /// <summary>
 /// Damages one member of a killed cluster and starts it three times. The member must either serve all acknowledged
 /// data, or fail with recovery instructions and change no file. The cases in which it serves are slow, so only a subset
-/// runs unless <c>PAXOSSTORE_DAMAGE_MATRIX=all</c>.
+/// runs unless the profile is full.
 /// </summary>
 [Trait("Suite", "Long")]
 public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<StoppedClusters>
@@ -18,7 +18,6 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
     private const string Replace = "it replaces itself";
     private const string Upgrade = "start the version that wrote it";
 
-    private static readonly bool RunsAll = Environment.GetEnvironmentVariable("PAXOSSTORE_DAMAGE_MATRIX") == "all";
     private static readonly int[] Sizes = [1, 3];
     private static readonly string[] Faults = ["missing", "empty", "zeroed", "cut", "flipped", "newer", "foreign"];
 
@@ -62,7 +61,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
         from fault in Faults
         where (target, fault) is not (("spare", "newer") or ("lock", not "missing"))
         let outcome = OutcomeOf(size, target, fault)
-        where RunsAll || outcome != Serves || DefaultCases.Contains((size, target, fault))
+        where Profile.IsFull || outcome != Serves || DefaultCases.Contains((size, target, fault))
         select new object[] { size, target, fault, outcome };
 
     public static IEnumerable<object[]> FlagCases =>
@@ -78,12 +77,12 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
             (Flag: "storage", Outcome: "--storage files"),
             (Flag: "feature level", Outcome: Upgrade),
         }
-        where RunsAll || testCase.Outcome != Serves || (size, testCase.Flag) == (1, "initial cluster")
+        where Profile.IsFull || testCase.Outcome != Serves || (size, testCase.Flag) == (1, "initial cluster")
         select new object[] { size, testCase.Flag, testCase.Outcome };
 
     public static IEnumerable<object[]> RepairSteps =>
         from step in Steps
-        where RunsAll || step == "identity written"
+        where Profile.IsFull || step == "identity written"
         select new object[] { step };
 
     [Theory]

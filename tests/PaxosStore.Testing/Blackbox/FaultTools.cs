@@ -20,7 +20,7 @@ internal static class FaultTools
     /// Gets a value indicating whether this process has its own network and mount namespaces, which scripts/campaign.sh
     /// creates if permitted. Packet filters and small disks then affect no other process and disappear on exit.
     /// </summary>
-    public static bool OwnNamespaces { get; } = Environment.GetEnvironmentVariable("PAXOSSTORE_OWN_NAMESPACES") == "1";
+    public static bool OwnNamespaces { get; } = TestEnvironment.HasOwnNamespaces;
 
     /// <summary>Gets a value indicating whether this process may set packet filters.</summary>
     public static bool PacketFilter { get; } = OwnNamespaces && OnPath("iptables");

@@ -37,11 +37,8 @@ public sealed class RealConsul : IAsyncDisposable
             return null;
         }
 
-        const string reason =
-            "No consul found on the PATH (nor named by PAXOSSTORE_CONSUL): run scripts/install-test-tools.sh.";
-        return Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") == "1"
-            ? throw new InvalidOperationException(reason)
-            : reason;
+        const string reason = "No consul found on the PATH: run scripts/install-test-tools.sh.";
+        return TestEnvironment.RequiresAll ? throw new InvalidOperationException(reason) : reason;
     }
 
     /// <summary>Starts one and waits until it leads and has entered its own node with all addresses.</summary>

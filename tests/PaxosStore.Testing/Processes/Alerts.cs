@@ -13,12 +13,7 @@ internal static class Alerts
     private const int Minutes = 60;
     private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(5) };
 
-    /// <summary>
-    /// Gets the path of the rules file. PAXOSSTORE_ALERT_RULES overrides it, for example with etcd's rules.
-    /// </summary>
-    private static string Rules =>
-        Environment.GetEnvironmentVariable("PAXOSSTORE_ALERT_RULES")
-        ?? Path.Combine(Repository.Root, "config", "prometheus-alerts.yml");
+    private static string Rules => Path.Combine(Repository.Root, "config", "prometheus-alerts.yml");
 
     /// <summary>
     /// Retries until exactly the <paramref name="expected"/> alerts fire. A busy machine can briefly trigger other

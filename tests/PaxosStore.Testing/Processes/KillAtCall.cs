@@ -22,7 +22,7 @@ internal sealed class KillAtCall : IDisposable
     }
 
     /// <summary>Returns the wrapper command that kills a node at call number <paramref name="call"/>.</summary>
-    public IReadOnlyList<string> Wrapper(int call) => ["env", $"LD_PRELOAD={_library}", $"PAXOSSTORE_KILL_AT={call}"];
+    public IReadOnlyList<string> Wrapper(int call) => ["env", $"LD_PRELOAD={_library}", $"PAXOSTEST_KILL_AT={call}"];
 
     public void Dispose() => Directory.Delete(Path.GetDirectoryName(_library)!, recursive: true);
 }

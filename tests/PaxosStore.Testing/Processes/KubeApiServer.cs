@@ -28,10 +28,9 @@ internal sealed class KubeApiServer : IDisposable
         _client.DefaultRequestHeaders.Authorization = new AuthenticationHeaderValue("Bearer", Token);
     }
 
-    /// <summary>
-    /// Gets the path of the kube-apiserver, from PAXOSSTORE_KUBE_APISERVER, or null if that is not set.
-    /// </summary>
-    public static string? Program { get; } = Environment.GetEnvironmentVariable("PAXOSSTORE_KUBE_APISERVER");
+    /// <summary>Gets the path at which scripts/real-programs.sh installs kube-apiserver.</summary>
+    public static string Program { get; } =
+        Path.Combine(Repository.Root, "artifacts/tools/kubernetes/bin/kube-apiserver");
 
     public string LogFile { get; }
 
@@ -80,7 +79,7 @@ internal sealed class KubeApiServer : IDisposable
             "0",
             "--enable-priority-and-fairness=false",
         ];
-        foreach (var argument in (string[])["-c", "exec \"$@\" >\"$0\" 2>&1 </dev/null", At("log"), Program!, .. flags])
+        foreach (var argument in (string[])["-c", "exec \"$@\" >\"$0\" 2>&1 </dev/null", At("log"), Program, .. flags])
         {
             start.ArgumentList.Add(argument);
         }

@@ -25,7 +25,7 @@ internal static class Programs
     /// Returns <paramref name="found"/>, but throws instead of returning false with PAXOSSTORE_REQUIRE_ALL=1.
     /// </summary>
     public static bool Found(bool found, string what) =>
-        found || Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") != "1"
+        found || !TestEnvironment.RequiresAll
             ? found
             : throw new InvalidOperationException($"{what} is missing and PAXOSSTORE_REQUIRE_ALL=1");
 

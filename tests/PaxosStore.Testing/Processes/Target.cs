@@ -1,7 +1,7 @@
 namespace PaxosStore.Testing.Processes;
 
 /// <summary>
-/// The server that the tests run. Set <c>PAXOSSTORE_TEST_TARGET=etcd</c> to validate the harness against etcd instead
+/// The server that the tests run. Set <c>PAXOSTEST_TARGET=etcd</c> to validate the harness against etcd instead
 /// of PaxosStore.
 /// </summary>
 internal sealed record Target(string Name, string Executable)
@@ -20,8 +20,7 @@ internal sealed record Target(string Name, string Executable)
     public static Target Etcd35 { get; } = new("etcd-3.5", "/opt/etcd-3.5/bin/etcd");
 
     /// <summary>Gets the server under test.</summary>
-    public static Target UnderTest { get; } =
-        Environment.GetEnvironmentVariable("PAXOSSTORE_TEST_TARGET") == "etcd" ? Etcd : PaxosStore;
+    public static Target UnderTest { get; } = TestEnvironment.TargetsEtcd ? Etcd : PaxosStore;
 
     /// <summary>Gets a value indicating whether the target is etcd.</summary>
     public bool IsEtcd => Name != "paxosstore";
@@ -46,18 +45,15 @@ internal sealed record Target(string Name, string Executable)
     }
 
     /// <summary>
-    /// Returns the path of paxosctl, from the same configuration as the tests unless PAXOSSTORE_CTL_DLL overrides it.
+    /// Returns the path of paxosctl, from the same configuration as the tests unless PAXOSTEST_CTL overrides it.
     /// </summary>
-    public static string ControlProgram() =>
-        Environment.GetEnvironmentVariable("PAXOSSTORE_CTL_DLL") ?? GetBuiltPath("PaxosStore.Cli", "paxosctl.dll");
+    public static string ControlProgram() => TestEnvironment.Ctl ?? GetBuiltPath("PaxosStore.Cli", "paxosctl.dll");
 
     /// <summary>
-    /// Returns the path of the server, from the same configuration as the tests unless PAXOSSTORE_SERVER_DLL overrides
-    /// it.
+    /// Returns the path of the server, from the same configuration as the tests unless PAXOSTEST_SERVER overrides it.
     /// </summary>
     private static string ServerProgram() =>
-        Environment.GetEnvironmentVariable("PAXOSSTORE_SERVER_DLL")
-        ?? GetBuiltPath("PaxosStore.Server", "PaxosStore.Server.dll");
+        TestEnvironment.Server ?? GetBuiltPath("PaxosStore.Server", "PaxosStore.Server.dll");
 
     private static string GetBuiltPath(string project, string file)
     {

@@ -1,5 +1,5 @@
 /*
- * A library to preload into a node. It counts the calls of all threads that write or flush files, and kills the process at the Nth (PAXOSSTORE_KILL_AT), as by
+ * A library to preload into a node. It counts the calls of all threads that write or flush files, and kills the process at the Nth (PAXOSTEST_KILL_AT), as by
  * kill -9. That call writes only half of its bytes, or does not flush. (strace can do the same, but counts each thread separately.)
  *
  * It uses no headers and no start files, so that it compiles with nothing but gcc.
@@ -21,7 +21,7 @@ static int limit;
 
 __attribute__((constructor)) static void read_limit(void)
 {
-    const char *text = getenv("PAXOSSTORE_KILL_AT");
+    const char *text = getenv("PAXOSTEST_KILL_AT");
     limit = text ? atoi(text) : 0;
 }
 

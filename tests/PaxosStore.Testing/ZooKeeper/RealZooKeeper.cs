@@ -42,9 +42,7 @@ public sealed class RealZooKeeper : IAsyncDisposable
         }
 
         const string reason = $"No java found on the PATH, or no {Jar}: run scripts/install-test-tools.sh.";
-        return Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") == "1"
-            ? throw new InvalidOperationException(reason)
-            : reason;
+        return TestEnvironment.RequiresAll ? throw new InvalidOperationException(reason) : reason;
     }
 
     /// <summary>

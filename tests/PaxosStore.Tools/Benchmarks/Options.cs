@@ -43,7 +43,7 @@ internal sealed record Options
         machine with the servers, so trust the ratios and the CPU time per request.
 
         The script builds the server of this working tree, as a native executable if there is a linker. Set
-        PAXOSSTORE_SERVER_DLL to measure another build.
+        PAXOSTEST_SERVER to measure another build.
 
         Exit status: 0 if every request succeeded, 1 if the report lists errors, 2 for invalid usage.
         """;

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Blackbox;
 using PaxosStore.Testing.Processes;
 
@@ -30,10 +31,10 @@ internal sealed class BrokenBuilds(Options options)
         try
         {
             await CopySourcesAsync(folder);
-            _originalBuild = Path.GetDirectoryName(Environment.GetEnvironmentVariable("PAXOSSTORE_SERVER_DLL"))
-                ?? throw new FormatException("PAXOSSTORE_SERVER_DLL names no published server");
+            _originalBuild = Path.GetDirectoryName(TestEnvironment.Server)
+                ?? throw new FormatException("PAXOSTEST_SERVER names no published server");
             Environment.SetEnvironmentVariable(
-                "PAXOSSTORE_SERVER_DLL",
+                TestEnvironment.ServerVariable,
                 Path.Combine(folder, "out", "PaxosStore.Server.dll")
             );
             foreach (var mistake in mistakes)

@@ -118,11 +118,10 @@ internal sealed record Target(string Name, string Endpoint, IAsyncDisposable Pro
         return new Target("api", api.Endpoint, api);
     }
 
-    /// <summary>Starts the server through scripts/etcd. PAXOSSTORE_SERVER_DLL overrides the build to use.</summary>
+    /// <summary>Starts the server under test with the flags of etcd.</summary>
     public static async Task<Target> ServerAsync()
     {
-        var launcher = Environment.GetEnvironmentVariable("PAXOSSTORE_LAUNCHER") ?? Path.Combine("scripts", "etcd");
-        var server = await RealEtcd.StartAsync(launcher, ["--bcrypt-cost", "4"]);
+        var server = await RealEtcd.StartAsync(Testing.Processes.Target.PaxosStore.Executable, ["--bcrypt-cost", "4"]);
         return new Target("server", server.Endpoint, server);
     }
 

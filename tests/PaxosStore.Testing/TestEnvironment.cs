@@ -1,0 +1,63 @@
+using System.Globalization;
+
+namespace PaxosStore.Testing;
+
+/// <summary>Reads every environment variable of the tests. tests/README.md describes them.</summary>
+internal static class TestEnvironment
+{
+    /// <summary>The variable that names the server to test.</summary>
+    public const string ServerVariable = "PAXOSTEST_SERVER";
+
+    /// <summary>Gets a value indicating whether a missing program fails a test instead of skipping it.</summary>
+    public static bool RequiresAll => Read("PAXOSSTORE_REQUIRE_ALL") == "1";
+
+    /// <summary>Gets a value indicating whether the tests run at full size.</summary>
+    public static bool IsFullProfile => ReadChoice("PAXOSTEST_PROFILE", "ci", "full") == "full";
+
+    /// <summary>Gets a value indicating whether the cluster tests run etcd, to check the harness itself.</summary>
+    public static bool TargetsEtcd => ReadChoice("PAXOSTEST_TARGET", "paxosstore", "etcd") == "etcd";
+
+    /// <summary>Gets a value indicating whether the process has its own network and mount namespaces.</summary>
+    public static bool HasOwnNamespaces => Read("PAXOSTEST_OWN_NAMESPACES") == "1";
+
+    /// <summary>Gets a value indicating whether tests rewrite the files that they compare their output with.</summary>
+    public static bool UpdatesFiles => Read("PAXOSTEST_UPDATE") == "1";
+
+    /// <summary>Gets the first seed of the fuzzers and of the comparisons with Consul and ZooKeeper.</summary>
+    public static int? Seed =>
+        Read("PAXOSTEST_SEED") is { } text ? int.Parse(text, CultureInfo.InvariantCulture) : null;
+
+    /// <summary>Gets the path of the server to test.</summary>
+    public static string? Server => Read(ServerVariable);
+
+    /// <summary>Gets the path of the paxosctl to test.</summary>
+    public static string? Ctl => Read("PAXOSTEST_CTL");
+
+    /// <summary>Gets the regular expression that selects the attacks of the pressure test.</summary>
+    public static string? Attacks => Read("PAXOSTEST_PRESSURE");
+
+    /// <summary>Gets the path of a new file for a recorded log.</summary>
+    public static string? LogToRecord => Read("PAXOSTEST_RECORD_LOG");
+
+    /// <summary>Gets the directory for screenshots of the dashboard.</summary>
+    public static string? Screenshots => Read("PAXOSTEST_SCREENSHOTS");
+
+    private static string? Read(string name) =>
+        Environment.GetEnvironmentVariable(name) is { Length: > 0 } value ? value : null;
+
+    private static string ReadChoice(string name, string usual, string other)
+    {
+        var value = Read(name) ?? usual;
+        return value == usual || value == other
+            ? value
+            : throw new InvalidOperationException($"{name} is '{value}'; set it to {usual} or {other}");
+    }
+}
+
+/// <summary>The size of a run: small enough for CI, or full with <c>PAXOSTEST_PROFILE=full</c>.</summary>
+internal static class Profile
+{
+    public static bool IsFull => TestEnvironment.IsFullProfile;
+
+    public static T Choose<T>(T ci, T full) => IsFull ? full : ci;
+}
