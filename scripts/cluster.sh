@@ -9,6 +9,9 @@ max_nodes=5
 log_limit=$((64 * 1024 * 1024))
 ready_seconds=${PAXOSSTORE_READY_SECONDS:-60}
 
+# The server would warn about this script's own variables.
+export -n PAXOSSTORE_DIR PAXOSSTORE_FLAGS PAXOSSTORE_CONSUL PAXOSSTORE_ZOOKEEPER PAXOSSTORE_READY_SECONDS
+
 usage() {
   cat <<TEXT
 Runs a PaxosStore cluster on this machine, for experiments and benchmarks.

@@ -227,4 +227,26 @@ public sealed class LayerTests
         Assert.Contains("ETCD_CERTFILE has no effect", notices[0], StringComparison.Ordinal);
         Assert.Contains("did you mean PAXOSSTORE_NAME?", notices[1], StringComparison.Ordinal);
     }
+
+    [Theory]
+    [InlineData("PAXOSSTORE_KILLS", "4", "PAXOSSTORE_KILLS has no effect: PaxosStore has no such option")]
+    [InlineData("PAXOSSTORE_PORT", "2379", "PAXOSSTORE_PORT has no effect")]
+    [InlineData("PAXOSSTORE_LISTEN_CLIENTS", "x", "did you mean PAXOSSTORE_LISTEN_CLIENT_URLS?")]
+    public void An_unknown_variable_is_reported(string variable, string value, string notice) =>
+        Assert.Contains(
+            notice,
+            Assert.Single(TestOptions.With(new() { [variable] = value }).Notices),
+            StringComparison.Ordinal
+        );
+
+    [Theory]
+    [InlineData("PAXOSSTORE_SERVICE_HOST", "10.0.0.1")]
+    [InlineData("PAXOSSTORE_SERVICE_PORT_CLIENT", "2379")]
+    [InlineData("PAXOSSTORE_PORT", "tcp://10.0.0.1:2379")]
+    [InlineData("PAXOSSTORE_PORT_2379_TCP", "tcp://10.0.0.1:2379")]
+    [InlineData("PAXOSSTORE_MEMBERS_PORT_8600_UDP_ADDR", "10.0.0.1")]
+    [InlineData("ETCD_SERVICE_PORT", "2379")]
+    [InlineData("PAXOSSTORE_REQUIRE_ALL", "1")]
+    public void A_variable_of_Kubernetes_or_of_our_scripts_is_not_reported(string variable, string value) =>
+        Assert.Empty(TestOptions.With(new() { [variable] = value }).Notices);
 }

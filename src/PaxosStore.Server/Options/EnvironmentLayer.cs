@@ -1,7 +1,9 @@
+using System.Text.RegularExpressions;
+
 namespace PaxosStore.Server.Options;
 
 /// <summary>Reads the options in environment variables.</summary>
-internal static class EnvironmentLayer
+internal static partial class EnvironmentLayer
 {
     internal const string EtcdPrefix = "ETCD_";
     private const string OwnPrefix = "PAXOSSTORE_";
@@ -14,6 +16,14 @@ internal static class EnvironmentLayer
             "environment variable ETCD_ROOT_PASSWORD is ignored: anyone who can reach this node can "
             + "read and write until you run 'paxosctl user add root' and 'paxosctl auth enable'",
     };
+
+    // The etcd launcher uses the first two, and the tests use the third.
+    private static readonly string[] ScriptVariables =
+    [
+        EtcdLauncher.Variable,
+        "PAXOSSTORE_SERVER_DLL",
+        "PAXOSSTORE_REQUIRE_ALL",
+    ];
 
     /// <exception cref="Node.NodeStartupException">A value is invalid.</exception>
     internal static OptionValues Read(IReadOnlyDictionary<string, string> environment, List<string> notices)
@@ -40,19 +50,20 @@ internal static class EnvironmentLayer
             {
                 notices.AddRange(notice.Length > 0 ? [notice] : []);
             }
-            else if (prefix == EtcdPrefix)
+            else if (IsServiceLink(variable, text) || ScriptVariables.Contains(variable))
             {
-                unknown.Add(variable);
+                continue;
             }
-            // Other PAXOSSTORE_ variables belong to scripts and tests. Report only probable typing errors.
-            else if (
-                OptionTable.All.FirstOrDefault(o => NameSuggestions.GetEditDistance(name, o.Name) <= 2) is { } near
-            )
+            else if (prefix == OwnPrefix && NameSuggestions.Find(name, OptionTable.All.Select(o => o.Name)) is { } near)
             {
                 nearMisses.Add(
                     $"environment variable {variable} has no effect; did you mean "
-                        + $"{OwnPrefix}{near.Name.Replace('-', '_').ToUpperInvariant()}?"
+                        + $"{OwnPrefix}{near.Replace('-', '_').ToUpperInvariant()}?"
                 );
+            }
+            else
+            {
+                unknown.Add(variable);
             }
         }
 
@@ -70,4 +81,11 @@ internal static class EnvironmentLayer
         names.Count == 1
             ? $"environment variable {names.First()} has"
             : $"environment variables {string.Join(", ", names)} have";
+
+    /// <summary>Returns whether Kubernetes has set the variable, for a service whose name has our prefix.</summary>
+    private static bool IsServiceLink(string variable, string text) =>
+        ServiceLinkPattern().IsMatch($"{variable}={text}");
+
+    [GeneratedRegex(@"^\w+_(SERVICE_(HOST|PORT\w*)=|PORT_\d+_(TCP|UDP|SCTP)\w*=|PORT=(tcp|udp|sctp)://)")]
+    private static partial Regex ServiceLinkPattern();
 }

@@ -3,7 +3,7 @@ namespace PaxosStore.Server.Options;
 /// <summary>Applies etcd's defaults when the server is started through the <c>etcd</c> launcher.</summary>
 internal static class EtcdLauncher
 {
-    private const string Variable = "PAXOSSTORE_LAUNCHED_AS";
+    internal const string Variable = "PAXOSSTORE_LAUNCHED_AS";
 
     internal static bool IsOn(IReadOnlyDictionary<string, string> environment) =>
         environment.TryGetValue(Variable, out var name) && name == "etcd";
