@@ -1,4 +1,5 @@
 using System.Globalization;
+using PaxosStore.Formats;
 using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Api.Common;
@@ -38,7 +39,7 @@ public static class AutoCompaction
         }
         else if (
             mode == "periodic"
-            && Durations.Parse(retention) is { TotalSeconds: 0 or >= 1, TotalHours: <= MaxHours } duration
+            && GoSyntax.ParseDuration(retention) is { TotalSeconds: 0 or >= 1, TotalHours: <= MaxHours } duration
         )
         {
             return new Retention(duration);

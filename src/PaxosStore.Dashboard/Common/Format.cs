@@ -6,15 +6,6 @@ namespace PaxosStore.Dashboard.Common;
 /// <summary>Formats quantities and errors for people.</summary>
 internal static class Format
 {
-    public static string Size(long bytes) =>
-        bytes switch
-        {
-            < 1L << 10 => $"{bytes} B",
-            < 1L << 20 => $"{bytes / 1024.0:0.#} KiB",
-            < 1L << 30 => $"{bytes / 1048576.0:0.#} MiB",
-            _ => $"{bytes / 1073741824.0:0.#} GiB",
-        };
-
     public static string Duration(TimeSpan time) =>
         time switch
         {

@@ -1,4 +1,5 @@
 using PaxosStore.Dashboard.Common;
+using PaxosStore.Formats;
 using PaxosStore.Kv.History;
 
 namespace PaxosStore.Dashboard.Trees;
@@ -98,5 +99,5 @@ public sealed record Selection(Entry? Entry);
 internal sealed class EditException(string message) : Exception(message)
 {
     public static EditException TooLarge(int maxBytes) =>
-        new($"The value is too large. Name and value may have {Format.Size(maxBytes)} together.");
+        new($"The value is too large. Name and value may have {Units.Size(maxBytes)} together.");
 }

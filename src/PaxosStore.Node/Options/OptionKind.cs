@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using System.Numerics;
+using PaxosStore.Formats;
 
 namespace PaxosStore.Node.Options;
 
@@ -28,7 +29,7 @@ public static class OptionKind
 
     /// <summary>Creates a Boolean option.</summary>
     public static ConfigOption<bool> Switch(string group, string name, string help) =>
-        new(group, name, "BOOL", help, "true or false", text => OptionValue.ParseSwitch(text))
+        new(group, name, "BOOL", help, "true or false", text => GoSyntax.ParseBool(text))
         {
             Default = "false",
             IsSwitch = true,

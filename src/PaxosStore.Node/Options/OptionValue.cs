@@ -1,14 +1,12 @@
-using System.Globalization;
 using System.Net;
 using System.Text.RegularExpressions;
+using PaxosStore.Formats;
 
 namespace PaxosStore.Node.Options;
 
-/// <summary>Parses durations, switches, URLs and lists as operators write them.</summary>
+/// <summary>Parses durations, URLs and lists as operators write them.</summary>
 public static partial class OptionValue
 {
-    private const double MaxMilliseconds = 1e14;
-
     /// <summary>
     /// Removes surrounding blanks and quotation marks, which compose files and environment files leave around a value.
     /// </summary>
@@ -24,33 +22,17 @@ public static partial class OptionValue
     public static string[] Split(string text) =>
         text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
 
-    /// <summary>Parses a Boolean like Go's <c>strconv.ParseBool</c>. Returns null if it is invalid.</summary>
-    public static bool? ParseSwitch(string text) =>
-        text switch
-        {
-            "1" or "t" or "T" or "true" or "TRUE" or "True" => true,
-            "0" or "f" or "F" or "false" or "FALSE" or "False" => false,
-            _ => null,
-        };
-
     /// <summary>
     /// Parses a duration in the form of Go or HOCON; a bare number means milliseconds. Null if it is invalid.
     /// </summary>
     public static TimeSpan? ParseDuration(string text)
     {
-        var match = DurationPattern().Match(text);
-        if (!match.Success)
-        {
-            return null;
-        }
-
-        var numbers = match
-            .Groups["number"]
-            .Captures.Select(number => double.Parse(number.Value, CultureInfo.InvariantCulture));
-        var units = match.Groups["unit"].Captures.Select(unit => Milliseconds(unit.Value)).DefaultIfEmpty(1);
-        return TimeSpan.FromMilliseconds(
-            Math.Min(numbers.Zip(units, (number, unit) => number * unit).Sum(), MaxMilliseconds)
-        );
+        var inGoUnits = HoconUnitPattern()
+            .Replace(text, unit => unit.Groups["milli"].Success ? "ms" : unit.Groups["unit"].Value[..1]);
+        var withUnit = text.Any(char.IsLetter) ? inGoUnits : text + "ms";
+        return text is [>= '0' and <= '9', ..]
+            ? GoSyntax.ParseDuration(BlankBeforeUnitPattern().Replace(withUnit, ""))
+            : null;
     }
 
     /// <summary>Parses <c>http://host:port</c> or <c>https://host:port</c>; null for anything else.</summary>
@@ -75,23 +57,11 @@ public static partial class OptionValue
         IPAddress.TryParse(url.DnsSafeHost, out var address)
         && (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any));
 
-    private static double Milliseconds(string unit) =>
-        unit switch
-        {
-            "ns" => 1e-6,
-            "us" or "µs" => 1e-3,
-            "ms" or ['m', 'i', 'l', ..] => 1,
-            ['s', ..] => 1_000,
-            ['m', ..] => 60_000,
-            _ => 3_600_000,
-        };
+    [GeneratedRegex("(?<milli>milli(seconds?|s)?)|(?<unit>seconds?|min(utes?)?|hours?)")]
+    private static partial Regex HoconUnitPattern();
 
-    [GeneratedRegex(
-        @"^(?:(?<number>\d{1,12}(?:\.\d{1,9})?)\s*"
-            + @"(?<unit>ns|us|µs|ms|milli(?:s|seconds?)?|s|seconds?|m|min|minutes?|h|hours?))+$"
-            + @"|^(?<number>\d{1,12}(?:\.\d{1,6})?)$"
-    )]
-    private static partial Regex DurationPattern();
+    [GeneratedRegex(@"\s+(?=\p{L})")]
+    private static partial Regex BlankBeforeUnitPattern();
 
     // The port is mandatory, because HTTP's default, 80, is hardly ever meant.
     [GeneratedRegex(@"^https?://([^/\s@:?#\[\]]+|\[[0-9a-fA-F:.]+\]):\d{1,5}$", RegexOptions.IgnoreCase)]

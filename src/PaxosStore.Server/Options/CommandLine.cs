@@ -1,3 +1,4 @@
+using PaxosStore.Formats;
 using PaxosStore.Node;
 
 namespace PaxosStore.Server.Options;
@@ -36,7 +37,7 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
                 if (
                     value is null
                     && option.IsSwitch
-                    && !(HasValueAfter(arguments, i) && OptionValue.ParseSwitch(arguments[i + 1]) is not null)
+                    && !(HasValueAfter(arguments, i) && GoSyntax.ParseBool(arguments[i + 1]) is not null)
                 )
                 {
                     value = "true";

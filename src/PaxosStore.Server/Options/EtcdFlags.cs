@@ -1,3 +1,4 @@
+using PaxosStore.Formats;
 using PaxosStore.Node;
 
 namespace PaxosStore.Server.Options;
@@ -182,7 +183,7 @@ internal static class EtcdFlags
             IsSwitch = true,
             Expected = "true or false",
             Read = text =>
-                OptionValue.ParseSwitch(text) switch
+                GoSyntax.ParseBool(text) switch
                 {
                     true => "true",
                     false => "false",

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Text.RegularExpressions;
 using PaxosStore.Api.Etcd;
 using PaxosStore.Api.ZooKeeper;
+using PaxosStore.Formats;
 using PaxosStore.Node;
 
 namespace PaxosStore.Server.Options;
@@ -116,7 +117,7 @@ internal static partial class ZooConfigFile
 
     private static void TakeEnforcedSchemes(Dictionary<string, string> entries, string path)
     {
-        if (!entries.Remove("enforce.auth.enabled", out var enabled) || OptionValue.ParseSwitch(enabled) == false)
+        if (!entries.Remove("enforce.auth.enabled", out var enabled) || GoSyntax.ParseBool(enabled) == false)
         {
             return;
         }

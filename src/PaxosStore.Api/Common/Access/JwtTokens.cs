@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.IdentityModel.JsonWebTokens;
 using Microsoft.IdentityModel.Tokens;
+using PaxosStore.Formats;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
@@ -249,7 +250,7 @@ internal sealed class JwtTokens
     }
 
     private static TimeSpan ParseTtl(string text) =>
-        Durations.Parse(text) is { TotalSeconds: >= 1, TotalHours: < 1e7 } ttl
+        GoSyntax.ParseDuration(text) is { TotalSeconds: >= 1, TotalHours: < 1e7 } ttl
             ? ttl
             : throw new FormatException($"ttl: '{text}' is invalid; expected a time such as 300s, 10m or 1h");
 }

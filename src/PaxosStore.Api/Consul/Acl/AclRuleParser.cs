@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json;
-using System.Text.RegularExpressions;
+using System.Text.Json.Nodes;
 using PaxosStore.Api.Consul.Json;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Auth;
@@ -12,77 +12,59 @@ namespace PaxosStore.Api.Consul.Acl;
 /// Parses the rules of a policy. HCL and JSON both reduce to paths that end in a value, such as <c>key_prefix, "a/",
 /// policy = "read"</c>. An unknown rule is an error, because it may be meant to deny access.
 /// </summary>
-internal sealed partial class AclRuleParser
+internal static class AclRuleParser
 {
-    private const int MaxDepth = 8;
     private const string PrefixSuffix = "_prefix";
-
-    private readonly Queue<string> _tokens;
-    private readonly ImmutableArray<AclRule>.Builder _rules = ImmutableArray.CreateBuilder<AclRule>();
-
-    private AclRuleParser(string text) =>
-        _tokens = new(
-            Token().Matches(text).Select(match => match.Groups["token"].Value).Where(token => token.Length > 0)
-        );
 
     /// <exception cref="ConsulException">The rules are invalid.</exception>
     internal static ImmutableArray<AclRule> Parse(string text)
     {
-        var parser = new AclRuleParser(text);
-        while (parser._tokens.Count > 0)
-        {
-            parser.ParseItem([], depth: 0);
-        }
-
-        return parser._rules.ToImmutable();
+        var rules = ImmutableArray.CreateBuilder<AclRule>();
+        AddRules(rules, [], Read(text));
+        return rules.ToImmutable();
     }
 
-    private void ParseItem(string[] path, int depth)
+    private static JsonObject Read(string text)
     {
-        if (depth > MaxDepth)
+        try
         {
-            throw Error("they are nested too deeply");
+            return HclReader.Parse(text);
         }
-
-        if (TrySkip("{"))
+        catch (FormatException e)
         {
-            ParseBlock(path, depth, end: "}");
+            throw Error(e.Message);
         }
-        else if (TrySkip("["))
-        {
-            ParseBlock(path, depth, end: "]");
-        }
-        else
-        {
-            path = [.. path, ReadString()];
-            var isAssignment = TrySkip("=") || TrySkip(":");
-            if (isAssignment && _tokens.TryPeek(out var next) && next is not ("{" or "["))
-            {
-                AddRule(path, ReadString());
-            }
-            else
-            {
-                ParseItem(path, depth + 1);
-            }
-        }
-
-        TrySkip(",");
     }
 
-    private void ParseBlock(string[] path, int depth, string end)
+    private static void AddRules(ImmutableArray<AclRule>.Builder rules, string[] path, JsonNode? node)
     {
-        if (path.Length > 1 && TrySkip(end))
+        switch (node)
         {
-            throw Error($"{string.Join(' ', path)} has no policy");
-        }
+            case JsonObject { Count: 0 } or JsonArray { Count: 0 } when path.Length > 1:
+                throw Error($"{string.Join(' ', path)} has no policy");
+            case JsonObject fields:
+                foreach (var (name, value) in fields)
+                {
+                    AddRules(rules, [.. path, name], value);
+                }
 
-        while (!TrySkip(end))
-        {
-            ParseItem(path, depth + 1);
+                break;
+            case JsonArray items:
+                foreach (var item in items)
+                {
+                    AddRules(rules, path, item);
+                }
+
+                break;
+            case JsonValue level when level.GetValueKind() == JsonValueKind.String:
+                AddRule(rules, path, level.GetValue<string>());
+                break;
+            default:
+                throw Error($"{string.Join(' ', path)} needs a quoted string");
         }
     }
 
-    private void AddRule(string[] path, string level)
+    private static void AddRule(ImmutableArray<AclRule>.Builder rules, string[] path, string level)
     {
         var isPrefix = path[0].EndsWith(PrefixSuffix, StringComparison.Ordinal);
         var kind = isPrefix ? path[0][..^PrefixSuffix.Length] : path[0];
@@ -110,38 +92,9 @@ internal sealed partial class AclRuleParser
             ["operator" or "acl"] => "",
             _ => throw Error($"{string.Join(' ', path)} is not a known rule"),
         };
-        _rules.Add(new AclRule(resource!.Value, name, isPrefix, access));
-    }
-
-    private bool TrySkip(string token) => _tokens.TryPeek(out var next) && next == token && _tokens.TryDequeue(out _);
-
-    private string ReadString()
-    {
-        if (!_tokens.TryDequeue(out var token))
-        {
-            throw Error("they end unexpectedly");
-        }
-
-        try
-        {
-            return char.IsAsciiLetter(token[0])
-                ? token
-                : JsonSerializer.Deserialize(token, ConsulJson.Contract<string>())!;
-        }
-        catch (JsonException)
-        {
-            throw Error($"a name or a quoted string is expected at {token}");
-        }
+        rules.Add(new AclRule(resource!.Value, name, isPrefix, access));
     }
 
     private static ConsulException Error(string reason) =>
         ConsulException.ServerError("Failed to parse ACL rules: " + reason);
-
-    // An unterminated comment or string becomes one invalid token, which keeps the scan linear. \p{Cs}+ keeps
-    // surrogate pairs whole.
-    [GeneratedRegex(
-        """(#|//)[^\n]*|/\*.*?\*/|(?<token>/\*.*|"(?>[^"\\]+|\\.)*"?|[A-Za-z][\w.-]*|\p{Cs}+|\S)""",
-        RegexOptions.Singleline | RegexOptions.ExplicitCapture
-    )]
-    private static partial Regex Token();
 }

@@ -4,6 +4,7 @@ using System.Runtime.InteropServices;
 using System.Text;
 using PaxosStore.Api.Consul.Checks;
 using PaxosStore.Api.Consul.Model;
+using PaxosStore.Formats;
 using PaxosStore.Kv.Catalog;
 
 namespace PaxosStore.Api.Consul.Agent;
@@ -90,7 +91,7 @@ internal sealed partial class ScriptCheck(string[] arguments, CheckDefinition de
         {
             Kill(process);
             stopping.ThrowIfCancellationRequested();
-            var text = $"Timed out ({Durations.Format(limit)}) running check\n\n{output}";
+            var text = $"Timed out ({GoSyntax.FormatDuration(limit)}) running check\n\n{output}";
             return new ProbeResult(CheckStatus.Critical, text.TrimEnd());
         }
 

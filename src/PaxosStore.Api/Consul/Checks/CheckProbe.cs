@@ -4,6 +4,7 @@ using Grpc.Core;
 using Grpc.Health.V1;
 using Grpc.Net.Client;
 using PaxosStore.Api.Consul.Model;
+using PaxosStore.Formats;
 using PaxosStore.Kv.Catalog;
 
 namespace PaxosStore.Api.Consul.Checks;
@@ -50,7 +51,7 @@ internal sealed class CheckProbe(IProbeTargetResolver resolver, ConsulOptions op
         catch (Exception e) when (IsProbeFailure(e) && !cancellation.IsCancellationRequested)
         {
             var output = timeout.IsCancellationRequested
-                ? $"timeout after {Durations.Format(TimeoutOf(definition))}"
+                ? $"timeout after {GoSyntax.FormatDuration(TimeoutOf(definition))}"
                 : (e.InnerException ?? e).Message;
             return new ProbeResult(CheckStatus.Critical, output);
         }

@@ -3,6 +3,7 @@ using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
+using PaxosStore.Formats;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Catalog;
@@ -146,7 +147,7 @@ internal sealed class AgentEndpoint(ConsulStore store, ClientNodes nodes, Consul
             {
                 ["applied_index"] = $"{status.AppliedSlot}",
                 ["commit_index"] = $"{status.ChosenSlot}",
-                ["last_contact"] = Durations.Format(status.TimeSinceLeaderContact),
+                ["last_contact"] = GoSyntax.FormatDuration(status.TimeSinceLeaderContact),
                 ["num_peers"] = $"{status.Members.Count(member => member.Id != status.MemberId)}",
                 ["state"] = isLeader ? "Leader" : "Follower",
                 ["term"] = $"{status.Term}",

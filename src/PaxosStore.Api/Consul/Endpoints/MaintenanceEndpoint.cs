@@ -1,5 +1,6 @@
 using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.State;
+using PaxosStore.Formats;
 using PaxosStore.Kv.Catalog;
 
 namespace PaxosStore.Api.Consul.Endpoints;

@@ -2,6 +2,7 @@ using System.Collections;
 using System.Globalization;
 using System.Text.Json.Serialization.Metadata;
 using PaxosStore.Api.Consul.Json;
+using PaxosStore.Formats;
 
 namespace PaxosStore.Api.Consul.Filtering;
 

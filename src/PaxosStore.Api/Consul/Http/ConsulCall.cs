@@ -9,6 +9,7 @@ using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Filtering;
 using PaxosStore.Api.Consul.Json;
 using PaxosStore.Api.Consul.Model;
+using PaxosStore.Formats;
 using PaxosStore.Kv.Auth;
 
 namespace PaxosStore.Api.Consul.Http;
@@ -128,7 +129,7 @@ internal sealed partial class ConsulCall
             : null;
 
     /// <summary>Reads a duration parameter. Returns zero if it is missing, and null if it is invalid.</summary>
-    internal TimeSpan? Duration(string name) => Durations.Parse(Parameter(name).IfEmpty("0"));
+    internal TimeSpan? Duration(string name) => GoSyntax.ParseDuration(Parameter(name).IfEmpty("0"));
 
     /// <summary>Compiles <c>?filter=</c> for items of the given type.</summary>
     internal Func<T, bool> Filter<T>() => FilterParser.Parse(Parameter("filter"), ConsulJson.Contract<T>());

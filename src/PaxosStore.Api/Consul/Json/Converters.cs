@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using PaxosStore.Formats;
 
 namespace PaxosStore.Api.Consul.Json;
 
@@ -46,11 +47,11 @@ internal class DurationConverter : JsonConverter<TimeSpan>
         }
 
         var text = reader.GetString()!;
-        return Durations.Parse(text) ?? throw new FormatException($"time: invalid duration \"{text}\"");
+        return GoSyntax.ParseDuration(text) ?? throw new FormatException($"time: invalid duration \"{text}\"");
     }
 
     public override void Write(Utf8JsonWriter writer, TimeSpan value, JsonSerializerOptions options) =>
-        writer.WriteStringValue(Durations.Format(value));
+        writer.WriteStringValue(GoSyntax.FormatDuration(value));
 }
 
 /// <summary>Converts a session's lock delay. Consul reads small numbers as seconds and writes nanoseconds.</summary>

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using PaxosStore.Api.Consul.Json;
+using PaxosStore.Formats;
 using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.Primitives;
 
@@ -114,7 +115,7 @@ internal sealed record QueryDnsOptions
     public string TTL { get; set; } = "";
 
     /// <summary>Null if the TTL is empty or invalid.</summary>
-    internal TimeSpan? Duration => Durations.Parse(TTL);
+    internal TimeSpan? Duration => GoSyntax.ParseDuration(TTL);
 }
 
 /// <summary>The reply of <c>/v1/query/{name}/execute</c>.</summary>

@@ -1,5 +1,6 @@
 using System.Text.Json.Serialization;
 using PaxosStore.Api.Consul.Json;
+using PaxosStore.Formats;
 using PaxosStore.Kv.Catalog;
 
 namespace PaxosStore.Api.Consul.Model;
@@ -73,7 +74,7 @@ internal sealed record SessionInfo : Indexed
 
     private TimeSpan ParseTtl()
     {
-        var ttl = Durations.Parse(TTL.IfEmpty("0"))
+        var ttl = GoSyntax.ParseDuration(TTL.IfEmpty("0"))
             ?? throw ConsulException.ServerError($"Session TTL '{TTL}' invalid: time: invalid duration \"{TTL}\"");
         if (ttl != TimeSpan.Zero && (ttl < MinTtl || ttl > MaxTtl))
         {

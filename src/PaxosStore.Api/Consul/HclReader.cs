@@ -2,7 +2,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 
-namespace PaxosStore.Api.Consul.Agent;
+namespace PaxosStore.Api.Consul;
 
 /// <summary>Reads JSON, or HCL without heredocs. A repeated key becomes a list.</summary>
 internal sealed partial class HclReader
@@ -146,8 +146,10 @@ internal sealed partial class HclReader
         return new FormatException($"line {_text.AsSpan(0, _position).Count('\n') + 1}: unexpected {what}{advice}");
     }
 
+    // An unterminated comment becomes one invalid token, which keeps the scan linear. \p{Cs}+ keeps surrogate pairs
+    // whole.
     [GeneratedRegex(
-        """(#|//)[^\n]*|/\*.*?\*/|(?<token>"(?>[^"\\\n]+|\\.)*"?|[\w.+-]+|\S)""",
+        """(#|//)[^\n]*|/\*.*?\*/|(?<token>/\*.*|"(?>[^"\\\n]+|\\.)*"?|[\w.+-]+|\p{Cs}+|\S)""",
         RegexOptions.Singleline | RegexOptions.ExplicitCapture
     )]
     private static partial Regex Token();

@@ -1,20 +1,39 @@
 using System.Globalization;
+using System.Net;
 using System.Text.RegularExpressions;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Formats;
 
-/// <summary>Parses and formats Go durations, such as <c>1m30s</c>, <c>1.5h</c> and <c>100ms</c>.</summary>
-internal static partial class Durations
+/// <summary>Parses and formats values as Go's standard library does.</summary>
+public static partial class GoSyntax
 {
+    /// <summary>Returns null if the text is not a Boolean.</summary>
+    public static bool? ParseBool(string text) =>
+        text switch
+        {
+            "1" or "t" or "T" or "true" or "TRUE" or "True" => true,
+            "0" or "f" or "F" or "false" or "FALSE" or "False" => false,
+            _ => null,
+        };
+
+    /// <summary>
+    /// Returns null if the text is not an IP address. Unlike .NET, Go rejects short forms such as "1".
+    /// </summary>
+    public static IPAddress? ParseIP(string text)
+    {
+        var isComplete = text.Contains(':', StringComparison.Ordinal) || text.AsSpan().Count('.') == 3;
+        return isComplete && IPAddress.TryParse(text, out var address) ? address : null;
+    }
+
     /// <summary>Parses a duration, or returns null if it is invalid. Every value except zero needs a unit.</summary>
-    internal static TimeSpan? Parse(string text)
+    public static TimeSpan? ParseDuration(string text)
     {
         if (text == "0")
         {
             return TimeSpan.Zero;
         }
 
-        var match = Pattern().Match(text);
+        var match = DurationPattern().Match(text);
         if (!match.Success)
         {
             return null;
@@ -49,11 +68,11 @@ internal static partial class Durations
     }
 
     /// <summary>Formats a duration as Go does: <c>1m30s</c>, <c>1h0m0s</c>, <c>1.5s</c>, <c>100ms</c>.</summary>
-    internal static string Format(TimeSpan duration)
+    public static string FormatDuration(TimeSpan duration)
     {
         if (duration < TimeSpan.Zero)
         {
-            return "-" + Format(-duration);
+            return "-" + FormatDuration(-duration);
         }
 
         if (duration == TimeSpan.Zero)
@@ -84,8 +103,8 @@ internal static partial class Durations
     private static string Number(decimal number) => number.ToString("0.#######", CultureInfo.InvariantCulture);
 
     [GeneratedRegex(
-        @"^[+-]?((?<number>\d{1,18}(\.\d{0,9})?|\.\d{1,9})(?<unit>ns|us|µs|μs|ms|s|m|h))+$",
+        @"^[+-]?((?<number>[0-9]{1,18}(\.[0-9]{0,9})?|\.[0-9]{1,9})(?<unit>ns|us|µs|μs|ms|s|m|h))+$",
         RegexOptions.CultureInvariant | RegexOptions.ExplicitCapture
     )]
-    private static partial Regex Pattern();
+    private static partial Regex DurationPattern();
 }
