@@ -36,7 +36,7 @@ public sealed class LockTests : IAsyncLifetime, IDisposable
         var file = _folder.At("pid");
         var script = $"trap '' TERM; sleep 600 & echo $! >{file}.new; mv {file}.new {file}; wait";
         var holder = Run.Async(_api, "lock", "job", "--", "sh", "-c", script);
-        await Poll.UntilAsync("the command runs", () => Task.FromResult(File.Exists(file)));
+        await Poll.UntilAsync("the command runs", () => File.Exists(file));
         var child = (await File.ReadAllTextAsync(file)).Trim();
         Assert.True(await IsRunningAsync(child));
         (await Run.Async(_api, "lock", "job", "--no-wait", "--", "true")).AssertFailure(Ctl.Failure, "is taken");

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Npgsql;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing;
 
@@ -82,19 +83,10 @@ public sealed class PostgresServer : IAsyncLifetime
             "-c",
             "shared_buffers=16MB",
         ]);
-        var since = Stopwatch.StartNew();
-        while (true)
-        {
-            try
-            {
-                await ExecuteAsync("postgres", "SELECT 1");
-                return;
-            }
-            catch (NpgsqlException) when (since.Elapsed < TimeSpan.FromSeconds(30) && !_process.HasExited)
-            {
-                await Task.Delay(50);
-            }
-        }
+        await Poll.RetryAsync(
+            () => ExecuteAsync("postgres", "SELECT 1"),
+            e => e is NpgsqlException && !_process.HasExited
+        );
     }
 
     public async Task DisposeAsync()

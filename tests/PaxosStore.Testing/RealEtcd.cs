@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Etcdserverpb;
 using Grpc.Core;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing;
 
@@ -127,27 +128,20 @@ public sealed class RealEtcd : IAsyncDisposable
     private async Task WaitUntilReadyAsync(CancellationToken cancellation)
     {
         using var client = new EtcdClient(Endpoint);
-        var stopwatch = Stopwatch.StartNew();
-        while (true)
-        {
-            try
-            {
-                var status = await client.Maintenance.StatusAsync(
-                    new StatusRequest(),
-                    deadline: DateTime.UtcNow.AddSeconds(1),
-                    cancellationToken: cancellation
-                );
-                if (status.Leader != 0)
-                {
-                    return;
-                }
-            }
-            catch (RpcException) when (stopwatch.Elapsed < TimeSpan.FromSeconds(20) && !_process.HasExited)
-            {
-                // The program does not listen yet.
-            }
+        await Poll.UntilAsync($"{Endpoint} has a leader", () =>
+            Poll.RetryAsync(HasLeaderAsync, e => e is RpcException && !_process.HasExited)
+        );
 
-            await Task.Delay(50, cancellation);
+        async Task<bool> HasLeaderAsync()
+        {
+            cancellation.ThrowIfCancellationRequested();
+            var deadline = DateTime.UtcNow.AddSeconds(1);
+            var status = await client.Maintenance.StatusAsync(
+                new StatusRequest(),
+                deadline: deadline,
+                cancellationToken: cancellation
+            );
+            return status.Leader != 0;
         }
     }
 

@@ -118,26 +118,28 @@ internal sealed class SampleCluster : IAsyncDisposable
 
     public async Task UntilAsync(string what, Func<Task<bool>> condition)
     {
-        var clock = Stopwatch.StartNew();
         PaxosStoreException? outage = null;
-        while (true)
+        await Poll.UntilAsync(
+            what,
+            HoldsAsync,
+            MaxWait,
+            () => $"The logs are in {_directory}. {outage}",
+            TimeSpan.FromMilliseconds(250)
+        );
+
+        async Task<bool> HoldsAsync()
         {
             var exited = Healthy.FirstOrDefault(node => !node.IsRunning);
             Assert.True(exited is null, $"The healthy node {exited} has exited. The logs are in {_directory}.");
-            Assert.True(clock.Elapsed < MaxWait, $"Timed out until {what}. The logs are in {_directory}. {outage}");
             try
             {
-                if (await condition())
-                {
-                    return;
-                }
+                return await condition();
             }
             catch (PaxosStoreException e) when (e.Error == StoreError.Unavailable)
             {
                 outage = e;
+                return false;
             }
-
-            await Task.Delay(250);
         }
     }
 

@@ -117,7 +117,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         await PutAsync(keys: 15, valueBytes: MiB);
         using var stalled = await ZkClient.DialAsync(_consul.Address.Port);
         await stalled.SendBytesAsync("GET /v1/kv/?recurse HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n"u8.ToArray());
-        await Poll.UntilAsync("the reply waits", () => Task.FromResult(Memory.HeldBytes > 20 * MiB));
+        await Poll.UntilAsync("the reply waits", () => Memory.HeldBytes > 20 * MiB);
 
         await Poll.UntilAsync("the range is answered", async () =>
         {
@@ -342,7 +342,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
             await other.DoAsync(ZkRequest.Ping());
         }
 
-        await Poll.UntilAsync("the pieces are charged", () => Task.FromResult(Memory.HeldBytes - before > 40_000));
+        await Poll.UntilAsync("the pieces are charged", () => Memory.HeldBytes - before > 40_000);
     }
 
     [Fact]
@@ -483,5 +483,5 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
 
     /// <summary>Only the fixed cost of the open connections may remain.</summary>
     private Task WaitUntilReleasedAsync() =>
-        Poll.UntilAsync("the memory is released", () => Task.FromResult(Memory.HeldBytes < MiB / 2));
+        Poll.UntilAsync("the memory is released", () => Memory.HeldBytes < MiB / 2);
 }

@@ -1,4 +1,5 @@
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Api.Tests.Consul;
 
@@ -66,16 +67,13 @@ public class CheckProbeTests(CheckTarget target) : IClassFixture<CheckTarget>
         var id = Guid.NewGuid().ToString();
         var body = $"{{'Name':'{id}','Interval':'1s',{target.Fill(fields)}}}".Replace('\'', '"');
         await client.OkAsync("PUT agent/check/register " + body);
-        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-        while (true)
+        var result = "";
+        await Poll.UntilAsync("the check has an output", async () =>
         {
             var check = (await client.OkAsync("GET agent/checks")).Json[id]!;
-            if ($"{check["Output"]}".Length > 0)
-            {
-                return $"{check["Status"]} {check["Output"]}";
-            }
-
-            await Task.Delay(50, timeout.Token);
-        }
+            result = $"{check["Status"]} {check["Output"]}";
+            return $"{check["Output"]}".Length > 0;
+        });
+        return result;
     }
 }

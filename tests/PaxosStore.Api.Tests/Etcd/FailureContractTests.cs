@@ -3,6 +3,7 @@ using Grpc.Core;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 using V3Electionpb;
 using V3Lockpb;
 using static PaxosStore.Testing.Expect;
@@ -123,10 +124,8 @@ public sealed class FailureContractTests : IAsyncLifetime
     {
         await _api.Client.Lock.LockAsync(new LockRequest { Name = Bytes("lock") });
         var waiting = _api.Client.Lock.LockAsync(new LockRequest { Name = Bytes("lock") }, RequireLeader);
-        while (_api.Store.View.Range(new RangeOp(new KeyRange("lock/"u8.ToArray(), "lock0"u8.ToArray()))).Count < 2)
-        {
-            await Task.Delay(5);
-        }
+        var queue = new RangeOp(new KeyRange("lock/"u8.ToArray(), "lock0"u8.ToArray()));
+        await Poll.UntilAsync("the call waits", () => _api.Store.View.Range(queue).Count >= 2);
 
         await _api.Client.Election.CampaignAsync(new CampaignRequest { Name = Bytes("vote") });
         using var observer = _api.Client.Election.Observe(new LeaderRequest { Name = Bytes("vote") }, RequireLeader);

@@ -4,6 +4,7 @@ using Grpc.Core;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 using V3Electionpb;
 using V3Lockpb;
 using static PaxosStore.Testing.Expect;
@@ -251,16 +252,14 @@ public sealed class LockElectionTests : IAsyncLifetime
 
     private static async Task WaitForKeysAsync(EtcdClient client, string prefix, long count)
     {
-        using var limit = new CancellationTokenSource(MaxWait);
         var request = new RangeRequest
         {
             Key = Bytes(prefix),
             RangeEnd = Bytes(prefix[..^1] + (char)(prefix[^1] + 1)),
             CountOnly = true,
         };
-        while ((await client.Kv.RangeAsync(request, cancellationToken: limit.Token)).Count != count)
-        {
-            await Task.Yield();
-        }
+        await Poll.UntilAsync($"{prefix} has {count} keys", async () =>
+            (await client.Kv.RangeAsync(request)).Count == count
+        );
     }
 }

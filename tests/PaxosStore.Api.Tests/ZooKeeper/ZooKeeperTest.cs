@@ -1,6 +1,6 @@
-using System.Diagnostics;
 using PaxosStore.Api.ZooKeeper;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Api.Tests.ZooKeeper;
 
@@ -63,13 +63,7 @@ public abstract class ZooKeeperTest : IAsyncLifetime
     protected static async Task<string> ChildrenAsync(ZkClient client, string path) =>
         string.Join(' ', (await client.DoAsync(ZkRequest.GetChildren(path))).Names!.Order(StringComparer.Ordinal));
 
-    protected static async Task UntilAsync(Func<Task<bool>> condition)
-    {
-        for (var since = Stopwatch.StartNew(); !await condition(); await Task.Delay(20))
-        {
-            Assert.True(since.Elapsed < TimeSpan.FromSeconds(30), "The condition did not come true within 30 s.");
-        }
-    }
+    protected static Task UntilAsync(Func<Task<bool>> condition) => Poll.UntilAsync("the condition holds", condition);
 
     /// <summary>Starts another host for the same store.</summary>
     protected async Task<ZooKeeperHost> AddHostAsync(Action<ZooKeeperOptions>? configure = null)

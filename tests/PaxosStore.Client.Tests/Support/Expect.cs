@@ -1,6 +1,7 @@
 using PaxosStore.Client.Administration;
 using PaxosStore.Embedded;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 // Run tests serially: the examples redirect the console, and the tracing test listens to the whole process.
 [assembly: CollectionBehavior(DisableTestParallelization = true)]
@@ -36,14 +37,7 @@ internal static class Expect
 
     internal static Task UntilAsync(Func<bool> condition) => UntilAsync(() => Task.FromResult(condition()));
 
-    internal static async Task UntilAsync(Func<Task<bool>> condition)
-    {
-        using var limit = new CancellationTokenSource(Limit);
-        while (!await condition())
-        {
-            await Task.Delay(10, limit.Token);
-        }
-    }
+    internal static Task UntilAsync(Func<Task<bool>> condition) => Poll.UntilAsync("the condition holds", condition);
 
     internal static Task UntilCountAsync(this IPaxosStoreClient store, string prefix, int count) =>
         UntilAsync(async () => await store.ListAsync(KeyRange.Prefix(prefix)).CountAsync() == count);

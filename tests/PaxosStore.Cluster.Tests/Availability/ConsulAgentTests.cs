@@ -126,9 +126,7 @@ public sealed class ConsulAgentTests(ITestOutputHelper output)
         async Task AssertNothingLostAsync(string fault)
         {
             var goal = Volatile.Read(ref _heartbeats) + 6;
-            await Poll.UntilAsync($"heartbeats resume after {fault}", () =>
-                Task.FromResult(Volatile.Read(ref _heartbeats) >= goal)
-            );
+            await Poll.UntilAsync($"heartbeats resume after {fault}", () => Volatile.Read(ref _heartbeats) >= goal);
             Assert.Equal(stateA, await GetStateAsync(a, "web", "a"));
             Assert.Equal(stateB, await GetStateAsync(b, "db", "b"));
             Measurements.Report(output, $"{fault}: services and locks of both hosts are unchanged");

@@ -85,9 +85,7 @@ public sealed class SlowLinkTests(ITestOutputHelper output) : IAsyncLifetime
 
             // The leader stops hearing its followers shortly before they vote.
             Limit(40 * Megabit);
-            await Poll.UntilAsync("most of the value has arrived", () =>
-                Task.FromResult(RelayedBytes >= relayed + (35 * Megabyte))
-            );
+            await Poll.UntilAsync("most of the value has arrived", () => RelayedBytes >= relayed + (35 * Megabyte));
             _links[_leader].IsCut = true;
             foreach (var (member, bytes) in followers.Select((member, i) => (member, received[i] + (20 * Megabyte))))
             {

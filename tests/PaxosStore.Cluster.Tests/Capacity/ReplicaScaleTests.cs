@@ -123,7 +123,7 @@ public class ReplicaScaleTests(ITestOutputHelper output)
         var answers = (await Task.WhenAll(writes)).OfType<TimeSpan>().Order().ToArray();
         if (answers.Length == Writes)
         {
-            await Poll.UntilAsync("all events have arrived", () => Task.FromResult(CountEvents() >= expectedEvents));
+            await Poll.UntilAsync("all events have arrived", () => CountEvents() >= expectedEvents);
             Assert.Equal(expectedEvents, CountEvents());
         }
 

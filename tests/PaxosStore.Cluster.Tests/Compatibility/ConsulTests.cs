@@ -56,7 +56,7 @@ public sealed partial class ConsulTests
                 Assert.Equal($"{command}: {expected}", $"{command}: {got}");
             }
 
-            await UntilAsync("three members are alive", async () =>
+            await Poll.UntilAsync("three members are alive", async () =>
                 (await RunAsync(addresses[1], "members")).Split("alive").Length - 1 == 3
             );
             var backup = Path.Combine(cluster.Directory, "backup.snap");
@@ -94,7 +94,7 @@ public sealed partial class ConsulTests
             await KillAsync(await cluster.LeaderAsync(MaxWait), () => Task.FromResult(true));
 
             await service.DisposeAsync();
-            await UntilAsync("the service fails", async () => await PassingAsync(clients[0]) is { Count: 0 });
+            await Poll.UntilAsync("the service fails", async () => await PassingAsync(clients[0]) is { Count: 0 });
             Assert.False(await IsHeldAsync(clients[0]));
 
             async Task KillAsync(int victim, Func<Task<bool>> isNoticed)
@@ -105,7 +105,7 @@ public sealed partial class ConsulTests
                     await load.GoesOnAsync();
                     cluster.Nodes[victim].Kill();
                     await load.GoesOnAsync();
-                    await UntilAsync("the others take over", isNoticed);
+                    await Poll.UntilAsync("the others take over", isNoticed);
                 }
 
                 // Every change of the service's health raises the index, so an equal one proves that there was none in
@@ -137,7 +137,7 @@ public sealed partial class ConsulTests
             var healthy = await PassingAsync(client);
 
             service.FailsFor = cluster.Nodes[runner].Name;
-            await UntilAsync("a second server overrules the first", async () =>
+            await Poll.UntilAsync("a second server overrules the first", async () =>
                 (await MetricsAsync(cluster, "probes_overruled_total")).Sum() >= 2
             );
 
@@ -164,11 +164,11 @@ public sealed partial class ConsulTests
             }
 
             using var prometheus = await Prometheus.StartAsync(cluster.Directory, addresses[1]);
-            await UntilAsync("Prometheus knows three services", async () =>
+            await Poll.UntilAsync("Prometheus knows three services", async () =>
                 await prometheus.ServicesAsync() is ["consul", "db", "mail", "web"]
             );
             await PutAsync(client, "/v1/agent/service/deregister/db", "");
-            await UntilAsync("Prometheus has forgotten one", async () =>
+            await Poll.UntilAsync("Prometheus has forgotten one", async () =>
                 await prometheus.ServicesAsync() is ["consul", "mail", "web"]
             );
 
@@ -191,11 +191,11 @@ public sealed partial class ConsulTests
         {
             var survivor = (await cluster.LeaderAsync(MaxWait) + 1) % 3;
             using var client = Client(addresses[survivor]);
-            await UntilAsync("the follower has heard from the leader", async () => await LastContactAsync() < 500);
+            await Poll.UntilAsync("the follower has heard from the leader", async () => await LastContactAsync() < 500);
 
             cluster.Nodes[(survivor + 1) % 3].Kill();
             cluster.Nodes[(survivor + 2) % 3].Kill();
-            await UntilAsync("the last contact is two seconds old", async () => await LastContactAsync() > 2000);
+            await Poll.UntilAsync("the last contact is two seconds old", async () => await LastContactAsync() > 2000);
 
             using var bounded = await client.GetAsync(new Uri("/v1/catalog/services?max_stale=2s", UriKind.Relative));
             Assert.Equal("No cluster leader", await bounded.Content.ReadAsStringAsync());
@@ -262,12 +262,12 @@ public sealed partial class ConsulTests
             $$$"""{"Name":"web","Check":{"HTTP":"http://127.0.0.1:{{{service.Port}}}/","Interval":"1s"}}"""
         );
         var runner = -1;
-        await UntilAsync("one of three servers probes the service", async () =>
+        await Poll.UntilAsync("one of three servers probes the service", async () =>
             await MetricsAsync(cluster, "check_runners") is [3, 3, 3]
             && (runner = Array.IndexOf(await MetricsAsync(cluster, "checks"), 1)) >= 0
             && service.LastRunner == cluster.Nodes[runner].Name
         );
-        await UntilAsync("the service passes", async () => await PassingAsync(client) is { Count: 1 });
+        await Poll.UntilAsync("the service passes", async () => await PassingAsync(client) is { Count: 1 });
         return runner;
     }
 
@@ -290,7 +290,7 @@ public sealed partial class ConsulTests
     private static async Task<(int Count, long Index)> PassingAsync(HttpClient client)
     {
         (int, long) seen = default;
-        await UntilAsync("the store answers", async () =>
+        await Poll.UntilAsync("the store answers", async () =>
         {
             using var response = await client.GetAsync(new Uri("/v1/health/service/web?passing", UriKind.Relative));
             if (response.StatusCode != HttpStatusCode.OK)
@@ -306,17 +306,6 @@ public sealed partial class ConsulTests
             return true;
         });
         return seen;
-    }
-
-    private static async Task UntilAsync(string what, Func<Task<bool>> holds)
-    {
-        for (var end = DateTime.UtcNow + MaxWait; !await holds(); await Task.Delay(100))
-        {
-            if (DateTime.UtcNow > end)
-            {
-                throw new TimeoutException($"did not happen within {MaxWait.TotalSeconds} s: {what}");
-            }
-        }
     }
 
     [GeneratedRegex(@"\b(n[123]|host-[\w-]+|[0-9a-f]{8}|127\.0\.0\.1)\b *")]
@@ -423,7 +412,7 @@ public sealed partial class ConsulTests
         public Task GoesOnAsync()
         {
             var goal = Volatile.Read(ref _written) + 50;
-            return UntilAsync("writes go on", () => Task.FromResult(Volatile.Read(ref _written) >= goal));
+            return Poll.UntilAsync("writes go on", () => Task.FromResult(Volatile.Read(ref _written) >= goal));
         }
 
         public async ValueTask DisposeAsync()

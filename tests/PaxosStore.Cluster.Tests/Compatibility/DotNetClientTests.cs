@@ -117,7 +117,7 @@ public class DotNetClientTests(ITestOutputHelper output)
         Assert.False(File.Exists(pipe));
 
         await held.DisposeAsync();
-        await Poll.UntilAsync("etcdctl holds the lock", () => Task.FromResult(File.Exists(pipe)));
+        await Poll.UntilAsync("etcdctl holds the lock", () => File.Exists(pipe));
         Assert.Null(await client.TryLockAsync("lock"));
         var waiting = client.LockAsync("lock");
         await UntilTwoContendersAsync();

@@ -136,12 +136,7 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
                 await Task.WhenAny(keeping, Task.Delay(Timeout));
             }
 
-            // The keep-alives have stopped, so the key expires.
-            using var limit = new CancellationTokenSource(Timeout);
-            while (await etcd.GetValAsync("mortal") != "")
-            {
-                await Task.Delay(100, limit.Token);
-            }
+            await Poll.UntilAsync("the key expires", async () => await etcd.GetValAsync("mortal") == "");
 
             var second = (await etcd.LeaseGrantAsync(new LeaseGrantRequest { TTL = 60 })).ID;
             await etcd.PutAsync(new PutRequest { Key = Bytes("revoked"), Lease = second });

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Etcdserverpb;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
@@ -134,11 +133,7 @@ public class FuzzTests(ITestOutputHelper output)
     // The runtime returns memory to the system with a delay.
     private static async Task<double> SettleAsync(NodeProcess node, double enough)
     {
-        for (var stopwatch = Stopwatch.StartNew(); node.ResidentMegabytes > enough && stopwatch.Elapsed < Return; )
-        {
-            await Task.Delay(200);
-        }
-
+        await Poll.TryUntilAsync(() => node.ResidentMegabytes <= enough, Return);
         return node.ResidentMegabytes;
     }
 

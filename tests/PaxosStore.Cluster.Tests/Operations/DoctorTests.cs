@@ -184,29 +184,26 @@ public sealed class DoctorTests : IDisposable
 
     private async Task WaitForReportAsync(Problem[] expected, bool allowsOthers, string[] options)
     {
-        var end = NodeClient.Within(Timeout);
-        while (true)
+        ProgramResult? run = null;
+        await Poll.UntilAsync(
+            $"doctor reports [{string.Join(", ", expected.AsEnumerable())}]",
+            IsReportedAsync,
+            Timeout,
+            () => $"{run}"
+        );
+
+        async Task<bool> IsReportedAsync()
         {
-            var run = await RunAsync(["doctor", "-w", "json", .. options]);
+            run = await RunAsync(["doctor", "-w", "json", .. options]);
             Assert.True(run.Output.Length > 0, run.ToString());
             var found = JsonSerializer
                 .Deserialize<Problem[]>(run.Output, JsonSerializerOptions.Web)!
                 .Where(finding => finding.Status == "problem")
                 .ToArray();
             var hasAll = expected.All(problem => found.Any(problem.Matches));
-            if (
-                hasAll
+            return hasAll
                 && (allowsOthers || found.Length == expected.Length)
-                && run.ExitCode == Math.Min(expected.Length, 1)
-            )
-            {
-                return;
-            }
-
-            Assert.True(
-                NodeClient.Within(TimeSpan.Zero) < end,
-                $"expected {string.Join(", ", expected.AsEnumerable())}\n{run}"
-            );
+                && run.ExitCode == Math.Min(expected.Length, 1);
         }
     }
 

@@ -83,30 +83,13 @@ public sealed class LauncherTests : IDisposable
 
     private static async Task WaitAsync(int port)
     {
-        var etcdctl = new Dictionary<string, string> { ["ETCDCTL_API"] = "3" };
-        for (var stopwatch = Stopwatch.StartNew(); ; )
-        {
-            var result = await Programs.RunAsync(
-                "etcdctl",
-                [
-                    "--endpoints",
-                    $"127.0.0.1:{port}",
-                    "--dial-timeout",
-                    "2s",
-                    "--command-timeout",
-                    "2s",
-                    "put",
-                    "k",
-                    "v",
-                ],
-                environment: etcdctl
-            );
-            if (result.Output == "OK\n")
-            {
-                return;
-            }
-
-            Assert.True(stopwatch.Elapsed < Timeout, result.ToString());
-        }
+        string[] put = [$"--endpoints=127.0.0.1:{port}", "--dial-timeout=2s", "--command-timeout=2s", "put", "k", "v"];
+        ProgramResult? result = null;
+        await Poll.UntilAsync(
+            "etcdctl can write",
+            async () => (result = await Programs.RunAsync("etcdctl", put)).Output == "OK\n",
+            Timeout,
+            () => $"{result}"
+        );
     }
 }

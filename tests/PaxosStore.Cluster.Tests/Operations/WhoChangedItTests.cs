@@ -156,7 +156,7 @@ public sealed class WhoChangedItTests(ITestOutputHelper output) : IDisposable
                 await flooder.ZooKeeper.DoAsync(ZkRequest.GetChildren("/app"));
             }
         });
-        await Poll.UntilAsync("the flood has begun", () => Task.FromResult(rounds > 50 || flood.IsCompleted));
+        await Poll.UntilAsync("the flood has begun", () => rounds > 50 || flood.IsCompleted);
 
         var top = await PaxosctlAsync("top", "--by=user,address,api", "-w", "json");
         await stop.CancelAsync();

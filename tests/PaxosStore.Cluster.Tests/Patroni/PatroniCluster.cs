@@ -133,16 +133,8 @@ internal sealed class PatroniCluster : IAsyncDisposable
             timeout: TimeSpan.FromSeconds(90)
         );
 
-    public static async Task UntilAsync(string what, TimeSpan limit, Func<Task<bool>> holds)
-    {
-        for (var stopwatch = Stopwatch.StartNew(); !await holds(); await Task.Delay(PollInterval))
-        {
-            if (stopwatch.Elapsed > limit)
-            {
-                throw new TimeoutException($"did not happen within {limit.TotalSeconds} s: {what}");
-            }
-        }
-    }
+    public static Task UntilAsync(string what, TimeSpan limit, Func<Task<bool>> holds) =>
+        Poll.UntilAsync(what, holds, limit, interval: PollInterval);
 
     /// <summary>Runs a scenario. If it fails, shows the members' last log lines and keeps their files.</summary>
     public async Task RunAsync(Func<Task> scenario)

@@ -140,12 +140,7 @@ public class RobustnessTests
     /// </summary>
     private static async Task AssertFlatAsync(NodeProcess node, double before)
     {
-        var end = NodeClient.Within(TimeSpan.FromSeconds(15));
-        while (node.ResidentMegabytes > before + AllowedGrowthMegabytes && NodeClient.Within(TimeSpan.Zero) < end)
-        {
-            await Task.Delay(200);
-        }
-
+        await Poll.TryUntilAsync(() => node.ResidentMegabytes <= before + AllowedGrowthMegabytes);
         Assert.True(
             node.ResidentMegabytes <= before + AllowedGrowthMegabytes,
             $"{node.Name} grew from {before:F0} MB to {node.ResidentMegabytes:F0} MB"

@@ -253,13 +253,10 @@ public class TlsTests
         return ((X509Certificate2)tls.RemoteCertificate!).SerialNumber;
     }
 
-    private static async Task WaitAsync(Func<Task<string>> read, Func<string, bool> condition)
-    {
-        var end = NodeClient.Within(Timeout);
-        while (!condition(await read()))
-        {
-            Assert.True(NodeClient.Within(TimeSpan.Zero) < end, "timed out waiting for the expected state");
-            await Task.Delay(100);
-        }
-    }
+    private static Task WaitAsync(Func<Task<string>> read, Func<string, bool> condition) =>
+        Poll.UntilAsync(
+            "the expected state is reached",
+            async () => condition(await read()),
+            interval: TimeSpan.FromMilliseconds(100)
+        );
 }

@@ -71,9 +71,7 @@ public sealed class UnauthenticatedTests
             }
 
             await Poll.UntilAsync("the log says who is shut out", () =>
-                Task.FromResult(
-                    node.Process.LogSinceStart.Contains("shut-out-of=etcd,consul,zookeeper", StringComparison.Ordinal)
-                )
+                node.Process.LogSinceStart.Contains("shut-out-of=etcd,consul,zookeeper", StringComparison.Ordinal)
             );
         });
 

@@ -184,27 +184,16 @@ public class FullDiskTests(ITestOutputHelper output)
     private static async Task WaitUntilCaughtUpAsync(TestCluster cluster, int index)
     {
         var goal = await cluster.Clients[(index + 1) % 3].ReadRevisionAsync(WriteTimeout);
-        var stopwatch = Stopwatch.StartNew();
-        while (true)
+        var request = new RangeRequest
         {
-            var request = new RangeRequest
-            {
-                Key = FromFirstKey,
-                Limit = 1,
-                Serializable = true,
-            };
+            Key = FromFirstKey,
+            Limit = 1,
+            Serializable = true,
+        };
+        await Poll.UntilAsync($"{cluster.Nodes[index]} is at revision {goal}", async () =>
+        {
             var reply = await cluster.Clients[index].Kv.RangeAsync(request, deadline: NodeClient.Within(WriteTimeout));
-            if (reply.Header.Revision >= goal)
-            {
-                return;
-            }
-
-            Assert.True(
-                stopwatch.Elapsed < Timeout,
-                $"{cluster.Nodes[index]} is at revision {reply.Header.Revision} of {goal} after "
-                    + $"{stopwatch.Elapsed.TotalSeconds:F0} s"
-            );
-            await Task.Delay(20);
-        }
+            return reply.Header.Revision >= goal;
+        });
     }
 }

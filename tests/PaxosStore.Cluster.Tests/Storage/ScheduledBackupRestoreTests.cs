@@ -22,7 +22,7 @@ public sealed class ScheduledBackupRestoreTests
             // The next backup may have begun before the last write, so wait for the one after it.
             int Written() => node.Process.LogSinceStart.AsSpan().Count("backup written");
             var before = Written();
-            await Poll.UntilAsync("new backups exist", () => Task.FromResult(Written() >= before + 2));
+            await Poll.UntilAsync("new backups exist", () => Written() >= before + 2);
             Wipe(node);
 
             var newest = backups.GetFiles("*.snapshot").Max(file => file.FullName)!;
@@ -30,7 +30,7 @@ public sealed class ScheduledBackupRestoreTests
             await AssertDataAsync(node);
 
             // The restored member rotates its own backups, and leaves those of its predecessor.
-            await Poll.UntilAsync("backups rotate", () => Task.FromResult(Written() >= 3));
+            await Poll.UntilAsync("backups rotate", () => Written() >= 3);
             Assert.True(File.Exists(newest));
         });
         backups.Delete(recursive: true);

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
@@ -47,19 +46,6 @@ public sealed class Ensemble : IAsyncLifetime
         RetryAsync(() => ZkClient.ConnectAsync(Port(node), timeoutMs, former?.Session, former?.LastZxid ?? 0));
 
     /// <summary>Retries while the node is not listening yet or closes connections because it has no leader.</summary>
-    internal static async Task<T> RetryAsync<T>(Func<Task<T>> attempt)
-    {
-        var stopwatch = Stopwatch.StartNew();
-        while (true)
-        {
-            try
-            {
-                return await attempt();
-            }
-            catch (IOException) when (stopwatch.Elapsed < MaxWait)
-            {
-                await Task.Delay(50);
-            }
-        }
-    }
+    internal static Task<T> RetryAsync<T>(Func<Task<T>> attempt) =>
+        Poll.RetryAsync(attempt, e => e is IOException, MaxWait);
 }

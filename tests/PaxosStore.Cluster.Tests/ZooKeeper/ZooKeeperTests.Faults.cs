@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 using static PaxosStore.Testing.ZkRequest;
 
 namespace PaxosStore.Cluster.Tests.ZooKeeper;
@@ -130,14 +131,11 @@ public sealed partial class ZooKeeperTests
             await reader.DoAsync(Create("/reader", "", ZkMode.Ephemeral));
             using var silent = await ensemble.ConnectAsync(leader + 1, timeoutMs: TimeoutMs + 1000);
             await silent.DoAsync(Create("/silent", "", ZkMode.Ephemeral));
-            for (
-                var watch = Stopwatch.StartNew();
-                (await reader.AskAsync(Exists("/silent"))).Error == ZkError.Ok;
-                await Task.Delay(100)
-            )
-            {
-                Assert.True(watch.Elapsed < Ensemble.MaxWait, "the silent session does not end");
-            }
+            await Poll.UntilAsync(
+                "the silent session ends",
+                async () => (await reader.AskAsync(Exists("/silent"))).Error != ZkError.Ok,
+                Ensemble.MaxWait
+            );
 
             await reader.DoAsync(SetData("/reader", "alive"));
         });

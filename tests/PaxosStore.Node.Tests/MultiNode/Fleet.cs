@@ -1,8 +1,8 @@
 using System.Collections.Concurrent;
-using System.Diagnostics;
 using Akka.Configuration;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Node.Tests.MultiNode;
 
@@ -141,12 +141,9 @@ internal sealed class Fleet : IAsyncDisposable
     /// <summary>Waits until the condition holds.</summary>
     public async Task EventuallyAsync(string what, Func<bool> holds)
     {
-        for (var watch = Stopwatch.StartNew(); !Holds(holds); await Task.Delay(20, End))
+        if (!await Poll.TryUntilAsync(() => Holds(holds), MaxWait))
         {
-            if (watch.Elapsed > MaxWait)
-            {
-                throw CreateTimeout($"timed out waiting for: {what}");
-            }
+            throw CreateTimeout($"timed out waiting for: {what}");
         }
     }
 

@@ -2,6 +2,7 @@ using Akka.Actor;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Testing.Processes;
 using Direction = Akka.Remote.Transport.ThrottleTransportAdapter.Direction;
 
 namespace PaxosStore.Node.Tests.MultiNode;
@@ -40,39 +41,11 @@ public sealed class MultiNode(TestConductor conductor, RoleName role)
     public Task Eventually(string what, Func<bool> condition) => conductor.EventuallyAsync(what, condition);
 
     /// <summary>Writes through this member and retries until the write succeeds. The write is idempotent.</summary>
-    public async Task Put(string key, string value)
-    {
-        while (true)
-        {
-            try
-            {
-                await Store.ExecuteAsync(Commands.Put(key, value), conductor.End);
-                return;
-            }
-            catch (KvException e)
-                when (e.Code is KvErrorCode.Timeout or KvErrorCode.NoLeader or KvErrorCode.LeaderChanged)
-            {
-                await Task.Delay(20, conductor.End);
-            }
-        }
-    }
+    public Task Put(string key, string value) =>
+        Poll.RetryAsync(async () => await Store.ExecuteAsync(Commands.Put(key, value), conductor.End), IsTransient);
 
     /// <summary>Performs a linearizable read through this member and retries until it succeeds.</summary>
-    public async Task<string?> Get(string key)
-    {
-        while (true)
-        {
-            try
-            {
-                return await TryGet(key);
-            }
-            catch (KvException e)
-                when (e.Code is KvErrorCode.Timeout or KvErrorCode.NoLeader or KvErrorCode.LeaderChanged)
-            {
-                await Task.Delay(20, conductor.End);
-            }
-        }
-    }
+    public Task<string?> Get(string key) => Poll.RetryAsync(() => TryGet(key), IsTransient);
 
     /// <summary>Performs a linearizable read through this member, without retries.</summary>
     public async Task<string?> TryGet(string key)
@@ -83,4 +56,7 @@ public sealed class MultiNode(TestConductor conductor, RoleName role)
 
     /// <summary>Returns the value from this member's local state.</summary>
     public string? Local(string key) => Commands.Text(Store.View.Range(Commands.Range(key)));
+
+    private static bool IsTransient(Exception error) =>
+        error is KvException { Code: KvErrorCode.Timeout or KvErrorCode.NoLeader or KvErrorCode.LeaderChanged };
 }

@@ -1,9 +1,9 @@
 using System.Collections.Concurrent;
-using System.Diagnostics;
 using Akka.Actor;
 using Akka.Configuration;
 using Akka.Remote;
 using Akka.Remote.Transport;
+using PaxosStore.Testing.Processes;
 using Direction = Akka.Remote.Transport.ThrottleTransportAdapter.Direction;
 
 namespace PaxosStore.Node.Tests.MultiNode;
@@ -100,20 +100,13 @@ public sealed class TestConductor : IAsyncDisposable
             }))
             .Value;
 
-    /// <summary>Waits until the condition holds; fails after 30 s.</summary>
-    public async Task EventuallyAsync(string what, Func<bool> holds)
-    {
-        var watch = Stopwatch.StartNew();
-        while (!Fleet.Holds(holds))
+    /// <summary>Waits until the condition holds.</summary>
+    public Task EventuallyAsync(string what, Func<bool> holds) => Poll.UntilAsync(what, () =>
         {
-            if (watch.Elapsed > TimeSpan.FromSeconds(30))
-            {
-                throw new TimeoutException($"timed out waiting for: {what}");
-            }
-
-            await Task.Delay(20, End);
-        }
-    }
+            // Another member may have failed the scenario.
+            End.ThrowIfCancellationRequested();
+            return Fleet.Holds(holds);
+        });
 
     /// <summary>Limits the throughput of a link.</summary>
     public Task ThrottleAsync(RoleName node, RoleName target, Direction direction, double bytesPerSecond) =>

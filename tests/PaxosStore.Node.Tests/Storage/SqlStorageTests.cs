@@ -4,6 +4,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Startup;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Node.Tests.Storage;
 
@@ -226,14 +227,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
         Assert.Contains("file is not a database", error.Message, StringComparison.Ordinal);
     }
 
-    private static async Task UntilAsync(Func<bool> condition)
-    {
-        using var limit = new CancellationTokenSource(MaxWait);
-        while (!condition())
-        {
-            await Task.Delay(20, limit.Token);
-        }
-    }
+    private static Task UntilAsync(Func<bool> condition) => Poll.UntilAsync("the condition holds", condition);
 
     private static byte[] Bytes(string text) => System.Text.Encoding.UTF8.GetBytes(text);
 

@@ -1,6 +1,6 @@
-using System.Diagnostics;
 using Akka.Configuration;
 using Microsoft.Extensions.Logging.Abstractions;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Node.Tests.Wire;
 
@@ -42,18 +42,10 @@ public sealed class PeerLinkLogTests : IDisposable
             )
         );
 
-    private static async Task WaitForLineAsync(RecordingLogger log, string prefix)
-    {
-        for (
-            var watch = Stopwatch.StartNew();
-            !log.Lines.Any(l => l.StartsWith(prefix, StringComparison.Ordinal));
-            await Task.Delay(20)
-        )
-        {
-            Assert.True(
-                watch.Elapsed < TimeSpan.FromSeconds(20),
-                $"no line begins \"{prefix}\":\n{string.Join('\n', log.Lines)}"
-            );
-        }
-    }
+    private static Task WaitForLineAsync(RecordingLogger log, string prefix) =>
+        Poll.UntilAsync(
+            $"a line begins with '{prefix}'",
+            () => log.Lines.Any(l => l.StartsWith(prefix, StringComparison.Ordinal)),
+            details: () => string.Join('\n', log.Lines)
+        );
 }

@@ -9,6 +9,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Messages;
 using PaxosStore.Node.Wire;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Node.Tests.Wire;
 
@@ -125,17 +126,21 @@ public sealed class PeerLinkTests : IDisposable
         }
     }
 
-    private static async Task UntilAsync(string what, Func<bool> condition, params Action[] meanwhile)
-    {
-        for (var watch = Stopwatch.StartNew(); !condition(); await Task.Delay(20))
-        {
-            Assert.True(watch.Elapsed < Limit, $"timed out waiting for: {what}");
-            foreach (var action in meanwhile)
+    private static Task UntilAsync(string what, Func<bool> condition, params Action[] meanwhile) =>
+        Poll.UntilAsync(
+            what,
+            () =>
             {
-                action();
-            }
-        }
-    }
+                if (condition())
+                {
+                    return true;
+                }
+
+                Array.ForEach(meanwhile, action => action());
+                return false;
+            },
+            Limit
+        );
 
     /// <summary>
     /// One end of the link: an actor system with a node's configuration that records the last timestamp it received.

@@ -172,17 +172,11 @@ public sealed class BlackboxRun
     }
 
     /// <summary>Waits for a reply to each kind of client, so that the rate does not include start-up costs.</summary>
-    private async Task WarmUpAsync()
-    {
-        var clock = Stopwatch.StartNew();
-        while (
-            clock.Elapsed < _options.RecoveryTimeout
-            && ClientCounts.Of(_recorder.Snapshot(), []).Values.Any(counts => counts.Acknowledged == 0)
-        )
-        {
-            await Task.Delay(50);
-        }
-    }
+    private async Task WarmUpAsync() =>
+        await Poll.TryUntilAsync(
+            () => ClientCounts.Of(_recorder.Snapshot(), []).Values.All(counts => counts.Acknowledged > 0),
+            _options.RecoveryTimeout
+        );
 
     private async Task InjectAsync(FaultContext context)
     {

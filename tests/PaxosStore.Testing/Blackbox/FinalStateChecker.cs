@@ -162,31 +162,8 @@ internal sealed class FinalStateChecker(
             deadline: NodeClient.Within(CallTimeout)
         );
 
-    private static async Task<bool> WaitUntilAsync(Func<Task<bool>> holds)
-    {
-        var end = HistoryRecorder.Now + (long)Timeout.TotalNanoseconds;
-        while (true)
-        {
-            try
-            {
-                if (await holds())
-                {
-                    return true;
-                }
-            }
-            catch (RpcException) when (HistoryRecorder.Now < end)
-            {
-                // Retry until the deadline.
-            }
-
-            if (HistoryRecorder.Now > end)
-            {
-                return false;
-            }
-
-            await Task.Delay(50);
-        }
-    }
+    private static Task<bool> WaitUntilAsync(Func<Task<bool>> holds) =>
+        Poll.TryUntilAsync(() => Poll.RetryAsync(holds, e => e is RpcException, Timeout), Timeout);
 }
 
 /// <summary>A node's hash of the keys' history above its compacted revision.</summary>

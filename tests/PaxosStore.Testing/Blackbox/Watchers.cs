@@ -59,23 +59,12 @@ internal sealed class Watchers : IAsyncDisposable
     /// </summary>
     public async Task<bool> WaitForRevisionAsync(long revision, TimeSpan limit)
     {
-        var end = HistoryRecorder.Now + (long)limit.TotalNanoseconds;
         foreach (var client in _clients)
         {
             client.Finish();
         }
 
-        while (_clients.Any(c => c.FollowsToTheEnd && c.Covered < revision))
-        {
-            if (HistoryRecorder.Now > end)
-            {
-                return false;
-            }
-
-            await Task.Delay(20);
-        }
-
-        return true;
+        return await Poll.TryUntilAsync(() => !_clients.Any(c => c.FollowsToTheEnd && c.Covered < revision), limit);
     }
 
     /// <summary>Ends all streams.</summary>

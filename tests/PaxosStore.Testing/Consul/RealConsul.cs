@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using System.Text.Json;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing;
 
@@ -106,28 +107,16 @@ public sealed class RealConsul : IAsyncDisposable
             BaseAddress = Address,
             DefaultRequestHeaders = { { "X-Consul-Token", ManagementToken } },
         };
-        for (var since = Stopwatch.StartNew(); ; await Task.Delay(100, cancellation))
-        {
-            try
-            {
-                if (
-                    (
-                        await client.GetStringAsync(new Uri("/v1/catalog/nodes", UriKind.Relative), cancellation)
-                    ).Contains("lan_ipv4", StringComparison.Ordinal)
-                )
-                {
-                    return;
-                }
-            }
-            catch (HttpRequestException) when (since.Elapsed < TimeSpan.FromSeconds(30) && !_process.HasExited)
-            {
-                // Not up yet.
-            }
+        await Poll.UntilAsync(
+            "consul has entered its node",
+            () => Poll.RetryAsync(HasNodeAsync, e => e is HttpRequestException && !_process.HasExited),
+            interval: TimeSpan.FromMilliseconds(100)
+        );
 
-            if (since.Elapsed > TimeSpan.FromSeconds(30))
-            {
-                throw new TimeoutException("consul did not get ready within 30 s.");
-            }
+        async Task<bool> HasNodeAsync()
+        {
+            var nodes = await client.GetStringAsync(new Uri("/v1/catalog/nodes", UriKind.Relative), cancellation);
+            return nodes.Contains("lan_ipv4", StringComparison.Ordinal);
         }
     }
 

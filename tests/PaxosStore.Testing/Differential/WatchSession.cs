@@ -1,7 +1,7 @@
-using System.Diagnostics;
 using Etcdserverpb;
 using Grpc.Core;
 using Mvccpb;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Differential;
 
@@ -63,18 +63,12 @@ internal sealed class WatchSession : IAsyncDisposable
     /// </summary>
     internal async Task<bool> ControlReachesAsync(int count, TimeSpan limit)
     {
-        var stopwatch = Stopwatch.StartNew();
-        while (Control.Length < count)
-        {
-            if (stopwatch.Elapsed > limit || _reading.IsCompleted)
-            {
-                return false;
-            }
-
-            await Task.Delay(1);
-        }
-
-        return true;
+        await Poll.TryUntilAsync(
+            () => Control.Length >= count || _reading.IsCompleted,
+            limit,
+            TimeSpan.FromMilliseconds(1)
+        );
+        return Control.Length >= count;
     }
 
     /// <summary>Forgets the events of a watcher that has ended on both servers.</summary>

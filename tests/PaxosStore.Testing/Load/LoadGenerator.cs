@@ -55,16 +55,7 @@ internal sealed class LoadGenerator : IAsyncDisposable
     public async Task WaitAcknowledgedAsync(int count, TimeSpan limit)
     {
         var goal = _recorder.Acknowledged + count;
-        var end = HistoryRecorder.Now + (long)limit.TotalNanoseconds;
-        while (_recorder.Acknowledged < goal)
-        {
-            if (HistoryRecorder.Now > end)
-            {
-                throw new TimeoutException($"the load got fewer than {count} answers in {limit.TotalSeconds} s");
-            }
-
-            await Task.Delay(20);
-        }
+        await Poll.UntilAsync($"the load has {count} more answers", () => _recorder.Acknowledged >= goal, limit);
     }
 
     /// <summary>Stops the clients after their current operations.</summary>

@@ -26,12 +26,7 @@ internal sealed class WatchRecorders : IAsyncDisposable
     /// </summary>
     public async Task AssertCompleteAsync(LogDump log, TimeSpan limit)
     {
-        var end = HistoryRecorder.Now + (long)limit.TotalNanoseconds;
-        while (_recordings.Any(r => r.LastRevision < log.LastRevision) && HistoryRecorder.Now < end)
-        {
-            await Task.Delay(20);
-        }
-
+        await Poll.TryUntilAsync(() => _recordings.All(r => r.LastRevision >= log.LastRevision), limit);
         await _stop.CancelAsync();
         await Task.WhenAll(_recordings.Select(r => r.Running));
         foreach (var recording in _recordings)

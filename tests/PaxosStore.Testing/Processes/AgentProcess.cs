@@ -39,7 +39,7 @@ internal sealed class AgentProcess : IDisposable
     public Task WaitForLogAsync(string text) => Poll.UntilAsync($"{_logFile} contains '{text}'", () =>
         {
             Assert.False(_process.HasExited, Log);
-            return Task.FromResult(Log.Contains(text, StringComparison.Ordinal));
+            return Log.Contains(text, StringComparison.Ordinal);
         });
 
     public void Reload() => Signals.Send(_process.Id, Signals.Hangup);

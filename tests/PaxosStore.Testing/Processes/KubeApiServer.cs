@@ -85,22 +85,20 @@ internal sealed class KubeApiServer : IDisposable
         }
 
         var server = new KubeApiServer(Process.Start(start)!, port, At("log"), certificates);
-        var stopwatch = Stopwatch.StartNew();
-        while (await server.TryAsync(HttpMethod.Get, "/readyz") is not { Status: HttpStatusCode.OK })
+        await Poll.TryUntilAsync(async () => server._process.HasExited || await IsReadyAsync(), limit);
+        if (!await IsReadyAsync())
         {
-            if (stopwatch.Elapsed > limit || server._process.HasExited)
-            {
-                server.Dispose();
-                throw new TimeoutException(
-                    $"kube-apiserver was not ready within {limit.TotalSeconds} s\n"
-                        + $"{string.Join('\n', File.ReadLines(server.LogFile).TakeLast(20))}"
-                );
-            }
-
-            await Task.Delay(100);
+            server.Dispose();
+            throw new TimeoutException(
+                $"kube-apiserver was not ready within {limit.TotalSeconds} s\n"
+                    + $"{string.Join('\n', File.ReadLines(server.LogFile).TakeLast(20))}"
+            );
         }
 
         return server;
+
+        async Task<bool> IsReadyAsync() =>
+            await server.TryAsync(HttpMethod.Get, "/readyz") is { Status: HttpStatusCode.OK };
     }
 
     /// <summary>Sends a request. The status of the reply is 0 if no answer came.</summary>

@@ -165,33 +165,27 @@ internal sealed class Membership(TestCluster cluster)
     /// </summary>
     private async Task RetryUntilAsync(string what, NodeProcess? avoid, Func<NodeClient, Task<bool>> attempt)
     {
-        var stopwatch = Stopwatch.StartNew();
-        for (var i = 0; ; i++)
+        var attempts = 0;
+        var reason = "";
+        await Poll.UntilAsync($"the cluster can {what}", TryNextAsync, Timeout, () => reason);
+
+        async Task<bool> TryNextAsync()
         {
             var candidates = cluster
                 .Nodes.Zip(cluster.Clients)
                 .Where(p => p.First != avoid && p.First.IsRunning)
                 .Select(p => p.Second)
                 .ToArray();
-            var reason = candidates.Length > 0 ? "not yet" : "no member is running";
+            reason = candidates.Length > 0 ? "not yet" : "no member is running";
             try
             {
-                if (candidates.Length > 0 && await attempt(candidates[i % candidates.Length]))
-                {
-                    return;
-                }
+                return candidates.Length > 0 && await attempt(candidates[attempts++ % candidates.Length]);
             }
             catch (RpcException e)
             {
                 reason = e.Status.ToString();
+                return false;
             }
-
-            if (stopwatch.Elapsed > Timeout)
-            {
-                throw new TimeoutException($"could not {what} within {Timeout.TotalSeconds} s: {reason}");
-            }
-
-            await Task.Delay(20);
         }
     }
 }

@@ -7,7 +7,6 @@ namespace PaxosStore.Testing.Processes;
 /// </summary>
 internal sealed class NodeProcess : IDisposable
 {
-    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
     private readonly Target _target;
     private readonly string[] _flags;
     private readonly string _clientScheme;
@@ -125,23 +124,15 @@ internal sealed class NodeProcess : IDisposable
     /// <summary>Waits until the node logs that it serves clients.</summary>
     public async Task WaitReadyAsync(TimeSpan limit)
     {
-        var watch = Stopwatch.StartNew();
-        while (!LogSinceStart.Contains("ready to serve client requests", StringComparison.Ordinal))
+        await Poll.UntilAsync($"{Name} is ready", () => IsReady() || !IsRunning, limit, () => LogTail);
+        if (!IsReady())
         {
-            if (!IsRunning)
-            {
-                throw new InvalidOperationException(
-                    $"{Name} exited with code {_process?.ExitCode} before it was ready\n{LogTail}"
-                );
-            }
-
-            if (watch.Elapsed > limit)
-            {
-                throw new TimeoutException($"{Name} was not ready within {limit.TotalSeconds} s\n{LogTail}");
-            }
-
-            await Task.Delay(PollInterval);
+            throw new InvalidOperationException(
+                $"{Name} exited with code {_process?.ExitCode} before it was ready\n{LogTail}"
+            );
         }
+
+        bool IsReady() => LogSinceStart.Contains("ready to serve client requests", StringComparison.Ordinal);
     }
 
     /// <summary>Kills the process (SIGKILL).</summary>

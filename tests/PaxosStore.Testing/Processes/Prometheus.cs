@@ -46,21 +46,16 @@ internal sealed class Prometheus : IDisposable
     /// <summary>Waits until a query has one result with this value.</summary>
     public async Task WaitAsync(string query, string value, TimeSpan limit)
     {
-        var stopwatch = Stopwatch.StartNew();
-        while (true)
+        var answer = "";
+        if (!await Poll.TryUntilAsync(HasValueAsync, limit, TimeSpan.FromMilliseconds(100)))
         {
-            var answer = await QueryAsync(query);
-            if (answer.Contains($",\"{value}\"]", StringComparison.Ordinal))
-            {
-                return;
-            }
+            throw new TimeoutException($"{query} is not {value}: {answer}\n{await QueryAsync("up")}");
+        }
 
-            if (stopwatch.Elapsed > limit)
-            {
-                throw new TimeoutException($"{query} is not {value}: {answer}\n{await QueryAsync("up")}");
-            }
-
-            await Task.Delay(100);
+        async Task<bool> HasValueAsync()
+        {
+            answer = await QueryAsync(query);
+            return answer.Contains($",\"{value}\"]", StringComparison.Ordinal);
         }
     }
 

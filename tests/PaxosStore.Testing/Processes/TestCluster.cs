@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Diagnostics;
 using Etcdserverpb;
 using Grpc.Core;
 using PaxosStore.Testing.History;
@@ -144,25 +143,19 @@ internal sealed class TestCluster : IAsyncDisposable
     public async Task WaitServingAsync(NodeProcess node, TimeSpan limit)
     {
         using var client = Connect(node);
-        var stopwatch = Stopwatch.StartNew();
-        while (true)
+        try
         {
-            try
-            {
-                await client.ReadRevisionAsync(TimeSpan.FromSeconds(2));
-                return;
-            }
-            catch (RpcException e) when (stopwatch.Elapsed < limit && node.IsRunning)
-            {
-                Trace.WriteLine($"{node}: {e.StatusCode}");
-                await Task.Delay(20);
-            }
-            catch (RpcException e)
-            {
-                throw new TimeoutException(
-                    $"{node} does not serve after {stopwatch.Elapsed.TotalSeconds:F1} s: {e.Status}\n{LogTails()}"
-                );
-            }
+            await Poll.RetryAsync(
+                () => client.ReadRevisionAsync(TimeSpan.FromSeconds(2)),
+                e => e is RpcException && node.IsRunning,
+                limit
+            );
+        }
+        catch (RpcException e)
+        {
+            throw new TimeoutException(
+                $"{node} has exited or does not serve within {limit.TotalSeconds} s: {e.Status}\n{LogTails()}"
+            );
         }
     }
 
@@ -171,24 +164,21 @@ internal sealed class TestCluster : IAsyncDisposable
     /// </summary>
     public async Task<int> LeaderAsync(TimeSpan limit, int except = -1)
     {
-        var stopwatch = Stopwatch.StartNew();
-        while (true)
+        var leader = -1;
+        await Poll.UntilAsync("there is a leader", FindAsync, limit, LogTails);
+        return leader;
+
+        async Task<bool> FindAsync()
         {
             var answers = await Task.WhenAll(
                 Enumerable.Range(0, Nodes.Length).Where(i => i != except && Nodes[i].IsRunning).Select(StatusAsync)
             );
-            var leaders = answers.Where(a => a.Status is { Leader: > 0 } s && s.Leader == s.Header.MemberId).ToArray();
-            if (leaders.Length > 0)
-            {
-                return leaders.MaxBy(a => a.Status!.RaftTerm).Index;
-            }
-
-            if (stopwatch.Elapsed > limit)
-            {
-                throw new TimeoutException($"no leader within {limit.TotalSeconds} s\n{LogTails()}");
-            }
-
-            await Task.Delay(20);
+            leader = answers
+                .Where(a => a.Status is { Leader: > 0 } s && s.Leader == s.Header.MemberId)
+                .OrderByDescending(a => a.Status!.RaftTerm)
+                .Select(a => a.Index)
+                .FirstOrDefault(-1);
+            return leader >= 0;
         }
     }
 

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing;
 
@@ -94,16 +95,14 @@ public sealed class RealZooKeeper : IAsyncDisposable
             folder,
             port
         );
-        for (
-            var stopwatch = Stopwatch.StartNew();
-            stopwatch.Elapsed < StartTimeout && !server._process.HasExited;
-            await Task.Delay(100)
-        )
+        var hasEndedOrServes = await Poll.TryUntilAsync(
+            async () => server._process.HasExited || await server.IsServingAsync(),
+            StartTimeout,
+            TimeSpan.FromMilliseconds(100)
+        );
+        if (hasEndedOrServes && !server._process.HasExited)
         {
-            if (await server.IsServingAsync())
-            {
-                return server;
-            }
+            return server;
         }
 
         await server.DisposeAsync();

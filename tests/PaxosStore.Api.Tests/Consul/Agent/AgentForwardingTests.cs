@@ -91,7 +91,7 @@ public sealed class AgentForwardingTests : AgentTestBase
         first.IsCut = true;
         var write = agent.FailsAsync("PUT kv/a 1", 500, "the write may have been applied");
         var read = agent.OkAsync("GET catalog/nodes");
-        await Poll.UntilAsync("the write is lost", () => Task.FromResult(first.HasDropped("PUT /v1/kv/a")));
+        await Poll.UntilAsync("the write is lost", () => first.HasDropped("PUT /v1/kv/a"));
         second.IsCut = false;
 
         await Task.WhenAll(write, read);
@@ -112,7 +112,7 @@ public sealed class AgentForwardingTests : AgentTestBase
             new Uri($"http://{Options.HttpEndPoint}/v1/agent/check/pass/beat?note=late"),
             null
         );
-        await Poll.UntilAsync("the update is lost", () => Task.FromResult(link.HasDropped("note=late")));
+        await Poll.UntilAsync("the update is lost", () => link.HasDropped("note=late"));
         client.CancelPendingRequests();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => update);
         link.IsCut = false;

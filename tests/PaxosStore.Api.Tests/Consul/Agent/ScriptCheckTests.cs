@@ -36,14 +36,14 @@ public sealed class ScriptCheckTests : AgentTestBase
         var script =
             $"(sleep 600 & echo $! > {ids}.new); sleep 600 & echo $! $$ >> {ids}.new; mv {ids}.new {ids}; wait";
         var running = new ScriptCheck(["sh", "-c", script], CheckDefinition.Empty).RunAsync(time, default);
-        await Poll.UntilAsync("the script has started its children", () => Task.FromResult(File.Exists(ids)));
+        await Poll.UntilAsync("the script has started its children", () => File.Exists(ids));
         var processes = (await File.ReadAllTextAsync(ids)).Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries);
         Assert.Equal(3, processes.Count(IsRunning));
 
         time.Advance(TimeSpan.FromSeconds(30));
 
         Assert.Equal(new ProbeResult(CheckStatus.Critical, "Timed out (30s) running check"), await running);
-        await Poll.UntilAsync("all processes have ended", () => Task.FromResult(!processes.Any(IsRunning)));
+        await Poll.UntilAsync("all processes have ended", () => !processes.Any(IsRunning));
 
         // A process that has ended has no working directory, even before its parent has noticed.
         static bool IsRunning(string id) => Directory.Exists($"/proc/{id}/cwd/.");

@@ -5,6 +5,7 @@ using Grpc.Core;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Kv.Users;
+using PaxosStore.Testing.Processes;
 using static PaxosStore.Testing.Expect;
 using WirePermission = Authpb.Permission;
 
@@ -136,11 +137,7 @@ public sealed class AuthContractTests : IAsyncLifetime
             _fixture.Api.Store.TimeJump += TimeSpan.FromSeconds(150);
             var before = Deadline(used);
             await GetAsync("k/1", new Metadata { { "token", used } });
-            for (var waited = 0; Deadline(used) == before; waited++)
-            {
-                Assert.True(waited < 500);
-                await Task.Delay(20);
-            }
+            await Poll.UntilAsync("the token is extended", () => Deadline(used) != before);
         }
 
         Assert.Single((await GetAsync("k/1", new Metadata { { "token", used } })).Kvs);

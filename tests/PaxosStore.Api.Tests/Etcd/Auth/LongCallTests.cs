@@ -2,6 +2,7 @@ using Etcdserverpb;
 using Grpc.Core;
 using PaxosStore.Kv.Users;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 using V3Electionpb;
 using V3Lockpb;
 using static PaxosStore.Testing.Expect;
@@ -147,10 +148,7 @@ public sealed class LongCallTests : IAsyncLifetime
         var first = await _fixture.Client.Lock.LockAsync(new LockRequest { Name = Bytes("k/lock"), Lease = 9 }, root);
         await _fixture.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 10, TTL = 6000 }, root);
         var waiting = _fixture.Client.Lock.LockAsync(new LockRequest { Name = Bytes("k/lock"), Lease = 10 }, both);
-        while (_fixture.Api.Store.View.Lease(10) is not { Keys.Length: 1 })
-        {
-            await Task.Delay(10);
-        }
+        await Poll.UntilAsync("the call waits", () => _fixture.Api.Store.View.Lease(10) is { Keys.Length: 1 });
 
         await InvalidateTokenAsync("both", "password");
         await _fixture.Client.Lock.UnlockAsync(new UnlockRequest { Key = first.Key }, root);

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Text;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Differential;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Api.Tests.Etcd.Http;
 
@@ -131,17 +132,17 @@ public sealed class JsonFuzzTests
         }
 
         var json = new JsonApi(api.Endpoint);
-        for (var clock = Stopwatch.StartNew(); ; )
-        {
-            var metrics = (await json.GetAsync("/metrics")).Body;
-            if (Sum(metrics, "grpc_server_started_total{") == Sum(metrics, "grpc_server_handled_total{"))
+        var metrics = "";
+        await Poll.UntilAsync(
+            "all calls have ended",
+            async () =>
             {
-                break;
-            }
-
-            Assert.True(clock.Elapsed < MaxWait, metrics);
-            await Task.Delay(20);
-        }
+                metrics = (await json.GetAsync("/metrics")).Body;
+                return Sum(metrics, "grpc_server_started_total{") == Sum(metrics, "grpc_server_handled_total{");
+            },
+            MaxWait,
+            () => metrics
+        );
 
         Assert.True(api.Log.Lines.Length == 0, string.Join('\n', api.Log.Lines.Distinct()));
     }

@@ -125,16 +125,7 @@ internal static class DiskFaults
     }
 
     /// <summary>Returns whether the node exits within <see cref="ExitTimeout"/>.</summary>
-    private static async Task<bool> ExitsAsync(NodeProcess node)
-    {
-        var waited = Stopwatch.StartNew();
-        while (node.IsRunning && waited.Elapsed < ExitTimeout)
-        {
-            await Task.Delay(20);
-        }
-
-        return !node.IsRunning;
-    }
+    private static Task<bool> ExitsAsync(NodeProcess node) => Poll.TryUntilAsync(() => !node.IsRunning, ExitTimeout);
 
     /// <summary>
     /// Returns the number of calls that strace changed. strace does not record a call that killed the node.

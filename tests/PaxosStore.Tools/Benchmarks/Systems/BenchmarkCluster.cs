@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Runtime.InteropServices;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Tools.Benchmarks;
 
@@ -126,22 +127,16 @@ internal sealed class BenchmarkCluster : IDisposable
         Dispose();
     }
 
-    private async Task<T> RetryAsync<T>(Func<Task<T>> attempt)
-    {
-        var stopwatch = Stopwatch.StartNew();
-        while (true)
-        {
-            ThrowIfExited();
-            try
+    private Task<T> RetryAsync<T>(Func<Task<T>> attempt) =>
+        Poll.RetryAsync(
+            () =>
             {
-                return await attempt();
-            }
-            catch (Exception e) when (ClientApi.IsFailure(e) && stopwatch.Elapsed < StartTimeout)
-            {
-                await Task.Delay(50);
-            }
-        }
-    }
+                ThrowIfExited();
+                return attempt();
+            },
+            e => ClientApi.IsFailure(e) && !_processes.Any(process => process.HasExited),
+            StartTimeout
+        );
 
     private double ReadCpuSeconds()
     {
