@@ -14,7 +14,7 @@ public sealed class ConsulMigrationTests
     [Trait("Suite", "Long")]
     public async Task A_real_Consul_moves_into_a_store_that_is_in_use()
     {
-        Skip.IfNot(RealConsul.GetSkipReason() is null, RealConsul.GetSkipReason());
+        RealConsul.Require();
         await using var consul = await RealConsul.StartAsync(withAcls: true);
         await using var host = await ConsulHost.StartAsync();
         await using var api = await ApiHost.StartAsync(store: host.Store);

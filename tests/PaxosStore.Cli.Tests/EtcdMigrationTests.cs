@@ -215,7 +215,7 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
 
     private async Task StartEtcdAsync()
     {
-        Skip.IfNot(Programs.Found(File.Exists(Etcd), Etcd), $"{Etcd} is missing; run scripts/install-test-tools.sh");
+        Programs.Require(Etcd);
         _etcd = await RealEtcd.StartAsync(Etcd, []);
         _theirs = new EtcdClient(_etcd.Endpoint);
         await _theirs.Lease.LeaseGrantAsync(new() { ID = LeaseId, TTL = 600 });

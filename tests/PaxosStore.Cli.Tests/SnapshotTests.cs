@@ -186,7 +186,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     [SkippableFact]
     public async Task What_root_writes_belongs_to_the_owner_of_the_directory()
     {
-        Skip.IfNot(Programs.Found(OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess, "root"), "needs root");
+        Programs.Require(OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess, "root");
         var file = await SavedAsync();
         var home = Directory.CreateDirectory(_folder.At("home")).FullName;
         var directory = Path.Combine(home, "new", "data");

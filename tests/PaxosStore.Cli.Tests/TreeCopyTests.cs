@@ -11,7 +11,7 @@ public sealed class TreeCopyTests
     [Trait("Suite", "Long")]
     public async Task A_copy_from_ZooKeeper_preserves_acls_versions_and_sequence_numbers()
     {
-        Skip.IfNot(RealZooKeeper.GetSkipReason() is null, RealZooKeeper.GetSkipReason());
+        RealZooKeeper.Require();
         await using var real = await RealZooKeeper.StartAsync();
         using var store = new InMemoryKvStore();
         await using var host = await ZooKeeperHost.StartAsync(store);

@@ -1,4 +1,5 @@
-using System.Diagnostics;
+using CliWrap;
+using CliWrap.Buffered;
 using PaxosStore.Kv.DigestProbe;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
@@ -99,20 +100,18 @@ public class DeterminismTests
 
     private static async Task<List<string>> RunProbe(int seed)
     {
-        var start = new ProcessStartInfo(
-            Environment.ProcessPath is { } host && Path.GetFileNameWithoutExtension(host) == "dotnet" ? host : "dotnet"
-        )
-        {
-            RedirectStandardOutput = true,
-        };
-        start.ArgumentList.Add("exec");
-        start.ArgumentList.Add(Path.Combine(AppContext.BaseDirectory, "PaxosStore.Kv.DigestProbe.dll"));
-        start.ArgumentList.Add(seed.ToString());
-        start.ArgumentList.Add(Batches.ToString());
-        using var process = Process.Start(start)!;
-        var output = await process.StandardOutput.ReadToEndAsync();
-        await process.WaitForExitAsync();
-        Assert.Equal(0, process.ExitCode);
-        return [.. output.Split('\n', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)];
+        var probe = Path.Combine(AppContext.BaseDirectory, "PaxosStore.Kv.DigestProbe.dll");
+        var host =
+            Path.GetFileNameWithoutExtension(Environment.ProcessPath) == "dotnet" ? Environment.ProcessPath! : "dotnet";
+        var result = await Cli.Wrap(host)
+            .WithArguments(["exec", probe, $"{seed}", $"{Batches}"])
+            .ExecuteBufferedAsync();
+        return
+        [
+            .. result.StandardOutput.Split(
+                '\n',
+                StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries
+            ),
+        ];
     }
 }

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
-using System.Diagnostics;
+using System.Text;
+using CliWrap;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
@@ -9,28 +10,13 @@ namespace PaxosStore.Server.Tests;
 internal sealed class ServerProcess : IAsyncDisposable
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(60);
-    private readonly Process _process;
+    private readonly CommandTask<CommandResult> _process;
     private readonly ConcurrentQueue<string> _log = [];
     private readonly TaskCompletionSource _firstLine = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    private ServerProcess(ProcessStartInfo start)
-    {
-        start.RedirectStandardError = true;
-        _process = Process.Start(start)!;
-        _process.ErrorDataReceived += (_, line) =>
-        {
-            if (line.Data is null)
-            {
-                _ready.TrySetException(new InvalidOperationException($"the server ended:\n{Log}"));
-            }
-            else
-            {
-                Add(line.Data);
-            }
-        };
-        _process.BeginErrorReadLine();
-    }
+    private ServerProcess(Command command) =>
+        _process = command.WithStandardErrorPipe(PipeTarget.ToDelegate(Add, Encoding.UTF8)).ExecuteAsync();
 
     /// <summary>Gets the published server if the environment names one, or else the one built with the tests.</summary>
     internal static string Program { get; } =
@@ -45,54 +31,47 @@ internal sealed class ServerProcess : IAsyncDisposable
     /// <summary>Starts the server as a service manager does: with only these variables and the search path.</summary>
     internal static ServerProcess Launch(string program, string[] arguments, Dictionary<string, string> environment)
     {
-        var command = Programs.GetCommand(program);
-        var start = new ProcessStartInfo(command[0], [.. command[1..], .. arguments]);
-        foreach (var name in start.Environment.Keys.Where(name => name is not ("PATH" or "DOTNET_ROOT")).ToArray())
-        {
-            start.Environment.Remove(name);
-        }
-
+        var variables = Environment
+            .GetEnvironmentVariables()
+            .Keys.Cast<string>()
+            .Where(name => name is not ("PATH" or "DOTNET_ROOT"))
+            .ToDictionary(name => name, string? (_) => null);
         foreach (var (name, value) in environment)
         {
-            start.Environment[name] = value;
+            variables[name] = value;
         }
 
-        return new ServerProcess(start);
+        return new ServerProcess(Programs.Wrap(program, arguments).WithEnvironmentVariables(variables));
     }
 
     /// <summary>Waits until the server has logged a line.</summary>
     internal Task FirstLineAsync() => _firstLine.Task.WaitAsync(MaxWait);
 
     /// <summary>Waits until the server serves clients.</summary>
-    internal Task ReadyAsync() => _ready.Task.WaitAsync(MaxWait);
+    internal async Task ReadyAsync()
+    {
+        await Task.WhenAny(_ready.Task, _process.Task).WaitAsync(MaxWait);
+        Assert.True(_ready.Task.IsCompleted, $"the server ended:\n{Log}");
+    }
 
     /// <summary>Stops the server and returns its exit code.</summary>
     internal async Task<int> StopAsync()
     {
-        using (var kill = Process.Start("kill", ["-TERM", $"{_process.Id}"]))
-        {
-            await kill.WaitForExitAsync();
-        }
-
+        Signals.Send(_process.ProcessId, Signals.Terminate);
         return await EndAsync();
     }
 
     /// <summary>Waits until the process ends, and returns its exit code.</summary>
-    internal async Task<int> EndAsync()
-    {
-        await _process.WaitForExitAsync().WaitAsync(MaxWait);
-        return _process.ExitCode;
-    }
+    internal async Task<int> EndAsync() => (await _process.Task.WaitAsync(MaxWait)).ExitCode;
 
     public async ValueTask DisposeAsync()
     {
-        if (!_process.HasExited)
+        if (!_process.Task.IsCompleted)
         {
-            _process.Kill();
+            Signals.SendUnlessExited(_process.ProcessId, Signals.Kill);
         }
 
-        await _process.WaitForExitAsync();
-        _process.Dispose();
+        await _process;
         Programs.ThrowIfCodeIsMissing(_log);
     }
 

@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using System.Text;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Server.Tests;
 
@@ -109,7 +110,7 @@ public sealed class ServiceManagerTests : IDisposable
     [SkippableFact]
     public async Task The_Debian_etcd_unit_starts_the_launcher()
     {
-        var unit = await File.ReadAllLinesAsync(Needs.File("/lib/systemd/system/etcd.service"));
+        var unit = await File.ReadAllLinesAsync(Programs.Require("/lib/systemd/system/etcd.service"));
         using var systemd = new Listener(Path.Combine(_directory, "notify"));
         var ports = FreePorts.Take(2);
         var environment = unit.Where(line => line.StartsWith("Environment=", StringComparison.Ordinal))

@@ -1,5 +1,4 @@
-using System.Diagnostics;
-using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Server.Tests;
 
@@ -48,42 +47,13 @@ internal static class Repository
     }
 }
 
-/// <summary>Programs and files that tests need.</summary>
+/// <summary>Runs the programs that tests need.</summary>
 internal static class Needs
 {
-    /// <summary>
-    /// Returns the path of a program. If it is missing, skips the test, or fails it if PAXOSSTORE_REQUIRE_ALL=1.
-    /// </summary>
-    internal static string Program(string name) => Found(RealEtcd.Find(name), name);
-
-    /// <summary>
-    /// Returns the path of a file. If it is missing, skips or fails the test as for a missing program.
-    /// </summary>
-    internal static string File(string path) => Found(System.IO.File.Exists(path) ? path : null, path);
-
-    /// <summary>Runs a program and returns its exit code and output.</summary>
+    /// <summary>Requires and runs a program. Returns its exit code and output.</summary>
     internal static async Task<(int Code, string Output)> RunAsync(string program, params string[] arguments)
     {
-        var start = new ProcessStartInfo(Program(program), arguments)
-        {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
-        start.Environment["ETCDCTL_API"] = "3";
-        using var process = Process.Start(start)!;
-        var error = process.StandardError.ReadToEndAsync();
-        var output = await process.StandardOutput.ReadToEndAsync();
-        await process.WaitForExitAsync();
-        return (process.ExitCode, output + await error);
-    }
-
-    private static string Found(string? path, string what)
-    {
-        Assert.True(
-            path is not null || !TestEnvironment.RequiresAll,
-            $"{what} is missing and PAXOSSTORE_REQUIRE_ALL=1 (scripts/install-test-tools.sh)"
-        );
-        Skip.If(path is null, $"{what} is not there (scripts/install-test-tools.sh)");
-        return path!;
+        var result = await Programs.RunAsync(Programs.Require(program), arguments);
+        return (result.ExitCode, result.Output + result.Error);
     }
 }

@@ -1,6 +1,5 @@
-using System.Diagnostics;
 using System.Text.RegularExpressions;
-using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Simulator.Tests;
 
@@ -40,8 +39,8 @@ public sealed partial class ModelTests : IDisposable
     [MemberData(nameof(Variants))]
     public async Task A_model_holds_unless_a_rule_is_weakened(string model, string weakening)
     {
-        Require("spin");
-        Require("gcc");
+        Programs.Require("spin");
+        Programs.Require("gcc");
         File.Copy(Path.Combine(Folder, model), Path.Combine(_work.FullName, model));
         var isWeakened = weakening != Unchanged;
 
@@ -66,35 +65,10 @@ public sealed partial class ModelTests : IDisposable
     private static IEnumerable<string> GetWeakenings(string path) =>
         Weakening().Matches(File.ReadAllText(path)).Select(match => match.Value).Distinct();
 
-    /// <summary>Skips the test if a program is missing, or fails it with PAXOSSTORE_REQUIRE_ALL=1.</summary>
-    private static void Require(string program)
-    {
-        var folders = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator);
-        var isFound = folders.Any(folder => File.Exists(Path.Combine(folder, program)));
-        var missing = $"{program} is not on the PATH: run scripts/install-test-tools.sh";
-        Assert.True(isFound || !TestEnvironment.RequiresAll, missing);
-        Skip.IfNot(isFound, missing);
-    }
-
     private async Task<string> RunAsync(string program, string[] arguments)
     {
-        var start = new ProcessStartInfo(program, arguments)
-        {
-            WorkingDirectory = _work.FullName,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
-        using var process = Process.Start(start)!;
-        using var timeout = new CancellationTokenSource(Timeout);
-        await using var kill = timeout.Token.Register(process.Kill);
-        var streams = await Task.WhenAll(
-            process.StandardOutput.ReadToEndAsync(),
-            process.StandardError.ReadToEndAsync()
-        );
-        await process.WaitForExitAsync();
-        var output = string.Concat(streams);
-        Assert.True(process.ExitCode == 0, $"{program} exited with code {process.ExitCode}:\n{output}");
-        return output;
+        var result = await Programs.RunAsync(program, arguments, timeout: Timeout, directory: _work.FullName);
+        return result.EnsureSuccess() + result.Error;
     }
 
     [GeneratedRegex(@"\bWEAK_\w+")]

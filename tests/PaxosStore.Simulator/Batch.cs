@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using CliWrap.Buffered;
 
 namespace PaxosStore.Simulator;
 
@@ -113,26 +114,15 @@ internal static class Verification
 
     public static IEnumerable<(ulong Seed, ulong Hash)> InAnotherProcess(IEnumerable<ulong> seeds, bool whole = false)
     {
-        var start = new ProcessStartInfo("dotnet") { RedirectStandardOutput = true };
-        start.ArgumentList.Add(typeof(Verification).Assembly.Location);
-        if (whole)
-        {
-            start.ArgumentList.Add("--whole");
-        }
-
-        start.ArgumentList.Add("--hash");
-        foreach (var seed in seeds)
-        {
-            start.ArgumentList.Add(seed.ToString());
-        }
-
-        using var process = Process.Start(start) ?? throw new InvalidOperationException("could not start dotnet");
-        while (process.StandardOutput.ReadLine() is { } line)
+        string[] mode = whole ? ["--whole", "--hash"] : ["--hash"];
+        var command = CliWrap
+            .Cli.Wrap("dotnet")
+            .WithArguments([typeof(Verification).Assembly.Location, .. mode, .. seeds.Select(seed => $"{seed}")]);
+        var output = command.ExecuteBufferedAsync().GetAwaiter().GetResult().StandardOutput;
+        foreach (var line in output.Split(Environment.NewLine, StringSplitOptions.RemoveEmptyEntries))
         {
             var parts = line.Split(' ');
             yield return (ulong.Parse(parts[0]), ulong.Parse(parts[1], System.Globalization.NumberStyles.HexNumber));
         }
-
-        process.WaitForExit();
     }
 }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Npgsql;
 using PaxosStore.Testing.Processes;
 
@@ -9,32 +8,18 @@ namespace PaxosStore.Testing;
 /// </summary>
 public sealed class PostgresServer : IAsyncLifetime
 {
-    private const string Programs = "/usr/lib/postgresql/15/bin";
+    private const string Binaries = "/usr/lib/postgresql/15/bin";
 
     private string _folder = "";
-    private Process? _process;
+    private BackgroundProcess? _process;
     private int _databases;
 
     /// <summary>Skips the test if PostgreSQL is missing; fails it if PAXOSSTORE_REQUIRE_ALL=1.</summary>
-    public static void Require()
-    {
-        const string missing = "PostgreSQL 15 is not installed (scripts/install-test-tools.sh)";
-        if (File.Exists(Path.Combine(Programs, "initdb")))
-        {
-            return;
-        }
-
-        if (TestEnvironment.RequiresAll)
-        {
-            throw new InvalidOperationException(missing);
-        }
-
-        Skip.If(true, missing);
-    }
+    public static void Require() => Programs.Require(Path.Combine(Binaries, "initdb"));
 
     public async Task InitializeAsync()
     {
-        if (!File.Exists(Path.Combine(Programs, "initdb")))
+        if (!File.Exists(Path.Combine(Binaries, "initdb")))
         {
             return;
         }
@@ -48,7 +33,7 @@ public sealed class PostgresServer : IAsyncLifetime
 
         await RunAsync([
             .. AsUser,
-            Path.Combine(Programs, "initdb"),
+            Path.Combine(Binaries, "initdb"),
             "-D",
             Path.Combine(_folder, "data"),
             "-U",
@@ -61,28 +46,27 @@ public sealed class PostgresServer : IAsyncLifetime
     }
 
     /// <summary>Ends the server as a crash does, without a checkpoint.</summary>
-    public async Task CrashAsync()
-    {
-        await RunAsync("kill", "-QUIT", _process!.Id.ToString());
-        await _process.WaitForExitAsync();
-    }
+    public Task CrashAsync() => _process!.StopAsync(Signals.Quit);
 
     /// <summary>Starts the server and waits until it answers.</summary>
     public async Task StartAsync()
     {
         _process?.Dispose();
-        _process = Start([
-            .. AsUser,
-            Path.Combine(Programs, "postgres"),
-            "-D",
-            Path.Combine(_folder, "data"),
-            "-k",
-            _folder,
-            "-c",
-            "listen_addresses=",
-            "-c",
-            "shared_buffers=16MB",
-        ]);
+        _process = new BackgroundProcess(
+            Path.Combine(_folder, "log"),
+            [
+                .. AsUser,
+                Path.Combine(Binaries, "postgres"),
+                "-D",
+                Path.Combine(_folder, "data"),
+                "-k",
+                _folder,
+                "-c",
+                "listen_addresses=",
+                "-c",
+                "shared_buffers=16MB",
+            ]
+        );
         await Poll.RetryAsync(
             () => ExecuteAsync("postgres", "SELECT 1"),
             e => e is NpgsqlException && !_process.HasExited
@@ -99,12 +83,7 @@ public sealed class PostgresServer : IAsyncLifetime
         NpgsqlConnection.ClearAllPools();
 
         // SIGINT makes it disconnect its clients and stop at once.
-        if (!_process.HasExited)
-        {
-            await RunAsync("kill", "-INT", _process.Id.ToString());
-        }
-
-        await _process.WaitForExitAsync();
+        await _process.StopAsync(Signals.Interrupt);
         _process.Dispose();
         Directory.Delete(_folder, recursive: true);
     }
@@ -144,26 +123,7 @@ public sealed class PostgresServer : IAsyncLifetime
 
     private static async Task RunAsync(params string[] command)
     {
-        using var process = Start(command);
-        await process.WaitForExitAsync();
-        if (process.ExitCode != 0)
-        {
-            throw new InvalidOperationException($"{string.Join(' ', command)} exited with code {process.ExitCode}");
-        }
-    }
-
-    private static Process Start(string[] command)
-    {
-        var start = new ProcessStartInfo(command[0], command[1..])
-        {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
-        var process = Process.Start(start)!;
-        process.OutputDataReceived += (_, _) => { };
-        process.ErrorDataReceived += (_, _) => { };
-        process.BeginOutputReadLine();
-        process.BeginErrorReadLine();
-        return process;
+        var result = await Programs.RunAsync(command[0], command[1..], timeout: TimeSpan.FromMinutes(2));
+        result.EnsureSuccess();
     }
 }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Etcdserverpb;
 using Grpc.Core;
 using PaxosStore.Testing.Processes;
@@ -11,10 +10,10 @@ namespace PaxosStore.Testing;
 /// </summary>
 public sealed class RealEtcd : IAsyncDisposable
 {
-    private readonly Process _process;
+    private readonly BackgroundProcess _process;
     private readonly string _folder;
 
-    private RealEtcd(Process process, string folder, string endpoint)
+    private RealEtcd(BackgroundProcess process, string folder, string endpoint)
     {
         _process = process;
         _folder = folder;
@@ -24,35 +23,8 @@ public sealed class RealEtcd : IAsyncDisposable
     /// <summary>Gets the URL for clients.</summary>
     public string Endpoint { get; }
 
-    /// <summary>
-    /// Returns the reason why tests that need a real etcd cannot run here, or null if they can. With
-    /// <c>PAXOSSTORE_REQUIRE_ALL=1</c> a missing etcd fails the tests.
-    /// </summary>
-    public static string? GetSkipReason()
-    {
-        if (Find("etcd") is not null)
-        {
-            return null;
-        }
-
-        const string reason = "No etcd found on the PATH: nothing to compare with.";
-        if (TestEnvironment.RequiresAll)
-        {
-            throw new InvalidOperationException(reason);
-        }
-
-        return reason;
-    }
-
-    /// <summary>Returns the path of a program on the PATH, or null if there is none.</summary>
-    public static string? Find(string program)
-    {
-        var folders = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(
-            Path.PathSeparator,
-            StringSplitOptions.RemoveEmptyEntries
-        );
-        return folders.Select(f => Path.Combine(f, program)).FirstOrDefault(File.Exists);
-    }
+    /// <summary>Skips or fails the test if the server is not installed.</summary>
+    public static void Require() => Programs.Require("etcd");
 
     /// <summary>Gets a value indicating whether the process has exited.</summary>
     public bool HasExited => _process.HasExited;
@@ -61,8 +33,7 @@ public sealed class RealEtcd : IAsyncDisposable
     public int Pid => _process.Id;
 
     /// <summary>Starts etcd and waits until it answers.</summary>
-    public static Task<RealEtcd> StartAsync(params string[] flags) =>
-        StartAsync(Find("etcd") ?? throw new InvalidOperationException("No etcd found."), flags);
+    public static Task<RealEtcd> StartAsync(params string[] flags) => StartAsync(Programs.Require("etcd"), flags);
 
     /// <summary>Starts a program that takes etcd's flags and waits until it answers.</summary>
     public static async Task<RealEtcd> StartAsync(
@@ -75,12 +46,6 @@ public sealed class RealEtcd : IAsyncDisposable
         var folder = Directory.CreateTempSubdirectory("paxosstore-etcd-").FullName;
         var client = $"http://127.0.0.1:{ports[0]}";
         var peer = $"http://127.0.0.1:{ports[1]}";
-        var command = Processes.Programs.GetCommand(program);
-        var start = new ProcessStartInfo(command[0], command[1..])
-        {
-            RedirectStandardError = true,
-            RedirectStandardOutput = true,
-        };
         string[] arguments =
         [
             "--name",
@@ -103,23 +68,16 @@ public sealed class RealEtcd : IAsyncDisposable
             "error",
             .. flags,
         ];
-        foreach (var argument in arguments)
-        {
-            start.ArgumentList.Add(argument);
-        }
-
-        foreach (
-            var name in start.Environment.Keys.Where(k => k.StartsWith("ETCD", StringComparison.Ordinal)).ToArray()
-        )
-        {
-            start.Environment.Remove(name);
-        }
-
-        var process = Process.Start(start) ?? throw new InvalidOperationException("etcd did not start.");
-        process.OutputDataReceived += (_, _) => { };
-        process.ErrorDataReceived += (_, _) => { };
-        process.BeginOutputReadLine();
-        process.BeginErrorReadLine();
+        // etcd refuses a variable that repeats a flag.
+        var unset = Environment
+            .GetEnvironmentVariables()
+            .Keys.Cast<string>()
+            .Where(name => name.StartsWith("ETCD", StringComparison.Ordinal))
+            .Select(name => $"-u{name}");
+        var process = new BackgroundProcess(
+            Path.Combine(folder, "log"),
+            ["env", .. unset, .. Programs.GetCommand(program), .. arguments]
+        );
         var etcd = new RealEtcd(process, folder, client);
         await etcd.WaitUntilReadyAsync(cancellation);
         return etcd;
@@ -148,12 +106,7 @@ public sealed class RealEtcd : IAsyncDisposable
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        if (!_process.HasExited)
-        {
-            _process.Kill();
-        }
-
-        await _process.WaitForExitAsync();
+        await _process.StopAsync(Signals.Kill);
         _process.Dispose();
         Directory.Delete(_folder, recursive: true);
     }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Net.Http.Json;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Blackbox;
@@ -11,7 +10,7 @@ internal sealed class SampleNode(string sample, string name, string directory) :
 {
     private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(5) };
 
-    private Process? _process;
+    private BackgroundProcess? _process;
 
     public string Name => name;
 
@@ -44,12 +43,9 @@ internal sealed class SampleNode(string sample, string name, string directory) :
     {
         string[] wrapper = FaultTools.PacketFilter ? ["setpriv", "--clear-groups", "--regid", Group] : [];
         _process?.Dispose();
-        _process = Process.Start(
-            "/bin/sh",
+        _process = new BackgroundProcess(
+            Path.Combine(directory, $"{name}.log"),
             [
-                "-c",
-                "exec \"$@\" >>\"$0\" 2>&1 </dev/null",
-                Path.Combine(directory, $"{name}.log"),
                 .. wrapper,
                 "dotnet",
                 AssemblyOf(sample),
@@ -63,11 +59,7 @@ internal sealed class SampleNode(string sample, string name, string directory) :
 
     public void Signal(int signal) => Signals.Send(_process!.Id, signal);
 
-    public void Kill()
-    {
-        _process?.Kill();
-        _process?.WaitForExit();
-    }
+    public void Kill() => _process?.Kill();
 
     /// <summary>Drops the packets of this node's connections to another node, or lets them pass again.</summary>
     public async Task FilterAsync(SampleNode other, bool isCut)
@@ -96,11 +88,7 @@ internal sealed class SampleNode(string sample, string name, string directory) :
         }
     }
 
-    public void Dispose()
-    {
-        Kill();
-        _process?.Dispose();
-    }
+    public void Dispose() => _process?.Dispose();
 
     public override string ToString() => name;
 

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
@@ -35,28 +34,34 @@ public sealed class SampleTests(ITestOutputHelper output)
     [InlineData("Shop.Embedded")]
     public async Task One_command_starts_three_nodes_that_run_the_singleton_and_all_shards(string sample)
     {
-        var start = new ProcessStartInfo("dotnet", [SampleNode.AssemblyOf(sample)]) { RedirectStandardOutput = true };
-        using var launcher = Process.Start(start)!;
-        using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(3));
+        var logFile = Path.GetTempFileName();
+        using var launcher = new BackgroundProcess(logFile, ["dotnet", SampleNode.AssemblyOf(sample)]);
+        var limit = TimeSpan.FromMinutes(3);
         try
         {
-            var missing = new List<string> { "billing", "orders/1", "orders/2", "orders/3", "orders/4" };
-            while (missing.Count > 0 && await launcher.StandardOutput.ReadLineAsync(timeout.Token) is { } line)
+            foreach (var name in (string[])["billing", "orders/1", "orders/2", "orders/3", "orders/4"])
             {
-                output.WriteLine(line);
-                missing.RemoveAll(name => line.Contains($"{name} writes with token", StringComparison.Ordinal));
+                await Poll.UntilAsync(
+                    $"{name} writes",
+                    () =>
+                    {
+                        Assert.False(launcher.HasExited);
+                        return launcher.Log.Contains($"{name} writes with token", StringComparison.Ordinal);
+                    },
+                    limit
+                );
             }
 
-            Assert.Empty(missing);
-            Signals.Send(launcher.Id, Signals.Terminate);
-            var farewell = await launcher.StandardOutput.ReadToEndAsync(timeout.Token);
-            await launcher.WaitForExitAsync(timeout.Token);
-            Assert.All("abc", name => Assert.Contains($"[{name}] exited", farewell));
+            var stoppedAt = launcher.Log.Length;
+            await launcher.StopAsync().WaitAsync(limit);
+            Assert.All("abc", name => Assert.Contains($"[{name}] exited", launcher.Log[stoppedAt..]));
             Assert.Equal(0, launcher.ExitCode);
         }
         finally
         {
             launcher.Kill(entireProcessTree: true);
+            output.WriteLine(launcher.Log);
+            File.Delete(logFile);
         }
     }
 

@@ -67,7 +67,7 @@ public sealed class SeparateApisTests : IAsyncLifetime, IDisposable
     [Trait("Suite", "Long")]
     public async Task A_real_Consul_imports_the_export()
     {
-        Skip.IfNot(RealConsul.GetSkipReason() is null, RealConsul.GetSkipReason());
+        RealConsul.Require();
         await using var real = await RealConsul.StartAsync();
         await Anonymous.OkAsync("PUT kv/app/a?flags=7 1");
 

@@ -40,7 +40,7 @@ public class CheckProbeTests(CheckTarget target) : IClassFixture<CheckTarget>
     [SkippableFact]
     public async Task An_HTTP_check_sends_what_Consul_sends()
     {
-        Skip.IfNot(RealConsul.GetSkipReason() is null, RealConsul.GetSkipReason());
+        RealConsul.Require();
         await using var real = await RealConsul.StartAsync();
         await using var host = await StartAsync();
         string[] checks =

@@ -98,7 +98,7 @@ public class ConsulAclTests
     [SkippableFact]
     public async Task Policies_allow_refuse_and_filter_as_with_consul()
     {
-        Skip.IfNot(RealConsul.GetSkipReason() is null, RealConsul.GetSkipReason());
+        RealConsul.Require();
         await using var real = await RealConsul.StartAsync(withAcls: true);
         await using var host = await StartAsync();
         var differences = new List<string>();

@@ -11,7 +11,7 @@ public class ConsulDifferentialTests
     [SkippableFact]
     public async Task Random_requests_are_answered_as_by_consul()
     {
-        Skip.IfNot(RealConsul.GetSkipReason() is null, RealConsul.GetSkipReason());
+        RealConsul.Require();
         var wanted = Profile.Choose(ci: 3_000, full: 100_000);
         var seed = TestEnvironment.Seed ?? 1;
         await using var real = await RealConsul.StartAsync();

@@ -266,7 +266,7 @@ public sealed class RealConsulScenarioTests : ConsulScenarios, IAsyncLifetime
 
     protected override async Task StartAsync()
     {
-        Skip.IfNot(RealConsul.GetSkipReason() is null, RealConsul.GetSkipReason());
+        RealConsul.Require();
         _consul = await RealConsul.StartAsync(withAcls: true);
         Root = new ConsulClient(_consul.Address).WithToken(RealConsul.ManagementToken);
         DnsEndPoint = _consul.DnsEndPoint;

@@ -62,7 +62,7 @@ public class DnsDifferentialTests : ConsulTestBase
     [SkippableFact]
     public async Task DNS_answers_as_Consuls_does()
     {
-        Skip.IfNot(RealConsul.GetSkipReason() is null, RealConsul.GetSkipReason());
+        RealConsul.Require();
         await using var real = await RealConsul.StartAsync();
 
         await CompareNamesAsync(real);

@@ -13,8 +13,7 @@ public class AuthDifferentialTests(ITestOutputHelper output)
     [InlineData(20261103, 400, true)]
     public async Task Authorization_matches_etcd(int seed, int operations, bool overJson)
     {
-        var missing = RealEtcd.GetSkipReason();
-        Skip.If(missing is not null, missing);
+        RealEtcd.Require();
         await using var etcd = await RealEtcd.StartAsync();
         await using var api = await ApiHost.StartAsync();
         using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(3));

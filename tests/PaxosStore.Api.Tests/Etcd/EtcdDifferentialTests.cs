@@ -14,8 +14,7 @@ public class EtcdDifferentialTests(ITestOutputHelper output)
     [InlineData(20260104, 800, true)]
     public async Task Responses_to_random_operations_match_etcd(int seed, int operations, bool overJson)
     {
-        var missing = RealEtcd.GetSkipReason();
-        Skip.If(missing is not null, missing);
+        RealEtcd.Require();
         await using var etcd = await RealEtcd.StartAsync();
         await using var api = await ApiHost.StartAsync();
         using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(3));
@@ -34,8 +33,7 @@ public class EtcdDifferentialTests(ITestOutputHelper output)
     [InlineData(true)]
     public async Task The_comparison_detects_a_deliberate_difference(bool overJson)
     {
-        var missing = RealEtcd.GetSkipReason();
-        Skip.If(missing is not null, missing);
+        RealEtcd.Require();
         await using var etcd = await RealEtcd.StartAsync();
         await using var api = await ApiHost.StartAsync(o => o.MaxTxnOps = 2);
 
@@ -51,8 +49,7 @@ public class EtcdDifferentialTests(ITestOutputHelper output)
     [InlineData(true)]
     public async Task The_report_identifies_the_request_at_which_etcd_became_unreachable(bool overJson)
     {
-        var missing = RealEtcd.GetSkipReason();
-        Skip.If(missing is not null, missing);
+        RealEtcd.Require();
         var etcd = await RealEtcd.StartAsync();
         await using var api = await ApiHost.StartAsync();
         await etcd.DisposeAsync();

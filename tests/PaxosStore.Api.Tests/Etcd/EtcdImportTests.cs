@@ -7,6 +7,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
 using PermissionType = Authpb.Permission.Types.Type;
 
@@ -28,8 +29,7 @@ public class EtcdImportTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task An_imported_database_matches_etcd_and_survives_a_snapshot()
     {
-        var isRequired = TestEnvironment.RequiresAll;
-        Skip.IfNot(isRequired || File.Exists(Etcd35), $"{Etcd35} is missing; run scripts/install-test-tools.sh.");
+        Programs.Require(Etcd35);
         var databases = Profile.Choose(ci: DatabasesPerProcess, full: 1_000);
 
         for (var first = 0; first < databases; first += DatabasesPerProcess)

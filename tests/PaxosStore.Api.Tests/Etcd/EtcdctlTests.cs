@@ -1,7 +1,7 @@
-using System.Diagnostics;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Api.Tests.Etcd;
 
@@ -12,7 +12,7 @@ public sealed class EtcdctlTests
     [SkippableFact]
     public async Task Administrative_commands_work()
     {
-        Skip.If(RealEtcd.Find("etcdctl") is null, "No etcdctl found on the PATH.");
+        Programs.Require("etcdctl");
         await using var api = await ApiHost.StartAsync();
         var folder = Directory.CreateTempSubdirectory("paxosstore-etcdctl-").FullName;
         try
@@ -85,21 +85,7 @@ public sealed class EtcdctlTests
 
     private static async Task<string> RunAsync(ApiHost api, params string[] arguments)
     {
-        var start = new ProcessStartInfo(RealEtcd.Find("etcdctl")!)
-        {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
-        start.Environment["ETCDCTL_API"] = "3";
-        foreach (var argument in (string[])[$"--endpoints=127.0.0.1:{api.Port}", .. arguments])
-        {
-            start.ArgumentList.Add(argument);
-        }
-
-        using var process = Process.Start(start)!;
-        var output = process.StandardOutput.ReadToEndAsync();
-        var error = process.StandardError.ReadToEndAsync();
-        await process.WaitForExitAsync().WaitAsync(TimeSpan.FromSeconds(30));
-        return await output + await error;
+        var result = await Programs.RunAsync("etcdctl", [$"--endpoints=127.0.0.1:{api.Port}", .. arguments]);
+        return result.Output + result.Error;
     }
 }

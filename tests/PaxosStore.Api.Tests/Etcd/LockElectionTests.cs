@@ -214,8 +214,7 @@ public sealed class LockElectionTests : IAsyncLifetime
             return;
         }
 
-        var missing = RealEtcd.GetSkipReason();
-        Skip.If(missing is not null, missing);
+        RealEtcd.Require();
         await using var etcd = await RealEtcd.StartAsync();
         using var client = new EtcdClient(etcd.Endpoint);
         await scenario(client);

@@ -107,7 +107,7 @@ public sealed class OperatorDifferentialTests
 
     private static async Task CompareAsync((string Name, Func<EtcdClient, Task<object>> Send)[] requests)
     {
-        Skip.If(RealEtcd.GetSkipReason() is not null, RealEtcd.GetSkipReason());
+        RealEtcd.Require();
         await using var etcd = await RealEtcd.StartAsync();
         await using var api = await ApiHost.StartAsync();
         using var real = new EtcdClient(etcd.Endpoint);

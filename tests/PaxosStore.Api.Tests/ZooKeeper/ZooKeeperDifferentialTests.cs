@@ -13,7 +13,7 @@ public sealed class ZooKeeperDifferentialTests(ITestOutputHelper output) : ZooKe
     [SkippableFact]
     public async Task Responses_to_random_requests_match_ZooKeeper()
     {
-        Skip.IfNot(RealZooKeeper.GetSkipReason() is null, RealZooKeeper.GetSkipReason());
+        RealZooKeeper.Require();
         var requestCount = Profile.Choose(ci: 5_000, full: 100_000);
         var seed = TestEnvironment.Seed ?? 1;
         var super = ZkAcl.Digest(ZooKeeperRun.Super).Id;
@@ -59,7 +59,7 @@ public sealed class ZooKeeperDifferentialTests(ITestOutputHelper output) : ZooKe
     [SkippableFact]
     public async Task An_idle_session_expires_as_in_ZooKeeper()
     {
-        Skip.IfNot(RealZooKeeper.GetSkipReason() is null, RealZooKeeper.GetSkipReason());
+        RealZooKeeper.Require();
         await using var real = await RealZooKeeper.StartAsync();
         var traces = await Task.WhenAll(ExpireAsync(real.Port), ExpireAsync(Host.Port));
         Assert.Equal(traces[0], traces[1]);

@@ -16,7 +16,7 @@ public sealed class ZooKeeperGoldenTests : ZooKeeperTest
     [Trait("Suite", "Long")]
     public async Task ZooKeeper_sends_the_recorded_bytes()
     {
-        Skip.IfNot(RealZooKeeper.GetSkipReason() is null, RealZooKeeper.GetSkipReason());
+        RealZooKeeper.Require();
         await using var real = await RealZooKeeper.StartAsync();
         await ReplayAsync(real.Port);
     }

@@ -81,7 +81,7 @@ internal static class Expect
 
     internal static Task<RealEtcd> StartEtcdAsync()
     {
-        Skip.If(RealEtcd.GetSkipReason() is not null, RealEtcd.GetSkipReason());
+        RealEtcd.Require();
         return RealEtcd.StartAsync("--heartbeat-interval=10", "--election-timeout=100");
     }
 }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 using System.Net;
 using System.Text.Json;
@@ -44,7 +43,7 @@ public sealed partial class ConsulTests
     [SkippableFact]
     public async Task Consuls_command_line_prints_what_it_prints_with_consul()
     {
-        Skip.IfNot(RealConsul.GetSkipReason() is null, RealConsul.GetSkipReason());
+        RealConsul.Require();
         await using var real = await RealConsul.StartAsync();
         await using var cluster = await StartAsync("consul-cli", out var addresses);
         await cluster.RunAsync(async () =>
@@ -148,10 +147,7 @@ public sealed partial class ConsulTests
     [SkippableFact]
     public async Task Prometheus_finds_services_and_dig_their_addresses()
     {
-        Skip.IfNot(
-            Programs.Found(File.Exists(Prometheus.Program), Prometheus.Program),
-            $"{Prometheus.Program} is not installed (scripts/install-test-tools.sh)"
-        );
+        Programs.Require(Prometheus.Program);
         Programs.Require("dig");
         var dns = FreePorts.One();
         await using var cluster = await StartAsync("consul-discovery", out var addresses, dns);
@@ -315,7 +311,7 @@ public sealed partial class ConsulTests
     private static partial Regex Index();
 
     /// <summary>A Prometheus that asks Consul for its targets.</summary>
-    private sealed class Prometheus(Process process, Uri address) : IDisposable
+    private sealed class Prometheus(BackgroundProcess process, Uri address) : IDisposable
     {
         // Debian 12's own was built without Consul.
         public const string Program = "/opt/prometheus-2.24/bin/prometheus";
@@ -336,10 +332,14 @@ public sealed partial class ConsulTests
                     refresh_interval: 1s
                 """
             );
-            var arguments =
-                $"--config.file={file} --storage.tsdb.path={folder}/prometheus "
-                + $"--web.listen-address={address.Authority} --log.level=error";
-            return new Prometheus(Process.Start(new ProcessStartInfo(Program, arguments))!, address);
+            string[] command =
+            [
+                Program,
+                $"--config.file={file}",
+                $"--storage.tsdb.path={folder}/prometheus",
+                $"--web.listen-address={address.Authority}",
+            ];
+            return new Prometheus(new BackgroundProcess(Path.Combine(folder, "prometheus.log"), command), address);
         }
 
         /// <summary>Names of the services that it scrapes, in order; null while it starts.</summary>
@@ -371,8 +371,6 @@ public sealed partial class ConsulTests
 
         public void Dispose()
         {
-            process.Kill();
-            process.WaitForExit();
             process.Dispose();
             _client.Dispose();
         }

@@ -64,9 +64,6 @@ public class PythonEtcd3Tests
     private static async Task RequireAsync()
     {
         var found = File.Exists(Python) && (await Programs.RunAsync(Python, ["-c", "import etcd3"])).ExitCode == 0;
-        Skip.IfNot(
-            Programs.Found(found, "python3-etcd3"),
-            "python3-etcd3 is not installed (scripts/install-test-tools.sh)"
-        );
+        Programs.Require(found, "python3-etcd3; scripts/install-test-tools.sh installs it");
     }
 }

@@ -54,7 +54,7 @@ public class AlertTests
             )
             {
                 await FiringAsync("etcdHighCommitDurations", "etcdHighFsyncDurations");
-                await Strace.EndAsync(strace);
+                await strace.StopAsync();
             }
 
             others[0].Kill();

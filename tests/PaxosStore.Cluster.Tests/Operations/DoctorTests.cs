@@ -104,7 +104,7 @@ public sealed class DoctorTests : IDisposable
             }
 
             await ExpectAmongAsync(new Problem("flush", "flushes on n1 since its start took more than 500 ms", "SSD"));
-            await Strace.EndAsync(strace);
+            await strace.StopAsync();
         });
     }
 

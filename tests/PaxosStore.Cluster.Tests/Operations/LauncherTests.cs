@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
@@ -33,49 +32,34 @@ public sealed class LauncherTests : IDisposable
         Programs.Require("etcdctl");
         var client = FreePorts.One();
         var peer = FreePorts.One();
-        var start = new ProcessStartInfo(Launcher)
-        {
-            WorkingDirectory = _directory,
-            RedirectStandardError = true,
-            ArgumentList =
-            {
-                "--enable-v2=true",
-                "--name",
-                "n1",
-                "-listen-client-urls",
-                $"http://127.0.0.1:{client}",
-                $"--advertise-client-urls=http://127.0.0.1:{client}",
-                "--listen-peer-urls",
-                $"http://127.0.0.1:{peer}",
-                "--initial-advertise-peer-urls",
-                $"http://127.0.0.1:{peer}",
-                "--initial-cluster",
-                $"n1=http://127.0.0.1:{peer}",
-                "--logger",
-                "zap",
-                "--log-level=warn",
-            },
-        };
-        foreach (var (name, value) in Environment())
-        {
-            start.Environment[name] = value;
-        }
+        string[] command =
+        [
+            "env",
+            $"PAXOSSTORE_SERVER_DLL={Target.PaxosStore.Executable}",
+            Launcher,
+            "--enable-v2=true",
+            "--name",
+            "n1",
+            "-listen-client-urls",
+            $"http://127.0.0.1:{client}",
+            $"--advertise-client-urls=http://127.0.0.1:{client}",
+            "--listen-peer-urls",
+            $"http://127.0.0.1:{peer}",
+            "--initial-advertise-peer-urls",
+            $"http://127.0.0.1:{peer}",
+            "--initial-cluster",
+            $"n1=http://127.0.0.1:{peer}",
+            "--logger",
+            "zap",
+            "--log-level=warn",
+        ];
+        using var process = new BackgroundProcess(Path.Combine(_directory, "log"), command, _directory);
+        await WaitAsync(client);
+        await process.StopAsync();
 
-        using var process = Process.Start(start)!;
-        var log = process.StandardError.ReadToEndAsync();
-        try
-        {
-            await WaitAsync(client);
-            Assert.True(Directory.Exists(Path.Combine(_directory, "n1.etcd")), "the data is not where etcd's would be");
-        }
-        finally
-        {
-            Signals.Send(process.Id, Signals.Terminate);
-            await process.WaitForExitAsync();
-        }
-
+        Assert.True(Directory.Exists(Path.Combine(_directory, "n1.etcd")), "the data is not where etcd's would be");
         Assert.Equal(0, process.ExitCode);
-        Assert.Contains("--enable-v2 has no effect: the v2 API is not served", await log, StringComparison.Ordinal);
+        Assert.Contains("--enable-v2 has no effect: the v2 API is not served", process.Log, StringComparison.Ordinal);
     }
 
     private static Dictionary<string, string> Environment() =>

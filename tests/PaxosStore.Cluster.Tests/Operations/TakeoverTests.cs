@@ -15,7 +15,7 @@ public sealed class TakeoverTests
     [SkippableFact]
     public async Task Clients_keep_their_address_across_a_migration_and_a_restart()
     {
-        Skip.IfNot(RealEtcd.GetSkipReason() is null, RealEtcd.GetSkipReason());
+        RealEtcd.Require();
         await using var etcd = await RealEtcd.StartAsync();
         var key = ByteString.CopyFromUtf8("key");
         using (var theirs = new EtcdClient(etcd.Endpoint))

@@ -36,10 +36,7 @@ internal sealed class PatroniCluster : IAsyncDisposable
     {
         Programs.Require("patroni");
         Programs.Require("patronictl");
-        Skip.IfNot(
-            Programs.Found(File.Exists(Path.Combine(PatroniMember.Programs, "initdb")), "PostgreSQL 15"),
-            "PostgreSQL 15 is not installed (scripts/install-test-tools.sh)"
-        );
+        Programs.Require(Path.Combine(PatroniMember.Programs, "initdb"));
     }
 
     /// <summary>Starts all members and waits until one leads and the others follow.</summary>

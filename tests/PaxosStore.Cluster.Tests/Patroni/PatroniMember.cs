@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Net.Http.Json;
 using System.Text.Json;
 using PaxosStore.Testing.Processes;
@@ -26,7 +25,7 @@ internal sealed class PatroniMember(string name, string folder, string configura
         BaseAddress = new Uri($"http://127.0.0.1:{restPort}"),
         Timeout = RequestTimeout,
     };
-    private Process? _process;
+    private BackgroundProcess? _process;
 
     public string Name => name;
 
@@ -46,27 +45,13 @@ internal sealed class PatroniMember(string name, string folder, string configura
     public void Start()
     {
         File.WriteAllText(ConfigurationFile, configuration);
-        var start = new ProcessStartInfo("/bin/sh");
-        foreach (
-            var argument in (string[])
-                ["-c", "exec \"$@\" >>\"$0\" 2>&1 </dev/null", LogFile, .. AsUser, "patroni", ConfigurationFile]
-        )
-        {
-            start.ArgumentList.Add(argument);
-        }
-
-        _process = Process.Start(start)!;
+        _process = new BackgroundProcess(LogFile, [.. AsUser, "patroni", ConfigurationFile]);
     }
 
     /// <summary>Kills both Patroni and PostgreSQL to simulate a machine failure.</summary>
     public void Kill()
     {
-        if (_process is { HasExited: false })
-        {
-            Signals.Send(_process.Id, Signals.Kill);
-        }
-
-        _process?.WaitForExit();
+        _process?.Kill();
         if (FindPostmasterPid() is { } postmaster && Directory.Exists($"/proc/{postmaster}"))
         {
             Signals.Send(postmaster, Signals.Kill);

@@ -50,10 +50,7 @@ public sealed class PatroniTests(ITestOutputHelper output)
     public async Task PostgreSQL_fails_over_through_the_Consul_API()
     {
         PatroniCluster.RequirePrograms();
-        Skip.IfNot(
-            Programs.Found(Directory.Exists("/usr/lib/python3/dist-packages/consul"), "python3-consul"),
-            "python3-consul is not installed (scripts/install-test-tools.sh)"
-        );
+        Programs.Require("/usr/lib/python3/dist-packages/consul");
         var ports = FreePorts.Take(3);
         var plan = new ClusterPlan("patroni-consul", 3, [])
         {

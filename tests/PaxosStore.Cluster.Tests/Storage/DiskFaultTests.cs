@@ -31,11 +31,9 @@ public class DiskFaultTests
                 using (var strace = Strace.Inject(leader, $"{calls}:error={error}", leader.LogFile + ".strace"))
                 {
                     var exit = leader.WaitExitAsync(Timeout);
-                    var errorOutput = strace.StandardError.ReadToEndAsync();
-                    await Task.WhenAny(exit, errorOutput);
-                    var refused =
-                        errorOutput.IsCompleted && (await errorOutput).Contains("attach", StringComparison.Ordinal);
-                    Skip.IfNot(Programs.Found(!refused, "permission to attach strace"), "strace may not attach here");
+                    await Task.WhenAny(exit, strace.WaitForExitAsync());
+                    var refused = strace.HasExited && strace.Log.Contains("attach", StringComparison.Ordinal);
+                    Programs.Require(!refused, "permission to attach strace");
                     Assert.NotEqual(0, await exit);
                     await strace.WaitForExitAsync();
                 }

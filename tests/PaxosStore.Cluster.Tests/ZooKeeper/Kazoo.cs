@@ -5,11 +5,7 @@ namespace PaxosStore.Cluster.Tests.ZooKeeper;
 /// <summary>Runs the Python scripts of this folder with Debian's kazoo.</summary>
 internal static class Kazoo
 {
-    public static void Require() =>
-        Skip.IfNot(
-            Programs.Found(Directory.Exists("/usr/lib/python3/dist-packages/kazoo"), "kazoo"),
-            "python3-kazoo is not installed (scripts/install-test-tools.sh)"
-        );
+    public static void Require() => Programs.Require("/usr/lib/python3/dist-packages/kazoo");
 
     /// <summary>Runs a script, asserts that it succeeds, and returns its output.</summary>
     public static async Task<string> RunAsync(string script, params string[] arguments)

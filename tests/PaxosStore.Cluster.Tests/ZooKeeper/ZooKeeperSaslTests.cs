@@ -14,7 +14,7 @@ public sealed class ZooKeeperSaslTests
     [SkippableFact]
     public async Task A_copy_with_sasl_acls_and_a_9_MB_znode_serves_Java_and_kazoo_as_ZooKeeper_does()
     {
-        Skip.IfNot(RealZooKeeper.GetSkipReason() is null, RealZooKeeper.GetSkipReason());
+        RealZooKeeper.Require();
         Kazoo.Require();
         await using var real = await RealZooKeeper.StartAsync(
             2000,

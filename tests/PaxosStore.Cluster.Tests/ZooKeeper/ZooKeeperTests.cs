@@ -14,7 +14,7 @@ public sealed partial class ZooKeeperTests(Ensemble ensemble, ITestOutputHelper 
     public Task Every_zkCli_command_has_the_same_output_as_with_ZooKeeper() =>
         ensemble.RunAsync(async leader =>
         {
-            Skip.IfNot(RealZooKeeper.GetSkipReason() is null, RealZooKeeper.GetSkipReason());
+            RealZooKeeper.Require();
             await using var real = await RealZooKeeper.StartAsync();
             var commands = await File.ReadAllLinesAsync(
                 Path.Combine(AppContext.BaseDirectory, "ZooKeeper", "zkcli-commands.txt")

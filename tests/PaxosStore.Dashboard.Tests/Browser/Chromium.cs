@@ -70,11 +70,7 @@ public sealed class Chromium : IAsyncLifetime
     {
         SetDefaultExpectTimeout(TimeoutMs);
         _playwright = await Playwright.CreateAsync();
-        var program = Environment
-            .GetEnvironmentVariable("PATH")!
-            .Split(Path.PathSeparator)
-            .Select(directory => Path.Combine(directory, "chromium"))
-            .First(File.Exists);
+        var program = Programs.Require("chromium");
         return await _playwright.Chromium.LaunchAsync(
             new() { ExecutablePath = program, Args = ["--disable-gpu", "--disable-quic", "--disable-lcd-text"] }
         );

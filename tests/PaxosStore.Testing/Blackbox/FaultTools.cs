@@ -1,3 +1,5 @@
+using PaxosStore.Testing.Processes;
+
 namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>Detects the fault injection tools on this machine. Runs skip and report unsupported faults.</summary>
@@ -11,7 +13,7 @@ internal static class FaultTools
     ];
 
     /// <summary>Gets a value indicating whether strace is installed, which makes system calls fail.</summary>
-    public static bool Strace { get; } = OnPath("strace");
+    public static bool Strace { get; } = Programs.Find("strace") is not null;
 
     /// <summary>Gets the path of the library that shifts a process's wall clock, or null if it is missing.</summary>
     public static string? FakeTime { get; } = FakeTimePaths.FirstOrDefault(File.Exists);
@@ -23,7 +25,7 @@ internal static class FaultTools
     public static bool OwnNamespaces { get; } = TestEnvironment.HasOwnNamespaces;
 
     /// <summary>Gets a value indicating whether this process may set packet filters.</summary>
-    public static bool PacketFilter { get; } = OwnNamespaces && OnPath("iptables");
+    public static bool PacketFilter { get; } = OwnNamespaces && Programs.Find("iptables") is not null;
 
     /// <summary>Returns descriptions of the faults that this machine cannot inject.</summary>
     public static IEnumerable<string> Missing()
@@ -49,9 +51,4 @@ internal static class FaultTools
                 + "break)";
         }
     }
-
-    private static bool OnPath(string program) =>
-        (Environment.GetEnvironmentVariable("PATH") ?? "")
-            .Split(Path.PathSeparator)
-            .Any(d => File.Exists(Path.Combine(d, program)));
 }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Net;
 using System.Text.Json;
 using PaxosStore.Testing.Processes;
@@ -11,10 +10,10 @@ public sealed class RealConsul : IAsyncDisposable
     /// <summary>The token that may do everything while ACLs are on.</summary>
     public const string ManagementToken = "11111111-0000-4000-8000-000000000000";
 
-    private readonly Process _process;
+    private readonly BackgroundProcess _process;
     private readonly string _folder;
 
-    private RealConsul(Process process, string folder, Uri address)
+    private RealConsul(BackgroundProcess process, string folder, Uri address)
     {
         _process = process;
         _folder = folder;
@@ -27,20 +26,8 @@ public sealed class RealConsul : IAsyncDisposable
     /// <summary>The address of its DNS server.</summary>
     public required IPEndPoint DnsEndPoint { get; init; }
 
-    /// <summary>
-    /// Why tests that need one can't run here; null when they can. With <c>PAXOSSTORE_REQUIRE_ALL=1</c> a missing
-    /// Consul is a failure instead.
-    /// </summary>
-    public static string? GetSkipReason()
-    {
-        if (RealEtcd.Find("consul") is not null)
-        {
-            return null;
-        }
-
-        const string reason = "No consul found on the PATH: run scripts/install-test-tools.sh.";
-        return TestEnvironment.RequiresAll ? throw new InvalidOperationException(reason) : reason;
-    }
+    /// <summary>Skips or fails the test if the server is not installed.</summary>
+    public static void Require() => Programs.Require("consul");
 
     /// <summary>Starts one and waits until it leads and has entered its own node with all addresses.</summary>
     public static async Task<RealConsul> StartAsync(bool withAcls = false, CancellationToken cancellation = default)
@@ -82,16 +69,7 @@ public sealed class RealConsul : IAsyncDisposable
 
         var file = Path.Combine(folder, "consul.json");
         await File.WriteAllTextAsync(file, JsonSerializer.Serialize(configuration), cancellation);
-        var start = new ProcessStartInfo(RealEtcd.Find("consul")!, ["agent", "-config-file", file])
-        {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
-        var process = Process.Start(start) ?? throw new InvalidOperationException("consul did not start.");
-        process.OutputDataReceived += (_, _) => { };
-        process.ErrorDataReceived += (_, _) => { };
-        process.BeginOutputReadLine();
-        process.BeginErrorReadLine();
+        var process = new BackgroundProcess(Path.Combine(folder, "log"), ["consul", "agent", "-config-file", file]);
         var consul = new RealConsul(process, folder, new Uri($"http://127.0.0.1:{ports[0]}"))
         {
             DnsEndPoint = new IPEndPoint(IPAddress.Loopback, ports[1]),
@@ -123,12 +101,7 @@ public sealed class RealConsul : IAsyncDisposable
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        if (!_process.HasExited)
-        {
-            _process.Kill();
-        }
-
-        await _process.WaitForExitAsync();
+        await _process.StopAsync(Signals.Kill);
         _process.Dispose();
         Directory.Delete(_folder, recursive: true);
     }

@@ -1,11 +1,9 @@
-using System.Diagnostics;
-
 namespace PaxosStore.Testing.Processes;
 
 /// <summary>Runs a Consul agent as a real process.</summary>
 internal sealed class AgentProcess : IDisposable
 {
-    private readonly Process _process;
+    private readonly BackgroundProcess _process;
     private readonly string _logFile;
 
     public AgentProcess(string logFile, IEnumerable<Uri> servers, params string[] flags)
@@ -16,16 +14,13 @@ internal sealed class AgentProcess : IDisposable
         File.WriteAllText(logFile, "");
         string[] arguments =
         [
-            "-c",
-            "exec \"$@\" >>\"$0\" 2>&1 </dev/null",
-            logFile,
             .. Target.PaxosStore.Command,
             "agent",
             "--servers=" + string.Join(',', servers.Select(server => server.GetLeftPart(UriPartial.Authority))),
             $"--http-port={port}",
             .. flags,
         ];
-        _process = Process.Start("/bin/sh", arguments);
+        _process = new BackgroundProcess(logFile, arguments);
     }
 
     /// <summary>Gets a client whose paths are relative to the agent's <c>/v1/</c>.</summary>
@@ -46,8 +41,6 @@ internal sealed class AgentProcess : IDisposable
 
     public void Dispose()
     {
-        _process.Kill();
-        _process.WaitForExit();
         _process.Dispose();
         Client.Dispose();
         Programs.ThrowIfCodeIsMissing(File.ReadLines(_logFile));

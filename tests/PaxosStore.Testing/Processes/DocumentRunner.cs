@@ -45,7 +45,7 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
     /// </summary>
     public static async Task RunAsync(string[] pages, Func<DocumentRunner, Task> scenario)
     {
-        Skip.IfNot(Programs.Found(OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess, "root"), "needs root");
+        Programs.Require(OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess, "root");
         foreach (var program in (string[])["systemctl", "unshare", "ip", "pgrep"])
         {
             Programs.Require(program);

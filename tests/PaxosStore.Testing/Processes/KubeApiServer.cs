@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Security.Cryptography;
@@ -11,11 +10,11 @@ namespace PaxosStore.Testing.Processes;
 internal sealed class KubeApiServer : IDisposable
 {
     private const string Token = "secret";
-    private readonly Process _process;
+    private readonly BackgroundProcess _process;
     private readonly HttpClient _client;
     private readonly TestCertificates _certificates;
 
-    private KubeApiServer(Process process, int port, string logFile, TestCertificates certificates)
+    private KubeApiServer(BackgroundProcess process, int port, string logFile, TestCertificates certificates)
     {
         _process = process;
         LogFile = logFile;
@@ -46,7 +45,6 @@ internal sealed class KubeApiServer : IDisposable
 
         var certificates = new TestCertificates();
         var port = FreePorts.One();
-        var start = new ProcessStartInfo("/bin/sh");
         string[] flags =
         [
             "--etcd-servers",
@@ -79,12 +77,8 @@ internal sealed class KubeApiServer : IDisposable
             "0",
             "--enable-priority-and-fairness=false",
         ];
-        foreach (var argument in (string[])["-c", "exec \"$@\" >\"$0\" 2>&1 </dev/null", At("log"), Program, .. flags])
-        {
-            start.ArgumentList.Add(argument);
-        }
-
-        var server = new KubeApiServer(Process.Start(start)!, port, At("log"), certificates);
+        var process = new BackgroundProcess(At("log"), [Program, .. flags]);
+        var server = new KubeApiServer(process, port, At("log"), certificates);
         await Poll.TryUntilAsync(async () => server._process.HasExited || await IsReadyAsync(), limit);
         if (!await IsReadyAsync())
         {
@@ -142,12 +136,6 @@ internal sealed class KubeApiServer : IDisposable
 
     public void Dispose()
     {
-        if (!_process.HasExited)
-        {
-            _process.Kill();
-        }
-
-        _process.WaitForExit();
         _process.Dispose();
         _client.Dispose();
         _certificates.Dispose();

@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace PaxosStore.Testing.Processes;
 
 /// <summary>
@@ -12,8 +10,8 @@ internal sealed class NodeProcess : IDisposable
     private readonly string _clientScheme;
     private readonly string _peerScheme;
     private readonly int _securePort;
-    private readonly List<Process> _processes = [];
-    private Process? _process;
+    private readonly List<BackgroundProcess> _processes = [];
+    private BackgroundProcess? _process;
     private long _logStart;
 
     public NodeProcess(ClusterPlan plan, string name, string directory, NodePorts ports, IEnumerable<string> extraFlags)
@@ -80,14 +78,7 @@ internal sealed class NodeProcess : IDisposable
     public long DataBytes => DataFiles.Size(DataDirectory);
 
     /// <summary>Gets the CPU time of the running process, in user and kernel mode.</summary>
-    public TimeSpan CpuTime
-    {
-        get
-        {
-            using var process = Process.GetProcessById(Pid);
-            return process.TotalProcessorTime;
-        }
-    }
+    public TimeSpan CpuTime => _process!.CpuTime;
 
     /// <summary>Gets the resident memory in megabytes.</summary>
     public double ResidentMegabytes =>
@@ -97,9 +88,7 @@ internal sealed class NodeProcess : IDisposable
                 .Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries)[1]
         ) / 1024.0;
 
-    /// <summary>
-    /// Starts the process. Output goes directly to the log file, so a busy harness never blocks the node.
-    /// </summary>
+    /// <summary>Starts the process.</summary>
     public void Start()
     {
         if (IsRunning)
@@ -108,17 +97,9 @@ internal sealed class NodeProcess : IDisposable
         }
 
         _logStart = File.Exists(LogFile) ? new FileInfo(LogFile).Length : 0;
-        var start = new ProcessStartInfo("/bin/sh");
-        foreach (
-            var argument in (string[])
-                ["-c", "exec \"$@\" >>\"$0\" 2>&1 </dev/null", LogFile, .. Wrapper, .. _target.Command, .. _flags]
-        )
-        {
-            start.ArgumentList.Add(argument);
-        }
 
-        // Keep the previous Process until Dispose, because another thread may still use it.
-        _processes.Add(_process = Process.Start(start)!);
+        // Keep the previous process until Dispose, because another thread may still use it.
+        _processes.Add(_process = new BackgroundProcess(LogFile, [.. Wrapper, .. _target.Command, .. _flags]));
     }
 
     /// <summary>Waits until the node logs that it serves clients.</summary>
@@ -138,6 +119,7 @@ internal sealed class NodeProcess : IDisposable
     /// <summary>Kills the process (SIGKILL).</summary>
     public void Kill()
     {
+        // The signal fails if the node has died by itself, which a test must notice.
         Signals.Send(Pid, Signals.Kill);
         _process!.WaitForExit();
     }
@@ -176,11 +158,6 @@ internal sealed class NodeProcess : IDisposable
     public void Dispose()
     {
         AppDomain.CurrentDomain.ProcessExit -= OnHarnessExit;
-        if (IsRunning)
-        {
-            Kill();
-        }
-
         _processes.ForEach(p => p.Dispose());
     }
 

@@ -1,33 +1,39 @@
-using System.Diagnostics;
 using System.Text;
+using CliWrap;
 
 namespace PaxosStore.Testing.Processes;
 
-/// <summary>Runs other programs that the tests need.</summary>
+/// <summary>Finds and runs other programs. <see cref="BackgroundProcess"/> runs servers.</summary>
 internal static class Programs
 {
     private static readonly TimeSpan Silence = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
-    /// <summary>
-    /// Skips the test if <paramref name="program"/> is not on the path, or fails it with PAXOSSTORE_REQUIRE_ALL=1.
-    /// </summary>
-    public static void Require(string program)
+    /// <summary>Returns the path of a program on the PATH or of an absolute path that exists, or else null.</summary>
+    public static string? Find(string program) =>
+        (Environment.GetEnvironmentVariable("PATH") ?? "")
+            .Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries)
+            .Select(directory => Path.Combine(directory, program))
+            .FirstOrDefault(path => Path.IsPathRooted(program) ? Path.Exists(path) : File.Exists(path));
+
+    /// <summary>Returns what <see cref="Find"/> finds, or else skips or fails the test.</summary>
+    public static string Require(string program)
     {
-        var directories = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator);
-        Skip.IfNot(
-            Found(directories.Any(d => File.Exists(Path.Combine(d, program))), program),
-            $"{program} is not installed (scripts/install-test-tools.sh)"
-        );
+        var path = Find(program);
+        Require(path is not null, $"{program}; scripts/install-test-tools.sh installs it");
+        return path!;
     }
 
-    /// <summary>
-    /// Returns <paramref name="found"/>, but throws instead of returning false with PAXOSSTORE_REQUIRE_ALL=1.
-    /// </summary>
-    public static bool Found(bool found, string what) =>
-        found || !TestEnvironment.RequiresAll
-            ? found
-            : throw new InvalidOperationException($"{what} is missing and PAXOSSTORE_REQUIRE_ALL=1");
+    /// <summary>Skips the test if it lacks something, or fails it with PAXOSSTORE_REQUIRE_ALL=1.</summary>
+    public static void Require(bool isPresent, string what)
+    {
+        if (!isPresent && TestEnvironment.RequiresAll)
+        {
+            throw new InvalidOperationException($"PAXOSSTORE_REQUIRE_ALL is set, and the test needs {what}");
+        }
+
+        Skip.IfNot(isPresent, $"the test needs {what}");
+    }
 
     /// <summary>Throws if a server's log reports code that the native executable lacks.</summary>
     public static void ThrowIfCodeIsMissing(IEnumerable<string> log)
@@ -49,15 +55,37 @@ internal static class Programs
         string? input = null,
         IReadOnlyDictionary<string, string>? environment = null,
         TimeSpan? timeout = null,
-        Encoding? encoding = null
+        Encoding? encoding = null,
+        string? directory = null
     )
     {
-        using var process = Start(program, arguments, environment, encoding);
-        var output = process.StandardOutput.ReadToEndAsync(CancellationToken.None);
-        var error = process.StandardError.ReadToEndAsync(CancellationToken.None);
-        await process.StandardInput.WriteAsync(input ?? "");
-        process.StandardInput.Close();
-        return await CollectResultAsync(process, output, error, timeout ?? Timeout);
+        var output = new StringBuilder();
+        var error = new StringBuilder();
+        var command = Wrap(program, arguments, environment)
+            .WithWorkingDirectory(directory ?? Environment.CurrentDirectory)
+            .WithStandardInputPipe(PipeSource.FromString(input ?? "", Encoding.UTF8))
+            .WithStandardOutputPipe(PipeTarget.ToStringBuilder(output, encoding ?? Encoding.UTF8))
+            .WithStandardErrorPipe(PipeTarget.ToStringBuilder(error, Encoding.UTF8));
+        using var limit = new CancellationTokenSource(timeout ?? Timeout);
+        return await CollectResultAsync(command, command.ExecuteAsync(limit.Token), output, error);
+    }
+
+    /// <summary>Runs a short program for a caller that cannot await.</summary>
+    public static ProgramResult Run(string program, params string[] arguments) =>
+        Task.Run(() => RunAsync(program, arguments)).GetAwaiter().GetResult();
+
+    /// <summary>Returns the command for a program or a .NET assembly. It accepts every exit code.</summary>
+    public static Command Wrap(
+        string program,
+        IEnumerable<string> arguments,
+        IReadOnlyDictionary<string, string>? environment = null
+    )
+    {
+        var words = GetCommand(program);
+        return new Command(words[0])
+            .WithArguments([.. words[1..], .. arguments])
+            .WithEnvironmentVariables(environment?.ToDictionary(pair => pair.Key, string? (pair) => pair.Value) ?? [])
+            .WithValidation(CommandResultValidation.None);
     }
 
     /// <summary>
@@ -74,100 +102,72 @@ internal static class Programs
         Encoding? encoding = null
     )
     {
-        using var process = Start(program, arguments, environment, encoding);
+        var output = new StringBuilder();
+        var error = new StringBuilder();
+        var inputEnds = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         using var quiet = new CancellationTokenSource(maxWait);
-        var output = ReadAsync(process.StandardOutput);
-        var error = ReadAsync(process.StandardError);
-        await process.StandardInput.WriteAsync(input);
-        await process.StandardInput.FlushAsync(CancellationToken.None);
-        if (input.Length == 0)
+        using var limit = new CancellationTokenSource();
+        var command = Wrap(program, arguments, environment)
+            .WithStandardInputPipe(PipeSource.Create(WriteAsync))
+            .WithStandardOutputPipe(Collect(output, encoding ?? Encoding.UTF8))
+            .WithStandardErrorPipe(Collect(error, Encoding.UTF8));
+        var running = command.ExecuteAsync(limit.Token);
+        Task exit = running.Task;
+        await exit.WaitAsync(quiet.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        inputEnds.SetResult();
+        if (input.Length > 0)
         {
-            process.StandardInput.Close();
+            await exit.WaitAsync(maxWait).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        if (!await TryWaitForExitAsync(process, quiet))
+        if (!exit.IsCompleted)
         {
-            process.StandardInput.Close();
-            if (input.Length == 0 || !await TryWaitForExitAsync(process, maxWait))
+            Signals.SendUnlessExited(running.ProcessId, Signals.Terminate);
+        }
+
+        limit.CancelAfter(Timeout);
+        return await CollectResultAsync(command, running, output, error);
+
+        async Task WriteAsync(Stream stream, CancellationToken cancellation)
+        {
+            if (input.Length > 0)
             {
-                Signals.Send(process.Id, Signals.Terminate);
+                await stream.WriteAsync(Encoding.UTF8.GetBytes(input), cancellation);
+                await stream.FlushAsync(cancellation);
+                await inputEnds.Task;
             }
         }
 
-        return await CollectResultAsync(process, output, error, Timeout);
-
-        async Task<string> ReadAsync(StreamReader reader)
-        {
-            var text = new StringBuilder();
-            var buffer = new char[4096];
-            while (await reader.ReadAsync(buffer, CancellationToken.None) is var read and > 0)
-            {
-                text.Append(buffer, 0, read);
-                quiet.CancelAfter(Silence);
-            }
-
-            return text.ToString();
-        }
-    }
-
-    private static Process Start(
-        string program,
-        IEnumerable<string> arguments,
-        IReadOnlyDictionary<string, string>? environment,
-        Encoding? encoding
-    )
-    {
-        var command = GetCommand(program);
-        var start = new ProcessStartInfo(command[0], [.. command[1..], .. arguments])
-        {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-            RedirectStandardInput = true,
-            StandardOutputEncoding = encoding,
-        };
-        foreach (var (name, value) in environment ?? new Dictionary<string, string>())
-        {
-            start.Environment[name] = value;
-        }
-
-        return Process.Start(start)!;
+        PipeTarget Collect(StringBuilder text, Encoding textEncoding) =>
+            PipeTarget.Create(
+                async (stream, cancellation) =>
+                {
+                    using var reader = new StreamReader(stream, textEncoding, leaveOpen: true);
+                    var buffer = new char[4096];
+                    while (await reader.ReadAsync(buffer, cancellation) is var read and > 0)
+                    {
+                        text.Append(buffer, 0, read);
+                        quiet.CancelAfter(Silence);
+                    }
+                }
+            );
     }
 
     private static async Task<ProgramResult> CollectResultAsync(
-        Process process,
-        Task<string> output,
-        Task<string> error,
-        TimeSpan limit
+        Command command,
+        CommandTask<CommandResult> running,
+        StringBuilder output,
+        StringBuilder error
     )
-    {
-        if (!await TryWaitForExitAsync(process, limit))
-        {
-            process.Kill();
-            throw new TimeoutException(
-                $"{process.StartInfo.FileName} {string.Join(' ', process.StartInfo.ArgumentList)} did not end "
-                    + $"in time:\n{await output}{await error}"
-            );
-        }
-
-        return new ProgramResult(process.ExitCode, await output, await error);
-    }
-
-    private static async Task<bool> TryWaitForExitAsync(Process process, TimeSpan limit)
-    {
-        using var cancellation = new CancellationTokenSource(limit);
-        return await TryWaitForExitAsync(process, cancellation);
-    }
-
-    private static async Task<bool> TryWaitForExitAsync(Process process, CancellationTokenSource limit)
     {
         try
         {
-            await process.WaitForExitAsync(limit.Token);
-            return true;
+            var result = await running;
+            return new ProgramResult(result.ExitCode, output.ToString(), error.ToString());
         }
         catch (OperationCanceledException)
         {
-            return false;
+            throw new TimeoutException($"{command} did not end in time:\n{output}{error}");
         }
     }
 }
@@ -175,5 +175,9 @@ internal static class Programs
 /// <summary>The result of a program.</summary>
 internal sealed record ProgramResult(int ExitCode, string Output, string Error)
 {
+    /// <summary>Returns the output, or throws if the program has failed.</summary>
+    public string EnsureSuccess() =>
+        ExitCode == 0 ? Output : throw new InvalidOperationException($"a program failed: {this}");
+
     public override string ToString() => $"exit {ExitCode}\n{Output}{Error}";
 }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Text.Json;
 
 namespace PaxosStore.Testing.Processes;
@@ -7,10 +6,10 @@ namespace PaxosStore.Testing.Processes;
 internal sealed class Prometheus : IDisposable
 {
     private static readonly HttpClient Http = new();
-    private readonly Process _process;
+    private readonly BackgroundProcess _process;
     private readonly string _url;
 
-    private Prometheus(Process process, string url)
+    private Prometheus(BackgroundProcess process, string url)
     {
         _process = process;
         _url = url;
@@ -36,10 +35,7 @@ internal sealed class Prometheus : IDisposable
             $"--storage.tsdb.path={Path.Combine(directory, "prometheus")}",
             $"--web.listen-address={address}",
         ];
-        var process = Process.Start(
-            "/bin/sh",
-            ["-c", "exec prometheus \"$@\" >\"$0\" 2>&1", Path.Combine(directory, "prometheus.log"), .. arguments]
-        );
+        var process = new BackgroundProcess(Path.Combine(directory, "prometheus.log"), ["prometheus", .. arguments]);
         return new Prometheus(process, $"http://{address}");
     }
 
@@ -59,12 +55,7 @@ internal sealed class Prometheus : IDisposable
         }
     }
 
-    public void Dispose()
-    {
-        _process.Kill();
-        _process.WaitForExit();
-        _process.Dispose();
-    }
+    public void Dispose() => _process.Dispose();
 
     private async Task<string> QueryAsync(string query)
     {

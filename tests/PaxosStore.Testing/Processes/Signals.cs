@@ -7,10 +7,23 @@ namespace PaxosStore.Testing.Processes;
 internal static partial class Signals
 {
     public const int Hangup = 1;
+    public const int Interrupt = 2;
+    public const int Quit = 3;
     public const int Kill = 9;
     public const int Terminate = 15;
     public const int Continue = 18;
     public const int Stop = 19;
+
+    private const int NoSuchProcess = 3;
+
+    /// <summary>Sends a signal to a process that may exit at any moment.</summary>
+    public static void SendUnlessExited(int pid, int signal)
+    {
+        if (KillProcess(pid, signal) != 0 && Marshal.GetLastPInvokeError() != NoSuchProcess)
+        {
+            throw new Win32Exception(Marshal.GetLastPInvokeError());
+        }
+    }
 
     /// <summary>Sends a signal. Throws with the system's reason if that fails.</summary>
     public static void Send(int pid, int signal)

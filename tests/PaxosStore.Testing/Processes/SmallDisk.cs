@@ -31,7 +31,7 @@ internal static class SmallDisk
             }
         }
 
-        Skip.IfNot(Programs.Found(false, "permission to create a mount namespace"), "no mount namespaces here");
+        Programs.Require(false, "permission to create a mount namespace");
     }
 
     /// <summary>Returns the wrapper command that mounts the disk and starts the node.</summary>

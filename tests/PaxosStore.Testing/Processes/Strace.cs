@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace PaxosStore.Testing.Processes;
 
 /// <summary>Makes system calls of running nodes fail, through strace.</summary>
@@ -12,30 +10,14 @@ internal static class Strace
     /// Applies <paramref name="injection"/>, in strace's syntax, to the node's system calls on its data files until the
     /// returned process exits.
     /// </summary>
-    public static Process Inject(NodeProcess node, string injection, string output)
+    public static BackgroundProcess Inject(NodeProcess node, string injection, string output)
     {
         var files = Directory
             .GetFiles(node.DataDirectory, "*", SearchOption.AllDirectories)
             .SelectMany(f => (string[])["-P", f]);
-        return Process.Start(
-            new ProcessStartInfo(
-                "strace",
-                ["-f", "-qq", "-p", $"{node.Pid}", "-o", output, .. files, "-e", $"inject={injection}"]
-            )
-            {
-                RedirectStandardError = true,
-            }
-        )!;
-    }
-
-    /// <summary>Ends strace, so that calls work again.</summary>
-    public static async Task EndAsync(Process strace)
-    {
-        if (!strace.HasExited)
-        {
-            Signals.Send(strace.Id, Signals.Terminate);
-        }
-
-        await strace.WaitForExitAsync();
+        return new BackgroundProcess(
+            $"{output}.errors",
+            ["strace", "-f", "-qq", "-p", $"{node.Pid}", "-o", output, .. files, "-e", $"inject={injection}"]
+        );
     }
 }

@@ -40,7 +40,7 @@ internal sealed record Target(string Name, string Executable)
         }
         else
         {
-            Skip.IfNot(Programs.Found(File.Exists(Executable), Executable), $"{Executable} is not built");
+            Programs.Require(File.Exists(Executable), $"{Executable}, which is not built");
         }
     }
 

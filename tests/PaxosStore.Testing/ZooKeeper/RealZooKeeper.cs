@@ -1,5 +1,3 @@
-using System.Collections.Concurrent;
-using System.Diagnostics;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing;
@@ -13,37 +11,24 @@ public sealed class RealZooKeeper : IAsyncDisposable
     private const string Jar = "/usr/share/java/zookeeper.jar";
     private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(90);
 
-    private readonly ConcurrentQueue<string?> _output = new();
-    private readonly Process _process;
+    private readonly BackgroundProcess _process;
     private readonly string _folder;
 
-    private RealZooKeeper(Process process, string folder, int port)
+    private RealZooKeeper(BackgroundProcess process, string folder, int port)
     {
         _process = process;
         _folder = folder;
         Port = port;
-        process.OutputDataReceived += (_, line) => _output.Enqueue(line.Data);
-        process.ErrorDataReceived += (_, line) => _output.Enqueue(line.Data);
-        process.BeginOutputReadLine();
-        process.BeginErrorReadLine();
     }
 
     /// <summary>Gets the port for clients, on loopback.</summary>
     public int Port { get; }
 
-    /// <summary>
-    /// Returns the reason why ZooKeeper cannot run here, or null if it can. With <c>PAXOSSTORE_REQUIRE_ALL=1</c>,
-    /// throws instead of returning a reason.
-    /// </summary>
-    public static string? GetSkipReason()
+    /// <summary>Skips or fails the test if the server is not installed.</summary>
+    public static void Require()
     {
-        if (RealEtcd.Find("java") is not null && File.Exists(Jar))
-        {
-            return null;
-        }
-
-        const string reason = $"No java found on the PATH, or no {Jar}: run scripts/install-test-tools.sh.";
-        return TestEnvironment.RequiresAll ? throw new InvalidOperationException(reason) : reason;
+        Programs.Require("java");
+        Programs.Require(Jar);
     }
 
     /// <summary>
@@ -85,16 +70,8 @@ public sealed class RealZooKeeper : IAsyncDisposable
             "org.apache.zookeeper.server.ZooKeeperServerMain",
             file,
         ];
-        var start = new ProcessStartInfo(RealEtcd.Find("java")!, arguments)
-        {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
-        var server = new RealZooKeeper(
-            Process.Start(start) ?? throw new InvalidOperationException("java did not start."),
-            folder,
-            port
-        );
+        var process = new BackgroundProcess(Path.Combine(folder, "log"), ["java", .. arguments]);
+        var server = new RealZooKeeper(process, folder, port);
         var hasEndedOrServes = await Poll.TryUntilAsync(
             async () => server._process.HasExited || await server.IsServingAsync(),
             StartTimeout,
@@ -105,17 +82,15 @@ public sealed class RealZooKeeper : IAsyncDisposable
             return server;
         }
 
+        var log = process.Log;
         await server.DisposeAsync();
-        throw new InvalidOperationException(
-            $"ZooKeeper ended or did not serve within {StartTimeout}:\n{string.Join('\n', server._output)}"
-        );
+        throw new InvalidOperationException($"ZooKeeper ended or did not serve within {StartTimeout}:\n{log}");
     }
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        _process.Kill();
-        await _process.WaitForExitAsync();
+        await _process.StopAsync(Signals.Kill);
         _process.Dispose();
         Directory.Delete(_folder, recursive: true);
     }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Blackbox;
 using PaxosStore.Testing.Processes;
@@ -139,17 +138,12 @@ internal sealed class BrokenBuilds(Options options)
 
     private static async Task ExecuteAsync(string program, string[] arguments, string directory)
     {
-        var start = new ProcessStartInfo(program, arguments)
-        {
-            WorkingDirectory = directory,
-            RedirectStandardOutput = true,
-        };
-        using var process = Process.Start(start)!;
-        var output = await process.StandardOutput.ReadToEndAsync();
-        await process.WaitForExitAsync();
-        if (process.ExitCode != 0)
-        {
-            throw new InvalidOperationException($"{program} {string.Join(' ', arguments)} failed:\n{output}");
-        }
+        var result = await Programs.RunAsync(
+            program,
+            arguments,
+            timeout: TimeSpan.FromMinutes(30),
+            directory: directory
+        );
+        result.EnsureSuccess();
     }
 }

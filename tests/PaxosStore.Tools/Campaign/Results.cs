@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using PaxosStore.Testing.Blackbox;
@@ -164,16 +163,6 @@ internal static class Results
             .DefaultIfEmpty(FirstSeed)
             .Max();
 
-    private static string RunGit(string arguments)
-    {
-        var start = new ProcessStartInfo("git", arguments)
-        {
-            WorkingDirectory = Repository.Root,
-            RedirectStandardOutput = true,
-        };
-        using var git = Process.Start(start)!;
-        var output = git.StandardOutput.ReadToEnd().Trim();
-        git.WaitForExit();
-        return output;
-    }
+    private static string RunGit(string arguments) =>
+        Programs.Run("git", ["-C", Repository.Root, .. arguments.Split(' ')]).Output.Trim();
 }

@@ -1,4 +1,4 @@
-using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Tools.Differential;
 
@@ -14,9 +14,9 @@ internal static class DifferentialCommand
             return 0;
         }
 
-        if (RealEtcd.GetSkipReason() is { } missing)
+        if (Programs.Find("etcd") is null)
         {
-            await Console.Error.WriteLineAsync($"differential: {missing} scripts/install-test-tools.sh installs one.");
+            await Console.Error.WriteLineAsync("differential: etcd is missing; run scripts/install-test-tools.sh");
             return 2;
         }
 

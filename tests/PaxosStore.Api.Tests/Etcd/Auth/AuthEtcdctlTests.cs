@@ -1,6 +1,6 @@
-using System.Diagnostics;
 using System.Text.RegularExpressions;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Api.Tests.Etcd.Auth;
 
@@ -86,10 +86,8 @@ public sealed class AuthEtcdctlTests
     [SkippableFact]
     public async Task Etcdctl_output_matches_etcd()
     {
-        Skip.If(
-            RealEtcd.GetSkipReason() is not null || RealEtcd.Find("etcdctl") is null,
-            "No etcd or etcdctl found on the PATH: nothing to compare with."
-        );
+        RealEtcd.Require();
+        Programs.Require("etcdctl");
         await using var etcd = await RealEtcd.StartAsync();
         await using var api = await ApiHost.StartAsync();
         foreach (var line in Script)
@@ -103,7 +101,7 @@ public sealed class AuthEtcdctlTests
     [SkippableFact]
     public async Task Etcdctl_changes_a_password_read_from_stdin()
     {
-        Skip.If(RealEtcd.Find("etcdctl") is null, "No etcdctl found on the PATH.");
+        Programs.Require("etcdctl");
         await using var api = await ApiHost.StartAsync();
         foreach (var line in (string[])["user add root:secret", "auth enable"])
         {
@@ -124,28 +122,15 @@ public sealed class AuthEtcdctlTests
 
     private static async Task<(int Code, string Output)> RunAsync(string endpoint, string line, string input = "")
     {
-        var start = new ProcessStartInfo(RealEtcd.Find("etcdctl")!)
-        {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-            RedirectStandardInput = true,
-        };
-        start.Environment["ETCDCTL_API"] = "3";
-        start.ArgumentList.Add("--endpoints=" + endpoint["http://".Length..]);
-        foreach (var word in line.Split(' '))
-        {
-            start.ArgumentList.Add(word == "''" ? "" : word);
-        }
-
-        using var process = Process.Start(start)!;
-        await process.StandardInput.WriteAsync(input);
-        process.StandardInput.Close();
-        var output = process.StandardOutput.ReadToEndAsync();
-        var error = process.StandardError.ReadToEndAsync();
-        await process.WaitForExitAsync().WaitAsync(TimeSpan.FromSeconds(30));
-        var lines = (await output + await error).Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        var words = line.Split(' ').Select(word => word == "''" ? "" : word);
+        var result = await Programs.RunAsync(
+            "etcdctl",
+            ["--endpoints=" + endpoint["http://".Length..], .. words],
+            input
+        );
+        var lines = (result.Output + result.Error).Split('\n', StringSplitOptions.RemoveEmptyEntries);
         return (
-            process.ExitCode,
+            result.ExitCode,
             string.Join(
                 '\n',
                 lines.Where(l => !l.StartsWith("{\"level\":", StringComparison.Ordinal)).Select(Normalize)

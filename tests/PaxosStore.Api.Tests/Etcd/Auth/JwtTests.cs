@@ -139,8 +139,7 @@ public sealed class JwtTests : IDisposable
     [InlineData("HS256")]
     public async Task Tokens_are_interchangeable_with_etcd(string method)
     {
-        var missing = RealEtcd.GetSkipReason();
-        Skip.If(missing is not null, missing);
+        RealEtcd.Require();
         var option = Option(method);
         await using var etcd = await RealEtcd.StartAsync("--auth-token", option, "--bcrypt-cost", "4");
         using var client = new EtcdClient(etcd.Endpoint);

@@ -47,8 +47,7 @@ public sealed partial class JsonAuthTests
     [Trait("Suite", "Long")]
     public async Task Token_authorization_matches_etcd()
     {
-        var missing = RealEtcd.GetSkipReason();
-        Skip.If(missing is not null, missing);
+        RealEtcd.Require();
         await using var etcd = await RealEtcd.StartAsync();
         await using var api = await ApiHost.StartAsync();
         var theirs = new Session(etcd.Endpoint);

@@ -171,8 +171,7 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task Responses_on_every_route_match_etcd()
     {
-        var missing = RealEtcd.GetSkipReason();
-        Skip.If(missing is not null, missing);
+        RealEtcd.Require();
         await using var pair = await ServerPair.StartAsync();
         foreach (var version in (string[])["/v3/", "/v3beta/"])
         {
@@ -188,8 +187,7 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task Responses_to_unusual_requests_match_etcd()
     {
-        var missing = RealEtcd.GetSkipReason();
-        Skip.If(missing is not null, missing);
+        RealEtcd.Require();
         await using var pair = await ServerPair.StartAsync();
         await pair.CompareAsync("/v3/kv/put", """{"key":"Zm9v","value":"YmFy"}""");
         foreach (var body in UnusualBodies)
@@ -221,8 +219,7 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
     [InlineData(2)]
     public async Task Responses_to_random_requests_match_etcd(int seed)
     {
-        var missing = RealEtcd.GetSkipReason();
-        Skip.If(missing is not null, missing);
+        RealEtcd.Require();
         await using var etcd = await RealEtcd.StartAsync();
         await using var api = await ApiHost.StartAsync();
 

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using PaxosStore.Testing.History;
 using PaxosStore.Testing.Processes;
 
@@ -76,19 +75,12 @@ internal static class DiskFaults
     public static IReadOnlyList<string> SmallDiskWrapper(NodeProcess node)
     {
         Directory.CreateDirectory(node.DataDirectory);
-        using var mount = Process.Start("mount", ["-t", "tmpfs", "-o", "size=128m", "tmpfs", node.DataDirectory]);
-        mount.WaitForExit();
-        return mount.ExitCode == 0
-            ? []
-            : throw new InvalidOperationException($"could not mount a tmpfs at {node.DataDirectory}");
+        Programs.Run("mount", "-t", "tmpfs", "-o", "size=128m", "tmpfs", node.DataDirectory).EnsureSuccess();
+        return [];
     }
 
     /// <summary>Unmounts the small disk.</summary>
-    public static void Unmount(NodeProcess node)
-    {
-        using var unmount = Process.Start("umount", ["-l", node.DataDirectory]);
-        unmount.WaitForExit();
-    }
+    public static void Unmount(NodeProcess node) => Programs.Run("umount", "-l", node.DataDirectory);
 
     private static async Task InjectWithStraceAsync(
         FaultContext context,
@@ -108,7 +100,7 @@ internal static class DiskFaults
         using (var strace = Strace.Inject(node, injection, output))
         {
             await waitForEnd(node);
-            await Strace.EndAsync(strace);
+            await strace.StopAsync();
         }
 
         var hits = CountHits(output, died: !node.IsRunning && fault.Kind == "kill-at-sync");

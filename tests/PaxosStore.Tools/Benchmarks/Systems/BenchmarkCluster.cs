@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Runtime.InteropServices;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
@@ -14,7 +13,7 @@ internal sealed class BenchmarkCluster : IDisposable
     private readonly StoreSystem _system;
     private readonly ClientApi _api;
     private readonly List<NodePlan> _nodes = [];
-    private readonly List<Process> _processes = [];
+    private readonly List<BackgroundProcess> _processes = [];
     private readonly List<IDisposable> _resources = [];
     private readonly Lock _gate = new();
 
@@ -47,8 +46,7 @@ internal sealed class BenchmarkCluster : IDisposable
     {
         foreach (var node in _nodes)
         {
-            string[] redirect = ["-c", "exec \"$@\" >>\"$0\" 2>&1 </dev/null", node.LogFile];
-            _processes.Add(Process.Start("/bin/sh", [.. redirect, .. _system.Prepare(node, _nodes)]));
+            _processes.Add(new BackgroundProcess(node.LogFile, _system.Prepare(node, _nodes)));
         }
 
         foreach (var node in _nodes)
@@ -64,13 +62,13 @@ internal sealed class BenchmarkCluster : IDisposable
     /// <summary>Kills all nodes with SIGKILL.</summary>
     public void Kill()
     {
-        _processes.ForEach(process => process.Kill());
-        foreach (var process in _processes)
+        // All signals go out first, so that no node sees another one die.
+        foreach (var process in _processes.Where(process => !process.HasExited))
         {
-            process.WaitForExit();
-            process.Dispose();
+            Signals.SendUnlessExited(process.Id, Signals.Kill);
         }
 
+        _processes.ForEach(process => process.Dispose());
         _processes.Clear();
     }
 
@@ -141,8 +139,7 @@ internal sealed class BenchmarkCluster : IDisposable
     private double ReadCpuSeconds()
     {
         ThrowIfExited();
-        _processes.ForEach(process => process.Refresh());
-        return _processes.Sum(process => process.TotalProcessorTime.TotalSeconds);
+        return _processes.Sum(process => process.CpuTime.TotalSeconds);
     }
 
     private void ThrowIfExited()
@@ -156,7 +153,7 @@ internal sealed class BenchmarkCluster : IDisposable
         }
     }
 
-    private static long ReadStatusBytes(Process process, string field)
+    private static long ReadStatusBytes(BackgroundProcess process, string field)
     {
         var line = File.ReadLines($"/proc/{process.Id}/status")
             .First(line => line.StartsWith(field, StringComparison.Ordinal));

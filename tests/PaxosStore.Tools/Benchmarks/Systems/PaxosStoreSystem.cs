@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Net.Http.Json;
 using System.Text.Json;
 using PaxosStore.Testing.Processes;
@@ -38,10 +37,8 @@ internal sealed class PaxosStoreSystem(string name, string program, string api) 
         }
 
         var command = Programs.GetCommand(program);
-        using var process = Process.Start(
-            new ProcessStartInfo(command[0], [.. command[1..], "--version"]) { RedirectStandardOutput = true }
-        )!;
-        return process.StandardOutput.ReadToEnd().Split('\n')[0].Split(": ") is ["PaxosStore Version", var version]
+        return
+            Programs.Run(program, "--version").Output.Split('\n')[0].Split(": ") is ["PaxosStore Version", var version]
             ? $"{version} ({(command.Length == 1 ? "native" : "managed")})"
             : throw new FormatException($"{program} is not a PaxosStore server");
     }
