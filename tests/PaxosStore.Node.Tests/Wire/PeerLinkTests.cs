@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
@@ -30,8 +29,8 @@ public sealed class PeerLinkTests : IDisposable
     [Fact]
     public async Task A_restarted_peer_receives_messages_after_a_stale_connection_attempt_completes()
     {
-        using var toFirst = new DelayingProxy(_ports[0], _ports[1]);
-        using var toSecond = new DelayingProxy(_ports[2], _ports[3]);
+        using var toFirst = new FaultyLink(UrlOf(_ports[1]), _ports[0]);
+        using var toSecond = new FaultyLink(UrlOf(_ports[3]), _ports[2]);
         await using var first = new Peer(Settings("first", _ports[0], _ports[1], _ports[2]), _directory);
         await using var former = new Peer(Settings("second", _ports[2], _ports[3], _ports[0]), _directory);
         await UntilAsync(
@@ -45,7 +44,7 @@ public sealed class PeerLinkTests : IDisposable
         former.Stop();
         await UntilAsync(
             "the second peer stops and the first reconnects",
-            () => IsFree(_ports[3]) && toSecond.Waiting > 0,
+            () => IsFree(_ports[3]) && toSecond.HasHeld,
             first.Send
         );
         toFirst.Pass();
@@ -53,7 +52,7 @@ public sealed class PeerLinkTests : IDisposable
         first.Reset();
         await UntilAsync("the restarted peer reaches the first", () => first.LastReceived is not null, second.Send);
         toSecond.Pass();
-        await UntilAsync("the delayed connection completes", () => toSecond.Answered, first.Send);
+        await UntilAsync("the delayed connection completes", () => toSecond.IsHeldAnswered, first.Send);
 
         var answered = Stopwatch.GetTimestamp();
         await UntilAsync(
@@ -69,7 +68,7 @@ public sealed class PeerLinkTests : IDisposable
     [Fact]
     public async Task A_peer_replaces_a_connection_that_fell_silent()
     {
-        using var toSecond = new DelayingProxy(_ports[2], _ports[3]);
+        using var toSecond = new FaultyLink(UrlOf(_ports[3]), _ports[2]);
         await using var first = new Peer(Settings("first", _ports[0], _ports[0], _ports[2]), _directory);
         await using var second = new Peer(Settings("second", _ports[2], _ports[3], _ports[0]), _directory);
         await UntilAsync("the second peer receives messages", () => second.LastReceived is not null, first.Send);
@@ -83,16 +82,16 @@ public sealed class PeerLinkTests : IDisposable
     [Fact]
     public async Task A_peer_leaves_another_node_that_a_stale_name_led_to()
     {
-        using var toSecond = new DelayingProxy(_ports[2], _ports[1]);
+        using var toSecond = new FaultyLink(UrlOf(_ports[1]), _ports[2]);
         await using var stranger = new Peer(Settings("stranger", _ports[1], _ports[1], _ports[3]), _directory);
         await using var first = new Peer(Settings("first", _ports[0], _ports[0], _ports[2]), _directory);
         await using var second = new Peer(Settings("second", _ports[2], _ports[3], _ports[0]), _directory);
         toSecond.Hold();
-        await UntilAsync("the first peer connects", () => toSecond.Waiting > 0, first.Send);
+        await UntilAsync("the first peer connects", () => toSecond.HasHeld, first.Send);
         toSecond.Pass();
-        await UntilAsync("the stranger answers", () => toSecond.Answered, first.Send);
+        await UntilAsync("the stranger answers", () => toSecond.IsHeldAnswered, first.Send);
 
-        toSecond.Port = _ports[3];
+        toSecond.Server = UrlOf(_ports[3]);
 
         await UntilAsync("the second peer receives messages", () => second.LastReceived is not null, first.Send);
     }
@@ -111,6 +110,8 @@ public sealed class PeerLinkTests : IDisposable
                 """
             )
         );
+
+    private static Uri UrlOf(int port) => new($"http://127.0.0.1:{port}");
 
     private static bool IsFree(int port)
     {
@@ -183,144 +184,6 @@ public sealed class PeerLinkTests : IDisposable
         {
             public Receiver(Peer peer) =>
                 Receive<PeerMessage>(m => Volatile.Write(ref peer._lastReceived, (Probe)m.Message));
-        }
-    }
-
-    /// <summary>
-    /// A TCP proxy in front of a peer. <c>Hold</c> closes existing connections and delays new ones until <c>Pass</c> is
-    /// called.
-    /// </summary>
-    private sealed class DelayingProxy : IDisposable
-    {
-        private readonly TcpListener _listener;
-        private readonly Lock _gate = new();
-        private readonly List<Socket> _open = [];
-        private readonly ConcurrentBag<Socket> _silent = [];
-        private TaskCompletionSource _pass = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        private int _waiting;
-        private int _answered;
-
-        public DelayingProxy(int advertised, int port)
-        {
-            Port = port;
-            _pass.SetResult();
-            _listener = new TcpListener(IPAddress.Loopback, advertised);
-            _listener.Start();
-            _ = AcceptAsync();
-        }
-
-        /// <summary>Gets or sets the port that new connections lead to.</summary>
-        public int Port { get; set; }
-
-        /// <summary>Gets the number of connections that were delayed.</summary>
-        public int Waiting => Volatile.Read(ref _waiting);
-
-        /// <summary>Gets whether the first delayed connection has received a response.</summary>
-        public bool Answered => Volatile.Read(ref _answered) == 1;
-
-        public void Hold()
-        {
-            lock (_gate)
-            {
-                _pass = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-
-                // Send FIN, as the operating system does for a killed process. Akka.Remote treats a reset as a planned
-                // shutdown.
-                foreach (var socket in _open.Where(s => s.Connected))
-                {
-                    socket.Shutdown(SocketShutdown.Send);
-                }
-
-                _open.Clear();
-            }
-        }
-
-        /// <summary>Drops all further bytes of the existing connections.</summary>
-        public void Silence()
-        {
-            lock (_gate)
-            {
-                _open.ForEach(_silent.Add);
-            }
-        }
-
-        public void Pass() => _pass.TrySetResult();
-
-        public void Dispose()
-        {
-            _listener.Stop();
-            lock (_gate)
-            {
-                _open.ForEach(s => s.Dispose());
-            }
-        }
-
-        private async Task AcceptAsync()
-        {
-            while (true)
-            {
-                Socket incoming;
-                try
-                {
-                    incoming = await _listener.AcceptSocketAsync();
-                }
-                catch (Exception e) when (e is SocketException or ObjectDisposedException)
-                {
-                    return; // the test is over
-                }
-
-                _ = ForwardAsync(incoming);
-            }
-        }
-
-        private async Task ForwardAsync(Socket incoming)
-        {
-            using var outgoing = new Socket(SocketType.Stream, ProtocolType.Tcp);
-            using var ended = incoming;
-            Task pass;
-            lock (_gate)
-            {
-                _open.AddRange([incoming, outgoing]);
-                pass = _pass.Task;
-            }
-
-            var first = !pass.IsCompleted && Interlocked.Increment(ref _waiting) == 1;
-            await pass;
-            try
-            {
-                await outgoing.ConnectAsync(IPAddress.Loopback, Port);
-                await Task.WhenAny(PumpAsync(incoming, outgoing, () => { }), PumpAsync(outgoing, incoming, () =>
-                    {
-                        if (first)
-                        {
-                            Volatile.Write(ref _answered, 1);
-                        }
-                    }));
-            }
-            catch (Exception e) when (e is SocketException or ObjectDisposedException)
-            {
-                // The peer is down, or the proxy closed the connection. The caller sees a closed connection.
-            }
-        }
-
-        private async Task PumpAsync(Socket from, Socket to, Action passed)
-        {
-            var buffer = new byte[65536];
-            try
-            {
-                while (await from.ReceiveAsync(buffer) is > 0 and var count)
-                {
-                    if (!_silent.Contains(from))
-                    {
-                        await to.SendAsync(buffer.AsMemory(0, count));
-                        passed();
-                    }
-                }
-            }
-            catch (Exception e) when (e is SocketException or ObjectDisposedException)
-            {
-                // The connection has ended; the reason does not matter.
-            }
         }
     }
 }

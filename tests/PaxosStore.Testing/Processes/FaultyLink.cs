@@ -6,7 +6,7 @@ using System.Text;
 
 namespace PaxosStore.Testing.Processes;
 
-/// <summary>Relays TCP connections to a server. It can limit, cut and reset them.</summary>
+/// <summary>Relays TCP connections to a server. It can limit, delay, cut and reset them.</summary>
 public sealed class FaultyLink : IDisposable
 {
     // Small, so that the relay adds little queue to a slow link.
@@ -14,27 +14,45 @@ public sealed class FaultyLink : IDisposable
 
     private static readonly TimeSpan MaxBurst = TimeSpan.FromMilliseconds(20);
 
-    private readonly TcpListener _listener = new(IPAddress.Loopback, FreePorts.One());
+    private readonly TcpListener _listener;
     private readonly CancellationTokenSource _stop = new();
     private readonly ConcurrentQueue<string> _dropped = new();
-    private readonly ConcurrentDictionary<TcpClient, bool> _connections = new();
+    private readonly ConcurrentDictionary<Connection, bool> _connections = new();
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private readonly Lock _gate = new();
+    private volatile TaskCompletionSource? _hold;
+    private volatile Uri _server;
+    private volatile Connection? _firstHeld;
     private TimeSpan _busyUntil;
     private long _relayedBytes;
     private volatile bool _isCut;
 
-    /// <summary>Starts to relay.</summary>
-    public FaultyLink(Uri server)
+    /// <summary>Starts to relay from a loopback port, by default a free one.</summary>
+    public FaultyLink(Uri server, int? port = null)
     {
+        _server = server;
+        _listener = new TcpListener(IPAddress.Loopback, port ?? FreePorts.One());
         _listener.Server.ReceiveBufferSize = ReceiveBufferBytes;
         _listener.Start();
         Url = new Uri($"http://{_listener.LocalEndpoint}");
-        _ = AcceptAsync(server, _stop.Token);
+        _ = AcceptAsync(_stop.Token);
     }
 
     /// <summary>The URL that leads to the server.</summary>
     public Uri Url { get; }
+
+    /// <summary>The server that new connections lead to.</summary>
+    public Uri Server
+    {
+        get => _server;
+        set => _server = value;
+    }
+
+    /// <summary>Whether <see cref="Hold"/> has delayed a connection.</summary>
+    public bool HasHeld => _firstHeld is not null;
+
+    /// <summary>Whether the server has answered the first connection that was delayed.</summary>
+    public bool IsHeldAnswered => _firstHeld is { IsAnswered: true };
 
     /// <summary>Whether the link drops all bytes and closes nothing.</summary>
     public bool IsCut
@@ -70,7 +88,29 @@ public sealed class FaultyLink : IDisposable
     {
         foreach (var connection in _connections.Keys)
         {
-            connection.Dispose();
+            connection.Near.Dispose();
+        }
+    }
+
+    /// <summary>Ends the open connections, and delays new ones until <see cref="Pass"/>.</summary>
+    public void Hold()
+    {
+        _hold = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        foreach (var connection in _connections.Keys)
+        {
+            connection.End();
+        }
+    }
+
+    /// <summary>Lets delayed and new connections through.</summary>
+    public void Pass() => _hold?.TrySetResult();
+
+    /// <summary>Drops all further bytes of the open connections. New ones work.</summary>
+    public void Silence()
+    {
+        foreach (var connection in _connections.Keys)
+        {
+            connection.IsSilent = true;
         }
     }
 
@@ -85,23 +125,35 @@ public sealed class FaultyLink : IDisposable
         _stop.Dispose();
     }
 
-    private async Task AcceptAsync(Uri server, CancellationToken stop)
+    private async Task AcceptAsync(CancellationToken stop)
     {
         while (true)
         {
-            _ = RelayAsync(await _listener.AcceptTcpClientAsync(stop), server, stop);
+            _ = RelayAsync(await _listener.AcceptTcpClientAsync(stop), stop);
         }
     }
 
-    private async Task RelayAsync(TcpClient accepted, Uri server, CancellationToken stop)
+    private async Task RelayAsync(TcpClient accepted, CancellationToken stop)
     {
         using var near = accepted;
         using var far = new TcpClient { NoDelay = true };
         near.NoDelay = true;
+        var connection = new Connection(near, far);
+        if (_hold is { Task.IsCompleted: false } hold)
+        {
+            lock (_gate)
+            {
+                _firstHeld ??= connection;
+            }
+
+            await hold.Task.WaitAsync(stop);
+        }
+
+        var server = _server;
         await far.ConnectAsync(server.Host, server.Port, stop);
-        _connections[near] = true;
-        await Task.WhenAny(CopyAsync(near, far, stop), CopyAsync(far, near, stop));
-        _connections.TryRemove(near, out _);
+        _connections[connection] = true;
+        await Task.WhenAny(CopyAsync(connection, near, far, stop), CopyAsync(connection, far, near, stop));
+        _connections.TryRemove(connection, out _);
     }
 
     /// <summary>Reserves the link for some bytes, and returns how long they must wait.</summary>
@@ -122,13 +174,13 @@ public sealed class FaultyLink : IDisposable
         }
     }
 
-    private async Task CopyAsync(TcpClient source, TcpClient target, CancellationToken stop)
+    private async Task CopyAsync(Connection connection, TcpClient source, TcpClient target, CancellationToken stop)
     {
         var buffer = new byte[8192];
         int read;
         while ((read = await source.GetStream().ReadAsync(buffer, stop)) > 0)
         {
-            if (_isCut)
+            if (_isCut || connection.IsSilent)
             {
                 _dropped.Enqueue(Encoding.Latin1.GetString(buffer, 0, read));
             }
@@ -137,6 +189,33 @@ public sealed class FaultyLink : IDisposable
                 await Task.Delay(Reserve(read), stop);
                 await target.GetStream().WriteAsync(buffer.AsMemory(0, read), stop);
                 Interlocked.Add(ref _relayedBytes, read);
+                if (target == connection.Near)
+                {
+                    connection.IsAnswered = true;
+                }
+            }
+        }
+    }
+
+    private sealed class Connection(TcpClient near, TcpClient far)
+    {
+        public TcpClient Near => near;
+
+        public bool IsSilent { get; set; }
+
+        public bool IsAnswered { get; set; }
+
+        /// <summary>Sends FIN to both sides, as the system does for a killed process.</summary>
+        public void End()
+        {
+            try
+            {
+                near.Client?.Shutdown(SocketShutdown.Send);
+                far.Client?.Shutdown(SocketShutdown.Send);
+            }
+            catch (Exception e) when (e is SocketException or ObjectDisposedException)
+            {
+                // One side has closed the connection, so the relay closes the other.
             }
         }
     }
