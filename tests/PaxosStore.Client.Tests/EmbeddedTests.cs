@@ -2,6 +2,7 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Testing;
 using Microsoft.Extensions.Options;
 using PaxosStore.Embedded;
 using PaxosStore.Extensions;
@@ -13,7 +14,7 @@ namespace PaxosStore.Client.Tests;
 public sealed class EmbeddedTests : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("embedded-");
-    private readonly LogCounter _log = new();
+    private readonly FakeLoggerProvider _log = FakeLogs.Warnings();
 
     public void Dispose()
     {
@@ -50,8 +51,8 @@ public sealed class EmbeddedTests : IDisposable
         await CanceledAsync(d.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
         var reason = await Member(d).Failed;
         Assert.Matches("was removed.*with Join and the peer URL", reason);
-        Assert.Contains(_log.Lines, line => line.Contains(reason, Ordinal));
-        Assert.DoesNotContain(_log.Lines, line => line.Contains(nameof(ObjectDisposedException), Ordinal));
+        Assert.Contains(_log.Lines(), line => line.Contains(reason, Ordinal));
+        Assert.DoesNotContain(_log.Lines(), line => line.Contains(nameof(ObjectDisposedException), Ordinal));
 
         // Nobody has added this member, so it needs advice.
         Assert.Matches("with Join http.*PaxosStoreClient.Members", await Member(stranger).Failed.WaitAsync(Limit));

@@ -137,11 +137,11 @@ public class ExtensionsTests
     {
         await using var api = await ApiHost.StartAsync();
         using var client = new PaxosStoreClient(api.Endpoint);
-        using var log = new LogCounter();
-        using var worker = new Worker(client, log);
+        using var log = FakeLogs.Warnings();
+        using var worker = new Worker(client, log.CreateLogger("work"));
         api.Store.Fault = new Kv.Primitives.KvException(Kv.Primitives.KvErrorCode.NoSpace);
         await worker.StartAsync(default);
-        await UntilAsync(() => log.Lines.Any(line => line.Contains("space exceeded", StringComparison.Ordinal)));
+        await UntilAsync(() => log.Lines().Any(line => line.Contains("space exceeded", StringComparison.Ordinal)));
 
         api.Store.Fault = null;
         await UntilAsync(() => worker.IsLeader);

@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using Microsoft.Extensions.Time.Testing;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Client.Tests;
@@ -6,7 +7,7 @@ namespace PaxosStore.Client.Tests;
 /// <summary>A lease of 100 seconds on a manual clock, with scripted replies to its renewals.</summary>
 public class LeaseTests
 {
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly ScriptedStore _store = new();
 
     [Fact]
@@ -89,7 +90,7 @@ public class LeaseTests
     private Task<StoreLease> CreateAsync(TimeProvider time) =>
         _store.CreateLeaseAsync(new LeaseOptions { TimeToLive = TimeSpan.FromSeconds(100), TimeProvider = time });
 
-    private sealed class StalledTimers(ManualTime clock) : TimeProvider
+    private sealed class StalledTimers(FakeTimeProvider clock) : TimeProvider
     {
         public override long TimestampFrequency => clock.TimestampFrequency;
 

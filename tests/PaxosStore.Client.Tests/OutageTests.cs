@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Time.Testing;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Client.Tests;
@@ -32,7 +33,7 @@ public class OutageTests
         using var link = new FaultyLink(server.Endpoint);
         await using var held = await server.Client.LockAsync("lock");
         using var cancel = new CancellationTokenSource();
-        var time = new ManualTime();
+        var time = new FakeTimeProvider();
         var canceled = link.Client.LockAsync("lock", LongLease, cancel.Token);
         var expired = link.Client.LockAsync("lock", LongLease with { TimeProvider = time });
         await server.Client.UntilCountAsync("lock/", 3);
@@ -67,7 +68,7 @@ public class OutageTests
             (instrument, _, tags, _) => measured.Enqueue($"{instrument.Name} {tags[^1].Value}")
         );
         listener.Start();
-        using var log = new LogCounter();
+        using var log = FakeLogs.Warnings();
         using var loggers = new LoggerFactory([log]);
         using var link = new FaultyLink(
             new PaxosStoreClientOptions
@@ -77,17 +78,17 @@ public class OutageTests
                 LoggerFactory = loggers,
             }
         );
-        var time = new ManualTime();
+        var time = new FakeTimeProvider();
         var lease = await link.Client.CreateLeaseAsync(LongLease with { TimeProvider = time });
 
         link.Cut();
         await FailsAsync(StoreError.Unavailable, link.Client.GetAsync("k"));
         await FailsAsync(StoreError.Unavailable, link.Client.GetAsync("k"));
         time.Advance(Limit);
-        await UntilAsync(() => lease.Lost.IsCancellationRequested && log.Lines.Length >= 2);
+        await UntilAsync(() => lease.Lost.IsCancellationRequested && log.Lines().Length >= 2);
 
         Assert.Collection(
-            log.Lines,
+            log.Lines(),
             line => Assert.Contains("does not serve requests", line, StringComparison.Ordinal),
             line => Assert.Contains("is lost", line, StringComparison.Ordinal)
         );

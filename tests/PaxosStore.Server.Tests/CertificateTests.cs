@@ -1,5 +1,6 @@
 using System.Security.Cryptography.X509Certificates;
-using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Testing;
+using Microsoft.Extensions.Time.Testing;
 using PaxosStore.Node.Tls;
 using PaxosStore.Testing;
 
@@ -11,8 +12,8 @@ public sealed class CertificateTests : IDisposable
     private readonly string _directory = Directory.CreateTempSubdirectory("paxosstore-tls-").FullName;
     private readonly TestAuthority _authority = new("authority");
     private readonly TestAuthority _other = new("other");
-    private readonly Clock _clock = new();
-    private readonly Lines _log = new();
+    private readonly FakeTimeProvider _clock = new(DateTimeOffset.UtcNow);
+    private readonly FakeLogger _log = new();
 
     public void Dispose()
     {
@@ -125,7 +126,7 @@ public sealed class CertificateTests : IDisposable
         Assert.Equal(first, files.Current.Certificate.SerialNumber);
         Assert.Contains(
             "TLS files have changed but can't be used; keeping the previous ones: the key in",
-            Assert.Single(_log.Written),
+            Assert.Single(_log.Lines()),
             StringComparison.Ordinal
         );
 
@@ -136,13 +137,13 @@ public sealed class CertificateTests : IDisposable
             Assert.Equal(first, files.Current.Certificate.SerialNumber);
         }
 
-        Assert.Equal(2, _log.Written.Count);
-        Assert.Contains("--key-file: can't read", _log.Written[1], StringComparison.Ordinal);
+        Assert.Equal(2, _log.Collector.Count);
+        Assert.Contains("--key-file: can't read", _log.Lines()[1], StringComparison.Ordinal);
 
         next.Write(_directory, "server");
         _clock.Advance(TimeSpan.FromSeconds(2));
         Assert.Equal(next.Serial, files.Current.Certificate.SerialNumber);
-        Assert.StartsWith("certificate replaced file=", _log.Written[2], StringComparison.Ordinal);
+        Assert.StartsWith("certificate replaced file=", _log.Lines()[2], StringComparison.Ordinal);
     }
 
     [Fact]
@@ -152,7 +153,7 @@ public sealed class CertificateTests : IDisposable
 
         Assert.Contains(
             "the certificate is expired or not yet valid and will be rejected",
-            Assert.Single(_log.Written),
+            Assert.Single(_log.Lines()),
             StringComparison.Ordinal
         );
     }
@@ -325,36 +326,5 @@ public sealed class CertificateTests : IDisposable
     {
         using var certificate = identity.Load();
         return CertificateCheck.GetRefusal(files.Settings, files.Current, certificate, shown, use);
-    }
-
-    private sealed class Clock : TimeProvider
-    {
-        private TimeSpan _passed;
-
-        public void Advance(TimeSpan by) => _passed += by;
-
-        public override DateTimeOffset GetUtcNow() => System.GetUtcNow() + _passed;
-
-        public override long GetTimestamp() => _passed.Ticks;
-
-        public override long TimestampFrequency => TimeSpan.TicksPerSecond;
-    }
-
-    private sealed class Lines : ILogger
-    {
-        public List<string> Written { get; } = [];
-
-        public IDisposable? BeginScope<TState>(TState state)
-            where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => true;
-
-        public void Log<TState>(
-            LogLevel logLevel,
-            EventId eventId,
-            TState state,
-            Exception? exception,
-            Func<TState, Exception?, string> formatter
-        ) => Written.Add(formatter(state, exception));
     }
 }

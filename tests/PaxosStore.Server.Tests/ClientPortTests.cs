@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Security;
 using System.Security.Authentication;
@@ -11,6 +10,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Testing;
 using PaxosStore.Server.Hosting;
 using PaxosStore.Testing;
 
@@ -21,7 +21,7 @@ public sealed class ClientPortTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("paxosstore-ports-").FullName;
     private readonly TestAuthority _authority = new("authority");
-    private readonly Warnings _log = new();
+    private readonly FakeLoggerProvider _log = FakeLogs.Warnings();
 
     public void Dispose()
     {
@@ -159,8 +159,8 @@ public sealed class ClientPortTests : IDisposable
         using var client = Client(null);
         Assert.Equal("nobody", await client.GetStringAsync(host.Url));
         Assert.StartsWith(
-            "Warning a TLS handshake on a client port failed from=127.0.0.1:",
-            Assert.Single(_log.Lines),
+            "Warning: a TLS handshake on a client port failed from=127.0.0.1:",
+            Assert.Single(_log.Lines()),
             StringComparison.Ordinal
         );
     }
@@ -261,7 +261,7 @@ public sealed class ClientPortTests : IDisposable
                 ? [$"--cert-file={At("server.crt")}", $"--key-file={At("server.key")}"]
                 : [];
         var options = TestOptions.From([$"--listen-client-urls={url}", .. files, .. flags]);
-        var tls = new ClientCertificates(options, _log, TimeProvider.System);
+        var tls = new ClientCertificates(options, _log.CreateLogger("tls"), TimeProvider.System);
         tls.Open();
         var ownProtocolPort = FreePorts.One();
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
@@ -346,35 +346,6 @@ public sealed class ClientPortTests : IDisposable
     {
         using var certificate = identity.Load();
         return X509CertificateLoader.LoadPkcs12(certificate.Export(X509ContentType.Pkcs12), null);
-    }
-
-    /// <summary>Collects warnings and errors of the server and its web server.</summary>
-    private sealed class Warnings : ILogger, ILoggerProvider
-    {
-        public ConcurrentQueue<string> Lines { get; } = new();
-
-        public ILogger CreateLogger(string categoryName) => this;
-
-        public IDisposable? BeginScope<TState>(TState state)
-            where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Warning;
-
-        public void Log<TState>(
-            LogLevel logLevel,
-            EventId eventId,
-            TState state,
-            Exception? exception,
-            Func<TState, Exception?, string> formatter
-        )
-        {
-            if (IsEnabled(logLevel))
-            {
-                Lines.Enqueue($"{logLevel} {formatter(state, exception)}");
-            }
-        }
-
-        public void Dispose() { }
     }
 
     private sealed class Host(WebApplication app, string url, int ownProtocolPort) : IAsyncDisposable

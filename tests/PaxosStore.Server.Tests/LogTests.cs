@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 using PaxosStore.Server.Logging;
 
 namespace PaxosStore.Server.Tests;
@@ -70,12 +71,7 @@ public sealed class LogTests
     {
         using var writer = new StringWriter();
         var entry = new LogEntry<string>(level, category, happened, message, exception, (state, _) => state);
-        new LineFormatter(new Epoch()).Write(in entry, null, writer);
+        new LineFormatter(new FakeTimeProvider(DateTimeOffset.UnixEpoch)).Write(in entry, null, writer);
         return writer.ToString();
-    }
-
-    private sealed class Epoch : TimeProvider
-    {
-        public override DateTimeOffset GetUtcNow() => DateTimeOffset.UnixEpoch;
     }
 }

@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Testing;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Etcd;
 using PaxosStore.Kv;
@@ -39,7 +40,7 @@ public sealed class ApiHost : IAsyncDisposable
     public IServiceProvider Services => _app.Services;
 
     /// <summary>Gets the log of the host.</summary>
-    public LogCounter Log { get; private init; } = null!;
+    public FakeLoggerProvider Log { get; private init; } = null!;
 
     /// <summary>Starts a host.</summary>
     /// <param name="configure">Sets the options of the etcd API.</param>
@@ -55,7 +56,7 @@ public sealed class ApiHost : IAsyncDisposable
     {
         var port = FreePorts.One();
         store ??= new InMemoryKvStore();
-        var log = new LogCounter();
+        var log = FakeLogs.Warnings();
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders().AddProvider(log).SetMinimumLevel(LogLevel.Warning);
         builder.Services.AddSingleton<IKvStore>(store);
@@ -105,50 +106,4 @@ public sealed class ApiHost : IAsyncDisposable
         await _app.DisposeAsync();
         Store.Dispose();
     }
-}
-
-/// <summary>Collects log entries of the level warning and above.</summary>
-public sealed class LogCounter : ILoggerProvider, ILogger
-{
-    private readonly List<string> _lines = [];
-
-    /// <summary>Gets the entries, one line each.</summary>
-    public string[] Lines
-    {
-        get
-        {
-            lock (_lines)
-            {
-                return [.. _lines];
-            }
-        }
-    }
-
-    /// <inheritdoc/>
-    public ILogger CreateLogger(string categoryName) => this;
-
-    /// <inheritdoc/>
-    public IDisposable? BeginScope<TState>(TState state)
-        where TState : notnull => null;
-
-    /// <inheritdoc/>
-    public bool IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Warning;
-
-    /// <inheritdoc/>
-    public void Log<TState>(
-        LogLevel logLevel,
-        EventId eventId,
-        TState state,
-        Exception? exception,
-        Func<TState, Exception?, string> formatter
-    )
-    {
-        lock (_lines)
-        {
-            _lines.Add($"{logLevel}: {formatter(state, exception)} {exception}");
-        }
-    }
-
-    /// <inheritdoc/>
-    public void Dispose() { }
 }

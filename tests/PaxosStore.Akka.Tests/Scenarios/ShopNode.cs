@@ -7,6 +7,7 @@ using Akka.Remote.Transport;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Testing;
 using PaxosStore.AkkaNet.Tests.Support;
 using PaxosStore.Testing;
 using AkkaCluster = Akka.Cluster.Cluster;
@@ -39,7 +40,7 @@ internal sealed class ShopNode : IAsyncDisposable
         _host = builder.Build();
     }
 
-    public LogCounter Log { get; } = new();
+    public FakeLoggerProvider Log { get; } = FakeLogs.Warnings();
 
     public ActorPause Pause { get; } = new();
 

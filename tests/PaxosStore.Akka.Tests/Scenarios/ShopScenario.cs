@@ -1,6 +1,7 @@
 using Akka.Cluster;
 using PaxosStore.AkkaNet.Downing;
 using PaxosStore.AkkaNet.Tests.Support;
+using PaxosStore.Testing;
 
 // The scenarios mostly wait, so more of them than there are cores can run at once.
 [assembly: CollectionBehavior(MaxParallelThreads = 6)]
@@ -92,5 +93,5 @@ public abstract class ShopScenario : StoreTestKit
         (await new RosterStore(Store, "akka/clusters/shop/").ReadAsync(withAnswers: false, default)).Roster;
 
     private string Logs() =>
-        string.Join('\n', Nodes.SelectMany(node => node.Log.Lines.TakeLast(25).Prepend($"--- {node.Address}")));
+        string.Join('\n', Nodes.SelectMany(node => node.Log.Lines().TakeLast(25).Prepend($"--- {node.Address}")));
 }

@@ -3,8 +3,9 @@ using System.Net;
 using System.Text;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Testing;
 using Microsoft.Extensions.Options;
+using Microsoft.Extensions.Time.Testing;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.ZooKeeper;
 using PaxosStore.Kv.Keys;
@@ -14,7 +15,7 @@ using PaxosStore.Testing;
 namespace PaxosStore.Api.Tests.Common;
 
 /// <summary>The table of requests, the log of slow ones and the audit log stay bounded whatever clients send.</summary>
-public sealed class RequestMonitorTests : IDisposable, IAuditSink, ILogger<RequestMonitor>
+public sealed class RequestMonitorTests : IDisposable, IAuditSink
 {
     private static readonly Author Alice = new(ChangeSource.Etcd, "alice", "10.0.0.1");
     private static readonly RequestCounts One = RequestCounts.Of(bytes: 10, TimeSpan.FromSeconds(1));
@@ -22,7 +23,8 @@ public sealed class RequestMonitorTests : IDisposable, IAuditSink, ILogger<Reque
     private readonly ServiceProvider _services = new ServiceCollection().AddMetrics().BuildServiceProvider();
     private readonly MeterListener _listener = new();
     private readonly InMemoryKvStore _store = new();
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
+    private readonly FakeLogger<RequestMonitor> _log = new();
     private readonly List<string> _lines = [];
     private readonly AuditLog _audit;
     private bool _isDiskFull;
@@ -95,7 +97,7 @@ public sealed class RequestMonitorTests : IDisposable, IAuditSink, ILogger<Reque
     [Fact]
     public void Slow_requests_are_logged_with_their_caller_at_a_limited_rate()
     {
-        var monitor = new RequestMonitor(_audit, Options.Create(new CommonOptions()), _time, this);
+        var monitor = new RequestMonitor(_audit, Options.Create(new CommonOptions()), _time, _log);
         monitor.Record(Alice, "Range", "fast"u8, RequestCounts.Of(10, TimeSpan.FromMilliseconds(299)));
         monitor.Record(Alice, "Watch", "waits"u8, RequestCounts.Of(10, time: null));
         for (var i = 0; i < 100; i++)
@@ -104,15 +106,15 @@ public sealed class RequestMonitorTests : IDisposable, IAuditSink, ILogger<Reque
             monitor.Record(Alice.As($"{i}"), "Range", "b"u8, One);
         }
 
-        Assert.Equal(10, _lines.Count);
+        Assert.Equal(10, _log.Collector.Count);
         Assert.Equal(
             @"slow request ms=1000 api=etcd user=""alice"" address=10.0.0.1 operation=""Range"" "
                 + @"key=""a\x22\x0a"" bytes=10",
-            Assert.Single(_lines, line => line.Contains("alice", StringComparison.Ordinal))
+            Assert.Single(_log.Lines(), line => line.Contains("alice", StringComparison.Ordinal))
         );
         _time.Advance(TimeSpan.FromSeconds(30));
         monitor.Record(Alice, "Range", "a"u8, One);
-        Assert.Equal(11, _lines.Count);
+        Assert.Equal(11, _log.Collector.Count);
     }
 
     [Fact]
@@ -167,18 +169,6 @@ public sealed class RequestMonitorTests : IDisposable, IAuditSink, ILogger<Reque
         _lines.AddRange(_isDiskFull ? [] : [line]);
         return !_isDiskFull;
     }
-
-    IDisposable? ILogger.BeginScope<TState>(TState state) => null;
-
-    bool ILogger.IsEnabled(LogLevel logLevel) => true;
-
-    void ILogger.Log<TState>(
-        LogLevel level,
-        EventId id,
-        TState state,
-        Exception? error,
-        Func<TState, Exception?, string> format
-    ) => _lines.Add(format(state, error));
 
     private IEnumerable<(string, int)> CountEvents() =>
         _lines

@@ -4,6 +4,7 @@ using System.Text;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
+using Microsoft.Extensions.Time.Testing;
 using PaxosStore.Api.Common;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Differential;
@@ -46,7 +47,7 @@ public sealed class SharedPortTests
             }
         }
 
-        Assert.Empty(api.Log.Lines);
+        Assert.Empty(api.Log.Lines());
     }
 
     [Theory]
@@ -60,7 +61,7 @@ public sealed class SharedPortTests
         using var socket = await ConnectAsync(api.Port);
         await socket.SendAsync(Encoding.Latin1.GetBytes(bytes));
         Assert.Matches("^HTTP/1.1 (400|505) ", Encoding.Latin1.GetString(await FirstBytesAsync(socket)));
-        Assert.Empty(api.Log.Lines);
+        Assert.Empty(api.Log.Lines());
     }
 
     [Fact]
@@ -93,7 +94,7 @@ public sealed class SharedPortTests
         var json = new JsonApi(api.Endpoint);
         Assert.Equal(200, (await json.GetAsync("/version")).Status);
         await api.Client.PutAsync("alive");
-        Assert.Empty(api.Log.Lines);
+        Assert.Empty(api.Log.Lines());
     }
 
     [Theory]
@@ -101,7 +102,7 @@ public sealed class SharedPortTests
     [InlineData("PRI * HTTP/2.0\r\n")]
     public async Task A_connection_is_closed_when_protocol_detection_times_out(string initialBytes)
     {
-        var time = new ManualTime();
+        var time = new FakeTimeProvider();
         var sockets = new SocketTransportFactory(
             Options.Create(new SocketTransportOptions()),
             NullLoggerFactory.Instance

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Time.Testing;
 using PaxosStore.Api.Common;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
@@ -8,7 +9,7 @@ namespace PaxosStore.Api.Tests.Common;
 public sealed class StartupGateTests : IDisposable
 {
     private readonly InMemoryKvStore _store = new() { IsReading = true, Stall = new TaskCompletionSource() };
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
 
     public void Dispose() => _store.Dispose();
 

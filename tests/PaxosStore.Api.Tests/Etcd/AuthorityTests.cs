@@ -46,7 +46,7 @@ public sealed class AuthorityTests : IAsyncLifetime
         Assert.Equal("a message", await CallAsync("http", ("host", name)));
         Assert.Equal("a message", await CallAsync("http", (":authority", name), ("host", "other.example")));
         Assert.Equal("a message", await CallAsync("http", (":authority", "other.example:2379"), ("host", name)));
-        Assert.Empty(_api.Log.Lines);
+        Assert.Empty(_api.Log.Lines());
     }
 
     [Fact]

@@ -211,6 +211,6 @@ public sealed class MalformedInputTests : IAsyncLifetime
     {
         using var fresh = new PaxosStore.Testing.EtcdClient(_api.Endpoint);
         await fresh.PutAsync("alive").WaitAsync(TimeSpan.FromSeconds(5));
-        Assert.Empty(_api.Log.Lines);
+        Assert.Empty(_api.Log.Lines());
     }
 }

@@ -32,7 +32,7 @@ public sealed class ResetStreamTests
         );
 
         Assert.Equal(StatusCode.Cancelled, error.StatusCode);
-        Assert.Empty(api.Log.Lines);
+        Assert.Empty(api.Log.Lines());
     }
 
     [Fact]
@@ -54,6 +54,6 @@ public sealed class ResetStreamTests
         );
 
         Assert.Equal(StatusCode.Internal, error.StatusCode);
-        Assert.Single(api.Log.Lines);
+        Assert.Single(api.Log.Lines());
     }
 }

@@ -145,7 +145,7 @@ public sealed class ZooKeeperAdmissionTests : ZooKeeperTest
     private static ZkRequest Sasl(string token) => new(ZkOp.Sasl, token);
 
     private static void AssertLoggedOnce(ZooKeeperHost host, string text) =>
-        Assert.Single(host.Log.Lines, line => line.Contains(text, StringComparison.Ordinal));
+        Assert.Single(host.Log.Lines(), line => line.Contains(text, StringComparison.Ordinal));
 
     private static async Task<string> SignInAsync(ZkClient client, string user)
     {

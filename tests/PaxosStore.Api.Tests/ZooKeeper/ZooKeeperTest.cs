@@ -30,7 +30,7 @@ public abstract class ZooKeeperTest : IAsyncLifetime
 
         Store.Dispose();
         var errors = _hosts
-            .SelectMany(host => host.Log.Lines)
+            .SelectMany(host => host.Log.Lines())
             .Where(line => !line.StartsWith("Warning", StringComparison.Ordinal))
             .ToList();
         Assert.True(errors.Count == 0, string.Join('\n', errors));

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Akka.Configuration;
+using Microsoft.Extensions.Logging.Testing;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing.Processes;
@@ -15,7 +16,7 @@ internal sealed class Fleet : IAsyncDisposable
     private readonly string _root = Directory.CreateTempSubdirectory("paxosstore-fleet-").FullName;
     private readonly Dictionary<string, string> _urls = [];
     private readonly ConcurrentDictionary<string, PaxosNode> _nodes = new();
-    private readonly ConcurrentDictionary<string, RecordingLogger> _logs = new();
+    private readonly ConcurrentDictionary<string, FakeLogger> _logs = new();
     private readonly CancellationTokenSource _end = new(TimeSpan.FromSeconds(90));
 
     /// <param name="common">The <c>paxosstore</c> HOCON section for every node.</param>
@@ -64,7 +65,7 @@ internal sealed class Fleet : IAsyncDisposable
     }
 
     /// <summary>Returns the node's log messages, including those from before a restart.</summary>
-    public IReadOnlyCollection<string> LogOf(string name) => _logs[name].Lines;
+    public IReadOnlyCollection<string> LogOf(string name) => _logs[name].Lines();
 
     public PaxosNode Start(
         string name,
@@ -93,7 +94,7 @@ internal sealed class Fleet : IAsyncDisposable
         );
         return _nodes[name] = PaxosNode.Start(
             adjust?.Invoke(settings) ?? settings,
-            _logs.GetOrAdd(name, _ => new RecordingLogger())
+            _logs.GetOrAdd(name, _ => new FakeLogger())
         );
     }
 

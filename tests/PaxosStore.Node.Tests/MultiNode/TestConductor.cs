@@ -3,6 +3,7 @@ using Akka.Actor;
 using Akka.Configuration;
 using Akka.Remote;
 using Akka.Remote.Transport;
+using Microsoft.Extensions.Logging.Testing;
 using PaxosStore.Testing.Processes;
 using Direction = Akka.Remote.Transport.ThrottleTransportAdapter.Direction;
 
@@ -19,7 +20,7 @@ public sealed class TestConductor : IAsyncDisposable
     private readonly string _root = Directory.CreateTempSubdirectory("paxosstore-multinode-").FullName;
     private readonly Dictionary<RoleName, int> _ports;
     private readonly ConcurrentDictionary<RoleName, PaxosNode> _nodes = new();
-    private readonly ConcurrentDictionary<RoleName, RecordingLogger> _logs = new();
+    private readonly ConcurrentDictionary<RoleName, FakeLogger> _logs = new();
     private readonly ConcurrentDictionary<string, Barrier> _barriers = new();
     private readonly ConcurrentDictionary<string, Lazy<Task<RoleName>>> _leaders = new();
     private readonly CancellationTokenSource _end = new();
@@ -153,7 +154,7 @@ public sealed class TestConductor : IAsyncDisposable
     }
 
     private string CollectLogs() =>
-        string.Join('\n', _logs.SelectMany(log => log.Value.Lines.Select(line => $"{log.Key}: {line}")));
+        string.Join('\n', _logs.SelectMany(log => log.Value.Lines().Select(line => $"{log.Key}: {line}")));
 
     private void StartMember(RoleName role)
     {
@@ -176,7 +177,7 @@ public sealed class TestConductor : IAsyncDisposable
                 """
             )
         );
-        _nodes[role] = PaxosNode.Start(settings, _logs.GetOrAdd(role, _ => new RecordingLogger()), throttler: true);
+        _nodes[role] = PaxosNode.Start(settings, _logs.GetOrAdd(role, _ => new FakeLogger()), throttler: true);
     }
 
     /// <summary>Sets the mode at both ends, because either may have opened the connection.</summary>

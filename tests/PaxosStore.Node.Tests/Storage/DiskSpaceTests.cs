@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Time.Testing;
 using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Tests.Storage;
@@ -5,7 +6,7 @@ namespace PaxosStore.Node.Tests.Storage;
 /// <summary><c>DiskSpace</c> keeps a reserve free and briefly caches the available space.</summary>
 public sealed class DiskSpaceTests
 {
-    private readonly Clock _time = new();
+    private readonly FakeTimeProvider _time = new();
     private long _available = DiskSpace.Reserve + 1_000;
     private int _queries;
 
@@ -46,15 +47,4 @@ public sealed class DiskSpaceTests
             _queries++;
             return _available;
         });
-
-    private sealed class Clock : TimeProvider
-    {
-        private long _now;
-
-        public override long TimestampFrequency => TimeSpan.TicksPerSecond;
-
-        public override long GetTimestamp() => _now;
-
-        public void Advance(TimeSpan time) => _now += time.Ticks;
-    }
 }

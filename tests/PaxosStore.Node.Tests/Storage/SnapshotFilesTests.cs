@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using Microsoft.Extensions.Logging.Testing;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
@@ -14,7 +15,7 @@ public sealed class SnapshotFilesTests : IDisposable
         Directory.CreateTempSubdirectory("paxosstore-snapshots-").FullName,
         "snapshots"
     );
-    private readonly RecordingLogger _log = new();
+    private readonly FakeLogger _log = new();
 
     public void Dispose() => Directory.Delete(Path.GetDirectoryName(_path)!, recursive: true);
 
@@ -101,7 +102,7 @@ public sealed class SnapshotFilesTests : IDisposable
         Write(12, 10);
         Flip(12, (int)new FileInfo(Name(12)).Length + at);
         Assert.Equal([7], Files().List().Select(m => m.Slot));
-        Assert.Contains(_log.Lines, l => l.Contains("12.snapshot", StringComparison.Ordinal));
+        Assert.Contains(_log.Lines(), l => l.Contains("12.snapshot", StringComparison.Ordinal));
     }
 
     [Theory]

@@ -108,8 +108,8 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
         var sql = await DatabaseAsync("PostgreSQL.15");
         var (first, second) = (Settings(sql), Settings(sql));
         var members = new Dictionary<string, Uri> { ["a"] = first.ListenPeerUrl, ["b"] = second.ListenPeerUrl };
-        using var log = new LogCounter();
-        await using var node = PaxosNode.Start(Member(first, "a"), log);
+        using var log = FakeLogs.Warnings();
+        await using var node = PaxosNode.Start(Member(first, "a"), log.CreateLogger("a"));
         var identity = Path.Combine(_path, "a", DataDirectory.IdentityName);
         await using (PaxosNode.Start(MultiNode.Fleet.ListenUntilCalled(Member(second, "b")), NullLogger.Instance))
         {
@@ -124,7 +124,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
             await UntilAsync(() =>
                 node.Store.Status.DiskProblem?.Contains("database", StringComparison.Ordinal) == true
             );
-            Assert.Contains(log.Lines, line => line.Contains("database can't be used", StringComparison.Ordinal));
+            Assert.Contains(log.Lines(), line => line.Contains("database can't be used", StringComparison.Ordinal));
         }
         finally
         {

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
+using Microsoft.Extensions.Logging.Testing;
 
 namespace PaxosStore.Node.Tests.Tls;
 
@@ -32,7 +33,7 @@ public sealed class PeerHandshakeTests : IDisposable
         using var timeout = new CancellationTokenSource(Limit);
         using var peer = new TcpListener(IPAddress.Loopback, 0);
         peer.Start();
-        await using var node = PaxosNode.Start(Settings(), new RecordingLogger());
+        await using var node = PaxosNode.Start(Settings(), new FakeLogger());
         await node.Ready.WaitAsync(timeout.Token);
         await node.Admin.AddMemberAsync($"https://{peer.LocalEndpoint}", true, timeout.Token);
 
@@ -49,7 +50,7 @@ public sealed class PeerHandshakeTests : IDisposable
     [Fact]
     public async Task A_node_reports_an_unexpected_actor_system_shutdown()
     {
-        await using var node = PaxosNode.Start(Settings(), new RecordingLogger());
+        await using var node = PaxosNode.Start(Settings(), new FakeLogger());
         await node.System.Terminate().WaitAsync(Limit);
         Assert.Contains("terminated", await node.Failed.WaitAsync(Limit), StringComparison.Ordinal);
     }

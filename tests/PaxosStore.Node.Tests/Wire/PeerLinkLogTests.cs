@@ -1,5 +1,6 @@
 using Akka.Configuration;
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Logging.Testing;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Node.Tests.Wire;
@@ -15,7 +16,7 @@ public sealed class PeerLinkLogTests : IDisposable
     [Fact]
     public async Task Failed_established_and_lost_connections_are_logged()
     {
-        var log = new RecordingLogger();
+        var log = new FakeLogger();
         await using var first = PaxosNode.Start(Settings(0), log);
         await WaitForLineAsync(log, $"no connection to peer=127.0.0.1:{_ports[1]}, retrying: Connection refused");
         await using (PaxosNode.Start(Settings(1), NullLogger.Instance))
@@ -42,10 +43,10 @@ public sealed class PeerLinkLogTests : IDisposable
             )
         );
 
-    private static Task WaitForLineAsync(RecordingLogger log, string prefix) =>
+    private static Task WaitForLineAsync(FakeLogger log, string prefix) =>
         Poll.UntilAsync(
             $"a line begins with '{prefix}'",
-            () => log.Lines.Any(l => l.StartsWith(prefix, StringComparison.Ordinal)),
-            details: () => string.Join('\n', log.Lines)
+            () => log.Lines().Any(l => l.StartsWith(prefix, StringComparison.Ordinal)),
+            details: () => string.Join('\n', log.Lines())
         );
 }

@@ -1,11 +1,10 @@
-using System.Collections.Concurrent;
 using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Logging.Testing;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Consul;
 using PaxosStore.Kv;
@@ -18,6 +17,7 @@ public sealed class ConsulHost : IAsyncDisposable
     /// <summary>A request header that replaces the client's address, to simulate other hosts.</summary>
     public const string SourceHeader = "X-Test-Source";
 
+    private readonly FakeLoggerProvider _log = new();
     private readonly WebApplication _app;
 
     private ConsulHost(Func<ConsulOptions, ConsulOptions>? configure, bool runsChecks)
@@ -27,7 +27,11 @@ public sealed class ConsulHost : IAsyncDisposable
         Store.Members = [new(InMemoryKvStore.Self, "n1", [$"http://{options.Address}:2380"], [], IsNonVoting: false)];
 
         var builder = WebApplication.CreateSlimBuilder();
-        builder.Logging.ClearProviders().AddProvider(new WarningLog(Warnings));
+        builder
+            .Logging.ClearProviders()
+            .AddProvider(_log)
+            .SetMinimumLevel(LogLevel.None)
+            .AddFilter("PaxosStore", LogLevel.Warning);
         builder.Services.AddSingleton<IKvStore>(Store).AddSingleton<IStoreAdmin>(Store).AddConsulApi(options);
         if (runsChecks)
         {
@@ -64,7 +68,7 @@ public sealed class ConsulHost : IAsyncDisposable
     public IPEndPoint DnsEndPoint { get; } = new(IPAddress.Loopback, FreePorts.One());
 
     /// <summary>The warnings and errors that the API has logged.</summary>
-    public ConcurrentQueue<string> Warnings { get; } = new();
+    public IReadOnlyList<string> Warnings => _log.Lines();
 
     /// <summary>Starts a server.</summary>
     public static async Task<ConsulHost> StartAsync(
@@ -83,26 +87,6 @@ public sealed class ConsulHost : IAsyncDisposable
         await _app.StopAsync();
         await _app.DisposeAsync();
         Store.Dispose();
-    }
-
-    private sealed class WarningLog(ConcurrentQueue<string> lines) : ILoggerProvider, ILogger
-    {
-        public ILogger CreateLogger(string categoryName) =>
-            categoryName.StartsWith("PaxosStore", StringComparison.Ordinal) ? this : NullLogger.Instance;
-
-        public IDisposable? BeginScope<TState>(TState state)
-            where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Warning;
-
-        public void Log<TState>(
-            LogLevel logLevel,
-            EventId eventId,
-            TState state,
-            Exception? exception,
-            Func<TState, Exception?, string> formatter
-        ) => lines.Enqueue($"{formatter(state, exception)} {exception}");
-
-        public void Dispose() { }
+        _log.Dispose();
     }
 }

@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Testing;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Etcd;
 using PaxosStore.Api.ZooKeeper;
@@ -44,7 +45,7 @@ public sealed class ZooKeeperHost : IAsyncDisposable
     public Uri Http { get; } = new($"http://127.0.0.1:{FreePorts.One()}");
 
     /// <summary>Gets the warnings and errors of the host.</summary>
-    public LogCounter Log { get; } = new();
+    public FakeLoggerProvider Log { get; } = FakeLogs.Warnings();
 
     /// <summary>Starts a host. The caller retains ownership of the store.</summary>
     public static async Task<ZooKeeperHost> StartAsync(

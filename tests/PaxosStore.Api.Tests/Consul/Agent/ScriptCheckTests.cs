@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Time.Testing;
 using PaxosStore.Api.Consul.Agent;
 using PaxosStore.Api.Consul.Checks;
 using PaxosStore.Api.Consul.Model;
@@ -31,7 +32,7 @@ public sealed class ScriptCheckTests : AgentTestBase
     [SkippableFact]
     public async Task A_timeout_kills_children_and_orphans()
     {
-        var time = new ManualTime();
+        var time = new FakeTimeProvider();
         var ids = Path.Combine(Files, "ids");
         var script =
             $"(sleep 600 & echo $! > {ids}.new); sleep 600 & echo $! $$ >> {ids}.new; mv {ids}.new {ids}; wait";

@@ -3,6 +3,7 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Etcdserverpb;
 using Grpc.Core;
+using Microsoft.Extensions.Time.Testing;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Etcd;
 using PaxosStore.Formats.Etcd;
@@ -239,7 +240,7 @@ public sealed class JwtTests : IDisposable
     [Fact]
     public async Task A_token_expires_after_its_ttl()
     {
-        var time = new ManualTime();
+        var time = new FakeTimeProvider();
         var tokens = JwtTokens.Parse(Option("ES256") + ",ttl=10m", time)!;
         var token = tokens.Create("ann", 7, Cluster.Incarnation);
         time.Advance(TimeSpan.FromSeconds(599));

@@ -66,7 +66,7 @@ public sealed class JsonFuzzTests
         }
 
         await api.Client.PutAsync("alive");
-        Assert.Empty(api.Log.Lines);
+        Assert.Empty(api.Log.Lines());
     }
 
     [Fact]
@@ -90,7 +90,7 @@ public sealed class JsonFuzzTests
                 )
             ).Status
         );
-        Assert.Empty(api.Log.Lines);
+        Assert.Empty(api.Log.Lines());
     }
 
     /// <summary>
@@ -144,7 +144,7 @@ public sealed class JsonFuzzTests
             () => metrics
         );
 
-        Assert.True(api.Log.Lines.Length == 0, string.Join('\n', api.Log.Lines.Distinct()));
+        Assert.True(api.Log.Lines().Length == 0, string.Join('\n', api.Log.Lines().Distinct()));
     }
 
     private static double Sum(string metrics, string name) =>

@@ -192,7 +192,7 @@ public sealed class JsonGatewayTests : IAsyncLifetime
         await _api.Client.PutAsync("k", new string('v', 100_000));
         Assert.Contains("\"events\"", await ReceiveAsync(socket, limit.Token), StringComparison.Ordinal);
         await socket.CloseAsync(WebSocketCloseStatus.NormalClosure, null, limit.Token);
-        Assert.Empty(_api.Log.Lines);
+        Assert.Empty(_api.Log.Lines());
     }
 
     [Fact]
