@@ -24,8 +24,6 @@ Write durations as 90s, 30m or 1h.
   scripts/campaign.sh report                      write the figures into docs/correctness.md
 
 Options of blackbox and broken:
-  --least-rate R   minimum acknowledged operations per second before the faults; a slower run is invalid
-                   (default 100; scaled by 3/5 for five nodes; lower it on slow machines)
   --keep           keep the files of runs that passed
 
 A failed run saves its plan, history, logs, data and timeline.html in artifacts/campaign/failures. A run takes 20 to 40

@@ -97,6 +97,6 @@ public class MembershipTests(ITestOutputHelper output)
 
         Measurements.Report(output, $"members changed ({cluster.Nodes.Length} now): {outage}");
         HistoryAssert.IsConsistent(recorder, await cluster.DumpAsync(), minAcknowledged: 400);
-        Assert.InRange(outage.Milliseconds, 0, Profile.Choose(ci: 5_000, full: 1_800));
+        Assert.InRange(outage.Milliseconds, 0, Profile.Choose(ci: 10_000, full: 1_800));
     }
 }

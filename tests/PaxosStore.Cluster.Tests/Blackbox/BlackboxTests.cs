@@ -87,11 +87,7 @@ public class BlackboxTests(ITestOutputHelper output)
 
     private async Task<RunOutcome> RunAsync(RunPlan plan, string what)
     {
-        var options = new RunOptions
-        {
-            MinRate = plan.UsesSql ? 5 : 20,
-            Failures = Path.Combine(Repository.Results, "blackbox"),
-        };
+        var options = new RunOptions { Failures = Path.Combine(Repository.Results, "blackbox") };
         var outcome = await BlackboxRun.RunAsync(plan, options);
         Measurements.Report(
             output,

@@ -60,7 +60,7 @@ public class BigStateTests(ITestOutputHelper output)
     /// </summary>
     private async Task TimeWritesAsync(TestCluster cluster, BulkLoad load, TimeSpan time)
     {
-        using var stop = new CancellationTokenSource(time * 8);
+        using var stop = new CancellationTokenSource(time + TimeSpan.FromMinutes(7));
         await using var activity = new SnapshotActivity(cluster);
         var stopwatch = Stopwatch.StartNew();
         var writing = load.PutAsync(long.MaxValue, Clients, stop.Token);

@@ -47,12 +47,12 @@ public class MixedHistoryTests
     [Fact]
     public void A_run_is_valid_only_if_every_kind_of_client_got_a_reply()
     {
-        var options = new RunOptions { Failures = "", MinRate = 0 };
         var last = Put(ClientKind.DotNet, 40, "k", "c", revision: 5);
-        bool IsValid(Operation more) =>
-            options.IsValid(BlackboxRun.PlanOf(1), rate: 1, ClientCounts.Of([.. Writes, more], []));
+        bool IsValid(Operation more, int before = RunOptions.MinOperations) =>
+            RunOptions.IsValid(before, ClientCounts.Of([.. Writes, more], []));
 
         Assert.True(IsValid(last));
+        Assert.False(IsValid(last, before: RunOptions.MinOperations - 1));
         Assert.False(IsValid(last with { Outcome = Outcome.Info }));
     }
 

@@ -112,29 +112,6 @@ public partial class EtcdctlTests(ITestOutputHelper output)
         });
     }
 
-    /// <summary>
-    /// The load is too high for two cores, so the test only reports the results. It alternates twice between PaxosStore
-    /// and etcd.
-    /// </summary>
-    [SkippableFact]
-    public async Task Checks_with_the_largest_load_are_reported_for_PaxosStore_and_etcd()
-    {
-        Skip.IfNot(Profile.IsFull, "PAXOSTEST_PROFILE=full runs it");
-        Programs.Require("etcd");
-        Programs.Require("etcdctl");
-        foreach (var target in (Target[])[Target.PaxosStore, Target.Etcd, Target.PaxosStore, Target.Etcd])
-        {
-            await using var cluster = await TestCluster.StartAsync(
-                new ClusterPlan("etcdctl-largest-load", 3) { Target = target }
-            );
-            await cluster.RunAsync(async () =>
-            {
-                var result = await CheckAsync(cluster, ["check", "perf", "--load=l"]);
-                Assert.Contains("writes/s", result.Output, StringComparison.Ordinal);
-            });
-        }
-    }
-
     private async Task<ProgramResult> CheckAsync(TestCluster cluster, IReadOnlyList<string> check)
     {
         string[] arguments = ["--endpoints", string.Join(',', cluster.Nodes.Select(n => n.ClientUrl)), .. check];

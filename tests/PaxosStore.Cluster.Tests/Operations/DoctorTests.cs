@@ -97,6 +97,15 @@ public sealed class DoctorTests : IDisposable
         {
             var node = cluster.Nodes[0];
             _environment["PAXOSCTL_ENDPOINTS"] = node.ClientUrl;
+
+            // Doctor reports the share of slow flushes, so further writes outweigh a stall of this machine.
+            await Poll.UntilAsync("the flush check passes", async () =>
+            {
+                await CtlAsync("put", "key", "value");
+                var run = await RunAsync(["doctor", "-w", "json"]);
+                return ReadFindings(run).Any(finding => finding is { Check: "flush", Status: "ok" });
+            });
+
             using var strace = Strace.Inject(node, $"{Strace.Flushes}:delay_enter=600000", At("strace"));
             for (var i = 0; i < 4; i++)
             {
@@ -172,11 +181,11 @@ public sealed class DoctorTests : IDisposable
     }
 
     /// <summary>
-    /// Waits until doctor reports these problems and no others. Only the healthy cluster gets the flush check, because
-    /// a busy machine can make flushes slow later.
+    /// Waits until doctor reports these problems and no others. The flush check measures this machine's disk, so
+    /// <see cref="Doctor_finds_a_slow_disk"/> covers it.
     /// </summary>
     private Task ExpectAsync(params Problem[] expected) =>
-        WaitForReportAsync(expected, allowsOthers: false, expected.Length > 0 ? ["--skip=flush"] : []);
+        WaitForReportAsync(expected, allowsOthers: false, ["--skip=flush"]);
 
     // Without a quorum, doctor waits for its timeout.
     private Task ExpectAmongAsync(params Problem[] expected) =>
@@ -195,16 +204,18 @@ public sealed class DoctorTests : IDisposable
         async Task<bool> IsReportedAsync()
         {
             run = await RunAsync(["doctor", "-w", "json", .. options]);
-            Assert.True(run.Output.Length > 0, run.ToString());
-            var found = JsonSerializer
-                .Deserialize<Problem[]>(run.Output, JsonSerializerOptions.Web)!
-                .Where(finding => finding.Status == "problem")
-                .ToArray();
+            var found = ReadFindings(run).Where(finding => finding.Status == "problem").ToArray();
             var hasAll = expected.All(problem => found.Any(problem.Matches));
             return hasAll
                 && (allowsOthers || found.Length == expected.Length)
                 && run.ExitCode == Math.Min(expected.Length, 1);
         }
+    }
+
+    private static Problem[] ReadFindings(ProgramResult run)
+    {
+        Assert.True(run.Output.Length > 0, run.ToString());
+        return JsonSerializer.Deserialize<Problem[]>(run.Output, JsonSerializerOptions.Web)!;
     }
 
     private async Task CtlAsync(params string[] arguments)

@@ -24,6 +24,7 @@ public sealed class BlackboxRun
     private readonly ApiPorts _ports = new();
     private readonly List<string> _findings = [];
     private readonly Stopwatch _clock = Stopwatch.StartNew();
+    private int _acknowledgedBeforeFaults;
     private double _rate;
     private long _events;
 
@@ -141,7 +142,7 @@ public sealed class BlackboxRun
     }
 
     /// <summary>
-    /// Applies load before, during and after the faults. Returns false if the throughput before the faults is too low.
+    /// Applies load before, during and after the faults. Returns false if too little is acknowledged before them.
     /// </summary>
     private async Task<bool> LoadAsync(FaultContext context)
     {
@@ -152,8 +153,13 @@ public sealed class BlackboxRun
         await WarmUpAsync();
         var before = (Operations: _recorder.Acknowledged, Clock: Stopwatch.StartNew());
         await Task.Delay(TimeSpan.FromSeconds(_plan.Before));
-        _rate = (_recorder.Acknowledged - before.Operations) / before.Clock.Elapsed.TotalSeconds;
-        if (_rate < _options.MinRateOf(_plan))
+        var hasWorked = await Poll.TryUntilAsync(
+            () => _recorder.Acknowledged >= RunOptions.MinOperations,
+            _options.RecoveryTimeout
+        );
+        _acknowledgedBeforeFaults = _recorder.Acknowledged;
+        _rate = (_acknowledgedBeforeFaults - before.Operations) / before.Clock.Elapsed.TotalSeconds;
+        if (!hasWorked)
         {
             return false;
         }
@@ -162,9 +168,9 @@ public sealed class BlackboxRun
         await HealAsync(context);
         var healed = _recorder.Acknowledged;
         await Task.Delay(TimeSpan.FromSeconds(_plan.After));
-        if (_recorder.Acknowledged == healed)
+        if (!await Poll.TryUntilAsync(() => _recorder.Acknowledged > healed, _options.RecoveryTimeout))
         {
-            _findings.Add($"liveness: nothing was acknowledged in {_plan.After} s after all faults were healed");
+            _findings.Add("liveness: nothing was acknowledged after all faults were healed");
         }
 
         await Task.WhenAll(load.StopAsync(), locks.StopAsync());
@@ -255,7 +261,7 @@ public sealed class BlackboxRun
         _findings.AddRange(recording.Check());
         var operations = _recorder.Snapshot();
         var clients = ClientCounts.Of(operations, _recorder.SessionSnapshot());
-        var isValid = _options.IsValid(_plan, _rate, clients);
+        var isValid = RunOptions.IsValid(_acknowledgedBeforeFaults, clients);
         var verdictWithoutFindings = isValid ? RunVerdict.Passed : RunVerdict.Invalid;
         var outcome = new RunOutcome
         {

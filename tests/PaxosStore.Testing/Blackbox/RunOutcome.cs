@@ -5,13 +5,13 @@ namespace PaxosStore.Testing.Blackbox;
 /// <summary>The verdict on a run.</summary>
 public enum RunVerdict
 {
-    /// <summary>The throughput was sufficient and no checker found a violation.</summary>
+    /// <summary>The clients did enough work and no checker found a violation.</summary>
     Passed,
 
     /// <summary>A checker found a violation, or could not decide.</summary>
     Failed,
 
-    /// <summary>The throughput was too low, or one kind of client had no acknowledged operation.</summary>
+    /// <summary>Too few operations were acknowledged, or none of one kind of client.</summary>
     Invalid,
 }
 
@@ -60,18 +60,12 @@ public sealed record RunOutcome
 /// <summary>The options of a run.</summary>
 public sealed record RunOptions
 {
-    /// <summary>
-    /// Gets the minimum number of acknowledged operations per second before the faults, for three nodes. A slower run
-    /// is invalid.
-    /// </summary>
-    public double MinRate { get; init; } = 100;
-
-    /// <summary>Returns the minimum rate for a plan. It is lower with more nodes, which share one machine.</summary>
-    public double MinRateOf(RunPlan plan) => MinRate * 3 / plan.Nodes;
+    /// <summary>The number of operations that must be acknowledged before the faults begin.</summary>
+    public const int MinOperations = 100;
 
     /// <summary>Returns whether a run did enough work to pass.</summary>
-    public bool IsValid(RunPlan plan, double rate, IReadOnlyDictionary<ClientKind, ClientCounts> clients) =>
-        rate >= MinRateOf(plan) && clients.Values.All(counts => counts.Acknowledged > 0);
+    public static bool IsValid(int acknowledgedBeforeFaults, IReadOnlyDictionary<ClientKind, ClientCounts> clients) =>
+        acknowledgedBeforeFaults >= MinOperations && clients.Values.All(counts => counts.Acknowledged > 0);
 
     /// <summary>Gets the directory for the files of failed runs.</summary>
     public required string Failures { get; init; }

@@ -46,12 +46,7 @@ internal sealed class BlackboxCampaign(Options options)
 
     /// <summary>Returns the options of each run.</summary>
     public static RunOptions Settings(Options options) =>
-        new()
-        {
-            MinRate = options.MinRate,
-            KeepAll = options.Keep,
-            Failures = Path.Combine(Results.Folder, "failures"),
-        };
+        new() { KeepAll = options.Keep, Failures = Path.Combine(Results.Folder, "failures") };
 
     private IEnumerable<RunPlan> GeneratePlans(Stopwatch clock)
     {
@@ -71,14 +66,14 @@ internal sealed class BlackboxCampaign(Options options)
         }
     }
 
-    private string RequiredRateNote(RunOutcome run) =>
+    private static string RequiredWorkNote(RunOutcome run) =>
         run.Verdict == RunVerdict.Invalid
-            ? $" (needs {Settings(options).MinRateOf(run.Plan):F0}, and a reply for each kind of client)"
+            ? $" (needs {RunOptions.MinOperations} replies, and one for each kind of client)"
             : "";
 
-    private string FormatLine(RunOutcome run, BlackboxTally tally) =>
+    private static string FormatLine(RunOutcome run, BlackboxTally tally) =>
         $"seed {run.Plan.Seed}: {run.Verdict.ToString().ToUpperInvariant()} {run.Plan.Nodes} nodes, "
-        + $"{run.Acknowledged} of {run.Operations} answered, {run.Rate:F0}/s before{RequiredRateNote(run)}, "
+        + $"{run.Acknowledged} of {run.Operations} answered, {run.Rate:F0}/s before{RequiredWorkNote(run)}, "
         + $"{string.Join(", ", run.Clients.Select(c => $"{c.Key} {c.Value.Acknowledged}"))}, "
         + $"{run.Clients.Values.Sum(c => c.Locks)} locks, {run.Clients.Values.Sum(c => c.Sessions)} sessions, "
         + $"{run.WatchEvents} events, {run.LeaderChanges} leader changes, {run.Seconds:F0} s; "

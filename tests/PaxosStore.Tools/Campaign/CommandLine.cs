@@ -8,7 +8,7 @@ internal static class CommandLine
     private const string Help = """
         Runs campaigns. Use scripts/campaign.sh, which builds everything and calls this program.
 
-          blackbox [30m] [--runs N] [--seed N] [--plan FILE] [--least-rate R] [--keep]
+          blackbox [30m] [--runs N] [--seed N] [--plan FILE] [--keep]
           plan --seed N                    print the plan of a seed
           judge DIRECTORY                  check the saved history of a run again
           broken [NAME] [--runs N]         run servers built with a mistake until each is caught

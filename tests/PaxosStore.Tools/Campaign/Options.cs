@@ -17,8 +17,6 @@ internal sealed record Options
 
     public string? Name { get; init; }
 
-    public double MinRate { get; init; } = 100;
-
     public bool Keep { get; init; }
 
     public long From { get; init; }
@@ -42,7 +40,6 @@ internal sealed record Options
                 "--seed" => options with { Seed = (int)ParseNumber(Value()) },
                 "--runs" => options with { Runs = (int)ParseNumber(Value()) },
                 "--plan" => options with { Plan = Value() },
-                "--least-rate" => options with { MinRate = ParseNumber(Value()) },
                 "--keep" => options with { Keep = true },
                 "--from" => options with { From = ParseNumber(Value()) },
                 "--seeds" => options with { Seeds = ParseNumber(Value()) },
