@@ -1,5 +1,5 @@
+using System.CommandLine;
 using System.Diagnostics;
-using System.Globalization;
 
 namespace PaxosStore.Simulator;
 
@@ -10,25 +10,9 @@ internal static class CommandLine
         Runs the protocol core (src/PaxosStore.Consensus) under seeded faults in virtual time, and checks its
         invariants after every event.
 
-          --seeds N [--from S] [--jobs J]   run N seeds from S (default 0) on J threads (default 1);
-                                            stop at the first failure
-                   [--survey]               continue after failures and list them by invariant
-                   [--verify]               run every 100th seed again in another process and compare the trace hashes
-          --seed N [--trace]                run one seed; with --trace print every event
-          --whole                           also run the state machine, leases, watches, users and facades
-          --shrink FILE                     with --seed: shorten the plan of a failing seed and write it to FILE
-          --plan FILE [--trace]             run the plan in FILE
-          --mutants [NAME]                  run injected bugs at their recorded seeds; show which check detects each
-          --mutants --search [--budget B] [--record FILE] [NAME]
-                                            search B seeds (default 100000), starting at --from, for each mutant
-                                            that its recorded seed misses, and write all seeds to FILE
-          --seed N --mutant NAME [--trace]  run one seed with a mutant (implies --whole if necessary)
-          --hash S...                       print the trace hash of each seed (for --verify)
-          --explore [...]                   explore all states within small bounds; see --explore --help
-
         A seed produces the same plan and trace on every machine. After a failure, the program prints the seed, its
         plan, the end of the trace and the command that replays it.
-        Exit status: 0 no violation, 1 a violation or a surviving mutant, 2 usage error.
+        Exit code: 0 no violation, 1 a violation or a surviving mutant, 2 usage error.
 
         Examples:
           dotnet run -c Release --project tests/PaxosStore.Simulator -- --seeds 1000000 --jobs 2
@@ -39,42 +23,102 @@ internal static class CommandLine
           dotnet run -c Release --project tests/PaxosStore.Simulator -- --mutants --search --budget 20000
         """;
 
+    private static readonly Option<ulong> Seeds = new("--seeds")
+    {
+        Description = "Runs this many seeds, up to the first failure.",
+    };
+    private static readonly Option<ulong> From = new("--from")
+    {
+        Description = "The first seed of --seeds or --search.",
+    };
+    private static readonly Option<int> Jobs = new("--jobs")
+    {
+        Description = "The number of threads.",
+        DefaultValueFactory = _ => 1,
+    };
+    private static readonly Option<bool> Survey = new("--survey")
+    {
+        Description = "Continues after failures, and lists them by invariant.",
+    };
+    private static readonly Option<bool> Verify = new("--verify")
+    {
+        Description = "Repeats every 100th seed in another process, and compares the trace hashes.",
+    };
+    private static readonly Option<ulong?> Seed = new("--seed") { Description = "Runs one seed." };
+    private static readonly Option<bool> PrintsTrace = new("--trace")
+    {
+        Description = "Prints every event of --seed or --plan.",
+    };
+    private static readonly Option<bool> Whole = new("--whole")
+    {
+        Description = "Also runs the state machine, leases, watches, users and facades.",
+    };
+    private static readonly Option<string> ShrinkTo = new("--shrink")
+    {
+        Description = "Shortens the plan of a failing --seed, and writes it to this file.",
+    };
+    private static readonly Option<string> PlanPath = new("--plan") { Description = "Runs the plan in this file." };
+    private static readonly Option<string> MutantName = new("--mutant")
+    {
+        Description = "Injects this bug into --seed, or limits --mutants to it.",
+    };
+    private static readonly Option<bool> Mutants = new("--mutants")
+    {
+        Description = "Runs the injected bugs at their recorded seeds, and shows which check detects each.",
+    };
+    private static readonly Argument<string> OnlyMutant = new("mutant")
+    {
+        Description = "Limits --mutants to this one.",
+        Arity = ArgumentArity.ZeroOrOne,
+    };
+    private static readonly Option<bool> Search = new("--search")
+    {
+        Description = "Searches a seed for each of --mutants that its recorded seed misses.",
+    };
+    private static readonly Option<ulong> Budget = new("--budget")
+    {
+        Description = "The number of seeds that --search tries.",
+        DefaultValueFactory = _ => 100_000,
+    };
+    private static readonly Option<string> Record = new("--record")
+    {
+        Description = "Writes the seeds of --mutants to this file.",
+    };
+    private static readonly Option<ulong[]> Hash = new("--hash")
+    {
+        Description = "Prints the trace hash of each of these seeds.",
+        AllowMultipleArgumentsPerToken = true,
+    };
+
     public static int Run(string[] args)
     {
+        var root = new RootCommand(Help)
+        {
+            Seeds,
+            From,
+            Jobs,
+            Survey,
+            Verify,
+            Seed,
+            PrintsTrace,
+            Whole,
+            ShrinkTo,
+            PlanPath,
+            MutantName,
+            Mutants,
+            OnlyMutant,
+            Search,
+            Budget,
+            Record,
+            Hash,
+            Exploring.ExploreCommand.Create(),
+        };
+        root.SetAction(Run);
         try
         {
-            if (args is ["--explore", .. var bounds])
-            {
-                return Exploring.ExploreCommand.Run(bounds);
-            }
-
-            var options = Options.Parse(args);
-            if (options.Help)
-            {
-                Console.WriteLine(Help);
-            }
-            else if (options.Hashes is { } seeds)
-            {
-                PrintHashes(seeds, options.UsesFullSystem);
-            }
-            else if (options.Plan is { } file)
-            {
-                return RunOne(PlanFile.Read(file), options);
-            }
-            else if (options.Mutants)
-            {
-                return RunMutants(options);
-            }
-            else if (options.Seed is { } seed)
-            {
-                return RunOne(seed, options);
-            }
-            else
-            {
-                return RunBatch(options);
-            }
-
-            return 0;
+            var parsed = root.Parse(args is [] ? ["--help"] : args);
+            var exitCode = parsed.Invoke(new InvocationConfiguration { EnableDefaultExceptionHandler = false });
+            return parsed.Errors.Count > 0 ? 2 : exitCode;
         }
         catch (FormatException x)
         {
@@ -82,6 +126,39 @@ internal static class CommandLine
             Console.Error.WriteLine("try --help");
             return 2;
         }
+    }
+
+    private static int Run(ParseResult parsed)
+    {
+        if (parsed.GetValue(OnlyMutant) is { } word && (word.StartsWith('-') || !parsed.GetValue(Mutants)))
+        {
+            throw new FormatException($"unknown argument '{word}'");
+        }
+
+        if (parsed.GetValue(Hash) is [_, ..] seeds)
+        {
+            PrintHashes(seeds, parsed.GetValue(Whole));
+            return 0;
+        }
+
+        if (parsed.GetValue(PlanPath) is { } file)
+        {
+            return RunOne(PlanFile.Read(file), parsed);
+        }
+
+        if (parsed.GetValue(Mutants))
+        {
+            return RunMutants(parsed);
+        }
+
+        if (parsed.GetValue(Seed) is { } seed)
+        {
+            return RunOne(seed, parsed);
+        }
+
+        return parsed.GetValue(Seeds) > 0
+            ? RunBatch(parsed)
+            : throw new FormatException("nothing to do: give --seeds, --seed, --plan or --mutants");
     }
 
     private static void PrintHashes(IReadOnlyList<ulong> seeds, bool whole)
@@ -92,19 +169,23 @@ internal static class CommandLine
         }
     }
 
-    private static int RunOne(ulong seed, Options options)
+    private static int RunOne(ulong seed, ParseResult parsed)
     {
-        var whole = options.UsesFullSystem || (options.Name is { } named && Find(named).IsFullSystem);
+        var whole = parsed.GetValue(Whole) || (parsed.GetValue(MutantName) is { } named && Find(named).IsFullSystem);
         var plan = whole ? Plan.FullSystemFromSeed(seed) : Plan.FromSeed(seed);
-        return options.Shrink is { } file
-            ? Shrink(plan, file, options.Name)
-            : RunOne(new PlanFile(plan, options.Name, null), options);
+        return parsed.GetValue(ShrinkTo) is { } file
+            ? Shrink(plan, file, parsed.GetValue(MutantName))
+            : RunOne(new PlanFile(plan, parsed.GetValue(MutantName), null), parsed);
     }
 
-    private static int RunOne(PlanFile file, Options options)
+    private static int RunOne(PlanFile file, ParseResult parsed)
     {
         Console.WriteLine(file.Plan);
-        var outcome = Runner.Run(file.Plan, DefectsOf(file.Mutant), options.Trace ? Console.WriteLine : null);
+        var outcome = Runner.Run(
+            file.Plan,
+            DefectsOf(file.Mutant),
+            parsed.GetValue(PrintsTrace) ? Console.WriteLine : null
+        );
         Console.WriteLine(outcome.Counters);
         Console.WriteLine($"trace hash {outcome.Hash:x16}");
         Console.WriteLine(outcome.Failed ? $"FAILED {outcome.Detail}" : "no violation");
@@ -139,23 +220,28 @@ internal static class CommandLine
             $"no mutant '{name}'; there are: {string.Join(", ", Mutant.All.Select(m => m.Name))}"
         );
 
-    private static int RunMutants(Options options)
+    private static int RunMutants(ParseResult parsed)
     {
         var survivors = 0;
         var seeds = new List<string>();
         Console.WriteLine("| mutant | row, seen in | mistake | caught by | seed |");
         Console.WriteLine("|---|---|---|---|---|");
         foreach (
-            var mutant in options.Name is { } name
+            var mutant in (parsed.GetValue(OnlyMutant) ?? parsed.GetValue(MutantName)) is { } name
                 ? [Find(name)]
-                : Mutant.All.Where(m => m.IsFullSystem || !options.UsesFullSystem)
+                : Mutant.All.Where(m => m.IsFullSystem || !parsed.GetValue(Whole))
         )
         {
             var known = Mutant.KnownSeeds.GetValueOrDefault(mutant.Name);
             var caught = Runner.FirstFailure(mutant.Defects, known, 200, mutant.IsFullSystem);
-            if (options.Search)
+            if (parsed.GetValue(Search))
             {
-                caught ??= Runner.FirstFailure(mutant.Defects, options.From, options.Budget, mutant.IsFullSystem);
+                caught ??= Runner.FirstFailure(
+                    mutant.Defects,
+                    parsed.GetValue(From),
+                    parsed.GetValue(Budget),
+                    mutant.IsFullSystem
+                );
             }
 
             if (caught is null)
@@ -171,7 +257,7 @@ internal static class CommandLine
             Console.WriteLine($"| {mutant.Name} | {mutant.Row}, {mutant.Seen} | {mutant.What} | {found} |");
         }
 
-        if (options.Record is { } file)
+        if (parsed.GetValue(Record) is { } file)
         {
             File.WriteAllLines(file, seeds);
         }
@@ -181,10 +267,16 @@ internal static class CommandLine
         return survivors == 0 ? 0 : 1;
     }
 
-    private static int RunBatch(Options options)
+    private static int RunBatch(ParseResult parsed)
     {
         var clock = Stopwatch.StartNew();
-        var batch = new Batch(options.From, options.Seeds, options.Jobs, options.Survey, options.UsesFullSystem);
+        var batch = new Batch(
+            parsed.GetValue(From),
+            parsed.GetValue(Seeds),
+            Math.Clamp(parsed.GetValue(Jobs), 1, 256),
+            parsed.GetValue(Survey),
+            parsed.GetValue(Whole)
+        );
         using (new Timer(_ => Console.WriteLine(FormatProgress(batch, clock)), null, 10_000, 10_000))
         {
             batch.Run();
@@ -192,7 +284,7 @@ internal static class CommandLine
 
         Console.WriteLine(batch.Totals());
         Console.WriteLine(FormatProgress(batch, clock));
-        if (options.Survey)
+        if (parsed.GetValue(Survey))
         {
             List(batch.Failures);
         }
@@ -200,7 +292,7 @@ internal static class CommandLine
         {
             foreach (var failure in batch.Failures)
             {
-                Console.WriteLine(Runner.Report(failure, options.UsesFullSystem));
+                Console.WriteLine(Runner.Report(failure, parsed.GetValue(Whole)));
             }
         }
 
@@ -209,7 +301,7 @@ internal static class CommandLine
             return 1;
         }
 
-        if (options.Verify && !Verification.Check(batch.Hashes, options.UsesFullSystem))
+        if (parsed.GetValue(Verify) && !Verification.Check(batch.Hashes, parsed.GetValue(Whole)))
         {
             return 1;
         }
@@ -236,127 +328,5 @@ internal static class CommandLine
         var seconds = clock.Elapsed.TotalSeconds;
         return $"{done:N0} of {batch.Count:N0} seeds, {done / seconds:N0} seeds/s on {batch.Jobs} thread(s), "
             + $"{seconds:N0} s";
-    }
-
-    private sealed class Options
-    {
-        public bool Help { get; private set; }
-        public bool Trace { get; private set; }
-        public bool Verify { get; private set; }
-        public bool Survey { get; private set; }
-        public bool Mutants { get; private set; }
-        public bool Search { get; private set; }
-        public bool UsesFullSystem { get; private set; }
-        public string? Shrink { get; private set; }
-        public string? Plan { get; private set; }
-        public string? Record { get; private set; }
-        public string? Name { get; private set; }
-        public ulong? Seed { get; private set; }
-        public ulong Seeds { get; private set; }
-        public ulong From { get; private set; }
-        public ulong Budget { get; private set; } = 100_000;
-        public int Jobs { get; private set; } = 1;
-        public List<ulong>? Hashes { get; private set; }
-
-        public static Options Parse(string[] args)
-        {
-            var o = new Options { Help = args.Length == 0 };
-            var rest = new Queue<string>(args);
-            while (rest.TryDequeue(out var arg))
-            {
-                switch (arg)
-                {
-                    case "--help" or "-h":
-                        o.Help = true;
-                        break;
-                    case "--trace":
-                        o.Trace = true;
-                        break;
-                    case "--verify":
-                        o.Verify = true;
-                        break;
-                    case "--survey":
-                        o.Survey = true;
-                        break;
-                    case "--mutants":
-                        o.Mutants = true;
-                        break;
-                    case "--search":
-                        o.Search = true;
-                        break;
-                    case "--whole":
-                        o.UsesFullSystem = true;
-                        break;
-                    case "--record":
-                        o.Record = ReadText(arg, rest, "a file");
-                        break;
-                    case "--shrink":
-                        o.Shrink = ReadText(arg, rest, "a file");
-                        break;
-                    case "--plan":
-                        o.Plan = ReadText(arg, rest, "a file");
-                        break;
-                    case "--mutant":
-                        o.Name = ReadText(arg, rest, "a name");
-                        break;
-                    case "--seed":
-                        o.Seed = ReadNumber(arg, rest);
-                        break;
-                    case "--seeds":
-                        o.Seeds = ReadNumber(arg, rest);
-                        break;
-                    case "--from":
-                        o.From = ReadNumber(arg, rest);
-                        break;
-                    case "--budget":
-                        o.Budget = ReadNumber(arg, rest);
-                        break;
-                    case "--jobs":
-                        o.Jobs = (int)Math.Clamp(ReadNumber(arg, rest), 1, 256);
-                        break;
-                    case "--hash":
-                        o.Hashes = [];
-                        break;
-                    default:
-                        o.ParseOtherOption(arg);
-                        break;
-                }
-            }
-
-            var something =
-                o.Help || o.Mutants || o.Hashes is not null || o.Plan is not null || o.Seed is not null || o.Seeds > 0;
-            return something
-                ? o
-                : throw new FormatException("nothing to do: give --seeds, --seed, --plan or --mutants");
-        }
-
-        private void ParseOtherOption(string arg)
-        {
-            if (Hashes is not null && ulong.TryParse(arg, CultureInfo.InvariantCulture, out var seed))
-            {
-                Hashes.Add(seed);
-            }
-            else if (Mutants && !arg.StartsWith('-'))
-            {
-                Name = arg;
-            }
-            else
-            {
-                throw new FormatException($"unknown argument '{arg}'");
-            }
-        }
-
-        private static string ReadText(string option, Queue<string> rest, string what) =>
-            rest.TryDequeue(out var text) ? text : throw new FormatException($"{option} needs {what}");
-
-        private static ulong ReadNumber(string option, Queue<string> rest) =>
-            rest.TryDequeue(out var text)
-            && ulong.TryParse(
-                text.Replace("_", "", StringComparison.Ordinal),
-                CultureInfo.InvariantCulture,
-                out var number
-            )
-                ? number
-                : throw new FormatException($"{option} needs a number");
     }
 }

@@ -1,19 +1,30 @@
+using System.CommandLine;
 using PaxosStore.Tools.Benchmarks;
 using PaxosStore.Tools.Campaign;
 using PaxosStore.Tools.Differential;
 
+const int UsageError = 2;
+
+var root = new RootCommand("Long runs. The exit code is 0 for success, 1 for a finding, and 2 for invalid usage.")
+{
+    BenchCommand.Create(),
+    CampaignCommand.Create(),
+    DifferentialCommand.Create(),
+};
 try
 {
-    return args switch
+    // The tools stop their servers themselves when a signal arrives.
+    var configuration = new InvocationConfiguration
     {
-        ["bench", .. var rest] => await BenchCommand.RunAsync(rest),
-        ["campaign", .. var rest] => await CommandLine.RunAsync(rest),
-        ["differential", .. var rest] => await DifferentialCommand.RunAsync(rest),
-        _ => throw new FormatException("the first argument must be bench, campaign or differential"),
+        EnableDefaultExceptionHandler = false,
+        ProcessTerminationTimeout = null,
     };
+    var parsed = root.Parse(args);
+    var exitCode = await parsed.InvokeAsync(configuration);
+    return parsed.Errors.Count > 0 ? UsageError : exitCode;
 }
 catch (Exception e) when (e is FormatException or FileNotFoundException or DirectoryNotFoundException)
 {
     await Console.Error.WriteLineAsync($"error: {e.Message}; each tool has --help");
-    return 2;
+    return UsageError;
 }

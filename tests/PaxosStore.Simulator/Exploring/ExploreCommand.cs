@@ -1,9 +1,9 @@
+using System.CommandLine;
 using System.Diagnostics;
-using System.Globalization;
 
 namespace PaxosStore.Simulator.Exploring;
 
-/// <summary>The command line after --explore.</summary>
+/// <summary>The command that explores all states within small bounds.</summary>
 internal static class ExploreCommand
 {
     private const string Help = """
@@ -11,83 +11,77 @@ internal static class ExploreCommand
         Covers lost and duplicated messages, all orders of messages and disk writes, and crashes at every point.
         Prints the shortest path to a violation.
 
-          --explore [--nodes N] [--slots S] [--ballots B] [--candidates C] [--commands K] [--crashes X] [--fetches F]
-                    (default: 3 nodes, 2 slots, 2 ballots by 2 candidates, 1 command, 1 crash, 1 fetch)
-                    [--apart]           deliver messages between the roles of one node as separate steps
-                    [--parts]           send promises in parts of one vote each
-                    [--told]            report votes to learners
-                    [--plain]           explore without the reductions (World.Reductions.cs), for comparison
-                    [--states M]        give up after M states
-                    [--mutant NAME]     explore a mutant: the exploration must catch it
-          --explore --mutants           explore each mutant that small bounds can catch
-
-        Exit status: 0 no violation, 1 a violation or a surviving mutant, 2 usage error,
+        Exit code: 0 no violation, 1 a violation or a surviving mutant, 2 usage error,
         3 no violation, but the exploration is incomplete.
         """;
 
-    public static int Run(string[] args)
+    public static System.CommandLine.Command Create()
     {
-        var bounds = new Bounds();
-        var mutant = default(Mutant);
-        var all = false;
-        var rest = new Queue<string>(args);
-        while (rest.TryDequeue(out var arg))
+        var usual = new Bounds();
+        var nodes = Bound("--nodes", "Voters", usual.Nodes, max: 3);
+        var slots = Bound("--slots", "Slots", usual.Slots, max: 9);
+        var ballots = Bound("--ballots", "Ballots", usual.Ballots, max: 9);
+        var candidates = Bound("--candidates", "Members that may try to lead", usual.Candidates, max: 3);
+        var commands = Bound("--commands", "Commands of clients", usual.Commands, max: 9);
+        var crashes = Bound("--crashes", "Crashes", usual.Crashes, max: 9);
+        var fetches = Bound("--fetches", "Fetches by learners", usual.Fetches, max: 9);
+        var apart = new Option<bool>("--apart")
         {
-            switch (arg)
+            Description = "Delivers messages between the roles of one member as separate steps.",
+        };
+        var parts = new Option<bool>("--parts") { Description = "Sends promises in parts of one vote each." };
+        var told = new Option<bool>("--told") { Description = "Reports votes to learners." };
+        var plain = new Option<bool>("--plain") { Description = "Explores without the reductions, for comparison." };
+        var states = new Option<uint?>("--states") { Description = "Gives up after this many states." };
+        var mutant = new Option<string>("--mutant") { Description = "Injects this bug." };
+        var mutants = new Option<bool>("--mutants")
+        {
+            Description = "Explores each mutant that small bounds can catch.",
+        };
+        var command = new System.CommandLine.Command("--explore", Help)
+        {
+            nodes,
+            slots,
+            ballots,
+            candidates,
+            commands,
+            crashes,
+            fetches,
+            apart,
+            parts,
+            told,
+            plain,
+            states,
+            mutant,
+            mutants,
+        };
+        command.SetAction(parsed =>
+        {
+            var bounds = new Bounds
             {
-                case "--help" or "-h":
-                    Console.WriteLine(Help);
-                    return 0;
-                case "--nodes":
-                    bounds = bounds with { Nodes = ReadNumber(arg, rest, 3) };
-                    break;
-                case "--slots":
-                    bounds = bounds with { Slots = ReadNumber(arg, rest, 9) };
-                    break;
-                case "--ballots":
-                    bounds = bounds with { Ballots = ReadNumber(arg, rest, 9) };
-                    break;
-                case "--candidates":
-                    bounds = bounds with { Candidates = ReadNumber(arg, rest, 3) };
-                    break;
-                case "--commands":
-                    bounds = bounds with { Commands = ReadNumber(arg, rest, 9) };
-                    break;
-                case "--crashes":
-                    bounds = bounds with { Crashes = ReadNumber(arg, rest, 9) };
-                    break;
-                case "--fetches":
-                    bounds = bounds with { Fetches = ReadNumber(arg, rest, 9) };
-                    break;
-                case "--apart":
-                    bounds = bounds with { RolesApart = true };
-                    break;
-                case "--parts":
-                    bounds = bounds with { PromisesInParts = true };
-                    break;
-                case "--told":
-                    bounds = bounds with { NotifyLearners = true };
-                    break;
-                case "--plain":
-                    bounds = bounds with { Plain = true };
-                    break;
-                case "--states":
-                    bounds = bounds with { MaxStates = ReadNumber(arg, rest, uint.MaxValue) };
-                    break;
-                case "--mutant":
-                    mutant = CommandLine.Find(
-                        rest.TryDequeue(out var name) ? name : throw new FormatException("--mutant needs a name")
-                    );
-                    break;
-                case "--mutants":
-                    all = true;
-                    break;
-                default:
-                    throw new FormatException($"unknown argument '{arg}' after --explore");
-            }
-        }
+                Nodes = parsed.GetValue(nodes),
+                Slots = parsed.GetValue(slots),
+                Ballots = parsed.GetValue(ballots),
+                Candidates = parsed.GetValue(candidates),
+                Commands = parsed.GetValue(commands),
+                Crashes = parsed.GetValue(crashes),
+                Fetches = parsed.GetValue(fetches),
+                RolesApart = parsed.GetValue(apart),
+                PromisesInParts = parsed.GetValue(parts),
+                NotifyLearners = parsed.GetValue(told),
+                Plain = parsed.GetValue(plain),
+                MaxStates = parsed.GetValue(states) ?? usual.MaxStates,
+            };
+            var bug = parsed.GetValue(mutant) is { } name ? CommandLine.Find(name) : null;
+            return parsed.GetValue(mutants) ? ExploreMutants() : ExploreOne(bounds, bug);
+        });
+        return command;
+    }
 
-        return all ? ExploreMutants() : ExploreOne(bounds, mutant);
+    private static Option<int> Bound(string name, string what, int usual, int max)
+    {
+        var option = new Option<int>(name) { Description = $"{what}.", DefaultValueFactory = _ => usual };
+        return option.AcceptOnlyFromAmong([.. Enumerable.Range(0, max + 1).Select(number => $"{number}")]);
     }
 
     private static int ExploreOne(Bounds bounds, Mutant? mutant)
@@ -142,15 +136,4 @@ internal static class ExploreCommand
         Console.WriteLine(survivors == 0 ? "every mutant was caught" : $"{survivors} mutants survived");
         return survivors == 0 ? 0 : 1;
     }
-
-    private static int ReadNumber(string option, Queue<string> rest, int max) =>
-        (int)ReadNumber(option, rest, (long)max);
-
-    private static long ReadNumber(string option, Queue<string> rest, long max) =>
-        rest.TryDequeue(out var text)
-        && long.TryParse(text.Replace("_", "", StringComparison.Ordinal), CultureInfo.InvariantCulture, out var number)
-        && number >= 0
-        && number <= max
-            ? number
-            : throw new FormatException($"{option} needs a number from 0 to {max}");
 }

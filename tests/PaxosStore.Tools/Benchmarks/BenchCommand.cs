@@ -1,3 +1,4 @@
+using System.CommandLine;
 using System.Diagnostics;
 using PaxosStore.Testing.Processes;
 
@@ -6,15 +7,105 @@ namespace PaxosStore.Tools.Benchmarks;
 /// <summary>Measures the systems in turn with one profile, and prints the report.</summary>
 internal static class BenchCommand
 {
-    public static async Task<int> RunAsync(string[] arguments)
-    {
-        var options = Options.Parse(arguments);
-        if (options.Help)
-        {
-            Console.WriteLine(Options.Usage);
-            return 0;
-        }
+    private const string Description = """
+        Compares PaxosStore with etcd 3.5, Consul or ZooKeeper on this Linux machine. Prints a Markdown table.
 
+        scripts/bench.sh builds the server of this working tree, as a native executable if there is a linker, and runs
+        this command. PAXOSTEST_SERVER names another build.
+
+        Operations, all with values of 256 bytes:
+          etcd       put, range (linearizable), range-serializable, txn (compare and put), mixed (80% range, 20% put),
+                     watch (put with 100 watchers), lease (grant and revoke). Ten clients share a connection.
+          consul     put, get-consistent, get-stale. Each client has its own connection and key.
+          zookeeper  getData, setData, multi (a check and two setData), create (sequential). Each client has its own
+                     session and znode.
+
+        Each client waits for a reply before it sends its next request. The everyday rows come first: the start, an
+        idle cluster, 20 writes per second, and the first seconds at full speed. The load generator shares the machine
+        with the servers, so trust the ratios and the CPU time per request.
+        """;
+
+    public static Command Create()
+    {
+        var against = Flags.Choice(
+            "--against",
+            "The other system. scripts/install-test-tools.sh installs them.",
+            "etcd",
+            "consul",
+            "zookeeper"
+        );
+        var profile = Flags.Choice(
+            "--profile",
+            """
+            local: three members on the loopback interface.
+            zones: three members with a round trip of about 1 ms between them. Beside etcd only.
+            million: one member loads keys of 1 KB, overwrites them, and restarts after kill -9. Beside etcd only.
+            """,
+            "local",
+            "zones",
+            "million"
+        );
+        var rounds = Flags.Count("--rounds", "Runs of each system. They take turns, and start with empty data.", 3);
+        var seconds = new Option<double?>("--seconds")
+        {
+            Description = "Duration of each row (2; ZooKeeper 1.5; million 10).",
+        };
+        var warmUp = new Option<double?>("--warm-up")
+        {
+            Description = "Seconds between the everyday and the warm rows (15).",
+        };
+        var loads = Flags.Text(
+            "--loads",
+            "LIST",
+            """
+            The warm rows, such as put:100,put:leader. Each is OPERATION:N for N clients spread over all members, or
+            OPERATION:leader or OPERATION:follower for one client of that member.
+            """
+        );
+        var keys = Flags.Count("--keys", "Number of keys of the profile million (1000000).");
+        var before = Flags.Text("--before", "FILE", "Also measures this other build: an executable or an assembly.");
+        var charts = Flags.Text("--charts", "DIR", "Writes the throughput ratios to an SVG file in this directory.");
+        var command = new Command("bench", Description)
+        {
+            against,
+            profile,
+            rounds,
+            seconds,
+            warmUp,
+            loads,
+            keys,
+            before,
+            charts,
+        };
+        command.SetAction(parsed =>
+            RunAsync(
+                new Options
+                {
+                    Against = parsed.GetRequiredValue(against),
+                    Profile = parsed.GetRequiredValue(profile),
+                    Rounds = parsed.GetValue(rounds)!.Value,
+                    Duration = ToDuration(parsed.GetValue(seconds)),
+                    WarmUp = ToDuration(parsed.GetValue(warmUp)),
+                    Loads = parsed.GetValue(loads),
+                    Keys = parsed.GetValue(keys),
+                    Before = parsed.GetValue(before),
+                    Charts = parsed.GetValue(charts),
+                }
+            )
+        );
+        return command;
+    }
+
+    private static TimeSpan? ToDuration(double? seconds) =>
+        seconds switch
+        {
+            null => null,
+            > 0 and <= 3600 => TimeSpan.FromSeconds(seconds.Value),
+            _ => throw new FormatException($"{seconds} is not a number of seconds above 0 and up to 3600"),
+        };
+
+    private static async Task<int> RunAsync(Options options)
+    {
         var profile = SelectProfile(options);
         var systems = new Contestants(
             await ReferenceSystem.FindAsync(options.Against),
@@ -66,6 +157,12 @@ internal static class BenchCommand
     private static IProfile SelectProfile(Options options) =>
         (options.Profile, options.Against) switch
         {
+            ("million", _) when options.Loads is not null || options.WarmUp is not null => throw new FormatException(
+                "the profile million takes neither --loads nor --warm-up"
+            ),
+            (not "million", _) when options.Keys is not null => throw new FormatException(
+                "--keys needs --profile million"
+            ),
             ("local", "etcd") => ThreeNodeProfile.Etcd(options),
             ("local", "consul") => ThreeNodeProfile.Consul(options),
             ("local", "zookeeper") => ThreeNodeProfile.ZooKeeper(options),

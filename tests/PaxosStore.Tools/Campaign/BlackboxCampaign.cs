@@ -57,10 +57,9 @@ internal sealed class BlackboxCampaign(Options options)
         }
 
         // Derive the default seed from the time, so that campaigns rarely overlap.
-        var first = options.Seed >= 0 ? options.Seed : (int)(DateTimeOffset.UtcNow.ToUnixTimeSeconds() % 1_000_000_000);
-        var defaultRuns = options.Time == TimeSpan.MaxValue ? 1 : int.MaxValue;
-        var runs = options.Runs >= 0 ? options.Runs : defaultRuns;
-        for (var i = 0; i < runs && clock.Elapsed < options.Time; i++)
+        var first = options.Seed ?? (int)(DateTimeOffset.UtcNow.ToUnixTimeSeconds() % 1_000_000_000);
+        var runs = options.Runs ?? (options.Time is null ? 1 : int.MaxValue);
+        for (var i = 0; i < runs && clock.Elapsed < (options.Time ?? TimeSpan.MaxValue); i++)
         {
             yield return BlackboxRun.PlanOf(first + i);
         }

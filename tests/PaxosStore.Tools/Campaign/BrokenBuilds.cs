@@ -60,10 +60,10 @@ internal sealed class BrokenBuilds(Options options)
     {
         var name = mistake.Name;
         await BuildAsync(mistake, folder);
-        var runs = options.Runs > 0 ? options.Runs : DefaultRuns;
+        var runs = options.Runs ?? DefaultRuns;
         var result = new BrokenResult(Results.Stamp(), name, mistake.Description, null, runs);
         var plans = Enumerable
-            .Range(Math.Max(1, options.Seed), 1_000_000)
+            .Range(options.Seed ?? 1, 1_000_000)
             .Select(BlackboxRun.PlanOf)
             .Where(p => Fits(p, mistake.Faults));
         foreach (var (plan, run) in plans.Take(runs).Select((p, i) => (p, i + 1)))
