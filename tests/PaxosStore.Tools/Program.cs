@@ -9,6 +9,7 @@ var root = new RootCommand("Long runs. The exit code is 0 for success, 1 for a f
 {
     BenchCommand.Create(),
     CampaignCommand.Create(),
+    ConsulScaleCommand.Create(),
     DifferentialCommand.Create(),
 };
 try
