@@ -1,41 +1,26 @@
 // The steps of the Pack and Release targets in build.cake.
 
 using System.Security.Cryptography;
-using System.Text.RegularExpressions;
 
 var releaseOutput = MakeAbsolute(Directory("./artifacts/release"));
 var releaseWork = MakeAbsolute(Directory("./artifacts/release-build"));
-var releaseVersion = new Lazy<string>(() => Argument<string>("release-version", null) ?? VersionFromGit());
+var releaseVersion = new Lazy<string>(() => Argument<string>("release-version", null) ?? MinVer());
 
-// A clean checkout of the tag v1.2.3 is 1.2.3. Every other state is a prerelease of the next version.
-string VersionFromGit()
+// The commit with the tag v1.2.3 is 1.2.3. Every other one is a prerelease of the next version. Only releases run
+// MinVer, so everyday builds need no git.
+string MinVer()
 {
-    var planned = XmlPeek("./Directory.Build.props", "/Project/PropertyGroup/Version");
-    var described = Git("describe --tags --long --always --dirty=.dirty --match v[0-9]*.[0-9]*.[0-9]*");
-    if (described is null)
-        return $"{planned}-dev";
+    var planned = System.Version.Parse(XmlPeek("./Directory.Build.props", "/Project/PropertyGroup/Version"));
 
-    var tag = Regex.Match(described, @"^v(?<core>\d+\.\d+\.\d+)(?<label>-.+)?-(?<height>\d+)-(?<commit>g.+)$");
-    if (!tag.Success)
-        return $"{planned}-dev.{Git("rev-list --count HEAD")}.g{described}";
+    // A source archive may lie inside another repository, whose tags must not count.
+    if (!System.IO.Path.Exists(".git"))
+        return $"{planned}-dev.0";
 
-    string Part(string name) => tag.Groups[name].Value;
-    if (Part("height") == "0" && !described.EndsWith(".dirty"))
-        return Part("core") + Part("label");
+    var arguments = $"minver --tag-prefix v --minimum-major-minor {planned.ToString(2)} --default-pre-release-identifiers dev.0 --verbosity error";
+    if (StartProcess("dotnet", new ProcessSettings { Arguments = arguments, RedirectStandardOutput = true }, out var lines) != 0)
+        throw new CakeException("MinVer failed. Run 'dotnet tool restore', or pass --release-version.");
 
-    var core = System.Version.Parse(Part("core"));
-    var next = Part("label") == "" ? $"{core.Major}.{core.Minor}.{core.Build + 1}-" : $"{core}{Part("label")}.";
-    return $"{next}dev.{Part("height")}.{Part("commit")}";
-}
-
-// Returns null without git. A source archive may lie inside another repository, whose tags must not count.
-string Git(string arguments)
-{
-    if (!System.IO.Path.Exists(".git") || Context.Tools.Resolve(IsRunningOnWindows() ? "git.exe" : "git") is null)
-        return null;
-
-    var settings = new ProcessSettings { Arguments = arguments, RedirectStandardOutput = true };
-    return StartProcess("git", settings, out var lines) == 0 ? lines.First() : null;
+    return lines.Last();
 }
 
 // A separate build directory keeps the release's version and runtime from invalidating everyday builds.
