@@ -61,7 +61,7 @@ for tool in "${tools[@]}"; do
   [ -e "${tool%%=*}" ] || command -v "${tool%%=*}" >/dev/null || missing+=("${tool##*=}")
 done
 
-# Debian 12 has etcd 3.4, no Consul, and a Prometheus without Consul support, so use packages from other releases.
+# Debian 12 has no etcd 3.5, no Consul, and a Prometheus without Consul support, so use packages from other releases.
 etcd35=/opt/etcd-3.5/bin
 prometheus224=/opt/prometheus-2.24/bin
 others=()

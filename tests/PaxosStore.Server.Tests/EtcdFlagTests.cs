@@ -1,19 +1,20 @@
 using System.Text.RegularExpressions;
 using PaxosStore.Server.Hosting;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Server.Tests;
 
 /// <summary>Verifies that the server accepts each etcd flag and variable, or rejects it with instructions.</summary>
 public sealed class EtcdFlagTests
 {
-    // etcd 3.4's help mentions these in the description of another flag, or they are not flags of the server.
+    // etcd's help mentions these in the description of another flag, or they are not flags of the server.
     private static readonly string[] NoFlags = ["help", "version"];
 
     [SkippableFact]
     [Trait("Suite", "Long")]
     public async Task Every_etcd_flag_is_supported_or_explicitly_ignored()
     {
-        var help = (await Needs.RunAsync("etcd", "--help")).Output;
+        var help = (await Needs.RunAsync(Target.Etcd.Executable, "--help")).Output;
         var flags = Regex
             .Matches(help, @"^\s+--([a-z0-9-]+)", RegexOptions.Multiline)
             .Select(match => match.Groups[1].Value)

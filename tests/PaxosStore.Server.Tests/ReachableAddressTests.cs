@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Server.Tests;
 
@@ -35,12 +36,12 @@ public sealed class ReachableAddressTests : IDisposable
         await using (var server = ServerProcess.Start([], Flags(ports[1])))
         {
             await server.ReadyAsync();
-            var members = await Needs.RunAsync("etcdctl", $"--endpoints=127.0.0.1:{ports[0]}", "member", "list");
+            var members = await Needs.RunAsync(Target.Etcdctl, $"--endpoints=127.0.0.1:{ports[0]}", "member", "list");
             var advertisedUrl = new Uri(members.Output.Split(", ")[4]);
             Assert.DoesNotContain("0.0.0.0", members.Output, StringComparison.Ordinal);
             Assert.Equal(
                 (0, "OK\n"),
-                await Needs.RunAsync("etcdctl", $"--endpoints={advertisedUrl.Authority}", "put", "k", "v")
+                await Needs.RunAsync(Target.Etcdctl, $"--endpoints={advertisedUrl.Authority}", "put", "k", "v")
             );
             Assert.Single(server.Log.Split('\n'), line => line.Contains("WRN", StringComparison.Ordinal));
             Assert.Equal(0, await server.StopAsync());
@@ -52,7 +53,7 @@ public sealed class ReachableAddressTests : IDisposable
             await server.ReadyAsync();
             Assert.Equal(
                 (0, "k\nv\n"),
-                await Needs.RunAsync("etcdctl", $"--endpoints=127.0.0.1:{ports[0]}", "get", "k")
+                await Needs.RunAsync(Target.Etcdctl, $"--endpoints=127.0.0.1:{ports[0]}", "get", "k")
             );
             Assert.Equal(0, await server.StopAsync());
         }
@@ -101,11 +102,11 @@ public sealed class ReachableAddressTests : IDisposable
 
         Assert.Equal(
             (0, "OK\n"),
-            await Needs.RunAsync("etcdctl", $"--endpoints=127.0.0.1:{ports[2]}", "put", "k", "v")
+            await Needs.RunAsync(Target.Etcdctl, $"--endpoints=127.0.0.1:{ports[2]}", "put", "k", "v")
         );
-        Assert.Equal((0, "k\nv\n"), await Needs.RunAsync("etcdctl", $"--endpoints=[::1]:{ports[3]}", "get", "k"));
+        Assert.Equal((0, "k\nv\n"), await Needs.RunAsync(Target.Etcdctl, $"--endpoints=[::1]:{ports[3]}", "get", "k"));
         var health = await Needs.RunAsync(
-            "etcdctl",
+            Target.Etcdctl,
             $"--endpoints=127.0.0.1:{ports[2]}",
             "endpoint",
             "health",

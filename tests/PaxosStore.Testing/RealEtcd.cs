@@ -24,7 +24,7 @@ public sealed class RealEtcd : IAsyncDisposable
     public string Endpoint { get; }
 
     /// <summary>Skips or fails the test if the server is not installed.</summary>
-    public static void Require() => Programs.Require("etcd");
+    public static void Require() => Programs.Require(Target.Etcd.Executable);
 
     /// <summary>Gets a value indicating whether the process has exited.</summary>
     public bool HasExited => _process.HasExited;
@@ -33,7 +33,15 @@ public sealed class RealEtcd : IAsyncDisposable
     public int Pid => _process.Id;
 
     /// <summary>Starts etcd and waits until it answers.</summary>
-    public static Task<RealEtcd> StartAsync(params string[] flags) => StartAsync(Programs.Require("etcd"), flags);
+    public static Task<RealEtcd> StartAsync(params string[] flags) =>
+        StartAsync(Programs.Require(Target.Etcd.Executable), flags);
+
+    /// <summary>
+    /// Starts the etcd to compare with. Debian builds 3.5 with a newer JSON gateway than etcd's own releases have, so
+    /// JSON is compared with the system's etcd.
+    /// </summary>
+    public static Task<RealEtcd> StartAsync(bool overJson, params string[] flags) =>
+        StartAsync(Programs.Require((overJson ? Target.SystemEtcd : Target.Etcd).Executable), flags);
 
     /// <summary>Starts a program that takes etcd's flags and waits until it answers.</summary>
     public static async Task<RealEtcd> StartAsync(

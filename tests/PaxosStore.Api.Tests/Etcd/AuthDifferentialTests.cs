@@ -14,7 +14,7 @@ public class AuthDifferentialTests(ITestOutputHelper output)
     public async Task Authorization_matches_etcd(int seed, int operations, bool overJson)
     {
         RealEtcd.Require();
-        await using var etcd = await RealEtcd.StartAsync();
+        await using var etcd = await RealEtcd.StartAsync(overJson);
         await using var api = await ApiHost.StartAsync();
         using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(3));
 

@@ -15,7 +15,7 @@ public class EtcdDifferentialTests(ITestOutputHelper output)
     public async Task Responses_to_random_operations_match_etcd(int seed, int operations, bool overJson)
     {
         RealEtcd.Require();
-        await using var etcd = await RealEtcd.StartAsync();
+        await using var etcd = await RealEtcd.StartAsync(overJson);
         await using var api = await ApiHost.StartAsync();
         using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(3));
 
@@ -34,7 +34,7 @@ public class EtcdDifferentialTests(ITestOutputHelper output)
     public async Task The_comparison_detects_a_deliberate_difference(bool overJson)
     {
         RealEtcd.Require();
-        await using var etcd = await RealEtcd.StartAsync();
+        await using var etcd = await RealEtcd.StartAsync(overJson);
         await using var api = await ApiHost.StartAsync(o => o.MaxTxnOps = 2);
 
         var report = await new DifferentialRun(etcd.Endpoint, api.Endpoint, 1, 200, overJson).RunAsync();
@@ -50,7 +50,7 @@ public class EtcdDifferentialTests(ITestOutputHelper output)
     public async Task The_report_identifies_the_request_at_which_etcd_became_unreachable(bool overJson)
     {
         RealEtcd.Require();
-        var etcd = await RealEtcd.StartAsync();
+        var etcd = await RealEtcd.StartAsync(overJson);
         await using var api = await ApiHost.StartAsync();
         await etcd.DisposeAsync();
 

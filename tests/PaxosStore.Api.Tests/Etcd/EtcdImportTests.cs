@@ -17,7 +17,6 @@ namespace PaxosStore.Api.Tests.Etcd;
 [Trait("Suite", "Long")]
 public class EtcdImportTests(ITestOutputHelper output)
 {
-    private const string Etcd35 = "/opt/etcd-3.5/bin/etcd";
     private const int DatabasesPerProcess = 20;
     private const int RequestsPerDatabase = 30;
 
@@ -29,12 +28,12 @@ public class EtcdImportTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task An_imported_database_matches_etcd_and_survives_a_snapshot()
     {
-        Programs.Require(Etcd35);
+        RealEtcd.Require();
         var databases = Profile.Choose(ci: DatabasesPerProcess, full: 1_000);
 
         for (var first = 0; first < databases; first += DatabasesPerProcess)
         {
-            await using var process = await RealEtcd.StartAsync(Etcd35, Flags);
+            await using var process = await RealEtcd.StartAsync(Flags);
             using var etcd = new EtcdClient(process.Endpoint);
             var writer = new RandomEtcdWriter(etcd, new Random(first));
             for (var number = first; number < Math.Min(databases, first + DatabasesPerProcess); number++)

@@ -12,7 +12,7 @@ public sealed class EtcdctlTests
     [SkippableFact]
     public async Task Administrative_commands_work()
     {
-        Programs.Require("etcdctl");
+        Programs.Require(Target.Etcdctl);
         await using var api = await ApiHost.StartAsync();
         var folder = Directory.CreateTempSubdirectory("paxosstore-etcdctl-").FullName;
         try
@@ -85,7 +85,7 @@ public sealed class EtcdctlTests
 
     private static async Task<string> RunAsync(ApiHost api, params string[] arguments)
     {
-        var result = await Programs.RunAsync("etcdctl", [$"--endpoints=127.0.0.1:{api.Port}", .. arguments]);
+        var result = await Programs.RunAsync(Target.Etcdctl, [$"--endpoints=127.0.0.1:{api.Port}", .. arguments]);
         return result.Output + result.Error;
     }
 }

@@ -1,6 +1,7 @@
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Capacity;
@@ -21,8 +22,8 @@ public class QuotaTests
     [SkippableFact]
     public async Task A_cluster_over_its_quota_rejects_writes_and_recovers_like_etcd()
     {
-        Programs.Require("etcd");
-        Programs.Require("etcdctl");
+        RealEtcd.Require();
+        Programs.Require(Target.Etcdctl);
         await using var subject = await TestCluster.StartAsync("quota", 3, Quota);
         await using var reference = await TestCluster.StartAsync(
             new ClusterPlan("quota-reference", 3, Quota) { Target = Target.Etcd }
@@ -39,7 +40,7 @@ public class QuotaTests
 
             // Only etcd needs an operator to compact and to disarm the alarm.
             await reference.Clients[1].Kv.CompactAsync(new CompactionRequest { Revision = deletedAt, Physical = true });
-            var etcd = new EtcdctlSession(reference, 1, Target.Etcd);
+            var etcd = new EtcdctlSession(reference, 1);
             await etcd.RunAsync(new(["defrag"], AllEndpoints: true));
             await etcd.RunAsync(new(["alarm", "disarm"]));
             await CompareAsync(subject, reference, differences, endpoint: 1, RecoverySteps());
@@ -86,8 +87,8 @@ public class QuotaTests
         EtcdctlStep[] steps
     )
     {
-        var ours = new EtcdctlSession(subject, endpoint, Target.Etcd);
-        var theirs = new EtcdctlSession(reference, endpoint, Target.Etcd);
+        var ours = new EtcdctlSession(subject, endpoint);
+        var theirs = new EtcdctlSession(reference, endpoint);
         foreach (var step in steps)
         {
             var outputs = await Task.WhenAll(ours.RunAsync(step), theirs.RunAsync(step));

@@ -19,7 +19,7 @@ public class DifferentialTests(ITestOutputHelper output)
     [InlineData(2)]
     public async Task Each_endpoint_answers_random_requests_as_a_real_etcd_does(int endpoint)
     {
-        Programs.Require("etcd");
+        RealEtcd.Require();
         Skip.If(
             Target.UnderTest.IsEtcd && endpoint > 0,
             "an etcd cluster reads a lease's keys from its leader, which may lag behind the endpoint"

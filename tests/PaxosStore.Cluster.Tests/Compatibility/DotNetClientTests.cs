@@ -100,7 +100,7 @@ public class DotNetClientTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task The_client_and_etcdctl_wait_for_each_others_lock()
     {
-        Programs.Require("etcdctl");
+        Programs.Require(Target.Etcdctl);
         await using var cluster = await TestCluster.StartAsync("client-lock", size: 1);
         using var client = Connect(cluster, 0);
         await using var held = await client.LockAsync("lock");
@@ -109,7 +109,7 @@ public class DotNetClientTests(ITestOutputHelper output)
         var pipe = Path.Combine(cluster.Directory, "release");
         var script = $"mkfifo '{pipe}' && read line < '{pipe}'";
         var etcdctl = Programs.RunAsync(
-            "etcdctl",
+            Target.Etcdctl,
             ["--endpoints", cluster.Nodes[0].ClientUrl, "lock", "lock", "--", "sh", "-c", script],
             timeout: Limit
         );

@@ -3,7 +3,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Compatibility;
 
 /// <summary>
-/// Lists every command and flag of etcdctl 3.4 and 3.5 that <see cref="EtcdctlScript"/> does not cover. Later commands
+/// Lists every command and flag of etcdctl 3.5 that <see cref="EtcdctlScript"/> does not cover. Later commands
 /// depend on earlier ones. Errors that etcdctl detects without a server are omitted.
 /// </summary>
 internal static class EtcdctlCommands
@@ -13,10 +13,6 @@ internal static class EtcdctlCommands
     /// also support tables.
     /// </summary>
     public static IReadOnlyList<string> OutputFormats { get; } = ["simple", "json", "fields", "protobuf"];
-
-    /// <summary>Gets the reference servers, keyed by etcdctl version.</summary>
-    public static IReadOnlyDictionary<string, Target> Versions { get; } =
-        new Dictionary<string, Target> { ["3.4"] = Target.Etcd, ["3.5"] = Target.Etcd35 };
 
     /// <summary>Gets the commands, flags and output formats that are not compared, keyed by reason.</summary>
     public static IReadOnlyDictionary<string, string[]> NotCompared { get; } =
@@ -47,11 +43,6 @@ internal static class EtcdctlCommands
             ],
             ["requires DNS discovery"] = ["--discovery-srv", "--discovery-srv-name", "--insecure-discovery"],
             ["prints client internals"] = ["--debug"],
-            ["etcdctl 3.4 crashes on most formats, because etcd 3.4 sends no header"] =
-            [
-                "alarm list -w",
-                "alarm disarm -w",
-            ],
             ["prints the same in each format"] =
             [
                 "auth enable -w",
@@ -74,10 +65,8 @@ internal static class EtcdctlCommands
         new(["check", "datascale", "--load=s", "--auto-compact", "--auto-defrag", "--prefix=/datascale/"]),
     ];
 
-    /// <summary>Returns the remaining commands that the specified etcd version supports.</summary>
-    public static IEnumerable<EtcdctlStep> Steps(Target etcd)
-    {
-        EtcdctlStep[] all =
+    /// <summary>Returns the remaining commands.</summary>
+    public static IEnumerable<EtcdctlStep> Steps() =>
         [
             .. GetKeyValueSteps(),
             .. GetTransactionSteps(),
@@ -90,8 +79,6 @@ internal static class EtcdctlCommands
             .. GetFormatSteps(),
             .. GetUserSteps(),
         ];
-        return all.Where(s => !s.Since35 || etcd == Target.Etcd35);
-    }
 
     private static EtcdctlStep[] GetKeyValueSteps() =>
         [
@@ -105,7 +92,7 @@ internal static class EtcdctlCommands
             new(["get", "k/", "--prefix", "--hex", "--keys-only"]),
             new(["get", "k/", "--prefix", "-w", "fields"]),
             new(["get", "k/", "--prefix", "--print-value-only"]),
-            new(["get", "k/", "--prefix", "--count-only", "-w", "fields"]) { Since35 = true },
+            new(["get", "k/", "--prefix", "--count-only", "-w", "fields"]),
             new(["get", "k/b", "--from-key"]),
             new(["get", "", "--from-key", "--limit", "2"]),
             new(["get", "", "--prefix", "--limit", "2"]),
@@ -133,7 +120,7 @@ internal static class EtcdctlCommands
             new(["put", "zz/2", "y"]),
             new(["put", "zz/3", "z"]),
             new(["del", "zz/1", "zz/2", "--prev-kv"]),
-            new(["del", "zz/1", "zz/2", "--range"]) { Since35 = true },
+            new(["del", "zz/1", "zz/2", "--range"]),
             new(["del", "zz/", "--prefix", "--prev-kv"]),
             new(["put", "zz/4", "x"]),
             new(["del", "zz/", "--from-key", "--prev-kv"]),
@@ -158,7 +145,7 @@ internal static class EtcdctlCommands
         [
             new(["watch", "k/", "--prefix", "--rev", "2", "--prev-kv"], IsWatch: true),
             new(["watch", "k/a", "k/c", "--rev", "2", "--hex"], IsWatch: true),
-            new(["watch", "k/b", "--rev", "2", "--progress-notify"], IsWatch: true) { Since35 = true },
+            new(["watch", "k/b", "--rev", "2", "--progress-notify"], IsWatch: true),
             new(["watch", "-i"], Input: "watch k/b --rev 2\n", IsWatch: true),
             new(["watch", "-i"], Input: "watch k/none\nprogress\n", IsWatch: true),
             new(["watch", "--interactive"], Input: "watch k/ --prefix --rev 2 --prev-kv\nprogress\n", IsWatch: true)
@@ -185,7 +172,7 @@ internal static class EtcdctlCommands
         [
             new(["alarm", "list"]),
             new(["alarm", "disarm"]),
-            new(["alarm", "list", "-w", "json"]) { KnownDifferenceIn34 = "alarm replies have a header" },
+            new(["alarm", "list", "-w", "json"]),
             new(["defrag"]),
             new(["defrag"], AllEndpoints: true),
             new(["defrag", "--cluster"], Distinct: true),
@@ -202,7 +189,7 @@ internal static class EtcdctlCommands
             new(["put", "k/last", "1"]),
             new(["snapshot", "save", "$DIRECTORY/backup"]),
             .. ((string[])["etcdctl", "etcdutl"]).SelectMany(tool =>
-                GetRestoreSteps(tool).Select(s => s with { Tool = tool, Since35 = s.Since35 || tool == "etcdutl" })
+                GetRestoreSteps(tool).Select(s => s with { Tool = tool })
             ),
             new(["defrag", "--data-dir", "$DIRECTORY/etcdctl-plain"]),
         ];
@@ -254,8 +241,8 @@ internal static class EtcdctlCommands
             new(plain),
             new(["snapshot", "status", $"$DIRECTORY/{tool}-plain/member/snap/db"]),
             new(member),
-            new(ahead) { Since35 = true },
-            new(["snapshot", "status", $"$DIRECTORY/{tool}-ahead/member/snap/db"]) { Since35 = true },
+            new(ahead),
+            new(["snapshot", "status", $"$DIRECTORY/{tool}-ahead/member/snap/db"]),
         ];
     }
 
@@ -319,8 +306,8 @@ internal static class EtcdctlCommands
                             new(["lease", "keep-alive", "$LEASE", "--once", "-w", f]),
                             new(["lease", "list", "-w", f]),
                             new(["lease", "revoke", "$LEASE", "-w", f]),
-                            new(["alarm", "list", "-w", f]) { Since35 = true },
-                            new(["alarm", "disarm", "-w", f]) { Since35 = true },
+                            new(["alarm", "list", "-w", f]),
+                            new(["alarm", "disarm", "-w", f]),
                             new(["endpoint", "health", "-w", f]),
                             new(["endpoint", "status", "-w", f], AllEndpoints: true),
                             new(["endpoint", "hashkv", "-w", f]),
@@ -342,7 +329,7 @@ internal static class EtcdctlCommands
                                 KnownDifference = "updating a learner's URL",
                             },
                             new(["member", "remove", "$MEMBER", "-w", f]),
-                            new(["auth", "status", "-w", f]) { Since35 = true },
+                            new(["auth", "status", "-w", f]),
                             new(["role", "add", "f", "-w", f]),
                             new(["role", "grant-permission", "f", "read", "f", "g", "-w", f]),
                             new(["role", "get", "f", "-w", f]),
@@ -379,7 +366,7 @@ internal static class EtcdctlCommands
             new(["user", "get", "ann", "--detail"]),
             new(["user", "list"]),
             new(["auth", "enable"]),
-            new([.. root, "auth", "status"]) { Since35 = true },
+            new([.. root, "auth", "status"]),
             new(["get", "k/a"]),
             new([.. root, "role", "get", "root"]) { KnownDifference = "what the role root may do" },
             new([.. root, "get", "k/a"]),
@@ -407,10 +394,7 @@ internal static class EtcdctlCommands
                     "$ENDPOINT",
                 ],
                 IsWatch: true
-            )
-            {
-                Since35 = true,
-            },
+            ),
             new([.. root, "get", "copy/", "--prefix"]),
             new([.. root, "user", "passwd", "ann", "--interactive=false"], Input: "new\n"),
             new([.. ann, "get", "k/a"]),

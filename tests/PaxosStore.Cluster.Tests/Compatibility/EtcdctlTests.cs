@@ -12,30 +12,25 @@ public partial class EtcdctlTests(ITestOutputHelper output)
 {
     private static readonly Dictionary<string, string> Environment = new() { ["ETCDCTL_API"] = "3" };
 
-    [SkippableTheory]
-    [InlineData("3.4", 1)]
-    [InlineData("3.5", 2)]
-    public async Task Every_command_has_the_same_output_and_exit_code_as_with_etcd(string version, int otherEndpoint)
+    [SkippableFact]
+    public async Task Every_command_has_the_same_output_and_exit_code_as_with_etcd()
     {
-        var etcd = EtcdctlCommands.Versions[version];
-        Programs.Require(etcd.Tool("etcdctl"));
-        await using var subject = await TestCluster.StartAsync(
-            new ClusterPlan("etcdctl", 3) { Target = Target.UnderTest.IsEtcd ? etcd : Target.UnderTest }
-        );
+        Programs.Require(Target.Etcdctl);
+        await using var subject = await TestCluster.StartAsync(new ClusterPlan("etcdctl", 3));
         await using var reference = await TestCluster.StartAsync(
-            new ClusterPlan("etcdctl-reference", 3) { Target = etcd }
+            new ClusterPlan("etcdctl-reference", 3) { Target = Target.Etcd }
         );
         await subject.RunAsync(async () =>
         {
             var differences = new List<string>();
-            await CompareAsync(0, EtcdctlCommands.Steps(etcd));
-            await CompareAsync(otherEndpoint, EtcdctlScript.Steps("script/"));
+            await CompareAsync(0, EtcdctlCommands.Steps());
+            await CompareAsync(2, EtcdctlScript.Steps("script/"));
             Assert.True(differences.Count == 0, $"{differences.Count} differ:\n{string.Join('\n', differences)}");
 
             async Task CompareAsync(int endpoint, IEnumerable<EtcdctlStep> steps)
             {
-                var ours = new EtcdctlSession(subject, endpoint, etcd);
-                var theirs = new EtcdctlSession(reference, endpoint, etcd);
+                var ours = new EtcdctlSession(subject, endpoint);
+                var theirs = new EtcdctlSession(reference, endpoint);
                 foreach (var batch in SplitIntoBatches(steps))
                 {
                     var results = await Task.WhenAll(
@@ -98,7 +93,7 @@ public partial class EtcdctlTests(ITestOutputHelper output)
     public async Task Checks_of_performance_and_data_scale_pass()
     {
         Skip.IfNot(Profile.IsFull, "PAXOSTEST_PROFILE=full runs it");
-        Programs.Require("etcdctl");
+        Programs.Require(Target.Etcdctl);
         await using var subject = await TestCluster.StartAsync("etcdctl-checks");
         await subject.RunAsync(async () =>
         {
@@ -116,7 +111,7 @@ public partial class EtcdctlTests(ITestOutputHelper output)
     {
         string[] arguments = ["--endpoints", string.Join(',', cluster.Nodes.Select(n => n.ClientUrl)), .. check];
         var result = await Programs.RunAsync(
-            "etcdctl",
+            Target.Etcdctl,
             arguments,
             environment: Environment,
             timeout: TimeSpan.FromMinutes(5)
@@ -133,14 +128,11 @@ public partial class EtcdctlTests(ITestOutputHelper output)
         return result;
     }
 
-    [SkippableTheory]
-    [InlineData("3.4")]
-    [InlineData("3.5")]
-    public async Task The_steps_cover_every_command_and_flag(string version)
+    [SkippableFact]
+    public async Task The_steps_cover_every_command_and_flag()
     {
-        var etcd = EtcdctlCommands.Versions[version];
-        Programs.Require(etcd.Tool("etcdctl"));
-        var help = await ReadHelpAsync(etcd, "");
+        Programs.Require(Target.Etcdctl);
+        var help = await ReadHelpAsync("");
         var commands = help.Split('\n')
             .SkipWhile(l => l != "COMMANDS:")
             .Skip(1)
@@ -152,7 +144,7 @@ public partial class EtcdctlTests(ITestOutputHelper output)
 
         var skipped = EtcdctlCommands.NotCompared.Values.SelectMany(names => names).ToHashSet();
         var steps = EtcdctlCommands
-            .Steps(etcd)
+            .Steps()
             .Concat(EtcdctlCommands.Checks)
             .Concat(EtcdctlScript.Steps(""))
             .ToLookup(step =>
@@ -167,9 +159,7 @@ public partial class EtcdctlTests(ITestOutputHelper output)
                 missing.Add(command);
             }
 
-            missing.AddRange(
-                ParseFlags(await ReadHelpAsync(etcd, command)).Except(used).Select(flag => $"{command} {flag}")
-            );
+            missing.AddRange(ParseFlags(await ReadHelpAsync(command)).Except(used).Select(flag => $"{command} {flag}"));
             if (!EtcdctlCommands.OutputFormats.All(used.Contains))
             {
                 missing.Add($"{command} -w");
@@ -202,10 +192,10 @@ public partial class EtcdctlTests(ITestOutputHelper output)
         return step.Arguments.Contains("-w") ? written : written.Append("simple");
     }
 
-    private static async Task<string> ReadHelpAsync(Target etcd, string command) =>
+    private static async Task<string> ReadHelpAsync(string command) =>
         (
             await Programs.RunAsync(
-                etcd.Tool("etcdctl"),
+                Target.Etcdctl,
                 [.. command.Split(' ', StringSplitOptions.RemoveEmptyEntries), "--help"],
                 environment: Environment
             )

@@ -11,7 +11,7 @@ public class OnePortTests
     [SkippableFact]
     public async Task Etcdctl_and_curl_share_a_port()
     {
-        Programs.Require("etcdctl");
+        Programs.Require(Target.Etcdctl);
         Programs.Require("curl");
         await using var cluster = await TestCluster.StartAsync("one-port");
         await cluster.RunAsync(async () =>
@@ -48,7 +48,7 @@ public class OnePortTests
     [SkippableFact]
     public async Task A_watch_by_curl_sees_what_etcdctl_writes_to_another_node()
     {
-        Programs.Require("etcdctl");
+        Programs.Require(Target.Etcdctl);
         Programs.Require("curl");
         await using var cluster = await TestCluster.StartAsync("one-port-watch");
         await cluster.RunAsync(async () =>
@@ -74,7 +74,7 @@ public class OnePortTests
     [SkippableFact]
     public async Task Metrics_of_a_cluster_have_real_values()
     {
-        Programs.Require("etcdctl");
+        Programs.Require(Target.Etcdctl);
         Programs.Require("curl");
         await using var cluster = await TestCluster.StartAsync("metrics");
         await cluster.RunAsync(async () =>
@@ -137,7 +137,7 @@ public class OnePortTests
 
     private static Task<ProgramResult> RunEtcdctlAsync(string url, params string[] arguments) =>
         Programs.RunAsync(
-            "etcdctl",
+            Target.Etcdctl,
             ["--endpoints", url, .. arguments],
             environment: new Dictionary<string, string> { ["ETCDCTL_API"] = "3" }
         );

@@ -29,7 +29,7 @@ public sealed class LauncherTests : IDisposable
     public async Task The_launcher_starts_a_server_with_etcd_flags()
     {
         Target.PaxosStore.RequirePresent();
-        Programs.Require("etcdctl");
+        Programs.Require(Target.Etcdctl);
         var client = FreePorts.One();
         var peer = FreePorts.One();
         string[] command =
@@ -71,7 +71,7 @@ public sealed class LauncherTests : IDisposable
         ProgramResult? result = null;
         await Poll.UntilAsync(
             "etcdctl can write",
-            async () => (result = await Programs.RunAsync("etcdctl", put)).Output == "OK\n",
+            async () => (result = await Programs.RunAsync(Target.Etcdctl, put)).Output == "OK\n",
             Timeout,
             () => $"{result}"
         );

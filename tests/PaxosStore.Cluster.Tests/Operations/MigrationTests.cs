@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Operations;
@@ -22,8 +23,8 @@ public sealed class MigrationTests
     public async Task All_data_migrates_from_etcd_to_PaxosStore_and_back()
     {
         Skip.If(Target.UnderTest.IsEtcd, "the test requires both PaxosStore and etcd");
-        Programs.Require("etcd");
-        Programs.Require("etcdctl");
+        RealEtcd.Require();
+        Programs.Require(Target.Etcdctl);
         var token = "";
         await using var first = await TestCluster.StartAsync(Plan("first", 1, Target.Etcd));
         await first.RunAsync(async () =>
@@ -65,7 +66,7 @@ public sealed class MigrationTests
                 {
                     var node = second.Nodes[0];
                     await RunAsync(
-                        "etcdctl",
+                        Target.Etcdctl,
                         "snapshot",
                         "restore",
                         toEtcd,
@@ -112,9 +113,8 @@ public sealed class MigrationTests
     public async Task Restore_accepts_an_etcd_directory_after_a_clean_stop_but_not_after_a_kill()
     {
         Skip.If(Target.UnderTest.IsEtcd, "the test requires both PaxosStore and etcd");
-        Programs.Require("etcd");
         await using var etcd = await TestCluster.StartAsync(
-            new ClusterPlan("directory", 1, "--backend-batch-interval", "1h") { Target = Target.Etcd }
+            new ClusterPlan("directory", 1, "--backend-batch-interval", "1h") { Target = Target.SystemEtcd }
         );
         await etcd.RunAsync(async () =>
         {
@@ -344,7 +344,7 @@ public sealed class MigrationTests
     {
         var file = Path.Combine(cluster.Directory, "snapshot.db");
         await RunAsync(
-            "etcdctl",
+            Target.Etcdctl,
             "--endpoints",
             cluster.Nodes[0].ClientUrl,
             "--user",

@@ -15,8 +15,7 @@ public sealed class TakeoverTests
     [SkippableFact]
     public async Task Clients_keep_their_address_across_a_migration_and_a_restart()
     {
-        RealEtcd.Require();
-        await using var etcd = await RealEtcd.StartAsync();
+        await using var etcd = await RealEtcd.StartAsync(Programs.Require(Target.SystemEtcd.Executable), []);
         var key = ByteString.CopyFromUtf8("key");
         using (var theirs = new EtcdClient(etcd.Endpoint))
         {

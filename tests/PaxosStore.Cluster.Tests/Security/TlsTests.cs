@@ -19,7 +19,7 @@ public class TlsTests
     [SkippableFact]
     public async Task A_TLS_cluster_serves_only_clients_with_trusted_certificates()
     {
-        Programs.Require("etcdctl");
+        Programs.Require(Target.Etcdctl);
         Programs.Require("curl");
         using var certificates = new TestCertificates();
         await using var cluster = await TestCluster.StartAsync(CreatePlan(certificates, "tls", 3, peers: true));
@@ -95,7 +95,7 @@ public class TlsTests
     [SkippableFact]
     public async Task Nodes_with_self_signed_certificates_form_a_cluster()
     {
-        Programs.Require("etcdctl");
+        Programs.Require(Target.Etcdctl);
         using var certificates = new TestCertificates();
         var trusting = new SslClientAuthenticationOptions
         {
@@ -141,7 +141,7 @@ public class TlsTests
 
     private static Task<ProgramResult> RunEtcdctlAsync(NodeProcess node, string[] tls, params string[] arguments) =>
         Programs.RunAsync(
-            "etcdctl",
+            Target.Etcdctl,
             ["--endpoints", node.ClientUrl, "--dial-timeout", "3s", "--command-timeout", "3s", .. tls, .. arguments],
             environment: Etcdctl
         );

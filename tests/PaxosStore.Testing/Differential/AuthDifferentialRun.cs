@@ -325,11 +325,11 @@ public sealed class AuthDifferentialRun
         }
     }
 
-    // A user who has not signed in, or cannot, sends no token. While authentication is disabled, no user sends one,
-    // because etcd 3.4 still refuses unknown tokens then.
+    // A user who has not signed in, or cannot, sends no token. While authentication is disabled, no user sends one
+    // over JSON, because etcd 3.4 still refuses unknown tokens then.
     private Metadata CreateHeadersFor(string caller, Side side)
     {
-        if (!_enabled)
+        if (!_enabled && _overJson)
         {
             if (caller != Anonymous)
             {
@@ -358,7 +358,7 @@ public sealed class AuthDifferentialRun
             _ => Pick(Users),
         };
 
-    // Only users with a token ask for leases, because etcd 3.4 also serves some lease requests without credentials.
+    // Only users with a token ask for leases, because etcd also serves some lease requests without credentials.
     private string? Known() =>
         Users
             .Append("root")

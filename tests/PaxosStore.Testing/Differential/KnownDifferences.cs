@@ -7,7 +7,7 @@ using SortTarget = Etcdserverpb.RangeRequest.Types.SortTarget;
 namespace PaxosStore.Testing.Differential;
 
 /// <summary>
-/// All intended differences from etcd 3.4, with their reasons. Any other difference fails the comparison. The report
+/// All intended differences from etcd 3.5, with their reasons. Any other difference fails the comparison. The report
 /// counts how often each applied; docs/etcd.md lists them for users.
 /// </summary>
 internal static class KnownDifferences
@@ -20,7 +20,7 @@ internal static class KnownDifferences
 
     /// <summary>
     /// While authentication is disabled, etcd 3.4 still refuses unknown tokens; later versions and PaxosStore ignore
-    /// them. Therefore, the run sends no tokens then.
+    /// them. Therefore, a run over JSON sends no tokens then.
     /// </summary>
     internal const string TokenUnchecked = "no token sent while authentication is disabled";
 
@@ -89,10 +89,7 @@ internal static class KnownDifferences
         state.CountKnownDifference("sorted without an order, cut by a limit");
     }
 
-    /// <summary>
-    /// For the role root etcd 3.4 shows the granted permissions; later versions and PaxosStore show that it may do
-    /// everything.
-    /// </summary>
+    /// <summary>For the role root etcd shows the granted permissions, and PaxosStore shows all.</summary>
     internal static void RootRole(GeneratorState state, AuthRoleGetResponse reply)
     {
         reply.Perm.Clear();
@@ -116,7 +113,7 @@ internal static class KnownDifferences
     }
 
     /// <summary>
-    /// Clears ignore_value and ignore_lease. Both read the key, and etcd 3.4 does not check the read permission.
+    /// Clears ignore_value and ignore_lease. Both read the key, and etcd does not check the read permission.
     /// </summary>
     internal static PutRequest ClearIgnoreFlags(GeneratorState state, PutRequest put)
     {
@@ -130,8 +127,8 @@ internal static class KnownDifferences
     }
 
     /// <summary>
-    /// Returns a transaction without the parts whose permissions etcd 3.4 does not check: nested transactions
-    /// (CVE-2026-33343), and puts that read the old value or attach a lease. It is never empty, because etcd 3.4 checks
+    /// Returns a transaction without the parts whose permissions etcd does not check: nested transactions
+    /// (CVE-2026-33343), and puts that read the old value or attach a lease. It is never empty, because etcd checks
     /// no caller for an empty transaction.
     /// </summary>
     internal static TxnRequest TxnThatEtcdAuthorizes(GeneratorState state, KvGenerator keys)

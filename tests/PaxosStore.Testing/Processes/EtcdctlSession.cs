@@ -21,12 +21,6 @@ internal sealed record EtcdctlStep(
     /// </summary>
     public string? KnownDifference { get; init; }
 
-    /// <summary>Gets the reason for an intended difference from 3.4 only.</summary>
-    public string? KnownDifferenceIn34 { get; init; }
-
-    /// <summary>Gets a value indicating whether the command or one of its flags is missing in 3.4.</summary>
-    public bool Since35 { get; init; }
-
     /// <summary>Gets the tool that runs the command: etcdctl, or etcdutl, which works without a server.</summary>
     public string Tool { get; init; } = "etcdctl";
 
@@ -42,7 +36,7 @@ internal sealed record EtcdctlStep(
 /// Runs etcd's tools against one endpoint, and removes everything from their output that differs between any two
 /// clusters.
 /// </summary>
-internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, Target etcd)
+internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint)
 {
     private static readonly Dictionary<string, string> Environment = new() { ["ETCDCTL_API"] = "3" };
     private static readonly string[] VariableColumns =
@@ -70,13 +64,13 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
             ? string.Join(',', cluster.Nodes.Select(n => n.ClientUrl))
             : cluster.Nodes[endpoint].ClientUrl;
         string[] all = step.Tool == "etcdctl" ? ["--endpoints", endpoints, .. arguments] : arguments;
-        var result = await RunAsync(step, etcd.Tool(step.Tool), all);
+        var result = await RunAsync(step, Target.Etcd.Tool(step.Tool), all);
         if (GrantedLeaseRegex().Match(result.Output) is { Success: true } lease)
         {
             _lease = lease.Groups[1].Value;
         }
 
-        if ((step.KnownDifference ?? (etcd == Target.Etcd ? step.KnownDifferenceIn34 : null)) is { } reason)
+        if (step.KnownDifference is { } reason)
         {
             return $"exit {result.ExitCode}, {reason}";
         }

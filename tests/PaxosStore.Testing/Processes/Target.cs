@@ -13,11 +13,14 @@ internal sealed record Target(string Name, string Executable)
     public static Target Managed { get; } =
         new("paxosstore", GetBuiltPath("PaxosStore.Server", "PaxosStore.Server.dll"));
 
-    /// <summary>Gets the etcd 3.4 server.</summary>
-    public static Target Etcd { get; } = new("etcd", "etcd");
-
     /// <summary>Gets the etcd 3.5 server that scripts/install-test-tools.sh installs.</summary>
-    public static Target Etcd35 { get; } = new("etcd-3.5", "/opt/etcd-3.5/bin/etcd");
+    public static Target Etcd { get; } = new("etcd", "/opt/etcd-3.5/bin/etcd");
+
+    /// <summary>Gets the system's etcd. In CI that is 3.4, the oldest source of a migration.</summary>
+    public static Target SystemEtcd { get; } = new("system-etcd", "etcd");
+
+    /// <summary>Gets the path of the etcdctl that belongs to <see cref="Etcd"/>.</summary>
+    public static string Etcdctl => Etcd.Tool("etcdctl");
 
     /// <summary>Gets the server under test.</summary>
     public static Target UnderTest { get; } = TestEnvironment.TargetsEtcd ? Etcd : PaxosStore;

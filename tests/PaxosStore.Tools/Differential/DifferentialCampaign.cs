@@ -60,7 +60,11 @@ internal sealed class DifferentialCampaign(Options options)
 
     private async Task RunAsync(string kind, int seed, int operations, bool server, Stopwatch stopwatch)
     {
-        await using var etcd = await RealEtcd.StartAsync("--bcrypt-cost", "4");
+        await using var etcd = await RealEtcd.StartAsync(
+            overJson: kind is not ("grpc" or "auth"),
+            "--bcrypt-cost",
+            "4"
+        );
         await using var target = server ? await Target.ServerAsync() : await Target.ApiAsync();
         var report = await (
             kind switch

@@ -7,7 +7,7 @@ namespace PaxosStore.Tools.Differential;
 internal static class DifferentialCommand
 {
     private const string Description = """
-        Sends the same random requests to etcd and PaxosStore, and compares replies, errors, revisions and events.
+        Sends the same random requests to etcd 3.5 and PaxosStore, and compares replies, errors, revisions and events.
         If etcd crashes, the tool reports the request and continues with a new pair of servers.
         """;
 
@@ -59,7 +59,7 @@ internal static class DifferentialCommand
             throw new FormatException($"unknown kind '{unknown}'; choose from {string.Join(", ", AllKinds)}");
         }
 
-        if (Programs.Find("etcd") is null)
+        if (Programs.Find(Testing.Processes.Target.Etcd.Executable) is null)
         {
             throw new FileNotFoundException("etcd is missing; run scripts/install-test-tools.sh");
         }

@@ -87,7 +87,7 @@ public sealed class AuthEtcdctlTests
     public async Task Etcdctl_output_matches_etcd()
     {
         RealEtcd.Require();
-        Programs.Require("etcdctl");
+        Programs.Require(Target.Etcdctl);
         await using var etcd = await RealEtcd.StartAsync();
         await using var api = await ApiHost.StartAsync();
         foreach (var line in Script)
@@ -101,7 +101,7 @@ public sealed class AuthEtcdctlTests
     [SkippableFact]
     public async Task Etcdctl_changes_a_password_read_from_stdin()
     {
-        Programs.Require("etcdctl");
+        Programs.Require(Target.Etcdctl);
         await using var api = await ApiHost.StartAsync();
         foreach (var line in (string[])["user add root:secret", "auth enable"])
         {
@@ -124,7 +124,7 @@ public sealed class AuthEtcdctlTests
     {
         var words = line.Split(' ').Select(word => word == "''" ? "" : word);
         var result = await Programs.RunAsync(
-            "etcdctl",
+            Target.Etcdctl,
             ["--endpoints=" + endpoint["http://".Length..], .. words],
             input
         );

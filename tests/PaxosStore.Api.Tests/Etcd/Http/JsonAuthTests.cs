@@ -48,7 +48,7 @@ public sealed partial class JsonAuthTests
     public async Task Token_authorization_matches_etcd()
     {
         RealEtcd.Require();
-        await using var etcd = await RealEtcd.StartAsync();
+        await using var etcd = await RealEtcd.StartAsync(overJson: true);
         await using var api = await ApiHost.StartAsync();
         var theirs = new Session(etcd.Endpoint);
         var ours = new Session(api.Endpoint);

@@ -220,7 +220,7 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
     public async Task Responses_to_random_requests_match_etcd(int seed)
     {
         RealEtcd.Require();
-        await using var etcd = await RealEtcd.StartAsync();
+        await using var etcd = await RealEtcd.StartAsync(overJson: true);
         await using var api = await ApiHost.StartAsync();
 
         var report = await new JsonDifferentialRun(etcd.Endpoint, api.Endpoint, seed, operations: 600).RunAsync();
@@ -252,7 +252,11 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
 
         internal static async Task<ServerPair> StartAsync()
         {
-            var pair = new ServerPair { _etcd = await RealEtcd.StartAsync(), _api = await ApiHost.StartAsync() };
+            var pair = new ServerPair
+            {
+                _etcd = await RealEtcd.StartAsync(overJson: true),
+                _api = await ApiHost.StartAsync(),
+            };
             pair._etcdClient = new JsonApi(pair._etcd.Endpoint);
             pair._apiClient = new JsonApi(pair._api.Endpoint);
             return pair;

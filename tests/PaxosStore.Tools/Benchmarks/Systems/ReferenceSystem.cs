@@ -19,7 +19,7 @@ internal static partial class ReferenceSystem
             "zookeeper" => new ZooKeeper(
                 await ReadVersionAsync("java", "-cp", ZooKeeperJar, "org.apache.zookeeper.version.VersionInfoMain")
             ),
-            _ => new Etcd(await ReadVersionAsync(Target.Etcd35.Executable, "--version")),
+            _ => new Etcd(await ReadVersionAsync(Target.Etcd.Executable, "--version")),
         };
 
         async Task<string> ReadVersionAsync(string program, params string[] arguments)
@@ -43,7 +43,7 @@ internal static partial class ReferenceSystem
     private sealed class Etcd(string version) : StoreSystem("etcd", version)
     {
         public override string[] Prepare(NodePlan node, IReadOnlyList<NodePlan> members) =>
-            [Target.Etcd35.Executable, .. EtcdFlags(node, members, node.ClientPort)];
+            [Target.Etcd.Executable, .. EtcdFlags(node, members, node.ClientPort)];
     }
 
     /// <summary>Consul with the Raft timing that HashiCorp recommends for production.</summary>
