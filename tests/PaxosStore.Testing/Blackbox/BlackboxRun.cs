@@ -4,6 +4,7 @@ using Grpc.Core;
 using PaxosStore.Testing.Blackbox.Clients;
 using PaxosStore.Testing.Blackbox.Faults;
 using PaxosStore.Testing.History;
+using PaxosStore.Testing.Load;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Blackbox;
@@ -148,7 +149,21 @@ public sealed class BlackboxRun
     {
         var password = _plan.Has("auth") ? AdminFaults.Password : null;
         var access = new ClusterAccess(context.Cluster, _ports, _credentials, password);
-        await using var load = new Workload(access, _recorder, _plan);
+        await using var load = new LoadGenerator(
+            context.Cluster,
+            _recorder,
+            unchecked(_plan.Seed * 31),
+            _plan.Clients,
+            ClusterAccess.Timeout,
+            usesAllOperations: true
+        );
+        for (var i = 0; i < _plan.Clients; i += 2)
+        {
+            load.Add(random => new ConsulClient(access, random));
+            load.Add(random => new ZooKeeperClient(access, random));
+            load.Add(random => new DotNetClient(access, random));
+        }
+
         await using var locks = new LockWorkload(access, _recorder, _plan);
         await WarmUpAsync();
         var before = (Operations: _recorder.Acknowledged, Clock: Stopwatch.StartNew());

@@ -1,3 +1,4 @@
+using PaxosStore.Testing.Blackbox.Clients;
 using PaxosStore.Testing.History;
 using PaxosStore.Testing.Processes;
 
@@ -10,7 +11,8 @@ namespace PaxosStore.Testing.Load;
 internal sealed class LoadGenerator : IAsyncDisposable
 {
     private const int KeysPerSet = 10;
-    private const int OperationsPerKeySet = 4_000;
+    private const int ZnodesPerSet = 3;
+    private const int OperationsPerKeySet = 3_000;
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(5);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(25);
     private readonly CancellationTokenSource _stop = new();
@@ -18,14 +20,17 @@ internal sealed class LoadGenerator : IAsyncDisposable
     private readonly HistoryRecorder _recorder;
     private readonly TimeSpan _limit;
     private readonly bool _retryOnce;
+    private readonly bool _usesAllOperations;
+    private readonly int _seed;
     private readonly List<string> _failed = [];
-    private readonly Task[] _clients;
+    private readonly List<Task> _clients = [];
     private long _operations;
     private long _shift;
 
     /// <summary>
     /// Starts the load immediately. With <paramref name="retryOnce"/> a client repeats a failed request once, at
-    /// another node.
+    /// another node. With <paramref name="usesAllOperations"/> the clients also send serializable reads, ranges and
+    /// lease operations, and avoid a member for a while after it has left an outcome unknown.
     /// </summary>
     public LoadGenerator(
         TestCluster cluster,
@@ -33,20 +38,29 @@ internal sealed class LoadGenerator : IAsyncDisposable
         int seed,
         int clients = 8,
         TimeSpan? limit = null,
-        bool retryOnce = false
+        bool retryOnce = false,
+        bool usesAllOperations = false
     )
     {
         _cluster = cluster;
         _recorder = recorder;
         _limit = limit ?? TimeSpan.FromSeconds(3);
         _retryOnce = retryOnce;
-        _clients = [.. Enumerable.Range(0, clients).Select(i => Task.Run(() => RunClientAsync(new Random(seed + i))))];
+        _usesAllOperations = usesAllOperations;
+        _seed = seed;
+        for (var i = 0; i < clients; i++)
+        {
+            Start(RunClientAsync);
+        }
     }
 
     /// <summary>
     /// Gets the failed requests with the errors of their attempts. Read them only after the load has stopped.
     /// </summary>
     public IReadOnlyList<string> Failed => _failed;
+
+    /// <summary>Adds a client of another API. It shares the keys, except that a ZooKeeper client uses znodes.</summary>
+    public void Add(Func<Random, IRegisterClient> connect) => Start(random => RunClientAsync(connect(random), random));
 
     /// <summary>Moves on to new keys.</summary>
     public void NextKeys() => Interlocked.Add(ref _shift, 1);
@@ -71,46 +85,65 @@ internal sealed class LoadGenerator : IAsyncDisposable
         _stop.Dispose();
     }
 
+    private void Start(Func<Random, Task> run)
+    {
+        var random = new Random(unchecked(_seed + _clients.Count));
+        _clients.Add(Task.Run(() => run(random)));
+    }
+
+    private long NextKeySet() =>
+        Interlocked.Increment(ref _operations) / OperationsPerKeySet + Interlocked.Read(ref _shift);
+
+    private string NextKey(Random random) => $"load/{NextKeySet():D4}/{random.Next(KeysPerSet)}";
+
+    private async Task RunClientAsync(IRegisterClient client, Random random)
+    {
+        using (client)
+        {
+            var worker = new RegisterWorker(client, _recorder, random);
+            while (!_stop.IsCancellationRequested)
+            {
+                var key =
+                    client.Kind == ClientKind.ZooKeeper
+                        ? $"/load-{NextKeySet():D4}-{random.Next(ZnodesPerSet)}"
+                        : NextKey(random);
+                await Task.Delay(await worker.StepAsync(key) == Outcome.Ok ? Interval : RetryDelay);
+            }
+        }
+    }
+
     private async Task RunClientAsync(Random random)
     {
         using var connections = new Connections(_cluster);
-        var client = new RecordingClient(_recorder);
-        var known = new Dictionary<string, string?>();
+        var worker = new EtcdWorker(new RecordingClient(_recorder), random, _limit);
+        string? avoided = null;
         while (!_stop.IsCancellationRequested)
         {
-            var set = Interlocked.Increment(ref _operations) / OperationsPerKeySet + Interlocked.Read(ref _shift);
-            var key = $"load/{set:D4}/{random.Next(KeysPerSet)}";
-            var roll = random.Next(100);
-            var done = await StepAsync(client, connections.Any(random), key, known.GetValueOrDefault(key), roll);
+            var key = NextKey(random);
+            var roll = random.Next(_usesAllOperations ? EtcdWorker.AllRolls : EtcdWorker.BasicRolls);
+            var done = await worker.StepAsync(connections.Any(random, except: avoided), key, roll);
             if (_retryOnce && done.Outcome != Outcome.Ok)
             {
-                done = await RetryAsync(
-                    client,
-                    connections.Any(random, except: done.Node),
-                    done,
-                    known.GetValueOrDefault(key),
-                    roll
-                );
+                var first = done;
+                done = await worker.StepAsync(connections.Any(random, except: first.Node), key, roll);
+                NoteRetry(first, done);
             }
 
-            if (done.Outcome == Outcome.Ok)
+            if (_usesAllOperations && done.Outcome == Outcome.Info)
             {
-                known[key] = ValueAfter(done);
+                avoided = done.Node;
+            }
+            else if (random.Next(20) == 0)
+            {
+                avoided = null;
             }
 
             await Task.Delay(done.Outcome == Outcome.Ok ? Interval : RetryDelay);
         }
     }
 
-    private async Task<Operation> RetryAsync(
-        RecordingClient client,
-        NodeClient node,
-        Operation first,
-        string? known,
-        int roll
-    )
+    private void NoteRetry(Operation first, Operation second)
     {
-        var second = await StepAsync(client, node, first.Key, known, roll);
         if (second.Outcome != Outcome.Ok)
         {
             lock (_failed)
@@ -118,25 +151,5 @@ internal sealed class LoadGenerator : IAsyncDisposable
                 _failed.Add($"{first.Kind} {first.Key}: {first.Node} {first.Error}; {second.Node} {second.Error}");
             }
         }
-
-        return second;
     }
-
-    private Task<Operation> StepAsync(RecordingClient client, NodeClient node, string key, string? known, int roll) =>
-        roll switch
-        {
-            < 40 => client.GetAsync(node, key, _limit),
-            < 65 => client.PutAsync(node, key, _limit),
-            < 90 => client.CompareAndSetAsync(node, key, known, _limit),
-            _ => client.DeleteAsync(node, key, _limit),
-        };
-
-    /// <summary>Returns the value that the client knows the key to have after the operation.</summary>
-    private static string? ValueAfter(Operation done) =>
-        done switch
-        {
-            { Kind: OperationKind.Get } or { Kind: OperationKind.CompareAndSet, Succeeded: false } => done.Seen,
-            { Kind: OperationKind.Delete } => null,
-            _ => done.Value,
-        };
 }
