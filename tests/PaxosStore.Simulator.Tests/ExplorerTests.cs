@@ -59,7 +59,7 @@ public class ExplorerTests
     public void A_bug_is_found_by_the_shortest_path(string name)
     {
         var found = new Explorer(
-            Small.Mutants.Single(m => m.Name == name).Bounds,
+            SmallBounds.Mutants.Single(m => m.Name == name).Bounds,
             Mutant.All.Single(m => m.Name == name).Defects
         ).Run();
 
@@ -95,7 +95,7 @@ public class ExplorerTests
     public static TheoryData<string> Mutants()
     {
         var data = new TheoryData<string>();
-        foreach (var (name, _) in Small.Mutants)
+        foreach (var (name, _) in SmallBounds.Mutants)
         {
             data.Add(name);
         }

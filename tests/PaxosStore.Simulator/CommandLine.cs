@@ -224,7 +224,7 @@ internal static class CommandLine
     {
         var survivors = 0;
         var seeds = new List<string>();
-        Console.WriteLine("| mutant | row, seen in | mistake | caught by | seed |");
+        Console.WriteLine("| mutant | source | bug | caught by | seed |");
         Console.WriteLine("|---|---|---|---|---|");
         foreach (
             var mutant in (parsed.GetValue(OnlyMutant) ?? parsed.GetValue(MutantName)) is { } name
@@ -254,7 +254,7 @@ internal static class CommandLine
             }
 
             var found = caught is null ? "**survived** | " : $"{caught.Invariant} | {caught.Seed}";
-            Console.WriteLine($"| {mutant.Name} | {mutant.Row}, {mutant.Seen} | {mutant.What} | {found} |");
+            Console.WriteLine($"| {mutant.Name} | {mutant.Source}, {mutant.Seen} | {mutant.What} | {found} |");
         }
 
         if (parsed.GetValue(Record) is { } file)

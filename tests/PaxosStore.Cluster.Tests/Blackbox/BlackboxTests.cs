@@ -78,9 +78,9 @@ public class BlackboxTests(ITestOutputHelper output)
     [Fact]
     public void Every_deliberate_bug_applies_to_the_current_sources()
     {
-        foreach (var mistake in Mistake.All)
+        foreach (var bug in InjectedBug.All)
         {
-            var (file, broken) = mistake.ApplyTo(Repository.Root);
+            var (file, broken) = bug.ApplyTo(Repository.Root);
             Assert.NotEqual(File.ReadAllText(file), broken);
         }
     }

@@ -270,7 +270,7 @@ internal sealed partial class Simulation
         RunWhileCatchingUp(40 * Plan.ElectionTimeout, goal);
         if (!CoreApplied(goal))
         {
-            throw new ViolationException("core not level", $"not all of the core applied #{goal}");
+            throw new ViolationException("healed members diverge", $"not all of the core applied #{goal}");
         }
 
         CheckRepairs();

@@ -52,7 +52,7 @@ internal sealed partial class Simulation
         _loadChecker = plan.Load == Load.None ? null : new LoadChecker(plan);
         _workload = plan.Steps is null
             ? new Clients(this, plan, defects, _nodes, _checker)
-            : new FullSystem.Users(this, plan, defects, _nodes, _checker);
+            : new FullSystem.StoreWorkload(this, plan, defects, _nodes, _checker);
         _checker.Asked = _workload.Asked;
         if (plan.Extras.Churn != Churn.None)
         {

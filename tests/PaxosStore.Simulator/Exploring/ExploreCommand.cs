@@ -118,7 +118,7 @@ internal static class ExploreCommand
         var survivors = 0;
         Console.WriteLine("| mutant | bounds | caught by | steps | states |");
         Console.WriteLine("|---|---|---|---|---|");
-        foreach (var (name, bounds) in Small.Mutants)
+        foreach (var (name, bounds) in SmallBounds.Mutants)
         {
             var found = new Explorer(bounds, CommandLine.Find(name).Defects).Run();
             if (found.Violation is null)

@@ -114,7 +114,7 @@ internal sealed class CatalogChecker(Model model)
             var (before, revision) = _answers.GetValueOrDefault(query, ("", 1));
             HistoryChecker.Check(
                 answer == before || catalog.LastChange(topic) > revision,
-                "query sleeps on",
+                "query not woken",
                 $"the answer to a query for {query} has changed between revisions {revision} and "
                     + $"{view.Revision}, but nothing wakes it. It was:\n{before}\nand is\n{answer}"
             );

@@ -4,10 +4,10 @@ namespace PaxosStore.Simulator;
 
 /// <summary>An injected bug, modelled on a bug in another system. The simulator must detect it.</summary>
 /// <param name="Name">Short name.</param>
-/// <param name="Row">The number of the known bug that the mutant reproduces; see <see cref="Seen"/>.</param>
+/// <param name="Source">The number of the known bug that the mutant reproduces; see <see cref="Seen"/>.</param>
 /// <param name="What">A one-sentence description of the bug.</param>
 /// <param name="Defects">The injected bug.</param>
-internal sealed partial record Mutant(string Name, int Row, string What, Defects Defects)
+internal sealed partial record Mutant(string Name, int Source, string What, Defects Defects)
 {
     public static IReadOnlyList<Mutant> All { get; } =
     [
@@ -306,7 +306,7 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
 
     /// <summary>Gets the system that had the bug, with its bug report.</summary>
     public string Seen =>
-        Row switch
+        Source switch
         {
             1 => "hashicorp/raft #661",
             2 => "camunda #5356",

@@ -2,10 +2,7 @@ using System.Text.Json.Nodes;
 
 namespace PaxosStore.Testing;
 
-/// <summary>
-/// Where PaxosStore answers otherwise than Consul, on purpose. What differs is taken out of the answers of both before
-/// they are compared.
-/// </summary>
+/// <summary>The intended differences from Consul. The comparison removes them from both answers.</summary>
 internal static class ConsulDifferences
 {
     private static readonly (string Reason, Func<JsonObject, bool> Matches)[] Items =

@@ -79,5 +79,5 @@ internal sealed class BlackboxTally
 
     private static string Format(ClientKind kind, ClientCounts counts) =>
         $"{kind} clients: {counts.Acknowledged:N0} acknowledged, {counts.Locks:N0} locks granted, "
-        + $"{counts.Sessions:N0} sessions judged, of which {counts.Expired:N0} expired";
+        + $"{counts.Sessions:N0} sessions checked, of which {counts.Expired:N0} expired";
 }

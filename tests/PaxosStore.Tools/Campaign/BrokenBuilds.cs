@@ -16,12 +16,12 @@ internal sealed class BrokenBuilds(Options options)
     /// <summary>Tests each deliberate bug. Returns true if all were detected.</summary>
     public async Task<bool> RunAsync()
     {
-        var mistakes = Mistake.All.Where(mistake => options.Name is null || mistake.Name == options.Name).ToArray();
-        if (mistakes.Length == 0)
+        var bugs = InjectedBug.All.Where(bug => options.Name is null || bug.Name == options.Name).ToArray();
+        if (bugs.Length == 0)
         {
             throw new FormatException(
-                $"unknown mistake '{options.Name}'; choose one of "
-                    + $"{string.Join(", ", Mistake.All.Select(m => m.Name))}"
+                $"unknown bug '{options.Name}'; choose one of "
+                    + $"{string.Join(", ", InjectedBug.All.Select(m => m.Name))}"
             );
         }
 
@@ -36,9 +36,9 @@ internal sealed class BrokenBuilds(Options options)
                 TestEnvironment.ServerVariable,
                 Path.Combine(folder, "out", "PaxosStore.Server.dll")
             );
-            foreach (var mistake in mistakes)
+            foreach (var bug in bugs)
             {
-                var result = await CatchAsync(mistake, folder);
+                var result = await CatchAsync(bug, folder);
                 Results.Add(result);
                 Console.WriteLine(
                     result.CaughtBy is null
@@ -56,16 +56,16 @@ internal sealed class BrokenBuilds(Options options)
         return survivors == 0;
     }
 
-    private async Task<BrokenResult> CatchAsync(Mistake mistake, string folder)
+    private async Task<BrokenResult> CatchAsync(InjectedBug bug, string folder)
     {
-        var name = mistake.Name;
-        await BuildAsync(mistake, folder);
+        var name = bug.Name;
+        await BuildAsync(bug, folder);
         var runs = options.Runs ?? DefaultRuns;
-        var result = new BrokenResult(Results.Stamp(), name, mistake.Description, null, runs);
+        var result = new BrokenResult(Results.Stamp(), name, bug.Description, null, runs);
         var plans = Enumerable
             .Range(options.Seed ?? 1, 1_000_000)
             .Select(BlackboxRun.PlanOf)
-            .Where(p => Fits(p, mistake.Faults));
+            .Where(p => Fits(p, bug.Faults));
         foreach (var (plan, run) in plans.Take(runs).Select((p, i) => (p, i + 1)))
         {
             var settings = BlackboxCampaign.Settings(options) with
@@ -107,11 +107,11 @@ internal sealed class BrokenBuilds(Options options)
             Repository.Root
         );
 
-    /// <summary>Copies the published server and replaces the assemblies that contain the mistake.</summary>
-    private async Task BuildAsync(Mistake mistake, string folder)
+    /// <summary>Copies the published server and replaces the assemblies that contain the bug.</summary>
+    private async Task BuildAsync(InjectedBug bug, string folder)
     {
         await ExecuteAsync("sh", ["-c", $"rm -rf out && cp -r '{_originalBuild}' out"], folder);
-        var (file, broken) = mistake.ApplyTo(folder);
+        var (file, broken) = bug.ApplyTo(folder);
         var original = await File.ReadAllTextAsync(file);
         await File.WriteAllTextAsync(file, broken);
         await ExecuteAsync(
@@ -120,7 +120,7 @@ internal sealed class BrokenBuilds(Options options)
                 "build",
                 "-c",
                 "Release",
-                $"src/{mistake.Project}",
+                $"src/{bug.Project}",
                 "-o",
                 "built",
                 "--nologo",
@@ -131,7 +131,7 @@ internal sealed class BrokenBuilds(Options options)
             ],
             folder
         );
-        var assembly = mistake.Project + ".dll";
+        var assembly = bug.Project + ".dll";
         File.Copy(Path.Combine(folder, "built", assembly), Path.Combine(folder, "out", assembly), overwrite: true);
         await File.WriteAllTextAsync(file, original);
     }

@@ -38,7 +38,7 @@ internal static class Report
         var text = new StringBuilder();
         text.AppendLine(
             "| Campaign | Commits | Dates | Runs | Failed | Invalid | Operations | Acknowledged | Unknown "
-                + "fate | Watch events | Leader changes | Hours |"
+                + "outcome | Watch events | Leader changes | Hours |"
         );
         text.AppendLine("|---|---|---|---|---|---|---|---|---|---|---|---|");
         if (results.OfType<BlackboxResult>().ToArray() is { Length: > 0 } box)
@@ -91,7 +91,7 @@ internal static class Report
         }
 
         text.AppendLine().AppendLine("Clients of the black-box runs:").AppendLine();
-        text.AppendLine("| Client | Acknowledged operations | Locks granted | Sessions judged | Sessions expired |");
+        text.AppendLine("| Client | Acknowledged operations | Locks granted | Sessions checked | Sessions expired |");
         text.AppendLine("|---|---|---|---|---|");
         foreach (var (kind, counts) in clients)
         {
@@ -105,7 +105,7 @@ internal static class Report
     private static string FormatBrokenBuilds(BrokenResult[] results)
     {
         var text = new StringBuilder();
-        text.AppendLine("| Mistake | What it does | Caught by | Runs needed | Commit |");
+        text.AppendLine("| Bug | What it does | Caught by | Runs needed | Commit |");
         text.AppendLine("|---|---|---|---|---|");
         foreach (var last in results.GroupBy(r => r.Name).Select(g => g.Last()))
         {

@@ -85,7 +85,7 @@ internal sealed record SimulatorResult(
 }
 
 /// <summary>
-/// The result of a server built with a mistake: the checkers that caught it, or null, and the number of runs.
+/// The result of a server built with a bug: the checkers that caught it, or null, and the number of runs.
 /// </summary>
 internal sealed record BrokenResult(RunStamp Stamp, string Name, string What, string? CaughtBy, int Runs)
     : Result(Stamp);

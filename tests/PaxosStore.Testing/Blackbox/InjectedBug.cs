@@ -14,7 +14,7 @@ namespace PaxosStore.Testing.Blackbox;
 /// <param name="Project">The project that holds the expression.</param>
 /// <param name="Find">The expression to replace. White space is ignored.</param>
 /// <param name="Replace">The replacement, in which <c>$0</c> is the original.</param>
-internal sealed record Mistake(
+internal sealed record InjectedBug(
     string Name,
     string Description,
     string Faults,
@@ -23,7 +23,7 @@ internal sealed record Mistake(
     string Replace
 )
 {
-    public static IReadOnlyList<Mistake> All { get; } =
+    public static IReadOnlyList<InjectedBug> All { get; } =
     [
         new(
             "accepted-not-kept",
@@ -108,7 +108,7 @@ internal sealed record Mistake(
         ),
     ];
 
-    /// <summary>Returns the file that holds the expression, and its text with the mistake.</summary>
+    /// <summary>Returns the file that holds the expression, and its text with the bug.</summary>
     /// <exception cref="InvalidOperationException">The expression does not occur exactly once.</exception>
     public (string File, string Text) ApplyTo(string repository)
     {

@@ -1,7 +1,7 @@
 namespace PaxosStore.Simulator.Exploring;
 
 /// <summary>Explorations that take seconds.</summary>
-internal static class Small
+internal static class SmallBounds
 {
     // A mutant that survives would otherwise be explored until the memory is full.
     private const long MaxStates = 2_000_000;

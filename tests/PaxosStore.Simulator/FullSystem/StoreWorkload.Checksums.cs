@@ -6,7 +6,7 @@ namespace PaxosStore.Simulator.FullSystem;
 /// Compares the nodes' logs and states as the product does. In some runs one node restarts with another log hash, as if
 /// its disk held a history that the others don't have. That process must serve no request.
 /// </summary>
-internal sealed partial class Users
+internal sealed partial class StoreWorkload
 {
     private const ulong OtherHistory = 0xD1FF;
 

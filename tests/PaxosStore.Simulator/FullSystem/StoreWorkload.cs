@@ -13,7 +13,7 @@ namespace PaxosStore.Simulator.FullSystem;
 /// crashes before it responds, the outcome is unknown. Every third client has its own client session and retries such
 /// requests on other nodes with the same request number.
 /// </summary>
-internal sealed partial class Users : IWorkload
+internal sealed partial class StoreWorkload : IWorkload
 {
     private const long MaxWait = Plan.Heartbeat * 4;
 
@@ -32,7 +32,7 @@ internal sealed partial class Users : IWorkload
     private bool _probing;
     private bool _probeWrote;
 
-    public Users(Simulation simulation, Plan plan, Defects defects, SimNode[] nodes, ProtocolChecker protocol)
+    public StoreWorkload(Simulation simulation, Plan plan, Defects defects, SimNode[] nodes, ProtocolChecker protocol)
     {
         _simulation = simulation;
         _defect = defects.SystemDefect;
@@ -621,7 +621,7 @@ internal sealed partial class Users : IWorkload
         var goal = _protocolChecker.AppliedAnywhere;
         HistoryChecker.Check(
             _simulation.RunFor(40 * Plan.ElectionTimeout, () => _simulation.CoreApplied(goal)),
-            "core not level",
+            "healed members diverge",
             $"not all of the core applied #{goal}"
         );
         _simulation.RunFor(8 * (long)_requestTimeout.TotalMicroseconds, () =>
