@@ -1,8 +1,6 @@
-[assembly: CollectionBehavior(DisableTestParallelization = true)]
-
 namespace PaxosStore.Cluster.Tests;
 
-/// <summary>Groups the tests that start real processes, so that they run sequentially.</summary>
+/// <summary>Groups the tests that start real processes, so that they run alone, one after the other.</summary>
 [CollectionDefinition(Name, DisableParallelization = true)]
 public class ProcessCollection
 {

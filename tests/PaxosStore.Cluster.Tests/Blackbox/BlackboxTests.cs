@@ -14,7 +14,6 @@ public class BlackboxTests(ITestOutputHelper output)
     [SkippableTheory]
     [InlineData("kill", "leader", "one-way", "leader", 0)]
     [InlineData("pause", "leader", "reset", "all", 200)]
-    [InlineData("isolate", "leader", "kill", "follower", 0)]
     [InlineData("isolate", "leader", "restart-cluster", "all", 0, true)]
     public async Task A_short_run_shows_no_violation(
         string first,

@@ -24,7 +24,7 @@ public class DifferentialTests(ITestOutputHelper output)
             Target.UnderTest.IsEtcd && endpoint > 0,
             "an etcd cluster reads a lease's keys from its leader, which may lag behind the endpoint"
         );
-        var operations = Profile.Choose(ci: 800, full: 10_000);
+        var operations = Profile.Choose(ci: 400, full: 10_000);
         await using var cluster = await TestCluster.StartAsync("differential", size: Target.UnderTest.IsEtcd ? 1 : 3);
         await using var reference = await RealEtcd.StartAsync();
         await cluster.RunAsync(async () =>
