@@ -52,21 +52,18 @@ public sealed class PostgresServer : IAsyncLifetime
     public async Task StartAsync()
     {
         _process?.Dispose();
-        _process = new BackgroundProcess(
-            Path.Combine(_folder, "log"),
-            [
-                .. AsUser,
-                Path.Combine(Binaries, "postgres"),
-                "-D",
-                Path.Combine(_folder, "data"),
-                "-k",
-                _folder,
-                "-c",
-                "listen_addresses=",
-                "-c",
-                "shared_buffers=16MB",
-            ]
-        );
+        _process = Start([
+            .. AsUser,
+            Path.Combine(Binaries, "postgres"),
+            "-D",
+            Path.Combine(_folder, "data"),
+            "-k",
+            _folder,
+            "-c",
+            "listen_addresses=",
+            "-c",
+            "shared_buffers=16MB",
+        ]);
         await Poll.RetryAsync(
             () => ExecuteAsync("postgres", "SELECT 1"),
             e => e is NpgsqlException && !_process.HasExited
@@ -107,6 +104,8 @@ public sealed class PostgresServer : IAsyncLifetime
 #pragma warning restore CA2100
         await command.ExecuteNonQueryAsync();
     }
+
+    private BackgroundProcess Start(string[] command) => new(Path.Combine(_folder, "log"), command);
 
     private string Connection(string database) => $"Host={_folder};Database={database};Username=postgres";
 
