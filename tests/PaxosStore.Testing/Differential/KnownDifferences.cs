@@ -30,6 +30,12 @@ internal static class KnownDifferences
     /// </summary>
     internal const string Progress = "additional progress notification";
 
+    /// <summary>
+    /// etcd drops a progress request unless the stream has watchers and all are current. PaxosStore also answers
+    /// without watchers, and after they have caught up.
+    /// </summary>
+    internal const string UnansweredProgress = "progress request that etcd does not answer";
+
     /// <summary>Returns whether a reply is a periodic progress notification of one watcher.</summary>
     internal static bool IsProgress(WatchResponse reply) =>
         reply is { WatchId: >= 0, Events.Count: 0, Created: false, Canceled: false, CompactRevision: 0 };

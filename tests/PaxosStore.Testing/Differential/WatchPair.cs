@@ -133,7 +133,22 @@ internal sealed class WatchPair(
     private async Task ProgressAsync()
     {
         await SettleAsync();
-        await ExchangeAsync("Watch.Progress", new WatchRequest { ProgressRequest = new WatchProgressRequest() }, 1);
+        var message = new WatchRequest { ProgressRequest = new WatchProgressRequest() };
+        var hasCurrentWatchers =
+            _open.Count > 0 && _lost.Count == 0 && _open.All(w => w.Request.StartRevision <= state.Revision);
+        if (hasCurrentWatchers)
+        {
+            await _sessions[0].SendAsync(message);
+        }
+
+        if (!hasCurrentWatchers || !await _sessions[0].ControlReachesAsync(_expectedControl + 1, Timeout))
+        {
+            state.CountKnownDifference(KnownDifferences.UnansweredProgress);
+            return;
+        }
+
+        await _sessions[1].SendAsync(message);
+        await ExchangeAsync("Watch.Progress", null, 1);
     }
 
     // Sends a message to both servers and compares the next replies. Returns whether both replied.

@@ -77,7 +77,8 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint)
 
         var isUnordered = step.Arguments.Any(a => a is "member" or "endpoint" or "alarm" or "defrag");
         var output = isUnordered ? ListBorderRegex().Replace(result.Output, "\n") : result.Output;
-        var lines = (output + "\n" + result.Error)
+        var lines = RepeatedAlarmRegex()
+            .Replace(output + "\n" + result.Error, "NOSPACE ")
             .Split('\n', StringSplitOptions.RemoveEmptyEntries)
             .Where(l => !InfoLineRegex().IsMatch(l))
             .TakeWhile(l => !l.StartsWith("goroutine ", StringComparison.Ordinal))
@@ -211,6 +212,10 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint)
     private static bool IsRow(string line) => line[0] is '|' or '│';
 
     private static bool IsBorder(string line) => line[0] is '+' or '┌' or '├' or '└';
+
+    // The number of members that raise an alarm varies.
+    [GeneratedRegex("(NOSPACE ){2,}")]
+    private static partial Regex RepeatedAlarmRegex();
 
     /// <summary>Matches an informational log line from etcd's tools.</summary>
     [GeneratedRegex("^(?:\\{\"level\":\"info\"|[0-9T:-]+Z\\tinfo\\t)")]
