@@ -1,6 +1,6 @@
-using System.Diagnostics;
 using Etcdserverpb;
 using Grpc.Core;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing;
 
@@ -10,10 +10,10 @@ namespace PaxosStore.Testing;
 /// </summary>
 public sealed class RealEtcd : IAsyncDisposable
 {
-    private readonly Process _process;
+    private readonly BackgroundProcess _process;
     private readonly string _folder;
 
-    private RealEtcd(Process process, string folder, string endpoint)
+    private RealEtcd(BackgroundProcess process, string folder, string endpoint)
     {
         _process = process;
         _folder = folder;
@@ -23,43 +23,8 @@ public sealed class RealEtcd : IAsyncDisposable
     /// <summary>Gets the URL for clients.</summary>
     public string Endpoint { get; }
 
-    /// <summary>
-    /// Returns the reason why tests that need a real etcd cannot run here, or null if they can. With
-    /// <c>PAXOSSTORE_REQUIRE_ALL=1</c> a missing etcd fails the tests.
-    /// </summary>
-    public static string? GetSkipReason()
-    {
-        if (Find("etcd") is not null)
-        {
-            return null;
-        }
-
-        const string reason = "No etcd found on the PATH (nor named by PAXOSSTORE_ETCD): nothing to compare with.";
-        if (Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") == "1")
-        {
-            throw new InvalidOperationException(reason);
-        }
-
-        return reason;
-    }
-
-    /// <summary>
-    /// Returns the path of a program, from <c>PAXOSSTORE_(NAME)</c> or the PATH, or null if there is none.
-    /// </summary>
-    public static string? Find(string program)
-    {
-        var named = Environment.GetEnvironmentVariable("PAXOSSTORE_" + program.ToUpperInvariant());
-        if (!string.IsNullOrEmpty(named) && File.Exists(named))
-        {
-            return named;
-        }
-
-        var folders = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(
-            Path.PathSeparator,
-            StringSplitOptions.RemoveEmptyEntries
-        );
-        return folders.Select(f => Path.Combine(f, program)).FirstOrDefault(File.Exists);
-    }
+    /// <summary>Skips or fails the test if the server is not installed.</summary>
+    public static void Require() => Programs.Require(Target.Etcd.Executable);
 
     /// <summary>Gets a value indicating whether the process has exited.</summary>
     public bool HasExited => _process.HasExited;
@@ -69,7 +34,14 @@ public sealed class RealEtcd : IAsyncDisposable
 
     /// <summary>Starts etcd and waits until it answers.</summary>
     public static Task<RealEtcd> StartAsync(params string[] flags) =>
-        StartAsync(Find("etcd") ?? throw new InvalidOperationException("No etcd found."), flags);
+        StartAsync(Programs.Require(Target.Etcd.Executable), flags);
+
+    /// <summary>
+    /// Starts the etcd to compare with. Debian builds 3.5 with a newer JSON gateway than etcd's own releases have, so
+    /// JSON is compared with the system's etcd.
+    /// </summary>
+    public static Task<RealEtcd> StartAsync(bool overJson, params string[] flags) =>
+        StartAsync(Programs.Require((overJson ? Target.SystemEtcd : Target.Etcd).Executable), flags);
 
     /// <summary>Starts a program that takes etcd's flags and waits until it answers.</summary>
     public static async Task<RealEtcd> StartAsync(
@@ -82,7 +54,6 @@ public sealed class RealEtcd : IAsyncDisposable
         var folder = Directory.CreateTempSubdirectory("paxosstore-etcd-").FullName;
         var client = $"http://127.0.0.1:{ports[0]}";
         var peer = $"http://127.0.0.1:{ports[1]}";
-        var start = new ProcessStartInfo(program) { RedirectStandardError = true, RedirectStandardOutput = true };
         string[] arguments =
         [
             "--name",
@@ -105,23 +76,16 @@ public sealed class RealEtcd : IAsyncDisposable
             "error",
             .. flags,
         ];
-        foreach (var argument in arguments)
-        {
-            start.ArgumentList.Add(argument);
-        }
-
-        foreach (
-            var name in start.Environment.Keys.Where(k => k.StartsWith("ETCD", StringComparison.Ordinal)).ToArray()
-        )
-        {
-            start.Environment.Remove(name);
-        }
-
-        var process = Process.Start(start) ?? throw new InvalidOperationException("etcd did not start.");
-        process.OutputDataReceived += (_, _) => { };
-        process.ErrorDataReceived += (_, _) => { };
-        process.BeginOutputReadLine();
-        process.BeginErrorReadLine();
+        // etcd refuses a variable that repeats a flag.
+        var unset = Environment
+            .GetEnvironmentVariables()
+            .Keys.Cast<string>()
+            .Where(name => name.StartsWith("ETCD", StringComparison.Ordinal))
+            .Select(name => $"-u{name}");
+        var process = new BackgroundProcess(
+            Path.Combine(folder, "log"),
+            ["env", .. unset, .. Programs.GetCommand(program), .. arguments]
+        );
         var etcd = new RealEtcd(process, folder, client);
         await etcd.WaitUntilReadyAsync(cancellation);
         return etcd;
@@ -130,39 +94,27 @@ public sealed class RealEtcd : IAsyncDisposable
     private async Task WaitUntilReadyAsync(CancellationToken cancellation)
     {
         using var client = new EtcdClient(Endpoint);
-        var stopwatch = Stopwatch.StartNew();
-        while (true)
-        {
-            try
-            {
-                var status = await client.Maintenance.StatusAsync(
-                    new StatusRequest(),
-                    deadline: DateTime.UtcNow.AddSeconds(1),
-                    cancellationToken: cancellation
-                );
-                if (status.Leader != 0)
-                {
-                    return;
-                }
-            }
-            catch (RpcException) when (stopwatch.Elapsed < TimeSpan.FromSeconds(20) && !_process.HasExited)
-            {
-                // The program does not listen yet.
-            }
+        await Poll.UntilAsync($"{Endpoint} has a leader", () =>
+            Poll.RetryAsync(HasLeaderAsync, e => e is RpcException && !_process.HasExited)
+        );
 
-            await Task.Delay(50, cancellation);
+        async Task<bool> HasLeaderAsync()
+        {
+            cancellation.ThrowIfCancellationRequested();
+            var deadline = DateTime.UtcNow.AddSeconds(1);
+            var status = await client.Maintenance.StatusAsync(
+                new StatusRequest(),
+                deadline: deadline,
+                cancellationToken: cancellation
+            );
+            return status.Leader != 0;
         }
     }
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        if (!_process.HasExited)
-        {
-            _process.Kill();
-        }
-
-        await _process.WaitForExitAsync();
+        await _process.StopAsync(Signals.Kill);
         _process.Dispose();
         Directory.Delete(_folder, recursive: true);
     }

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Catalog;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Api.Tests.Consul;
 
@@ -53,7 +54,7 @@ public class CheckProbeTests(CheckTarget target) : IClassFixture<CheckTarget>
     [SkippableFact]
     public async Task An_HTTP_check_sends_what_Consul_sends()
     {
-        Skip.IfNot(RealConsul.GetSkipReason() is null, RealConsul.GetSkipReason());
+        RealConsul.Require();
         await using var real = await RealConsul.StartAsync();
         await using var host = await StartAsync();
         string[] checks =
@@ -80,16 +81,13 @@ public class CheckProbeTests(CheckTarget target) : IClassFixture<CheckTarget>
         var id = Guid.NewGuid().ToString();
         var body = $"{{'Name':'{id}','Interval':'1s',{target.Fill(fields)}}}".Replace('\'', '"');
         await client.OkAsync("PUT agent/check/register " + body);
-        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-        while (true)
+        var result = "";
+        await Poll.UntilAsync("the check has an output", async () =>
         {
             var check = (await client.OkAsync("GET agent/checks")).Json[id]!;
-            if ($"{check["Output"]}".Length > 0)
-            {
-                return $"{check["Status"]} {check["Output"]}";
-            }
-
-            await Task.Delay(50, timeout.Token);
-        }
+            result = $"{check["Status"]} {check["Output"]}";
+            return $"{check["Output"]}".Length > 0;
+        });
+        return result;
     }
 }

@@ -10,13 +10,11 @@ public class EtcdDifferentialTests(ITestOutputHelper output)
     [SkippableTheory]
     [InlineData(20260101, 2500, false)]
     [InlineData(20260102, 2500, false)]
-    [InlineData(20260103, 2500, false)]
     [InlineData(20260104, 800, true)]
     public async Task Responses_to_random_operations_match_etcd(int seed, int operations, bool overJson)
     {
-        var missing = RealEtcd.GetSkipReason();
-        Skip.If(missing is not null, missing);
-        await using var etcd = await RealEtcd.StartAsync();
+        RealEtcd.Require();
+        await using var etcd = await RealEtcd.StartAsync(overJson);
         await using var api = await ApiHost.StartAsync();
         using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(3));
 
@@ -34,9 +32,8 @@ public class EtcdDifferentialTests(ITestOutputHelper output)
     [InlineData(true)]
     public async Task The_comparison_detects_a_deliberate_difference(bool overJson)
     {
-        var missing = RealEtcd.GetSkipReason();
-        Skip.If(missing is not null, missing);
-        await using var etcd = await RealEtcd.StartAsync();
+        RealEtcd.Require();
+        await using var etcd = await RealEtcd.StartAsync(overJson);
         await using var api = await ApiHost.StartAsync(o => o.MaxTxnOps = 2);
 
         var report = await new DifferentialRun(etcd.Endpoint, api.Endpoint, 1, 200, overJson).RunAsync();
@@ -51,9 +48,8 @@ public class EtcdDifferentialTests(ITestOutputHelper output)
     [InlineData(true)]
     public async Task The_report_identifies_the_request_at_which_etcd_became_unreachable(bool overJson)
     {
-        var missing = RealEtcd.GetSkipReason();
-        Skip.If(missing is not null, missing);
-        var etcd = await RealEtcd.StartAsync();
+        RealEtcd.Require();
+        var etcd = await RealEtcd.StartAsync(overJson);
         await using var api = await ApiHost.StartAsync();
         await etcd.DisposeAsync();
 

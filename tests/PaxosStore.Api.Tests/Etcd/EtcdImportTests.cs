@@ -1,4 +1,3 @@
-using System.Globalization;
 using Google.Protobuf;
 using Grpc.Core;
 using PaxosStore.Formats.Etcd;
@@ -8,16 +7,16 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
 using PermissionType = Authpb.Permission.Types.Type;
 
 namespace PaxosStore.Api.Tests.Etcd;
 
-/// <summary>Imports random databases from a real etcd. <c>PAXOSSTORE_ETCD_IMPORTS</c> sets how many.</summary>
+/// <summary>Imports random databases from a real etcd.</summary>
 [Trait("Suite", "Long")]
 public class EtcdImportTests(ITestOutputHelper output)
 {
-    private const string Etcd35 = "/opt/etcd-3.5/bin/etcd";
     private const int DatabasesPerProcess = 20;
     private const int RequestsPerDatabase = 30;
 
@@ -29,14 +28,12 @@ public class EtcdImportTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task An_imported_database_matches_etcd_and_survives_a_snapshot()
     {
-        var isRequired = Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") == "1";
-        Skip.IfNot(isRequired || File.Exists(Etcd35), $"{Etcd35} is missing; run scripts/install-test-tools.sh.");
-        var setting = Environment.GetEnvironmentVariable("PAXOSSTORE_ETCD_IMPORTS");
-        var databases = setting is null ? DatabasesPerProcess : int.Parse(setting, CultureInfo.InvariantCulture);
+        RealEtcd.Require();
+        var databases = Profile.Choose(ci: DatabasesPerProcess, full: 1_000);
 
         for (var first = 0; first < databases; first += DatabasesPerProcess)
         {
-            await using var process = await RealEtcd.StartAsync(Etcd35, Flags);
+            await using var process = await RealEtcd.StartAsync(Flags);
             using var etcd = new EtcdClient(process.Endpoint);
             var writer = new RandomEtcdWriter(etcd, new Random(first));
             for (var number = first; number < Math.Min(databases, first + DatabasesPerProcess); number++)

@@ -15,8 +15,8 @@ namespace PaxosStore.Cluster.Tests.Availability;
 public sealed class ConsulAgentTests(ITestOutputHelper output)
 {
     // The pause is longer than the lease and the service's TTL, both 12 seconds.
-    private static readonly int PauseSeconds = TestSize.FromEnvironment("PAXOSSTORE_AGENT_PAUSE_SECONDS", 14);
-    private static readonly int LockDelay = TestSize.FromEnvironment("PAXOSSTORE_AGENT_LOCK_DELAY_SECONDS", 0);
+    private static readonly int PauseSeconds = Profile.Choose(ci: 14, full: 60);
+    private static readonly int LockDelay = Profile.Choose(ci: 0, full: 15);
 
     private readonly Uri[] _servers =
     [
@@ -126,9 +126,7 @@ public sealed class ConsulAgentTests(ITestOutputHelper output)
         async Task AssertNothingLostAsync(string fault)
         {
             var goal = Volatile.Read(ref _heartbeats) + 6;
-            await Poll.UntilAsync($"heartbeats resume after {fault}", () =>
-                Task.FromResult(Volatile.Read(ref _heartbeats) >= goal)
-            );
+            await Poll.UntilAsync($"heartbeats resume after {fault}", () => Volatile.Read(ref _heartbeats) >= goal);
             Assert.Equal(stateA, await GetStateAsync(a, "web", "a"));
             Assert.Equal(stateB, await GetStateAsync(b, "db", "b"));
             Measurements.Report(output, $"{fault}: services and locks of both hosts are unchanged");

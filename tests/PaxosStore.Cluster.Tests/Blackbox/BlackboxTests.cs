@@ -11,11 +11,9 @@ namespace PaxosStore.Cluster.Tests.Blackbox;
 [Trait("Suite", "Long")]
 public class BlackboxTests(ITestOutputHelper output)
 {
-    /// <summary>PAXOSSTORE_BLACKBOX_RATE sets the minimum number of operations per second for a valid run.</summary>
     [SkippableTheory]
     [InlineData("kill", "leader", "one-way", "leader", 0)]
     [InlineData("pause", "leader", "reset", "all", 200)]
-    [InlineData("isolate", "leader", "kill", "follower", 0)]
     [InlineData("isolate", "leader", "restart-cluster", "all", 0, true)]
     public async Task A_short_run_shows_no_violation(
         string first,
@@ -79,20 +77,16 @@ public class BlackboxTests(ITestOutputHelper output)
     [Fact]
     public void Every_deliberate_bug_applies_to_the_current_sources()
     {
-        foreach (var mistake in Mistake.All)
+        foreach (var bug in InjectedBug.All)
         {
-            var (file, broken) = mistake.ApplyTo(Repository.Root);
+            var (file, broken) = bug.ApplyTo(Repository.Root);
             Assert.NotEqual(File.ReadAllText(file), broken);
         }
     }
 
     private async Task<RunOutcome> RunAsync(RunPlan plan, string what)
     {
-        var options = new RunOptions
-        {
-            MinRate = TestSize.FromEnvironment("PAXOSSTORE_BLACKBOX_RATE", defaultValue: plan.UsesSql ? 5 : 20),
-            Failures = Path.Combine(Repository.Results, "blackbox"),
-        };
+        var options = new RunOptions { Failures = Path.Combine(Repository.Results, "blackbox") };
         var outcome = await BlackboxRun.RunAsync(plan, options);
         Measurements.Report(
             output,

@@ -15,11 +15,10 @@ public class DotNetClientTests(ITestOutputHelper output)
 
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(2);
 
-    /// <summary>PAXOSSTORE_KILLS=20 runs the full size of 10,000 writes.</summary>
     [SkippableFact]
     public async Task Retried_writes_are_applied_and_watched_exactly_once()
     {
-        var kills = TestSize.FromEnvironment("PAXOSSTORE_KILLS", 4);
+        var kills = Profile.Choose(ci: 4, full: 20);
         var total = kills * WritesPerKill;
         await using var cluster = await TestCluster.StartAsync("exactly-once", 3, "--snapshot-count=100");
         await cluster.RunAsync(async () =>
@@ -101,7 +100,7 @@ public class DotNetClientTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task The_client_and_etcdctl_wait_for_each_others_lock()
     {
-        Programs.Require("etcdctl");
+        Programs.Require(Target.Etcdctl);
         await using var cluster = await TestCluster.StartAsync("client-lock", size: 1);
         using var client = Connect(cluster, 0);
         await using var held = await client.LockAsync("lock");
@@ -110,7 +109,7 @@ public class DotNetClientTests(ITestOutputHelper output)
         var pipe = Path.Combine(cluster.Directory, "release");
         var script = $"mkfifo '{pipe}' && read line < '{pipe}'";
         var etcdctl = Programs.RunAsync(
-            "etcdctl",
+            Target.Etcdctl,
             ["--endpoints", cluster.Nodes[0].ClientUrl, "lock", "lock", "--", "sh", "-c", script],
             timeout: Limit
         );
@@ -118,7 +117,7 @@ public class DotNetClientTests(ITestOutputHelper output)
         Assert.False(File.Exists(pipe));
 
         await held.DisposeAsync();
-        await Poll.UntilAsync("etcdctl holds the lock", () => Task.FromResult(File.Exists(pipe)));
+        await Poll.UntilAsync("etcdctl holds the lock", () => File.Exists(pipe));
         Assert.Null(await client.TryLockAsync("lock"));
         var waiting = client.LockAsync("lock");
         await UntilTwoContendersAsync();

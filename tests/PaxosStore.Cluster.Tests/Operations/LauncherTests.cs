@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
@@ -30,52 +29,37 @@ public sealed class LauncherTests : IDisposable
     public async Task The_launcher_starts_a_server_with_etcd_flags()
     {
         Target.PaxosStore.RequirePresent();
-        Programs.Require("etcdctl");
+        Programs.Require(Target.Etcdctl);
         var client = FreePorts.One();
         var peer = FreePorts.One();
-        var start = new ProcessStartInfo(Launcher)
-        {
-            WorkingDirectory = _directory,
-            RedirectStandardError = true,
-            ArgumentList =
-            {
-                "--enable-v2=true",
-                "--name",
-                "n1",
-                "-listen-client-urls",
-                $"http://127.0.0.1:{client}",
-                $"--advertise-client-urls=http://127.0.0.1:{client}",
-                "--listen-peer-urls",
-                $"http://127.0.0.1:{peer}",
-                "--initial-advertise-peer-urls",
-                $"http://127.0.0.1:{peer}",
-                "--initial-cluster",
-                $"n1=http://127.0.0.1:{peer}",
-                "--logger",
-                "zap",
-                "--log-level=warn",
-            },
-        };
-        foreach (var (name, value) in Environment())
-        {
-            start.Environment[name] = value;
-        }
+        string[] command =
+        [
+            "env",
+            $"PAXOSSTORE_SERVER_DLL={Target.PaxosStore.Executable}",
+            Launcher,
+            "--enable-v2=true",
+            "--name",
+            "n1",
+            "-listen-client-urls",
+            $"http://127.0.0.1:{client}",
+            $"--advertise-client-urls=http://127.0.0.1:{client}",
+            "--listen-peer-urls",
+            $"http://127.0.0.1:{peer}",
+            "--initial-advertise-peer-urls",
+            $"http://127.0.0.1:{peer}",
+            "--initial-cluster",
+            $"n1=http://127.0.0.1:{peer}",
+            "--logger",
+            "zap",
+            "--log-level=warn",
+        ];
+        using var process = new BackgroundProcess(Path.Combine(_directory, "log"), command, _directory);
+        await WaitAsync(client);
+        await process.StopAsync();
 
-        using var process = Process.Start(start)!;
-        var log = process.StandardError.ReadToEndAsync();
-        try
-        {
-            await WaitAsync(client);
-            Assert.True(Directory.Exists(Path.Combine(_directory, "n1.etcd")), "the data is not where etcd's would be");
-        }
-        finally
-        {
-            Signals.Send(process.Id, Signals.Terminate);
-            await process.WaitForExitAsync();
-        }
-
+        Assert.True(Directory.Exists(Path.Combine(_directory, "n1.etcd")), "the data is not where etcd's would be");
         Assert.Equal(0, process.ExitCode);
-        Assert.Contains("--enable-v2 has no effect: the v2 API is not served", await log, StringComparison.Ordinal);
+        Assert.Contains("--enable-v2 has no effect: the v2 API is not served", process.Log, StringComparison.Ordinal);
     }
 
     private static Dictionary<string, string> Environment() =>
@@ -83,30 +67,13 @@ public sealed class LauncherTests : IDisposable
 
     private static async Task WaitAsync(int port)
     {
-        var etcdctl = new Dictionary<string, string> { ["ETCDCTL_API"] = "3" };
-        for (var stopwatch = Stopwatch.StartNew(); ; )
-        {
-            var result = await Programs.RunAsync(
-                "etcdctl",
-                [
-                    "--endpoints",
-                    $"127.0.0.1:{port}",
-                    "--dial-timeout",
-                    "2s",
-                    "--command-timeout",
-                    "2s",
-                    "put",
-                    "k",
-                    "v",
-                ],
-                environment: etcdctl
-            );
-            if (result.Output == "OK\n")
-            {
-                return;
-            }
-
-            Assert.True(stopwatch.Elapsed < Timeout, result.ToString());
-        }
+        string[] put = [$"--endpoints=127.0.0.1:{port}", "--dial-timeout=2s", "--command-timeout=2s", "put", "k", "v"];
+        ProgramResult? result = null;
+        await Poll.UntilAsync(
+            "etcdctl can write",
+            async () => (result = await Programs.RunAsync(Target.Etcdctl, put)).Output == "OK\n",
+            Timeout,
+            () => $"{result}"
+        );
     }
 }

@@ -36,10 +36,7 @@ internal sealed class PatroniCluster : IAsyncDisposable
     {
         Programs.Require("patroni");
         Programs.Require("patronictl");
-        Skip.IfNot(
-            Programs.Found(File.Exists(Path.Combine(PatroniMember.Programs, "initdb")), "PostgreSQL 15"),
-            "PostgreSQL 15 is not installed (scripts/install-test-tools.sh)"
-        );
+        Programs.Require(Path.Combine(PatroniMember.Programs, "initdb"));
     }
 
     /// <summary>Starts all members and waits until one leads and the others follow.</summary>
@@ -133,16 +130,8 @@ internal sealed class PatroniCluster : IAsyncDisposable
             timeout: TimeSpan.FromSeconds(90)
         );
 
-    public static async Task UntilAsync(string what, TimeSpan limit, Func<Task<bool>> holds)
-    {
-        for (var stopwatch = Stopwatch.StartNew(); !await holds(); await Task.Delay(PollInterval))
-        {
-            if (stopwatch.Elapsed > limit)
-            {
-                throw new TimeoutException($"did not happen within {limit.TotalSeconds} s: {what}");
-            }
-        }
-    }
+    public static Task UntilAsync(string what, TimeSpan limit, Func<Task<bool>> holds) =>
+        Poll.UntilAsync(what, holds, limit, interval: PollInterval);
 
     /// <summary>Runs a scenario. If it fails, shows the members' last log lines and keeps their files.</summary>
     public async Task RunAsync(Func<Task> scenario)

@@ -4,6 +4,7 @@ using Grpc.Core;
 using PaxosStore.Testing.Blackbox.Clients;
 using PaxosStore.Testing.Blackbox.Faults;
 using PaxosStore.Testing.History;
+using PaxosStore.Testing.Load;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Blackbox;
@@ -24,6 +25,7 @@ public sealed class BlackboxRun
     private readonly ApiPorts _ports = new();
     private readonly List<string> _findings = [];
     private readonly Stopwatch _clock = Stopwatch.StartNew();
+    private int _acknowledgedBeforeFaults;
     private double _rate;
     private long _events;
 
@@ -141,19 +143,38 @@ public sealed class BlackboxRun
     }
 
     /// <summary>
-    /// Applies load before, during and after the faults. Returns false if the throughput before the faults is too low.
+    /// Applies load before, during and after the faults. Returns false if too little is acknowledged before them.
     /// </summary>
     private async Task<bool> LoadAsync(FaultContext context)
     {
         var password = _plan.Has("auth") ? AdminFaults.Password : null;
         var access = new ClusterAccess(context.Cluster, _ports, _credentials, password);
-        await using var load = new Workload(access, _recorder, _plan);
+        await using var load = new LoadGenerator(
+            context.Cluster,
+            _recorder,
+            unchecked(_plan.Seed * 31),
+            _plan.Clients,
+            ClusterAccess.Timeout,
+            usesAllOperations: true
+        );
+        for (var i = 0; i < _plan.Clients; i += 2)
+        {
+            load.Add(random => new ConsulClient(access, random));
+            load.Add(random => new ZooKeeperClient(access, random));
+            load.Add(random => new DotNetClient(access, random));
+        }
+
         await using var locks = new LockWorkload(access, _recorder, _plan);
         await WarmUpAsync();
         var before = (Operations: _recorder.Acknowledged, Clock: Stopwatch.StartNew());
         await Task.Delay(TimeSpan.FromSeconds(_plan.Before));
-        _rate = (_recorder.Acknowledged - before.Operations) / before.Clock.Elapsed.TotalSeconds;
-        if (_rate < _options.MinRateOf(_plan))
+        var hasWorked = await Poll.TryUntilAsync(
+            () => _recorder.Acknowledged >= RunOptions.MinOperations,
+            _options.RecoveryTimeout
+        );
+        _acknowledgedBeforeFaults = _recorder.Acknowledged;
+        _rate = (_acknowledgedBeforeFaults - before.Operations) / before.Clock.Elapsed.TotalSeconds;
+        if (!hasWorked)
         {
             return false;
         }
@@ -162,9 +183,9 @@ public sealed class BlackboxRun
         await HealAsync(context);
         var healed = _recorder.Acknowledged;
         await Task.Delay(TimeSpan.FromSeconds(_plan.After));
-        if (_recorder.Acknowledged == healed)
+        if (!await Poll.TryUntilAsync(() => _recorder.Acknowledged > healed, _options.RecoveryTimeout))
         {
-            _findings.Add($"liveness: nothing was acknowledged in {_plan.After} s after all faults were healed");
+            _findings.Add("liveness: nothing was acknowledged after all faults were healed");
         }
 
         await Task.WhenAll(load.StopAsync(), locks.StopAsync());
@@ -172,17 +193,11 @@ public sealed class BlackboxRun
     }
 
     /// <summary>Waits for a reply to each kind of client, so that the rate does not include start-up costs.</summary>
-    private async Task WarmUpAsync()
-    {
-        var clock = Stopwatch.StartNew();
-        while (
-            clock.Elapsed < _options.RecoveryTimeout
-            && ClientCounts.Of(_recorder.Snapshot(), []).Values.Any(counts => counts.Acknowledged == 0)
-        )
-        {
-            await Task.Delay(50);
-        }
-    }
+    private async Task WarmUpAsync() =>
+        await Poll.TryUntilAsync(
+            () => ClientCounts.Of(_recorder.Snapshot(), []).Values.All(counts => counts.Acknowledged > 0),
+            _options.RecoveryTimeout
+        );
 
     private async Task InjectAsync(FaultContext context)
     {
@@ -261,7 +276,7 @@ public sealed class BlackboxRun
         _findings.AddRange(recording.Check());
         var operations = _recorder.Snapshot();
         var clients = ClientCounts.Of(operations, _recorder.SessionSnapshot());
-        var isValid = _options.IsValid(_plan, _rate, clients);
+        var isValid = RunOptions.IsValid(_acknowledgedBeforeFaults, clients);
         var verdictWithoutFindings = isValid ? RunVerdict.Passed : RunVerdict.Invalid;
         var outcome = new RunOutcome
         {

@@ -22,12 +22,6 @@ internal sealed record EtcdctlStep(
     /// </summary>
     public string? KnownDifference { get; init; }
 
-    /// <summary>Gets the reason for an intended difference from 3.4 only.</summary>
-    public string? KnownDifferenceIn34 { get; init; }
-
-    /// <summary>Gets a value indicating whether the command or one of its flags is missing in 3.4.</summary>
-    public bool Since35 { get; init; }
-
     /// <summary>Gets the tool that runs the command: etcdctl, or etcdutl, which works without a server.</summary>
     public string Tool { get; init; } = "etcdctl";
 
@@ -43,7 +37,7 @@ internal sealed record EtcdctlStep(
 /// Runs etcd's tools against one endpoint, and removes everything from their output that differs between any two
 /// clusters.
 /// </summary>
-internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, Target etcd)
+internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint)
 {
     private static readonly Dictionary<string, string> Environment = new() { ["ETCDCTL_API"] = "3" };
     private static readonly string[] VariableColumns =
@@ -71,20 +65,21 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
             ? string.Join(',', cluster.Nodes.Select(n => n.ClientUrl))
             : cluster.Nodes[endpoint].ClientUrl;
         string[] all = step.Tool == "etcdctl" ? ["--endpoints", endpoints, .. arguments] : arguments;
-        var result = await RunAsync(step, etcd.Tool(step.Tool), all);
+        var result = await RunAsync(step, Target.Etcd.Tool(step.Tool), all);
         if (GrantedLeaseRegex().Match(result.Output) is { Success: true } lease)
         {
             _lease = lease.Groups[1].Value;
         }
 
-        if ((step.KnownDifference ?? (etcd == Target.Etcd ? step.KnownDifferenceIn34 : null)) is { } reason)
+        if (step.KnownDifference is { } reason)
         {
             return $"exit {result.ExitCode}, {reason}";
         }
 
         var isUnordered = step.Arguments.Any(a => a is "member" or "endpoint" or "alarm" or "defrag");
         var output = isUnordered ? ListBorderRegex().Replace(result.Output, "\n") : result.Output;
-        var lines = (output + "\n" + result.Error)
+        var lines = RepeatedAlarmRegex()
+            .Replace(output + "\n" + result.Error, "NOSPACE ")
             .Split('\n', StringSplitOptions.RemoveEmptyEntries)
             .Where(l => !InfoLineRegex().IsMatch(l))
             .TakeWhile(l => !l.StartsWith("goroutine ", StringComparison.Ordinal))
@@ -218,6 +213,10 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
     private static bool IsRow(string line) => line[0] is '|' or '│';
 
     private static bool IsBorder(string line) => line[0] is '+' or '┌' or '├' or '└';
+
+    // The number of members that raise an alarm varies.
+    [GeneratedRegex("(NOSPACE ){2,}")]
+    private static partial Regex RepeatedAlarmRegex();
 
     /// <summary>Matches an informational log line from etcd's tools.</summary>
     [GeneratedRegex("^(?:\\{\"level\":\"info\"|[0-9T:-]+Z\\tinfo\\t)")]

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Security.Cryptography;
@@ -11,11 +10,11 @@ namespace PaxosStore.Testing.Processes;
 internal sealed class KubeApiServer : IDisposable
 {
     private const string Token = "secret";
-    private readonly Process _process;
+    private readonly BackgroundProcess _process;
     private readonly HttpClient _client;
     private readonly TestCertificates _certificates;
 
-    private KubeApiServer(Process process, int port, string logFile, TestCertificates certificates)
+    private KubeApiServer(BackgroundProcess process, int port, string logFile, TestCertificates certificates)
     {
         _process = process;
         LogFile = logFile;
@@ -28,10 +27,9 @@ internal sealed class KubeApiServer : IDisposable
         _client.DefaultRequestHeaders.Authorization = new AuthenticationHeaderValue("Bearer", Token);
     }
 
-    /// <summary>
-    /// Gets the path of the kube-apiserver, from PAXOSSTORE_KUBE_APISERVER, or null if that is not set.
-    /// </summary>
-    public static string? Program { get; } = Environment.GetEnvironmentVariable("PAXOSSTORE_KUBE_APISERVER");
+    /// <summary>Gets the path at which scripts/real-programs.sh installs kube-apiserver.</summary>
+    public static string Program { get; } =
+        Path.Combine(Repository.Root, "artifacts/tools/kubernetes/bin/kube-apiserver");
 
     public string LogFile { get; }
 
@@ -47,7 +45,6 @@ internal sealed class KubeApiServer : IDisposable
 
         var certificates = new TestCertificates();
         var port = FreePorts.One();
-        var start = new ProcessStartInfo("/bin/sh");
         string[] flags =
         [
             "--etcd-servers",
@@ -80,28 +77,22 @@ internal sealed class KubeApiServer : IDisposable
             "0",
             "--enable-priority-and-fairness=false",
         ];
-        foreach (var argument in (string[])["-c", "exec \"$@\" >\"$0\" 2>&1 </dev/null", At("log"), Program!, .. flags])
+        var process = new BackgroundProcess(At("log"), [Program, .. flags]);
+        var server = new KubeApiServer(process, port, At("log"), certificates);
+        await Poll.TryUntilAsync(async () => server._process.HasExited || await IsReadyAsync(), limit);
+        if (!await IsReadyAsync())
         {
-            start.ArgumentList.Add(argument);
-        }
-
-        var server = new KubeApiServer(Process.Start(start)!, port, At("log"), certificates);
-        var stopwatch = Stopwatch.StartNew();
-        while (await server.TryAsync(HttpMethod.Get, "/readyz") is not { Status: HttpStatusCode.OK })
-        {
-            if (stopwatch.Elapsed > limit || server._process.HasExited)
-            {
-                server.Dispose();
-                throw new TimeoutException(
-                    $"kube-apiserver was not ready within {limit.TotalSeconds} s\n"
-                        + $"{string.Join('\n', File.ReadLines(server.LogFile).TakeLast(20))}"
-                );
-            }
-
-            await Task.Delay(100);
+            server.Dispose();
+            throw new TimeoutException(
+                $"kube-apiserver was not ready within {limit.TotalSeconds} s\n"
+                    + $"{string.Join('\n', File.ReadLines(server.LogFile).TakeLast(20))}"
+            );
         }
 
         return server;
+
+        async Task<bool> IsReadyAsync() =>
+            await server.TryAsync(HttpMethod.Get, "/readyz") is { Status: HttpStatusCode.OK };
     }
 
     /// <summary>Sends a request. The status of the reply is 0 if no answer came.</summary>
@@ -145,12 +136,6 @@ internal sealed class KubeApiServer : IDisposable
 
     public void Dispose()
     {
-        if (!_process.HasExited)
-        {
-            _process.Kill();
-        }
-
-        _process.WaitForExit();
         _process.Dispose();
         _client.Dispose();
         _certificates.Dispose();

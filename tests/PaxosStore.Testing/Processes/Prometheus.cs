@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Text.Json;
 
 namespace PaxosStore.Testing.Processes;
@@ -7,10 +6,10 @@ namespace PaxosStore.Testing.Processes;
 internal sealed class Prometheus : IDisposable
 {
     private static readonly HttpClient Http = new();
-    private readonly Process _process;
+    private readonly BackgroundProcess _process;
     private readonly string _url;
 
-    private Prometheus(Process process, string url)
+    private Prometheus(BackgroundProcess process, string url)
     {
         _process = process;
         _url = url;
@@ -36,40 +35,27 @@ internal sealed class Prometheus : IDisposable
             $"--storage.tsdb.path={Path.Combine(directory, "prometheus")}",
             $"--web.listen-address={address}",
         ];
-        var process = Process.Start(
-            "/bin/sh",
-            ["-c", "exec prometheus \"$@\" >\"$0\" 2>&1", Path.Combine(directory, "prometheus.log"), .. arguments]
-        );
+        var process = new BackgroundProcess(Path.Combine(directory, "prometheus.log"), ["prometheus", .. arguments]);
         return new Prometheus(process, $"http://{address}");
     }
 
     /// <summary>Waits until a query has one result with this value.</summary>
     public async Task WaitAsync(string query, string value, TimeSpan limit)
     {
-        var stopwatch = Stopwatch.StartNew();
-        while (true)
+        var answer = "";
+        if (!await Poll.TryUntilAsync(HasValueAsync, limit, TimeSpan.FromMilliseconds(100)))
         {
-            var answer = await QueryAsync(query);
-            if (answer.Contains($",\"{value}\"]", StringComparison.Ordinal))
-            {
-                return;
-            }
+            throw new TimeoutException($"{query} is not {value}: {answer}\n{await QueryAsync("up")}");
+        }
 
-            if (stopwatch.Elapsed > limit)
-            {
-                throw new TimeoutException($"{query} is not {value}: {answer}\n{await QueryAsync("up")}");
-            }
-
-            await Task.Delay(100);
+        async Task<bool> HasValueAsync()
+        {
+            answer = await QueryAsync(query);
+            return answer.Contains($",\"{value}\"]", StringComparison.Ordinal);
         }
     }
 
-    public void Dispose()
-    {
-        _process.Kill();
-        _process.WaitForExit();
-        _process.Dispose();
-    }
+    public void Dispose() => _process.Dispose();
 
     private async Task<string> QueryAsync(string query)
     {

@@ -46,12 +46,7 @@ internal sealed class BlackboxCampaign(Options options)
 
     /// <summary>Returns the options of each run.</summary>
     public static RunOptions Settings(Options options) =>
-        new()
-        {
-            MinRate = options.MinRate,
-            KeepAll = options.Keep,
-            Failures = Path.Combine(Results.Folder, "failures"),
-        };
+        new() { KeepAll = options.Keep, Failures = Path.Combine(Results.Folder, "failures") };
 
     private IEnumerable<RunPlan> GeneratePlans(Stopwatch clock)
     {
@@ -62,23 +57,22 @@ internal sealed class BlackboxCampaign(Options options)
         }
 
         // Derive the default seed from the time, so that campaigns rarely overlap.
-        var first = options.Seed >= 0 ? options.Seed : (int)(DateTimeOffset.UtcNow.ToUnixTimeSeconds() % 1_000_000_000);
-        var defaultRuns = options.Time == TimeSpan.MaxValue ? 1 : int.MaxValue;
-        var runs = options.Runs >= 0 ? options.Runs : defaultRuns;
-        for (var i = 0; i < runs && clock.Elapsed < options.Time; i++)
+        var first = options.Seed ?? (int)(DateTimeOffset.UtcNow.ToUnixTimeSeconds() % 1_000_000_000);
+        var runs = options.Runs ?? (options.Time is null ? 1 : int.MaxValue);
+        for (var i = 0; i < runs && clock.Elapsed < (options.Time ?? TimeSpan.MaxValue); i++)
         {
             yield return BlackboxRun.PlanOf(first + i);
         }
     }
 
-    private string RequiredRateNote(RunOutcome run) =>
+    private static string RequiredWorkNote(RunOutcome run) =>
         run.Verdict == RunVerdict.Invalid
-            ? $" (needs {Settings(options).MinRateOf(run.Plan):F0}, and a reply for each kind of client)"
+            ? $" (needs {RunOptions.MinOperations} replies, and one for each kind of client)"
             : "";
 
-    private string FormatLine(RunOutcome run, BlackboxTally tally) =>
+    private static string FormatLine(RunOutcome run, BlackboxTally tally) =>
         $"seed {run.Plan.Seed}: {run.Verdict.ToString().ToUpperInvariant()} {run.Plan.Nodes} nodes, "
-        + $"{run.Acknowledged} of {run.Operations} answered, {run.Rate:F0}/s before{RequiredRateNote(run)}, "
+        + $"{run.Acknowledged} of {run.Operations} answered, {run.Rate:F0}/s before{RequiredWorkNote(run)}, "
         + $"{string.Join(", ", run.Clients.Select(c => $"{c.Key} {c.Value.Acknowledged}"))}, "
         + $"{run.Clients.Values.Sum(c => c.Locks)} locks, {run.Clients.Values.Sum(c => c.Sessions)} sessions, "
         + $"{run.WatchEvents} events, {run.LeaderChanges} leader changes, {run.Seconds:F0} s; "

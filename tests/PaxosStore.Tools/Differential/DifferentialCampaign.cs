@@ -60,7 +60,11 @@ internal sealed class DifferentialCampaign(Options options)
 
     private async Task RunAsync(string kind, int seed, int operations, bool server, Stopwatch stopwatch)
     {
-        await using var etcd = await RealEtcd.StartAsync("--bcrypt-cost", "4");
+        await using var etcd = await RealEtcd.StartAsync(
+            overJson: kind is not ("grpc" or "auth"),
+            "--bcrypt-cost",
+            "4"
+        );
         await using var target = server ? await Target.ServerAsync() : await Target.ApiAsync();
         var report = await (
             kind switch
@@ -118,11 +122,10 @@ internal sealed record Target(string Name, string Endpoint, IAsyncDisposable Pro
         return new Target("api", api.Endpoint, api);
     }
 
-    /// <summary>Starts the server through scripts/etcd. PAXOSSTORE_SERVER_DLL overrides the build to use.</summary>
+    /// <summary>Starts the server under test with the flags of etcd.</summary>
     public static async Task<Target> ServerAsync()
     {
-        var launcher = Environment.GetEnvironmentVariable("PAXOSSTORE_LAUNCHER") ?? Path.Combine("scripts", "etcd");
-        var server = await RealEtcd.StartAsync(launcher, ["--bcrypt-cost", "4"]);
+        var server = await RealEtcd.StartAsync(Testing.Processes.Target.PaxosStore.Executable, ["--bcrypt-cost", "4"]);
         return new Target("server", server.Endpoint, server);
     }
 

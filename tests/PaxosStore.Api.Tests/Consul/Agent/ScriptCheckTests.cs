@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Time.Testing;
 using PaxosStore.Api.Consul.Agent;
 using PaxosStore.Api.Consul.Checks;
 using PaxosStore.Api.Consul.Model;
@@ -31,19 +32,19 @@ public sealed class ScriptCheckTests : AgentTestBase
     [SkippableFact]
     public async Task A_timeout_kills_children_and_orphans()
     {
-        var time = new ManualTime();
+        var time = new FakeTimeProvider();
         var ids = Path.Combine(Files, "ids");
         var script =
             $"(sleep 600 & echo $! > {ids}.new); sleep 600 & echo $! $$ >> {ids}.new; mv {ids}.new {ids}; wait";
         var running = new ScriptCheck(["sh", "-c", script], CheckDefinition.Empty).RunAsync(time, default);
-        await Poll.UntilAsync("the script has started its children", () => Task.FromResult(File.Exists(ids)));
+        await Poll.UntilAsync("the script has started its children", () => File.Exists(ids));
         var processes = (await File.ReadAllTextAsync(ids)).Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries);
         Assert.Equal(3, processes.Count(IsRunning));
 
         time.Advance(TimeSpan.FromSeconds(30));
 
         Assert.Equal(new ProbeResult(CheckStatus.Critical, "Timed out (30s) running check"), await running);
-        await Poll.UntilAsync("all processes have ended", () => Task.FromResult(!processes.Any(IsRunning)));
+        await Poll.UntilAsync("all processes have ended", () => !processes.Any(IsRunning));
 
         // A process that has ended has no working directory, even before its parent has noticed.
         static bool IsRunning(string id) => Directory.Exists($"/proc/{id}/cwd/.");

@@ -47,9 +47,8 @@ public sealed partial class JsonAuthTests
     [Trait("Suite", "Long")]
     public async Task Token_authorization_matches_etcd()
     {
-        var missing = RealEtcd.GetSkipReason();
-        Skip.If(missing is not null, missing);
-        await using var etcd = await RealEtcd.StartAsync();
+        RealEtcd.Require();
+        await using var etcd = await RealEtcd.StartAsync(overJson: true);
         await using var api = await ApiHost.StartAsync();
         var theirs = new Session(etcd.Endpoint);
         var ours = new Session(api.Endpoint);

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Text;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Differential;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Api.Tests.Etcd.Http;
 
@@ -65,7 +66,7 @@ public sealed class JsonFuzzTests
         }
 
         await api.Client.PutAsync("alive");
-        Assert.Empty(api.Log.Lines);
+        Assert.Empty(api.Log.Lines());
     }
 
     [Fact]
@@ -89,7 +90,7 @@ public sealed class JsonFuzzTests
                 )
             ).Status
         );
-        Assert.Empty(api.Log.Lines);
+        Assert.Empty(api.Log.Lines());
     }
 
     /// <summary>
@@ -131,19 +132,19 @@ public sealed class JsonFuzzTests
         }
 
         var json = new JsonApi(api.Endpoint);
-        for (var clock = Stopwatch.StartNew(); ; )
-        {
-            var metrics = (await json.GetAsync("/metrics")).Body;
-            if (Sum(metrics, "grpc_server_started_total{") == Sum(metrics, "grpc_server_handled_total{"))
+        var metrics = "";
+        await Poll.UntilAsync(
+            "all calls have ended",
+            async () =>
             {
-                break;
-            }
+                metrics = (await json.GetAsync("/metrics")).Body;
+                return Sum(metrics, "grpc_server_started_total{") == Sum(metrics, "grpc_server_handled_total{");
+            },
+            MaxWait,
+            () => metrics
+        );
 
-            Assert.True(clock.Elapsed < MaxWait, metrics);
-            await Task.Delay(20);
-        }
-
-        Assert.True(api.Log.Lines.Length == 0, string.Join('\n', api.Log.Lines.Distinct()));
+        Assert.True(api.Log.Lines().Length == 0, string.Join('\n', api.Log.Lines().Distinct()));
     }
 
     private static double Sum(string metrics, string name) =>
