@@ -74,7 +74,11 @@ internal static class HttpSetup
     /// Gives up early on a host that is down. A write that is not safe to retry has no attempt timeout, and would spend
     /// its whole time there.
     /// </summary>
-    private static async ValueTask<Stream> ConnectAsync(DnsEndPoint host, TimeSpan timeout, CancellationToken cancellation)
+    private static async ValueTask<Stream> ConnectAsync(
+        DnsEndPoint host,
+        TimeSpan timeout,
+        CancellationToken cancellation
+    )
     {
         var addresses = IPAddress.TryParse(host.Host, out var address)
             ? [address]

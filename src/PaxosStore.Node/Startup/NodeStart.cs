@@ -76,7 +76,6 @@ internal sealed class NodeStart
             Founds = action == StartAction.Found ? Identity.ClusterId : null,
             AllowsChange = Settings.AutoJoin,
             WantsToBeAdded = Settings.JoinUrls.Count > 0,
-            IsMarkedExisting = settings.ClusterState == ClusterState.Existing,
         };
         var peers = Settings.InitialCluster.Values.Concat(Settings.JoinUrls).Select(NodeSettings.FormatUrl);
         return new JoinAttempt(request, peers, Settings.Paxos);
@@ -173,6 +172,7 @@ internal sealed class NodeStart
         )
         {
             Joins = settings.ClusterState == ClusterState.Existing || settings.JoinUrls.Count > 0,
+            IsMarkedExisting = settings.ClusterState == ClusterState.Existing,
             HasPeers = settings.InitialCluster.Count > 1 || settings.JoinUrls.Any(u => u != settings.AdvertisePeerUrl),
             MembersMoved = settings.MembersMoved,
             MaxFeatureLevel = settings.MaxFeatureLevel,
