@@ -44,7 +44,7 @@ internal static class Report
         if (results.OfType<BlackboxResult>().ToArray() is { Length: > 0 } box)
         {
             text.AppendLine(
-                $"| black box | {FormatDuration(box, s => s.Commit)} | {FormatDuration(box, s => s.Date)} | "
+                $"| black box | {FormatRange(box, s => s.Commit)} | {FormatRange(box, s => s.Date)} | "
                     + $"{box.Sum(r => r.Passed + r.Failed):N0} | {box.Sum(r => r.Failed):N0} | "
                     + $"{box.Sum(r => r.Invalid):N0} | {box.Sum(r => r.Operations):N0} | "
                     + $"{box.Sum(r => r.Acknowledged):N0} | {box.Sum(r => r.Unknown):N0} | "
@@ -56,8 +56,8 @@ internal static class Report
         foreach (var kind in results.OfType<SimulatorResult>().GroupBy(r => r.Name))
         {
             text.AppendLine(
-                $"| simulator: {kind.Key} | {FormatDuration([.. kind], s => s.Commit)} | "
-                    + $"{FormatDuration([.. kind], s => s.Date)} | {kind.Sum(r => r.Seeds):N0} seeds | "
+                $"| simulator: {kind.Key} | {FormatRange([.. kind], s => s.Commit)} | "
+                    + $"{FormatRange([.. kind], s => s.Date)} | {kind.Sum(r => r.Seeds):N0} seeds | "
                     + $"{kind.Sum(r => r.Violations):N0} | | | | | | | {kind.Sum(r => r.Seconds) / 3600:F1} |"
             );
         }
@@ -118,7 +118,7 @@ internal static class Report
         return text.ToString();
     }
 
-    private static string FormatDuration(IReadOnlyList<Result> results, Func<RunStamp, string> part)
+    private static string FormatRange(IReadOnlyList<Result> results, Func<RunStamp, string> part)
     {
         var parts = results.Select(r => part(r.Stamp)).Distinct().ToArray();
         return parts.Length < 3 ? string.Join(", ", parts) : $"{parts[0]} … {parts[^1]}";
