@@ -3,6 +3,14 @@
 # assembly for "dotnet". --managed always builds the assembly. With PAXOSTEST_SERVER set, it prints that path.
 set -euo pipefail
 
+case "$*" in
+  "" | --managed) ;;
+  *)
+    sed -n '2,3s/^# //p' "${BASH_SOURCE[0]}" >&2
+    [ "$*" = --help ] && exit || exit 2
+    ;;
+esac
+
 if [ -n "${PAXOSTEST_SERVER:-}" ]; then
   echo "$PAXOSTEST_SERVER"
   exit
