@@ -121,15 +121,17 @@ internal sealed class CallerStore(
     {
         var renews = isLong && command is LeaseKeepAliveCommand;
         await gate.PassAsync(StartupGate.MaxHold, cancellation);
-        var view = store.View;
+
+        // A write can wait for seconds, and must not keep a view: nobody is charged for its old values.
+        var before = store.View.Revision;
         for (var attempt = 1; ; attempt++)
         {
-            var caller = renews && _renewsWithoutAuth ? Caller.Node : await AuthorizeAsync(command, view, cancellation);
+            var caller = renews && _renewsWithoutAuth ? Caller.Node : await AuthorizeAsync(command, cancellation);
             RequestAccount.Current?.OnWrite();
             try
             {
                 var result = await store.ExecuteAsync(command with { Caller = caller, Origin = Origin }, cancellation);
-                Monitor.Audit.RecordCommand(this, command, view.Revision, result);
+                Monitor.Audit.RecordCommand(this, command, before, result);
 
                 RequestAccount.Current?.Charge((long)result.RecordCount * IReadBudget.RecordBytes, scannedBytes: 0);
 
@@ -144,11 +146,11 @@ internal sealed class CallerStore(
             catch (KvException e) when (attempt < GuardedStore.MaxAttempts && IsOutdated(e.Code, caller))
             {
                 // The command was rejected because users or roles changed after the credentials were checked.
-                view = await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
+                await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
             }
             catch (Exception e) when (e is OperationCanceledException or KvException { Outcome: KvOutcome.Unknown })
             {
-                Monitor.Audit.RecordCommand(this, command, view.Revision, result: null);
+                Monitor.Audit.RecordCommand(this, command, before, result: null);
                 throw;
             }
         }
@@ -250,9 +252,9 @@ internal sealed class CallerStore(
     /// Returns the caller of a command. A denied command must not reach the log, because a client without permissions
     /// could otherwise make every member write to its disk. The state machine checks the command again.
     /// </summary>
-    private async ValueTask<Caller?> AuthorizeAsync(KvCommand command, KvView view, CancellationToken cancellation)
+    private async ValueTask<Caller?> AuthorizeAsync(KvCommand command, CancellationToken cancellation)
     {
-        var seen = await IdentifyAsync(view, isFresh: false, cancellation);
+        var seen = await IdentifyAsync(store.View, isFresh: false, cancellation);
         if (!seen.View.Auth.Enabled || seen.View.Check(seen.Caller, command) == KvErrorCode.None)
         {
             return seen.Caller;
