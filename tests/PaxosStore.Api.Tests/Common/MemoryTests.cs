@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Net;
 using System.Net.WebSockets;
+using System.Runtime.InteropServices;
 using System.Text;
 using Etcdserverpb;
 using Google.Protobuf;
@@ -55,6 +56,39 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     public void Dispose() => _etcd.Dispose();
+
+    [Fact]
+    public async Task A_waiting_write_keeps_no_old_values()
+    {
+        var store = _consul.Store;
+        await _etcd.PutAsync("large", new string('x', 100_000));
+        var value = TrackValue();
+        var stall = store.Stall = new TaskCompletionSource();
+        var waiting = _etcd.PutAsync("waiting");
+        await store.Stalled.Task;
+        store.Stall = null;
+
+        await _etcd.PutAsync("large");
+        await store.ExecuteAsync(new CompactCommand(store.View.Revision), default);
+
+        // The store frees compacted history with later writes.
+        for (var round = 0; round < 100 && value.IsAlive; round++)
+        {
+            await _etcd.PutAsync("other");
+            GC.Collect();
+        }
+
+        Assert.False(value.IsAlive);
+        stall.SetResult();
+        await waiting;
+
+        WeakReference TrackValue()
+        {
+            var stored = store.View.Range(new RangeOp(KeyRange.SingleKey("large"u8.ToArray()))).Kvs[0].Value;
+            Assert.True(MemoryMarshal.TryGetArray(stored, out var buffer));
+            return new WeakReference(buffer.Array);
+        }
+    }
 
     [Fact]
     public async Task A_reply_that_can_never_fit_gets_an_error_that_says_so()

@@ -44,6 +44,9 @@ internal sealed partial class ConsulCall
     /// <summary>Whether the request has waited for a change, so that its duration says nothing.</summary>
     internal bool HasBlocked { get; set; }
 
+    /// <summary>Gets or sets whether the request has taken a view of the state.</summary>
+    internal bool HasRead { get; set; }
+
     /// <summary>The store for this client, or null before its first use.</summary>
     internal CallerStore? Store { get; set; }
 

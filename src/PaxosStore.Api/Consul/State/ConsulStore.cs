@@ -45,11 +45,26 @@ internal sealed class ConsulStore(
     /// <summary>This member's latest state, without access control.</summary>
     internal KvView View => store.View;
 
-    internal ValueTask<KvResult> ExecuteAsync(ConsulCall call, KvCommand command) =>
-        ForCaller(call).ExecuteAsync(command, call.Aborted);
+    internal async ValueTask<KvResult> ExecuteAsync(ConsulCall call, KvCommand command)
+    {
+        // A request that has read keeps its view while its write waits, so its connection is charged for that.
+        var connection = call.HasRead ? call.Account?.Connection : null;
+        connection?.OnWaitingForClient(true);
+        try
+        {
+            return await ForCaller(call).ExecuteAsync(command, call.Aborted);
+        }
+        finally
+        {
+            connection?.OnWaitingForClient(false);
+        }
+    }
 
-    internal ValueTask<CallerView> ReadAsync(ConsulCall call, ReadConsistency consistency) =>
-        ForCaller(call).ReadAsync(consistency, call.Aborted);
+    internal ValueTask<CallerView> ReadAsync(ConsulCall call, ReadConsistency consistency)
+    {
+        call.HasRead = true;
+        return ForCaller(call).ReadAsync(consistency, call.Aborted);
+    }
 
     /// <summary>Reads this member's copy of the catalog, which needs no quorum.</summary>
     internal async ValueTask<ConsulCatalog> ReadLocalCatalogAsync(ConsulCall call) =>
