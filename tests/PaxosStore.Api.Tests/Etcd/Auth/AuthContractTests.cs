@@ -136,8 +136,13 @@ public sealed class AuthContractTests : IAsyncLifetime
         {
             _fixture.Api.Store.TimeJump += TimeSpan.FromSeconds(150);
             var before = Deadline(used);
-            await GetAsync("k/1", new Metadata { { "token", used } });
-            await Poll.UntilAsync("the token is extended", () => Deadline(used) != before);
+
+            // A use does not count while the previous renewal is still ending.
+            await Poll.UntilAsync("the token is extended", async () =>
+            {
+                await GetAsync("k/1", new Metadata { { "token", used } });
+                return Deadline(used) != before;
+            });
         }
 
         Assert.Single((await GetAsync("k/1", new Metadata { { "token", used } })).Kvs);
