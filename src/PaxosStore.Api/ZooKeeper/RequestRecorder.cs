@@ -35,7 +35,8 @@ internal sealed class RequestRecorder(CallerStore store, JuteWriter output)
             hasFailed: error is not (ZnodeError.None or ZnodeError.NoNode),
             watches
         );
-        (_since, _recordedBytes) = (now, outputBytes);
+        _since = now;
+        _recordedBytes = outputBytes;
 
         var client = store.Client;
         store.Monitor.Record(client, operation, key, counts);

@@ -622,7 +622,7 @@ internal sealed class CatalogEdit
         write(writer);
         _budget.ChargeBytes(writer.Written.Length);
 
-        // Whatever can be written can be restored.
+        // A restore refuses a longer list, so no command may write one.
         _isIncomplete |= writer.LongestList > RestoreOffer.MaxItems;
         var content = new KeyContent(writer.Written.ToArray(), lease);
         if (Keys.Find(key) == content)
