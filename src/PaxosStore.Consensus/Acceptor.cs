@@ -237,16 +237,18 @@ public sealed partial class Acceptor
     /// <summary>
     /// Handles a message from another cluster, and returns whether this node must stop. A founder without data or a
     /// vote may be a member of that cluster that lost its directory, so it never votes from now on. A sole
-    /// founder needs no peer to start voting, so it stays in that doubt until its first membership change.
+    /// founder needs no peer to start voting, so it stays in that doubt until its first membership change. Once it
+    /// votes, it yields only to messages for voters: a mistaken "member add" elsewhere must not stop a store.
     /// </summary>
     /// <param name="message">The message.</param>
     /// <param name="wasFoundedEmpty">False after a restore or a recovery, when the old cluster may still run.</param>
-    public bool YieldsToOtherCluster(Message message, bool wasFoundedEmpty) =>
-        message is Probe or Prepare or Accept or Confirm or Fetch
-        && (
-            (Chosen == Slot.Zero && _admission.TryYield())
-            || (wasFoundedEmpty && _log.LatestConfiguration is { Version: 0, Members.Length: 1 })
-        );
+    public bool YieldsToOtherCluster(Message message, bool wasFoundedEmpty)
+    {
+        var isForVoter = message is Probe or Prepare or JournalReport;
+        var isForMember = isForVoter || message is Accept or Confirm or Fetch;
+        var isSoleFounder = wasFoundedEmpty && _log.LatestConfiguration is { Version: 0, Members.Length: 1 };
+        return (isForMember && Chosen == Slot.Zero && _admission.TryYield()) || (isForVoter && isSoleFounder);
+    }
 
     /// <summary>
     /// Returns whether to drop a message because the disk is behind and the reply would have to wait for a journal

@@ -55,7 +55,10 @@ internal static class RevertCommands
         if (target.Count + present.Count == 0)
         {
             var hint = znodes ? "a path starts with a slash" : "add --znodes for znodes";
-            throw new CtlException($"no {noun} starts with '{prefix}', neither now nor at {source}: {hint}");
+            throw new CtlException(
+                $"no {noun} starts with '{prefix}', neither now nor at {source}: to undo a delete, choose a point "
+                    + $"before it; {hint}"
+            );
         }
 
         var summary = Show(session, plan, noun);

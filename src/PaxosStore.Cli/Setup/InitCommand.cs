@@ -153,7 +153,7 @@ internal static class InitCommand
                       paxosctl member list
                     """
                 : $"""
-                    Then enable authentication, and check the cluster:
+                    Then enable authentication, unless a migration brings its own users, and check the cluster:
 
                       export {Installation.ClientFileVariable}={Format.Quote(clientFile)}
                       paxosctl user add root

@@ -77,6 +77,43 @@ public sealed class IdentityScenarios
         Assert.False(fleet["b"].Failed.IsCompleted);
     }
 
+    /// <summary>A cluster that has a leader sends neither a probe nor a prepare.</summary>
+    [Fact]
+    public async Task A_sole_founder_stops_when_a_working_cluster_lists_it_as_a_voter()
+    {
+        await using var fleet = await Fleet.FormAsync("", "a", "b", "c");
+        var leader = await fleet.LeaderAsync();
+        var lost = leader == "a" ? "b" : "a";
+        var id = fleet[lost].Store.Status.MemberId;
+        await fleet.StopAsync(lost);
+        await using var single = await Fleet.FormAsync("", "s");
+        await single.PutAsync("s", "k", "v");
+
+        await fleet[leader].Admin.UpdateMemberAsync(id, single.PeerUrl("s"), fleet.End);
+
+        Assert.Contains("does not found a new cluster", await single.FailureAsync("s"), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_member_add_in_another_cluster_does_not_stop_a_single_member(bool nonVoting)
+    {
+        await using var single = await Fleet.FormAsync("", "s");
+        await single.PutAsync("s", "k", "v");
+        await using var other = await Fleet.FormAsync("", "a", "b");
+
+        await other["a"].Admin.AddMemberAsync(single.PeerUrl("s"), nonVoting, other.End);
+
+        await single.LogsAsync("s", "of another cluster");
+        await other.FillAsync("a", "key", 20);
+        await other.StopAsync("a");
+        other.Start("a", ["a", "b"]);
+        await other.PutAsync("a", "k", "after an election");
+        await single.PutAsync("s", "k", "w");
+        Assert.False(single["s"].Failed.IsCompleted);
+    }
+
     private static async Task RecoverAsync(Fleet fleet, string name)
     {
         await fleet.StopAsync(name);
