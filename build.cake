@@ -24,6 +24,11 @@ var published = artifacts + Directory("publish");
 var programsUnderTest = new Dictionary<string, string>();
 var tally = new Tally();
 
+// The in-process tests start neither paxosstore nor paxosctl. The longest come first.
+var inProcessTests = TestProjects("Node", "Api", "Simulator", "Kv", "Consensus");
+var clusterTests = TestProjects("Cluster");
+var programTests = GetFiles("./tests/**/*.Tests.csproj").Except([.. inProcessTests, .. clusterTests], PathComparer.Default).ToArray();
+
 Task("Restore").Does(() => DotNetRestore("./PaxosStore.sln"));
 
 Task("Build")
@@ -35,46 +40,31 @@ Task("Build")
         MSBuildSettings = new DotNetMSBuildSettings { TreatAllWarningsAs = MSBuildTreatAllWarningsAs.Error }.SetMaxCpuCount(2),
     }));
 
-// Most test projects use little CPU, so two run in parallel. The multi-process cluster tests run alone afterward.
-Task("RunTests")
+Task("Test")
     .IsDependentOn("Build")
     .Does(() =>
     {
         CleanDirectory(testResults);
-        var projects = GetFiles("./tests/**/*.Tests.csproj").OrderByDescending(p => p.FullPath).ToLookup(p => p.FullPath.EndsWith("Cluster.Tests.csproj"));
-        Parallel.ForEach(
-            Partitioner.Create(projects[false], EnumerablePartitionerOptions.NoBuffering),
-            new ParallelOptions { MaxDegreeOfParallelism = 2 },
-            project =>
-            {
-                var counts = RunTests(project);
-                lock (tally) tally.Add(counts);
-            });
-        foreach (var project in projects[true]) tally.Add(RunTests(project));
-    });
-
-Task("Test")
-    .IsDependentOn("RunTests")
-    .Does(() => tally.RequireGreen());
-
-Task("RunSimulator")
-    .IsDependentOn("Build")
-    .Does(() =>
-    {
-        var from = Argument("from", FirstSeed());
-        tally.Add(Simulates($"--seeds {seeds} --from {from} --jobs 2"));
-        tally.Add(Simulates($"--whole --seeds {seeds / 40} --from {from} --jobs 2"));
+        RunTests(inProcessTests);
+        RunTests(programTests);
+        RunTests(clusterTests);
+        tally.RequireGreen();
     });
 
 Task("Simulate")
-    .IsDependentOn("RunSimulator")
-    .Does(() => tally.RequireGreen());
+    .IsDependentOn("Build")
+    .Does(() =>
+    {
+        RunSimulator();
+        tally.RequireGreen();
+    });
 
 Task("Bench").IsDependentOn("Build").Does(() => Script("./scripts/bench.sh"));
 
 Task("Cluster").IsDependentOn("Build").Does(() => Script("./scripts/cluster.sh", "up 3"));
 
-Task("Publish").Does(() => PublishNative(published, () => new DotNetMSBuildSettings()));
+// A reused build process would keep its own priority.
+Task("Publish").Does(() => PublishNative(published, () => new DotNetMSBuildSettings { NodeReuse = false }));
 
 Task("Pack").Does(() => PackRelease());
 
@@ -84,16 +74,6 @@ Task("Release")
     {
         ArchiveRelease();
         WriteChecksums();
-    });
-
-// Akka.NET and Blazor do not promise to work natively, so the tests run the executables that ship.
-Task("TestPublished")
-    .IsDependentOn("Build")
-    .IsDependentOn("Publish")
-    .Does(() =>
-    {
-        programsUnderTest["PAXOSTEST_SERVER"] = MakeAbsolute(published + File("paxosstore")).FullPath;
-        programsUnderTest["PAXOSTEST_CTL"] = MakeAbsolute(published + File("paxosctl")).FullPath;
     });
 
 Task("CheckFormat").Does(() =>
@@ -117,14 +97,23 @@ Task("Docs")
     .IsDependentOn("BuildDocs")
     .Does(() => tally.RequireGreen());
 
+// The native compiler and the simulator get the CPU time that the tests leave.
 Task("Ci")
     .IsDependentOn("CheckFormat")
     .IsDependentOn("BuildDocs")
-    .IsDependentOn("TestPublished")
-    .IsDependentOn("RunTests")
-    .IsDependentOn("RunSimulator")
     .Does(() =>
     {
+        CleanDirectory(testResults);
+        Parallel.Invoke(
+            () => RunAtLowPriority($"cake --target=Publish --configuration={configuration}"),
+            () => RunTests(inProcessTests));
+
+        // Akka.NET and Blazor do not promise to work natively, so the tests run the executables that ship.
+        programsUnderTest["PAXOSTEST_SERVER"] = MakeAbsolute(published + File("paxosstore")).FullPath;
+        programsUnderTest["PAXOSTEST_CTL"] = MakeAbsolute(published + File("paxosctl")).FullPath;
+        RunTests(programTests);
+        Parallel.Invoke(RunSimulator, () => RunTests(clusterTests));
+
         System.IO.File.WriteAllText(tallyFile, tally.Report() + "\n");
         Information(tally.ToString());
         tally.RequireGreen();
@@ -132,7 +121,16 @@ Task("Ci")
 
 RunTarget(target);
 
-Counts RunTests(FilePath project)
+FilePath[] TestProjects(params string[] names) =>
+    [.. names.Select(name => MakeAbsolute(File($"./tests/PaxosStore.{name}.Tests/PaxosStore.{name}.Tests.csproj")))];
+
+// Most test projects use little CPU, so two run in parallel.
+void RunTests(FilePath[] projects) => Parallel.ForEach(
+    Partitioner.Create(projects.AsEnumerable(), EnumerablePartitionerOptions.NoBuffering),
+    new ParallelOptions { MaxDegreeOfParallelism = 2 },
+    project => tally.Add(RunProject(project)));
+
+Counts RunProject(FilePath project)
 {
     var name = project.GetFilenameWithoutExtension().ToString();
     var report = (FilePath)(testResults + File(name + ".trx"));
@@ -196,10 +194,19 @@ long FirstSeed()
     return Convert.ToInt64(lines.FirstOrDefault()?[..9] ?? "0", 16);
 }
 
-Counts Simulates(string arguments)
+void RunSimulator()
 {
-    var exit = StartProcess("dotnet", new ProcessSettings { Arguments = $"run -c {configuration} --no-build --project {simulator} -- {arguments}" });
-    return exit == 0 ? new Counts(1, 0, 0) : new Counts(0, 1, 0) { Failures = [$"the simulator with {arguments} ended with exit code {exit}"] };
+    var from = Argument("from", FirstSeed());
+    var run = $"run -c {configuration} --no-build --project {simulator} -- --from {from} --jobs 2";
+    RunAtLowPriority($"{run} --seeds {seeds}");
+    RunAtLowPriority($"{run} --whole --seeds {seeds / 40}");
+}
+
+// Runs a dotnet command, and counts it as one test.
+void RunAtLowPriority(string arguments)
+{
+    var exit = IsRunningOnUnix() ? StartProcess("nice", $"-n 19 dotnet {arguments}") : StartProcess("dotnet", arguments);
+    tally.Add(exit == 0 ? new Counts(1, 0, 0) : new Counts(0, 1, 0) { Failures = [$"dotnet {arguments} ended with exit code {exit}"] });
 }
 
 void Script(string path, string arguments = "")
@@ -216,12 +223,19 @@ record Counts(int Passed, int Failed, int Skipped)
 
 class Tally
 {
+    private readonly object gate = new();
     private Counts sum = new(0, 0, 0);
 
-    public void Add(Counts more) => sum = new(sum.Passed + more.Passed, sum.Failed + more.Failed, sum.Skipped + more.Skipped)
+    public void Add(Counts more)
     {
-        Failures = [.. sum.Failures, .. more.Failures],
-    };
+        lock (gate)
+        {
+            sum = new(sum.Passed + more.Passed, sum.Failed + more.Failed, sum.Skipped + more.Skipped)
+            {
+                Failures = [.. sum.Failures, .. more.Failures],
+            };
+        }
+    }
 
     /// <summary>Returns the failures and then the totals, so that the end of the log explains the result.</summary>
     public string Report() => string.Join("\n", [.. sum.Failures.Select(f => "failed: " + f), ToString()]);

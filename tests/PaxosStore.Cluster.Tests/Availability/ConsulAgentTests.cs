@@ -10,7 +10,7 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Availability;
 
 /// <summary>Two hosts with agents on three members. One run covers all faults, so that their waits overlap.</summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class ConsulAgentTests(ITestOutputHelper output)
 {

@@ -9,7 +9,7 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Availability;
 
 /// <summary>Verifies that the cluster recovers from SIGKILL under load without lost writes or stale reads.</summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public class LeaderKillTests(ITestOutputHelper output)
 {

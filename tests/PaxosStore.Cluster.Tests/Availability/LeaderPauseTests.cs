@@ -6,7 +6,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Availability;
 
 /// <summary>Verifies that a leader does not serve stale reads after a pause.</summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public class LeaderPauseTests
 {

@@ -10,7 +10,7 @@ namespace PaxosStore.Cluster.Tests.Availability;
 /// <summary>
 /// Verifies that membership changes under load cause no lost writes, stale reads or long write outages.
 /// </summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public class MembershipTests(ITestOutputHelper output)
 {

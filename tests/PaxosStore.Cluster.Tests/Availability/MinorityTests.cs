@@ -10,7 +10,7 @@ namespace PaxosStore.Cluster.Tests.Availability;
 /// Verifies that a node without a quorum fails writes and linearizable reads within the request timeout, and still
 /// serves serializable reads.
 /// </summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public class MinorityTests
 {

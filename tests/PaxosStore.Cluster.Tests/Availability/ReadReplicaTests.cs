@@ -10,7 +10,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Availability;
 
 /// <summary>Verifies that a read replica serves all APIs, and that the voters do not depend on it.</summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class ReadReplicaTests : IDisposable
 {

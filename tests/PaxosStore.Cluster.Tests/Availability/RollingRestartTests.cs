@@ -10,7 +10,7 @@ namespace PaxosStore.Cluster.Tests.Availability;
 /// <summary>
 /// Verifies that a rolling restart loses no writes and that clients need at most one retry on another node.
 /// </summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public class RollingRestartTests(ITestOutputHelper output)
 {

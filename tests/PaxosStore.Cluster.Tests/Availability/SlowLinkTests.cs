@@ -10,7 +10,7 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Availability;
 
 /// <summary>Runs three members with default timeouts. A proxy limits what each receives from its peers.</summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class SlowLinkTests(ITestOutputHelper output) : IAsyncLifetime
 {

@@ -7,7 +7,7 @@ namespace PaxosStore.Cluster.Tests.Blackbox;
 /// <summary>
 /// Performs short black-box runs with two faults each. Use <c>scripts/campaign.sh blackbox</c> for longer runs.
 /// </summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public class BlackboxTests(ITestOutputHelper output)
 {

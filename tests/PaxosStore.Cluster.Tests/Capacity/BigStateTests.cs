@@ -9,7 +9,7 @@ namespace PaxosStore.Cluster.Tests.Capacity;
 /// <summary>
 /// Tests a large state: write latency during snapshots, snapshot transfer to a new member under load, and restart time.
 /// </summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public class BigStateTests(ITestOutputHelper output)
 {

@@ -8,7 +8,7 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Capacity;
 
 /// <summary>Verifies that disk and memory usage depend on the live data, not on the number of writes.</summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public class BoundedLogTests(ITestOutputHelper output)
 {

@@ -11,7 +11,7 @@ namespace PaxosStore.Cluster.Tests.Capacity;
 /// <summary>
 /// Verifies that history does not exhaust the quota, and that sessions and health checks survive a full store.
 /// </summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class FullStoreTests
 {

@@ -7,7 +7,7 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Capacity;
 
 /// <summary>A node with the default quota refuses writes before it reaches its memory limit.</summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public class MemoryLimitTests(ITestOutputHelper output)
 {

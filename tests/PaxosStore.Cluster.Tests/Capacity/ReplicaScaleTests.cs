@@ -13,7 +13,7 @@ namespace PaxosStore.Cluster.Tests.Capacity;
 /// Measures the CPU per write of three voters, with watchers on the voters and on two read replicas.
 /// The full profile has 10,000 watchers.
 /// </summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public class ReplicaScaleTests(ITestOutputHelper output)
 {

@@ -12,7 +12,7 @@ namespace PaxosStore.Cluster.Tests.Capacity;
 /// Verifies that one node handles many watchers, leases and connections. The full profile runs these tests at
 /// full size.
 /// </summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public class ScaleTests(ITestOutputHelper output)
 {

@@ -8,7 +8,6 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Compatibility;
 
 /// <summary>Programs made for Consul, unmodified, on real clusters.</summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed partial class ConsulTests
 {

@@ -9,7 +9,6 @@ namespace PaxosStore.Cluster.Tests.Compatibility;
 /// Verifies that each of three nodes returns the same replies, errors, revisions and events as etcd for random
 /// requests.
 /// </summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class DifferentialTests(ITestOutputHelper output)
 {

@@ -6,7 +6,6 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Compatibility;
 
 /// <summary>PaxosStore.Client against real processes.</summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class DotNetClientTests(ITestOutputHelper output)
 {

@@ -11,7 +11,6 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Compatibility;
 
 /// <summary>Runs the unmodified dotnet-etcd package against a three-node cluster.</summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<DotnetEtcdTests.ThreeNodes>
 {

@@ -6,7 +6,6 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Compatibility;
 
 /// <summary>Verifies that etcdctl prints the same output for PaxosStore and etcd.</summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public partial class EtcdctlTests(ITestOutputHelper output)
 {

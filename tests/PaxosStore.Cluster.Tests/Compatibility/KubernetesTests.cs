@@ -9,7 +9,7 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Compatibility;
 
 /// <summary>Verifies that kube-apiserver sees every change in order while the leader is killed.</summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class KubernetesTests(ITestOutputHelper output)
 {

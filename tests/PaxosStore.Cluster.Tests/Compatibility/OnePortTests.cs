@@ -4,7 +4,6 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Compatibility;
 
 /// <summary>Verifies that one port serves gRPC, JSON, health probes and metrics.</summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class OnePortTests
 {

@@ -3,7 +3,6 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Compatibility;
 
 /// <summary>Runs Debian's python3-etcd3 against a three-node cluster, using <c>python_etcd3.py</c>.</summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class PythonEtcd3Tests
 {

@@ -9,7 +9,7 @@ namespace PaxosStore.Cluster.Tests.Fuzzing;
 /// Under broken requests a node stays up, answers quickly, needs little memory and logs no error.
 /// The full profile attacks each API for ten minutes.
 /// </summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public class FuzzTests(ITestOutputHelper output)
 {

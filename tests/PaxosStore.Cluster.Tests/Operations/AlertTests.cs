@@ -10,7 +10,7 @@ namespace PaxosStore.Cluster.Tests.Operations;
 /// <summary>
 /// Evaluates the alert rules on the metrics of live nodes: each state fires exactly the right alerts.
 /// </summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public class AlertTests
 {

@@ -4,7 +4,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Operations;
 
 /// <summary>No web page can use a member's HTTP ports unless the operator allows it.</summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 public sealed class BrowserPolicyTests
 {
     private const string Range = "v3/kv/range";

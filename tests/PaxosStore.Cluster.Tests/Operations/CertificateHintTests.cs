@@ -3,7 +3,6 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Operations;
 
 /// <summary>Tests the advice of <c>paxosctl</c> when it and a member disagree about client certificates.</summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class CertificateHintTests
 {

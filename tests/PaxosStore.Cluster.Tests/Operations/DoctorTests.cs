@@ -9,7 +9,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Operations;
 
 /// <summary>Plants problems in real processes, and checks that <c>paxosctl doctor</c> reports exactly those.</summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class DoctorTests : IDisposable
 {

@@ -6,7 +6,6 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Operations;
 
 /// <summary>Checks the queries of <c>config/grafana-dashboard.json</c>.</summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class GrafanaDashboardTests : IDisposable
 {

@@ -4,7 +4,6 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Operations;
 
 /// <summary>Tests scripts/etcd, which starts PaxosStore for programs that launch an etcd executable.</summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class LauncherTests : IDisposable
 {

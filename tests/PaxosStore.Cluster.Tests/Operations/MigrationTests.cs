@@ -10,7 +10,6 @@ namespace PaxosStore.Cluster.Tests.Operations;
 /// <summary>
 /// Verifies that snapshots migrate data from etcd to PaxosStore and back without changing query results.
 /// </summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class MigrationTests
 {

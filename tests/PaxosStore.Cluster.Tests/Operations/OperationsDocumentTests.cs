@@ -4,7 +4,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Operations;
 
 /// <summary>Installs three hosts as docs/operate/install.md says, and runs all other procedures on them.</summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public class OperationsDocumentTests
 {

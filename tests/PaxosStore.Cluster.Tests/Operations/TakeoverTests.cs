@@ -8,7 +8,6 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Operations;
 
 /// <summary>A member takes etcd's port after a migration, and never before.</summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class TakeoverTests
 {

@@ -13,7 +13,7 @@ namespace PaxosStore.Cluster.Tests.Pressure;
 /// Sends the most expensive form of every request from 50 connections to three nearly full members with 512 MB. CI
 /// runs a slice, and the full profile all. <c>PAXOSTEST_PRESSURE</c> selects attacks by a regular expression.
 /// </summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class PressureTests(ITestOutputHelper output)
 {

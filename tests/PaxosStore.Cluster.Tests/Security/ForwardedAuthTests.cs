@@ -10,7 +10,6 @@ namespace PaxosStore.Cluster.Tests.Security;
 /// <summary>
 /// Verifies that a follower makes the same authorization decisions as the leader for every row of the matrix.
 /// </summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class ForwardedAuthTests
 {

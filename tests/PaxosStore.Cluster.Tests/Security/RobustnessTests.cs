@@ -7,7 +7,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Security;
 
 /// <summary>Verifies that a node keeps serving, with stable memory usage, while its ports are attacked.</summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public class RobustnessTests
 {

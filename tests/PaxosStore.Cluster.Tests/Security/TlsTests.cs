@@ -9,7 +9,6 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Security;
 
 /// <summary>With TLS a node encrypts all traffic, and accepts only certificates of the right authority.</summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class TlsTests
 {

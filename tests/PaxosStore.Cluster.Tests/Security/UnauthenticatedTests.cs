@@ -7,7 +7,6 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Security;
 
 /// <summary>Verifies that an unauthenticated client can neither read data nor exhaust the server's memory.</summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class UnauthenticatedTests
 {

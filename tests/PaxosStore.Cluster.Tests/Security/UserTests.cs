@@ -6,7 +6,6 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Security;
 
 /// <summary>Verifies that all members share users, roles and tokens.</summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class UserTests
 {

@@ -10,7 +10,6 @@ namespace PaxosStore.Cluster.Tests.Storage;
 /// Verifies that a node with damaged data either recovers from its peers, or refuses to start and logs
 /// recovery instructions. It must never serve wrong data or vote without its earlier promises.
 /// </summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class DamagedDataTests(ITestOutputHelper output)
 {

@@ -5,7 +5,6 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Storage;
 
 /// <summary>Tests data directory locking, graceful shutdown and restart.</summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class DataDirectoryTests
 {

@@ -8,7 +8,6 @@ namespace PaxosStore.Cluster.Tests.Storage;
 /// <summary>
 /// Verifies that a node exits at the first failed write or flush, and that no acknowledged write is lost.
 /// </summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class DiskFaultTests
 {

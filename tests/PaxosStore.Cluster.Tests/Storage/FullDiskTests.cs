@@ -10,7 +10,7 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Storage;
 
 /// <summary>Verifies that a node with a full disk keeps serving reads and resumes voting when space is freed.</summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public class FullDiskTests(ITestOutputHelper output)
 {

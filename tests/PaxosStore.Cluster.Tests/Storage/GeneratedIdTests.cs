@@ -7,7 +7,6 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Storage;
 
 /// <summary>A restored or new store honors no earlier lease or session, and repeats no generated ID.</summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class GeneratedIdTests
 {

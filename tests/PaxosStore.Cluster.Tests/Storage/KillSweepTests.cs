@@ -12,7 +12,6 @@ namespace PaxosStore.Cluster.Tests.Storage;
 /// Verifies that a node loses no acknowledged write when it is killed at any write or flush. Frequent snapshots ensure
 /// that the kills also interrupt snapshots and log truncation.
 /// </summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class KillSweepTests(ITestOutputHelper output)
 {

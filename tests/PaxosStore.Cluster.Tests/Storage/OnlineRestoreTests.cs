@@ -7,7 +7,7 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Storage;
 
 /// <summary>Kills the leader during restores.</summary>
-[Collection(ProcessCollection.Name)]
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class OnlineRestoreTests(ITestOutputHelper output)
 {

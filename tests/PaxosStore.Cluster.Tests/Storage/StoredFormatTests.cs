@@ -9,7 +9,6 @@ namespace PaxosStore.Cluster.Tests.Storage;
 /// Every version reads its own backups, and the data directories and backups in <c>Fixtures/</c>. Never replace the
 /// fixture of a released level.
 /// </summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class StoredFormatTests
 {

@@ -8,7 +8,6 @@ using static PaxosStore.Testing.ZkRequest;
 namespace PaxosStore.Cluster.Tests.ZooKeeper;
 
 /// <summary>Tests TLS, certificate-based ACLs and user authentication on the ZooKeeper API.</summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class ZooKeeperAccessTests : IDisposable
 {

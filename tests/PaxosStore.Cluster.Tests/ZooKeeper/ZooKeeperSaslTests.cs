@@ -5,7 +5,6 @@ using static PaxosStore.Testing.ZkRequest;
 namespace PaxosStore.Cluster.Tests.ZooKeeper;
 
 /// <summary>Migrates a secured ZooKeeper, and compares what its clients see before and after.</summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class ZooKeeperSaslTests
 {

@@ -6,7 +6,6 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.ZooKeeper;
 
 /// <summary>Runs unmodified ZooKeeper clients against a real cluster.</summary>
-[Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed partial class ZooKeeperTests(Ensemble ensemble, ITestOutputHelper output) : IClassFixture<Ensemble>
 {
