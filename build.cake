@@ -27,7 +27,7 @@ var tally = new Tally();
 // The in-process tests start neither paxosstore nor paxosctl. The longest come first.
 var inProcessTests = TestProjects("Node", "Api", "Simulator", "Kv", "Consensus");
 var clusterTests = TestProjects("Cluster");
-var programTests = GetFiles("./tests/**/*.Tests.csproj").Except([.. inProcessTests, .. clusterTests], PathComparer.Default).ToArray();
+var programTests = GetFiles("./tests/**/*.Tests.csproj").Except<FilePath>([.. inProcessTests, .. clusterTests], PathComparer.Default).ToArray();
 
 Task("Restore").Does(() => DotNetRestore("./PaxosStore.sln"));
 

@@ -81,6 +81,23 @@ public sealed class QuotaTests
         Assert.IsType<ZnodeConnectResult>(_machine.Run(connect with { Id = first.Session.Id }));
     }
 
+    [Fact]
+    public void Anonymous_ZooKeeper_sessions_cannot_fill_the_store()
+    {
+        Configure(Automatic, quotaBytes: 16 << 20);
+        var connect = new ZnodeConnectCommand(0, new byte[32], 10_000);
+        var first = Assert.IsType<ZnodeConnectResult>(_machine.Run(connect));
+
+        var sessions = Enumerable.Range(0, 100_000).TakeWhile(_ => _machine.Run(connect) is not RefusedResult).Count();
+
+        Assert.InRange(sessions, 8_000, 10_000);
+        Assert.Empty(_machine.View.Alarms);
+        Assert.True(TryPut("key", Large));
+        Assert.IsType<ZnodeConnectResult>(_machine.Run(connect with { Id = first.Session.Id }));
+        _machine.Run(new ZnodeCloseCommand(first.Session with { Epoch = _machine.View.Revision }));
+        Assert.IsType<ZnodeConnectResult>(_machine.Run(connect));
+    }
+
     [Theory]
     [InlineData(0)]
     [InlineData(1_000)]

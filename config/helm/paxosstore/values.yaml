@@ -54,7 +54,7 @@ zookeeper:
 # More flags of paxosstore, such as --auto-compaction-retention=1h.
 extraArgs: []
 
-# A member needs three times its live data plus 200 MB.
+# A member needs six times its quota, and at least 512 MB.
 resources:
   requests:
     cpu: 250m

@@ -82,7 +82,7 @@ internal static class RecoverCommand
     private static string FormatNextSteps(NodeDirectory directory, string marker) =>
         $"""
             {directory.Path} is marked. Now {directory.HowToStart}.
-            The node forms a single-member cluster with a new cluster ID. It keeps the old journal and snapshots
+            The member forms a cluster of its own, with a new cluster ID. It keeps the old journal and snapshots
             as *.replaced-N; delete them once the new cluster has a backup.
 
             Then bring back the other members, one at a time. Run 'paxosctl member add PEER-URL', and start the

@@ -26,6 +26,9 @@ internal readonly struct Quota(KvState state)
     /// </summary>
     public long CacheBytes => Math.Clamp(Limit / 8, MinCacheBytes, MaxCacheBytes);
 
+    /// <summary>The space for ZooKeeper sessions. They need no credentials, so they must not fill the store.</summary>
+    public long MaxSessionBytes => Math.Max(Limit / 8, MinCacheBytes);
+
     /// <summary>Whether a command may write a new version of a record that does not grow.</summary>
     public bool AllowsRewrite => CompactsAutomatically || FitsReserve(0);
 

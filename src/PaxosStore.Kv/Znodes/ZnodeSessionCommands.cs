@@ -7,7 +7,8 @@ namespace PaxosStore.Kv.Znodes;
 /// <summary>
 /// Opens a ZooKeeper session, or moves an existing session to a new connection. Fails with
 /// <see cref="KvErrorCode.SessionNotFound"/> if the session has ended or the secret is wrong. It may use the quota
-/// reserve, because a client must connect before it can delete data.
+/// reserve, because a client must connect before it can delete data. Fails with <see cref="KvErrorCode.NoSpace"/> if
+/// sessions take an eighth of the quota.
 /// </summary>
 /// <param name="Id">The session to resume; 0 opens a new one.</param>
 /// <param name="Secret">The hash of the session's password.</param>
@@ -37,7 +38,7 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
             return new RefusedResult(KvErrorCode.SessionNotFound);
         }
 
-        if (!state.Quota.AllowsRewrite)
+        if (!state.Quota.AllowsRewrite || (Id == 0 && !HasRoomForSession(state)))
         {
             return new RefusedResult(KvErrorCode.NoSpace);
         }
@@ -48,6 +49,12 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
         store.Put(ZnodeKeys.Session(id), Secret.ToArray(), id, null);
         store.Commit();
         return new ZnodeConnectResult(new ZnodeSession(id, store.Revision));
+    }
+
+    private static bool HasRoomForSession(KvState state)
+    {
+        var sessions = state.Store.Reader.CountUnder(ZnodeKeys.Of(ZnodeKeys.Sessions, ""));
+        return sessions * (SessionBytes + Quota.LeaseBytes) < state.Quota.MaxSessionBytes;
     }
 }
 
