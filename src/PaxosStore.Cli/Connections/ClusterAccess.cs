@@ -18,6 +18,7 @@ internal sealed class ClusterAccess(Session session, bool isSource = false) : ID
     private readonly List<PaxosStoreClient> _clients = [];
     private PaxosStoreClient? _client;
     private SslClientAuthenticationOptions? _tls;
+    private bool _isUserShared;
 
     /// <summary>Gets the user and the password, or null. <see cref="ReadCredentialsAsync"/> sets them.</summary>
     internal (string Name, string Password)? Credentials { get; private set; }
@@ -28,8 +29,8 @@ internal sealed class ClusterAccess(Session session, bool isSource = false) : ID
     /// <summary>Gets the client for all endpoints.</summary>
     internal PaxosStoreClient Client => _client ??= Create(Endpoints, Timeout, Credentials);
 
-    /// <summary>Whether a member ignored the user because authentication is disabled.</summary>
-    internal bool IsUserIgnored => _clients.Exists(client => client.Auth.IsUserIgnored);
+    /// <summary>Whether a member without authentication ignored the user, and no migration source got it.</summary>
+    internal bool IsUserIgnored => !_isUserShared && _clients.Exists(client => client.Auth.IsUserIgnored);
 
     /// <summary>Gets the TLS settings for https endpoints. The files are read once.</summary>
     internal SslClientAuthenticationOptions Tls => _tls ??= ReadTls();
@@ -56,6 +57,7 @@ internal sealed class ClusterAccess(Session session, bool isSource = false) : ID
         if (isSource && session.GetSetting(SourceOptions.User) is null)
         {
             Credentials = session.Cluster.Credentials;
+            session.Cluster._isUserShared = true;
             return;
         }
 
