@@ -65,6 +65,9 @@ public sealed class IdentityScenarios
         await fleet.EventuallyAsync("b votes", () =>
             fleet["b"].Store.Status is { IsNonVoting: false, LacksVote: false }
         );
+
+        // Only a voter stops the founder. These votes record in the journal of b that its promotion is chosen.
+        await fleet.FillAsync("a", "key", 5);
         await fleet.StopAsync("b");
         await fleet.StopAsync("a");
         fleet.Wipe("a");
