@@ -76,31 +76,17 @@ Task("Release")
         WriteChecksums();
     });
 
-Task("CheckFormat").Does(() =>
-{
-    var exit = StartProcess("dotnet", "csharpier check .");
-    tally.Add(exit == 0 ? new Counts(1, 0, 0) : new Counts(0, 1, 0) { Failures = ["the format check: run 'dotnet csharpier format .'"] });
-});
-
-// The API reference comes from the assemblies that Build made.
-Task("BuildDocs")
+Task("Docs")
     .IsDependentOn("Build")
     .Does(() =>
     {
-        CleanDirectory(artifacts + Directory("docs"));
-        CleanDirectory(artifacts + Directory("docs-api"));
-        var exit = StartProcess("dotnet", "docfx docfx.json --warningsAsErrors");
-        tally.Add(exit == 0 ? new Counts(1, 0, 0) : new Counts(0, 1, 0) { Failures = ["the site: run 'dotnet cake --target=Docs'"] });
+        BuildDocs();
+        tally.RequireGreen();
     });
 
-Task("Docs")
-    .IsDependentOn("BuildDocs")
-    .Does(() => tally.RequireGreen());
-
-// The native compiler and the simulator get the CPU time that the tests leave.
+// The native compiler, the format check, the site and the simulator get the CPU time that the tests leave.
 Task("Ci")
-    .IsDependentOn("CheckFormat")
-    .IsDependentOn("BuildDocs")
+    .IsDependentOn("Build")
     .Does(() =>
     {
         CleanDirectory(testResults);
@@ -112,7 +98,14 @@ Task("Ci")
         programsUnderTest["PAXOSTEST_SERVER"] = MakeAbsolute(published + File("paxosstore")).FullPath;
         programsUnderTest["PAXOSTEST_CTL"] = MakeAbsolute(published + File("paxosctl")).FullPath;
         RunTests(programTests);
-        Parallel.Invoke(RunSimulator, () => RunTests(clusterTests));
+        Parallel.Invoke(
+            () =>
+            {
+                RunAtLowPriority("csharpier check .");
+                BuildDocs();
+                RunSimulator();
+            },
+            () => RunTests(clusterTests));
 
         System.IO.File.WriteAllText(tallyFile, tally.Report() + "\n");
         Information(tally.ToString());
@@ -185,6 +178,14 @@ string PortableRuntime()
 {
     var system = IsRunningOnLinux() ? "linux" : IsRunningOnMacOs() ? "osx" : "win";
     return $"{system}-{System.Runtime.InteropServices.RuntimeInformation.OSArchitecture.ToString().ToLowerInvariant()}";
+}
+
+// The API reference comes from the assemblies that Build made.
+void BuildDocs()
+{
+    CleanDirectory(artifacts + Directory("docs"));
+    CleanDirectory(artifacts + Directory("docs-api"));
+    RunAtLowPriority("docfx docfx.json --warningsAsErrors");
 }
 
 // Each commit runs other seeds, and a failure can be repeated.
