@@ -27,8 +27,9 @@ preflight() {
 }
 
 # start_api_server [FLAG...]
+# At -v 1, kube-apiserver logs it when it closes the watch of a slow client.
 start_api_server() {
-  start kube-apiserver a kube-apiserver --etcd-servers "${etcd_urls:-$(member_urls 2379)}" "$@" \
+  start kube-apiserver a kube-apiserver -v 1 --etcd-servers "${etcd_urls:-$(member_urls 2379)}" "$@" \
     --tls-cert-file pki/apiserver.crt --tls-private-key-file pki/apiserver.key --client-ca-file pki/ca.crt \
     --service-account-key-file pki/sa.pub --service-account-signing-key-file pki/sa.key \
     --service-account-issuer https://kubernetes.default.svc --service-cluster-ip-range 10.96.0.0/16
