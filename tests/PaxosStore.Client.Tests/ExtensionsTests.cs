@@ -48,21 +48,23 @@ public class ExtensionsTests
     {
         await using var server = await StartStoreAsync();
         using var direct = new PaxosStoreClient(server.Endpoint);
-        using var link = new FaultyLink(
+        using var faulty = new FaultyClient(
             new PaxosStoreClientOptions { Endpoints = [server.Endpoint], RequestTimeout = TimeSpan.FromSeconds(0.5) }
         );
         await direct.PutAsync("shop/Old", "1");
-        link.Cut();
-        Assert.Throws<PaxosStoreException>(() => new ConfigurationBuilder().AddPaxosStore(link.Client, "shop").Build());
+        faulty.Cut();
+        Assert.Throws<PaxosStoreException>(() =>
+            new ConfigurationBuilder().AddPaxosStore(faulty.Client, "shop").Build()
+        );
         using var configuration = new ConfigurationManager();
-        configuration.AddPaxosStore(link.Client, "shop", optional: true);
-        link.Heal();
+        configuration.AddPaxosStore(faulty.Client, "shop", optional: true);
+        faulty.Heal();
         await UntilAsync(() => configuration["Old"] == "1");
 
-        link.Cut();
+        faulty.Cut();
         await direct.DeleteAsync("shop/Old");
         await direct.Maintenance.CompactAsync((await direct.PutAsync("shop/New", "2")).Revision);
-        link.Heal();
+        faulty.Heal();
         await UntilAsync(() => configuration["New"] == "2");
         Assert.Null(configuration["Old"]);
     }
@@ -70,10 +72,10 @@ public class ExtensionsTests
     [Fact]
     public void Optional_configuration_does_not_wait_for_the_request_timeout()
     {
-        using var link = new FaultyLink(FreeUrl());
+        using var faulty = new FaultyClient(FreeUrl());
         using var configuration = new ConfigurationManager();
         var errors = new ConcurrentQueue<Exception>();
-        configuration.AddPaxosStore(link.Client, "shop", optional: true, errors.Enqueue);
+        configuration.AddPaxosStore(faulty.Client, "shop", optional: true, errors.Enqueue);
         Assert.IsType<TimeoutException>(Assert.Single(errors));
     }
 

@@ -17,14 +17,14 @@ public class NewStoreTests
         await created.Client.PutAsync("other", "1");
         await created.Client.PutAsync("other", "2");
         await using var old = await StartStoreAsync();
-        using var link = new FaultyLink(old.Endpoint);
+        using var faulty = new FaultyClient(old.Endpoint);
         var errors = new ConcurrentQueue<Exception>();
         using var configuration = new ConfigurationManager();
-        configuration.AddPaxosStore(link.Client, "shop", onError: errors.Enqueue);
+        configuration.AddPaxosStore(faulty.Client, "shop", onError: errors.Enqueue);
         await old.Client.PutAsync("shop/Host", "old");
         await UntilAsync(() => configuration["Host"] == "old");
 
-        link.Redirect(created.Endpoint);
+        faulty.Redirect(created.Endpoint);
 
         await UntilAsync(() => configuration["Host"] == "new");
         Assert.Empty(errors);
@@ -36,12 +36,12 @@ public class NewStoreTests
     {
         await using var old = await ApiHost.StartAsync();
         await using var created = await ApiHost.StartAsync();
-        using var link = new FaultyLink(old.Endpoint);
-        await link.Client.PutAsync("k", "v");
-        await using var watch = link.Client.WatchAsync(new WatchRequest(KeyRange.Prefix("k"))).GetAsyncEnumerator();
+        using var faulty = new FaultyClient(old.Endpoint);
+        await faulty.Client.PutAsync("k", "v");
+        await using var watch = faulty.Client.WatchAsync(new WatchRequest(KeyRange.Prefix("k"))).GetAsyncEnumerator();
         await watch.NextAsync();
 
-        link.Redirect(created.Endpoint);
+        faulty.Redirect(created.Endpoint);
 
         await FailsAsync(StoreError.Compacted, watch.MoveNextAsync().AsTask());
     }

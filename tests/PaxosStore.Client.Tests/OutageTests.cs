@@ -17,11 +17,11 @@ public class OutageTests
     [Fact]
     public async Task A_try_fails_in_time_and_does_not_report_contention()
     {
-        using var link = new FaultyLink(FreeUrl());
+        using var faulty = new FaultyClient(FreeUrl());
         var watch = Stopwatch.StartNew();
         await Task.WhenAll(
-            FailsAsync(StoreError.Unavailable, link.Client.TryLockAsync("lock", TimeSpan.Zero)),
-            FailsAsync(StoreError.Unavailable, link.Client.TryLockAsync("lock", TimeSpan.FromMilliseconds(100)))
+            FailsAsync(StoreError.Unavailable, faulty.Client.TryLockAsync("lock", TimeSpan.Zero)),
+            FailsAsync(StoreError.Unavailable, faulty.Client.TryLockAsync("lock", TimeSpan.FromMilliseconds(100)))
         );
         Assert.InRange(watch.Elapsed, TimeSpan.Zero, Promptly);
     }
@@ -30,23 +30,23 @@ public class OutageTests
     public async Task Waiters_tell_an_outage_from_a_timeout_and_leave_the_queue_afterwards()
     {
         await using var server = await StartStoreAsync();
-        using var link = new FaultyLink(server.Endpoint);
+        using var faulty = new FaultyClient(server.Endpoint);
         await using var held = await server.Client.LockAsync("lock");
         using var cancel = new CancellationTokenSource();
         var time = new FakeTimeProvider();
-        var canceled = link.Client.LockAsync("lock", LongLease, cancel.Token);
-        var expired = link.Client.LockAsync("lock", LongLease with { TimeProvider = time });
+        var canceled = faulty.Client.LockAsync("lock", LongLease, cancel.Token);
+        var expired = faulty.Client.LockAsync("lock", LongLease with { TimeProvider = time });
         await server.Client.UntilCountAsync("lock/", 3);
-        var timed = link.Client.TryLockAsync("lock", TimeSpan.FromSeconds(1), LongLease);
+        var timed = faulty.Client.TryLockAsync("lock", TimeSpan.FromSeconds(1), LongLease);
 
-        link.Cut();
+        faulty.Cut();
         await cancel.CancelAsync();
         time.Advance(Limit);
 
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => canceled.WaitAsync(Promptly));
         await FailsAsync(StoreError.Unavailable, expired.WaitAsync(Promptly));
         await FailsAsync(StoreError.Unavailable, timed.WaitAsync(Promptly));
-        link.Heal();
+        faulty.Heal();
         await server.Client.UntilCountAsync("lock/", 1).WaitAsync(Promptly);
     }
 
@@ -70,7 +70,7 @@ public class OutageTests
         listener.Start();
         using var log = FakeLogs.Warnings();
         using var loggers = new LoggerFactory([log]);
-        using var link = new FaultyLink(
+        using var faulty = new FaultyClient(
             new PaxosStoreClientOptions
             {
                 Endpoints = [api.Endpoint],
@@ -79,11 +79,11 @@ public class OutageTests
             }
         );
         var time = new FakeTimeProvider();
-        var lease = await link.Client.CreateLeaseAsync(LongLease with { TimeProvider = time });
+        var lease = await faulty.Client.CreateLeaseAsync(LongLease with { TimeProvider = time });
 
-        link.Cut();
-        await FailsAsync(StoreError.Unavailable, link.Client.GetAsync("k"));
-        await FailsAsync(StoreError.Unavailable, link.Client.GetAsync("k"));
+        faulty.Cut();
+        await FailsAsync(StoreError.Unavailable, faulty.Client.GetAsync("k"));
+        await FailsAsync(StoreError.Unavailable, faulty.Client.GetAsync("k"));
         time.Advance(Limit);
         await UntilAsync(() => lease.Lost.IsCancellationRequested && log.Lines().Length >= 2);
 

@@ -128,13 +128,13 @@ public class RetryTests
     public async Task A_write_fails_over_from_an_unresponsive_member()
     {
         await using var server = await StartStoreAsync();
-        using var link = new FaultyLink(
+        using var faulty = new FaultyClient(
             server.Endpoint,
             server.Endpoint.Replace("127.0.0.1", "localhost", StringComparison.Ordinal)
         );
-        await link.Client.PutAsync("k", "1");
-        link.LoseReplies();
-        await link.Client.PutAsync("k", "2");
+        await faulty.Client.PutAsync("k", "1");
+        faulty.LoseReplies();
+        await faulty.Client.PutAsync("k", "2");
         Assert.Equal(2, (await server.Client.GetAsync("k"))!.Version);
     }
 
@@ -143,21 +143,21 @@ public class RetryTests
     {
         await using var server = await StartStoreAsync();
         using var direct = new PaxosStoreClient(server.Endpoint);
-        using var link = new FaultyLink(server.Endpoint);
-        await using var watch = link.Client.WatchAsync(new WatchRequest("k")).GetAsyncEnumerator();
+        using var faulty = new FaultyClient(server.Endpoint);
+        await using var watch = faulty.Client.WatchAsync(new WatchRequest("k")).GetAsyncEnumerator();
         await watch.NextAsync();
         for (var version = 1; version <= 3; version++)
         {
-            link.Cut();
+            faulty.Cut();
             await direct.PutAsync("k", "v");
-            link.Heal();
+            faulty.Heal();
             Assert.Equal(version, Assert.Single((await watch.NextAsync()).Events).Entry.Version);
         }
 
-        link.Cut();
+        faulty.Cut();
         await direct.PutAsync("k", "missed");
         await direct.Maintenance.CompactAsync((await direct.PutAsync("k", "v")).Revision);
-        link.Heal();
+        faulty.Heal();
         await FailsAsync(StoreError.Compacted, watch.NextAsync());
     }
 
@@ -166,16 +166,16 @@ public class RetryTests
     {
         await using var server = await StartStoreAsync();
         using var direct = new PaxosStoreClient(server.Endpoint);
-        using var link = new FaultyLink(server.Endpoint);
+        using var faulty = new FaultyClient(server.Endpoint);
         await direct.CommitAsync(Transaction.Of(Operation.Put("gone", "1"), Operation.Put("same", "1")));
-        await using var states = link.Client.ObserveAsync(KeyRange.All).GetAsyncEnumerator();
+        await using var states = faulty.Client.ObserveAsync(KeyRange.All).GetAsyncEnumerator();
         await states.NextAsync();
 
-        link.Cut();
+        faulty.Cut();
         await direct.DeleteAsync("gone");
         await direct.PutAsync("new", "1");
         await direct.Maintenance.CompactAsync((await direct.PutAsync("new", "2")).Revision);
-        link.Heal();
+        faulty.Heal();
 
         var state = await states.NextAsync();
         Assert.Equal(["new", "same"], state.Entries.Keys.Select(key => key.ToString()));
@@ -224,15 +224,15 @@ public class RetryTests
     )
     {
         using var root = SignIn(endpoint, "root");
-        using var link = new FaultyLink(endpoint);
-        await link.Client.PutAsync("k", previous);
-        link.LoseReplies();
-        var put = link.Client.PutAsync(new PutOperation("k", "new") { ReturnPrevious = true });
+        using var faulty = new FaultyClient(endpoint);
+        await faulty.Client.PutAsync("k", previous);
+        faulty.LoseReplies();
+        var put = faulty.Client.PutAsync(new PutOperation("k", "new") { ReturnPrevious = true });
         await UntilAsync(async () => await root.GetStringAsync("k") == "new");
-        link.Cut();
+        faulty.Cut();
         await root.PutAsync("other", "raises the revision");
         await (meanwhile?.Invoke(root) ?? Task.CompletedTask);
-        link.Heal();
+        faulty.Heal();
 
         await Task.WhenAny(put);
         Assert.Equal(2, (await root.GetAsync("k"))!.Version);

@@ -60,18 +60,16 @@ public class BigStateTests(ITestOutputHelper output)
     /// </summary>
     private async Task TimeWritesAsync(TestCluster cluster, BulkLoad load, TimeSpan time)
     {
-        using var stop = new CancellationTokenSource(time + TimeSpan.FromMinutes(7));
+        using var stop = new CancellationTokenSource();
         await using var activity = new SnapshotActivity(cluster);
         var stopwatch = Stopwatch.StartNew();
         var writing = load.PutAsync(long.MaxValue, Clients, stop.Token);
-        while (
-            !stop.IsCancellationRequested
-            && (stopwatch.Elapsed < time || !(cluster.Target.IsEtcd || cluster.Nodes.All(n => CountSnapshots(n) >= 2)))
-        )
-        {
-            await Task.Delay(100);
-        }
-
+        await Task.Delay(time);
+        await Poll.TryUntilAsync(
+            () => cluster.Target.IsEtcd || cluster.Nodes.All(n => CountSnapshots(n) >= 2),
+            limit: TimeSpan.FromMinutes(7),
+            interval: TimeSpan.FromMilliseconds(100)
+        );
         await stop.CancelAsync();
         var times = await writing;
         var elapsed = stopwatch.Elapsed.TotalSeconds;

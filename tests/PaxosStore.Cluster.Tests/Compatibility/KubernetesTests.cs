@@ -51,14 +51,7 @@ public sealed class KubernetesTests(ITestOutputHelper output)
                 SendAsync(server, HttpMethod.Delete, $"{Path}/{name}", name, null)
             );
 
-            var maxWait = Stopwatch.StartNew();
-            while (
-                events.Count(e => e.Type == "DELETED") < Objects && maxWait.Elapsed < Timeout && !watching.IsCompleted
-            )
-            {
-                await Task.Delay(100);
-            }
-
+            await Poll.TryUntilAsync(() => events.Count(e => e.Type == "DELETED") >= Objects || watching.IsCompleted);
             await end.CancelAsync();
             await watching;
             AssertEvents([.. events], created, patched);
@@ -104,17 +97,9 @@ public sealed class KubernetesTests(ITestOutputHelper output)
                 return;
             }
 
-            while (versions.Count < Objects / 3)
-            {
-                await Task.Delay(20);
-            }
-
+            await Poll.UntilAsync($"a third of the objects is {done}", () => versions.Count >= Objects / 3);
             cluster.Nodes[await cluster.LeaderAsync(Timeout)].Kill();
-            while (versions.Count < Objects / 2)
-            {
-                await Task.Delay(20);
-            }
-
+            await Poll.UntilAsync($"half of the objects is {done}", () => versions.Count >= Objects / 2);
             await cluster.StartAllAsync();
         }
     }

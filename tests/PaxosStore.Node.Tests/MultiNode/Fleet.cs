@@ -190,19 +190,16 @@ internal sealed class Fleet : IAsyncDisposable
     /// <returns>The number of retries.</returns>
     public async Task<int> PutAsync(string name, string key, string value)
     {
-        for (var retries = 0; ; retries++)
-        {
-            try
+        var attempts = 0;
+        await Poll.RetryAsync(
+            async () =>
             {
+                attempts++;
                 await this[name].Store.ExecuteAsync(Commands.Put(key, value), End);
-                return retries;
-            }
-            catch (KvException e)
-                when (e.Code is KvErrorCode.Timeout or KvErrorCode.NoLeader or KvErrorCode.LeaderChanged)
-            {
-                await Task.Delay(20, End);
-            }
-        }
+            },
+            e => e is KvException { Code: KvErrorCode.Timeout or KvErrorCode.NoLeader or KvErrorCode.LeaderChanged }
+        );
+        return attempts - 1;
     }
 
     /// <summary>Writes a number of keys, one slot each.</summary>

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Etcdserverpb;
 using Mvccpb;
+using PaxosStore.Testing.Processes;
 using CreateFilter = Etcdserverpb.WatchCreateRequest.Types.FilterType;
 
 namespace PaxosStore.Testing.Differential;
@@ -203,16 +204,19 @@ internal sealed class WatchPair(
 
         foreach (var (id, request) in _open)
         {
-            // Compare what this loop read last, because either stream may grow at any moment.
-            var a = _sessions[0].Events(id);
-            var b = _sessions[1].Events(id);
-            while (!a.SequenceEqual(b) && stopwatch.Elapsed < Timeout && !_reported.Contains(request))
-            {
-                await Task.Delay(2);
-                a = _sessions[0].Events(id);
-                b = _sessions[1].Events(id);
-            }
-
+            // Compare what the wait read last, because either stream may grow at any moment.
+            Event[] a = [];
+            Event[] b = [];
+            await Poll.TryUntilAsync(
+                () =>
+                {
+                    a = _sessions[0].Events(id);
+                    b = _sessions[1].Events(id);
+                    return a.SequenceEqual(b) || _reported.Contains(request);
+                },
+                limit: Timeout - stopwatch.Elapsed,
+                interval: TimeSpan.FromMilliseconds(2)
+            );
             Compare(request, a, b);
         }
     }

@@ -79,17 +79,17 @@ internal sealed class ManyWatchers : IDisposable
 
     private async Task WaitAsync(Func<long> seen, long enough)
     {
-        using var limit = new CancellationTokenSource(Timeout);
-        while (seen() < enough)
+        await Poll.UntilAsync(
+            $"{enough} have arrived",
+            () => seen() >= enough || _reading.Any(r => r.IsCompleted),
+            Timeout,
+            details: () => $"{seen()} have arrived.",
+            interval: TimeSpan.FromMilliseconds(1)
+        );
+        if (seen() < enough)
         {
-            if (_reading.FirstOrDefault(r => r.IsCompleted) is { } ended)
-            {
-                await ended;
-                throw new InvalidOperationException("a watch stream ended unexpectedly");
-            }
-
-            Assert.False(limit.IsCancellationRequested, $"{seen()} of {enough} after {Timeout}");
-            await Task.Delay(1);
+            await _reading.First(r => r.IsCompleted);
+            throw new InvalidOperationException("a watch stream ended unexpectedly");
         }
     }
 }

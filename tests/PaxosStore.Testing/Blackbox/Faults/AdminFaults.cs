@@ -95,26 +95,24 @@ internal static class AdminFaults
     /// <summary>Disables authentication, retrying until the request succeeds.</summary>
     public static async Task DisableAuthAsync(FaultContext context)
     {
-        var end = HistoryRecorder.Now + 60_000_000_000;
-        while (
-            !await TryAsync(context, c =>
+        await Poll.UntilAsync("authentication is disabled", TryDisableAsync);
+        context.Credentials.Token = null;
+
+        async Task<bool> TryDisableAsync()
+        {
+            var isDisabled = await TryAsync(context, c =>
                 c.Auth.AuthDisableAsync(
                     new AuthDisableRequest(),
                     deadline: NodeClient.Within(CallTimeout)
                 ).ResponseAsync
-            )
-        )
-        {
-            if (HistoryRecorder.Now > end)
+            );
+            if (!isDisabled)
             {
-                throw new TimeoutException("auth could not be disabled within 60 s");
+                await SignInAsync(context);
             }
 
-            await SignInAsync(context);
-            await Task.Delay(50);
+            return isDisabled;
         }
-
-        context.Credentials.Token = null;
     }
 
     /// <summary>Transfers leadership to another node.</summary>

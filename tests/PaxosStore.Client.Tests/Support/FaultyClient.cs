@@ -5,16 +5,16 @@ using System.Net.Sockets;
 namespace PaxosStore.Client.Tests.Support;
 
 /// <summary>A client whose connections can lose replies and be cut.</summary>
-internal sealed class FaultyLink : IDisposable
+internal sealed class FaultyClient : IDisposable
 {
     private readonly ConcurrentQueue<LossyStream> _streams = new();
     private volatile bool _isDown;
     private volatile Uri? _redirect;
 
-    internal FaultyLink(params string[] endpoints)
+    internal FaultyClient(params string[] endpoints)
         : this(new PaxosStoreClientOptions { Endpoints = endpoints, RequestTimeout = Limit }) { }
 
-    internal FaultyLink(PaxosStoreClientOptions options)
+    internal FaultyClient(PaxosStoreClientOptions options)
     {
         options.ConfigureHandler = handler => handler.ConnectCallback = ConnectAsync;
         Client = new PaxosStoreClient(options);
