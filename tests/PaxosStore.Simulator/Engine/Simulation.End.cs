@@ -266,13 +266,7 @@ internal sealed partial class Simulation
             CheckMembership();
         }
 
-        var goal = _checker.AppliedAnywhere;
-        RunWhileCatchingUp(40 * Plan.ElectionTimeout, goal);
-        if (!CoreApplied(goal))
-        {
-            throw new ViolationException("healed members diverge", $"not all of the core applied #{goal}");
-        }
-
+        CheckCoreCatchesUp();
         CheckRepairs();
         _workload.Settle();
     }
@@ -294,20 +288,31 @@ internal sealed partial class Simulation
         }
     }
 
-    /// <summary>Runs as long as the core's lag shrinks in each interval (in microseconds).</summary>
-    private void RunWhileCatchingUp(long interval, long goal)
+    /// <summary>
+    /// Checks that the core applies all that any node has applied. Runs as long as the lag shrinks, because a node may
+    /// fetch one slot at a time from a slow leader.
+    /// </summary>
+    public void CheckCoreCatchesUp()
     {
-        for (var before = long.MaxValue; !CoreApplied(goal) && CountMissingSlots(goal) < before; )
+        var goal = _checker.AppliedAnywhere;
+        for (var before = long.MaxValue; FindLagging().Any(); )
         {
-            before = CountMissingSlots(goal);
-            RunUntil(_now + interval, () => CoreApplied(goal));
-        }
-    }
+            var missing = FindLagging().Sum(n => goal - (n.Up ? n.State.Applied : 0));
+            if (missing >= before)
+            {
+                var names = string.Join(", ", FindLagging().Select(n => $"n{n.Index + 1}"));
+                throw new ViolationException("healed members diverge", $"{names} of the core did not apply #{goal}");
+            }
 
-    private long CountMissingSlots(long goal) =>
-        _nodes
-            .Where(n => InCore(n.Index) && _checker.Newest.Find(n.Id) is not null)
-            .Sum(n => Math.Max(0, goal - (n.Up ? n.State.Applied : 0)));
+            before = missing;
+            RunUntil(_now + (40 * Plan.ElectionTimeout), () => !FindLagging().Any());
+        }
+
+        IEnumerable<SimNode> FindLagging() =>
+            _nodes.Where(n =>
+                InCore(n.Index) && _checker.Newest.Find(n.Id) is not null && (!n.Up || n.State.Applied < goal)
+            );
+    }
 
     private long SumAppliedSlots() => _nodes.Where(n => n.Up).Sum(n => n.State.Applied);
 
@@ -419,22 +424,5 @@ internal sealed partial class Simulation
                     && governing.Voters().Any(v => InCore(Node(v).Index) && _checker.Newest.Find(v) is not null)
                 )
             );
-    }
-
-    public bool CoreApplied(long goal)
-    {
-        foreach (var node in _nodes)
-        {
-            if (
-                InCore(node.Index)
-                && _checker.Newest.Find(node.Id) is not null
-                && (!node.Up || node.State.Applied < goal)
-            )
-            {
-                return false;
-            }
-        }
-
-        return true;
     }
 }

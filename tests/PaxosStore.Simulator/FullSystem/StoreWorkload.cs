@@ -619,12 +619,7 @@ internal sealed partial class StoreWorkload : IWorkload
             AwaitContainers();
         }
 
-        var goal = _protocolChecker.AppliedAnywhere;
-        HistoryChecker.Check(
-            _simulation.RunFor(40 * Plan.ElectionTimeout, () => _simulation.CoreApplied(goal)),
-            "healed members diverge",
-            $"not all of the core applied #{goal}"
-        );
+        _simulation.CheckCoreCatchesUp();
         _simulation.RunFor(8 * (long)_requestTimeout.TotalMicroseconds, () =>
             core.All(n => _facades[n.Index] is not { Calls.Count: > 0 })
         );

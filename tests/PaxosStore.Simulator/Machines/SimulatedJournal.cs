@@ -20,6 +20,7 @@ internal sealed class SimulatedJournal
     private SegmentLog _log = null!;
     private List<JournalWrite> _writes = [];
     private (SimulatedDisk Disk, JournalExtent Extent, JournalPosition Position)? _image;
+    private int _flippedBits;
 
     public SimulatedJournal(JournalDefect defect)
     {
@@ -192,6 +193,7 @@ internal sealed class SimulatedJournal
 
         var hadWrites = _writes.Count > 0;
         bytes[random.Below(bytes.Length)] ^= (byte)(1 << random.Below(8));
+        _flippedBits++;
         _disk.Persist();
         try
         {
@@ -234,8 +236,12 @@ internal sealed class SimulatedJournal
     }
 
     /// <summary>Forges a mark or a record with a number that a later use of the file may reach.</summary>
-    private void Forge(Span<byte> block, bool isMark) =>
-        new SegmentFormat(SimulatedDisk.GuessedSalt).Write(block, _log.Last + 100, isMark ? [] : [0, 0, 0, 0]);
+    private void Forge(Span<byte> block, bool isMark)
+    {
+        // With equal bytes, a torn write could repair the damaged record under it, which the checker counts as lost.
+        var number = _log.Last + 100 + _flippedBits;
+        new SegmentFormat(SimulatedDisk.GuessedSalt).Write(block, number, isMark ? [] : [0, 0, 0, 0]);
+    }
 
     /// <summary>Interrupts a write: the disk may keep all, some or none of the data.</summary>
     private void Interrupt(ImmutableArray<JournalRecord> inProgress)
