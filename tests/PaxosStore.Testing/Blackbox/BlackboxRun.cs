@@ -298,7 +298,7 @@ public sealed class BlackboxRun
             return outcome;
         }
 
-        foreach (var node in cluster.Nodes.Where(n => n.IsRunning))
+        foreach (var node in cluster.Created.Where(n => n.IsRunning))
         {
             node.Kill();
         }
