@@ -190,20 +190,7 @@ public sealed partial class Acceptor
                 OnInstalled(m.Base);
                 break;
             case Hello m:
-                if (IsAdmitted || Loss != JournalLoss.None)
-                {
-                    Promise(m.Void);
-                }
-
-                _admission.OnHello(
-                    from,
-                    m,
-                    Configurations,
-                    _log.HasUndecidedChange,
-                    _promisedBallot,
-                    Slot.Max(_log.Last, _highestProposedSlot),
-                    _effects
-                );
+                OnHello(from, m);
                 break;
             case AdmissionDurable when from == _self:
                 _admission.Admit();
@@ -311,6 +298,24 @@ public sealed partial class Acceptor
         }
 
         return _effects;
+    }
+
+    private void OnHello(NodeId from, Hello m)
+    {
+        if (IsAdmitted || Loss != JournalLoss.None)
+        {
+            Promise(m.Void);
+        }
+
+        // A repair needs this node's reply, and only known members get one. There may be no leader to learn the newer
+        // configuration from until the repair ends, so the node polls the sender.
+        if (m.HasLostRecords && !Configurations.Nodes().Contains(from))
+        {
+            _effects.Send(from, Role.Acceptor, new Fetch(_log.Chosen.Next, Count: 0));
+        }
+
+        var last = Slot.Max(_log.Last, _highestProposedSlot);
+        _admission.OnHello(from, m, Configurations, _log.HasUndecidedChange, _promisedBallot, last, _effects);
     }
 
     private void AdmitIfReady()

@@ -30,9 +30,11 @@ public sealed class Learner
     private Slot _lastDeliveredSlot;
     private Slot _highestChosenSlot;
     private (Ballot Ballot, Slot Chosen) _watermark;
-    private NodeId? _leader;
     private LogClock _clock;
     private LogHash _hash;
+
+    // The leader, or an unknown member that has answered a poll since the leader's last watermark.
+    private NodeId? _contact;
 
     // The latest votes received from the local acceptor and from the leader's acceptor.
     private (Ballot Ballot, Slot Slot) _ownVote;
@@ -377,10 +379,10 @@ public sealed class Learner
     /// </summary>
     private void OnChosenUpTo(NodeId from, ChosenUpTo m, TimeSpan now)
     {
-        _leader = m.Ballot.Node;
+        _contact = m.Ballot.Node;
         _polledAt = now;
         OnWatermark(m.Ballot, m.Chosen);
-        if (from == _leader)
+        if (from == m.Ballot.Node)
         {
             FetchThrough(m.Chosen, from);
         }
@@ -431,6 +433,7 @@ public sealed class Learner
         // Only a poll raises the goal. While values are fetched, the later ones may be on their way from the leader.
         if (m.Values.IsEmpty)
         {
+            _contact = _activeConfigurations.Nodes().Contains(from) ? _contact : from;
             FetchThrough(m.Chosen, from);
         }
 
@@ -517,13 +520,10 @@ public sealed class Learner
         _source = peers.IsEmpty ? _self : peers[(peers.IndexOf(_source) + 1) % peers.Length];
     }
 
-    /// <summary>
-    /// Returns the known members and the leader. The leader is included because all known members may have been
-    /// removed.
-    /// </summary>
+    /// <summary>Returns the known members and the contact, because all known members may have been removed.</summary>
     private ImmutableArray<NodeId> GetPeers()
     {
         var peers = _activeConfigurations.Nodes();
-        return _leader is { } leader && !peers.Contains(leader) ? peers.Add(leader) : peers;
+        return _contact is { } contact && !peers.Contains(contact) ? peers.Add(contact) : peers;
     }
 }

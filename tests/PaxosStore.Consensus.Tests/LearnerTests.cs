@@ -29,6 +29,28 @@ public class LearnerTests
         Assert.True(whole > 100, $"only {whole} learned everything");
     }
 
+    /// <summary>No leader may exist until this node knows the other one and answers it.</summary>
+    [Fact]
+    public void A_node_catches_up_from_an_unknown_member_under_repair_although_a_reply_is_lost()
+    {
+        var options = new PaxosOptions();
+        var unknown = new NodeId(7);
+        var acceptor = new Acceptor(N1, Start, options, incarnation: 1, hasLostRecords: true);
+        var learner = new Learner(N1, Start, options);
+
+        var poll = acceptor.Step(unknown, new Hello(7, HasLostRecords: true), TimeSpan.Zero).ImmediateMessages;
+        Assert.Equal(new Outgoing(unknown, Role.Acceptor, new Fetch(new Slot(1), Count: 0)), Assert.Single(poll));
+
+        learner.Step(unknown, new Entries(new Slot(1), [], new Slot(5)), TimeSpan.Zero);
+        var fetches = 0;
+        for (var now = TimeSpan.Zero; now < 10 * options.ElectionTimeout; now += options.HeartbeatInterval)
+        {
+            fetches += learner.Tick(now).ImmediateMessages.Count(m => m.To == unknown && m.Message is Fetch);
+        }
+
+        Assert.True(fetches > 1, $"the learner asked {fetches} times");
+    }
+
     private static long Run(SplitMix random)
     {
         var chosenUnderFirst = random.Below(Slots + 1);

@@ -144,14 +144,19 @@ internal sealed class NodeContext
     }
 
     /// <summary>Sets the configurations that the node starts with.</summary>
-    public void SetStartupConfigurations(ImmutableArray<EffectiveConfiguration> known)
+    /// <param name="governing">The configurations of the journal.</param>
+    /// <param name="salvaged">The newest configuration of a damaged journal that was just set aside, or null.</param>
+    public void SetStartupConfigurations(ImmutableArray<EffectiveConfiguration> governing, Configuration? salvaged)
     {
+        // All members that the new journal starts with may have been replaced, so the node must reach the later ones.
+        var known =
+            salvaged?.Version > governing[^1].Configuration.Version
+                ? governing.Add(new EffectiveConfiguration(Slot.End, salvaged))
+                : governing;
         lock (_gate)
         {
-            Volatile.Write(ref _members, _members with { Governing = known, Known = known });
+            Volatile.Write(ref _members, new Members(governing, known, AddRoutes(known)));
         }
-
-        SetConfigurations(known);
     }
 
     /// <summary>
@@ -163,16 +168,7 @@ internal sealed class NodeContext
     {
         lock (_gate)
         {
-            var routes = _members.Routes;
-            foreach (var member in governing.SelectMany(g => g.Configuration.Members))
-            {
-                if (member.Id != Self && Uri.TryCreate(Moved.AddressOf(member), UriKind.Absolute, out var url))
-                {
-                    routes = routes.SetItem(member.Id, [.. RolesAt(url)]);
-                }
-            }
-
-            Volatile.Write(ref _members, _members with { Governing = governing, Routes = routes });
+            Volatile.Write(ref _members, _members with { Governing = governing, Routes = AddRoutes(governing) });
         }
     }
 
@@ -318,6 +314,20 @@ internal sealed class NodeContext
         return Volatile.Read(ref _members).Routes.TryGetValue(message.To, out var roles)
             ? roles[(int)message.Role]
             : null;
+    }
+
+    private ImmutableDictionary<NodeId, IActorRef[]> AddRoutes(ImmutableArray<EffectiveConfiguration> configurations)
+    {
+        var routes = _members.Routes;
+        foreach (var member in configurations.SelectMany(g => g.Configuration.Members))
+        {
+            if (member.Id != Self && Uri.TryCreate(Moved.AddressOf(member), UriKind.Absolute, out var url))
+            {
+                routes = routes.SetItem(member.Id, [.. RolesAt(url)]);
+            }
+        }
+
+        return routes;
     }
 
     private IEnumerable<IActorRef> RolesAt(Uri url) => Enum.GetValues<Role>().Select(role => RoleAt(url, role));

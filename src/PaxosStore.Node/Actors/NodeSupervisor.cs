@@ -153,7 +153,7 @@ internal sealed class NodeSupervisor : UntypedActor
             _facade.Tell(new StateInstalled(_services.Progress.View), ActorRefs.NoSender);
         }
 
-        _node.SetStartupConfigurations(acceptor.Configurations);
+        _node.SetStartupConfigurations(acceptor.Configurations, m.SalvagedMembers);
         _acceptor = Context.ActorOf(
             Props.Create(() => new AcceptorActor(_node, self, _services.Directory.HasRoom, _services.Log)),
             NodeContext.GetActorName(Role.Acceptor)

@@ -13,7 +13,13 @@ namespace PaxosStore.Node.Startup;
 /// <param name="Replica">The roles, built from the journal and the snapshot.</param>
 /// <param name="State">The initial state machine, or null if there is no usable snapshot.</param>
 /// <param name="Snapshots">Snapshots on disk, newest first.</param>
-internal sealed record StartupState(Replica Replica, KvStateMachine? State, IReadOnlyList<SnapshotManifest> Snapshots);
+/// <param name="SalvagedMembers">The newest configuration of the damaged journal, or null without damage.</param>
+internal sealed record StartupState(
+    Replica Replica,
+    KvStateMachine? State,
+    IReadOnlyList<SnapshotManifest> Snapshots,
+    Configuration? SalvagedMembers
+);
 
 /// <summary>
 /// Executes a <see cref="StartPlan"/>. Writing the identity file commits the plan. If the node crashes before that
@@ -142,7 +148,12 @@ internal sealed class NodeStart
         var hasListened = plan.Action == StartAction.Found;
         var options = hasListened ? Settings.Paxos with { BootstrapListenTime = TimeSpan.Zero } : Settings.Paxos;
         var replica = new Replica(start, options);
-        return new StartupState(replica, replica.LacksState ? null : snapshots.State, snapshots.Usable);
+        return new StartupState(
+            replica,
+            replica.LacksState ? null : snapshots.State,
+            snapshots.Usable,
+            plan.SalvagedMembers
+        );
     }
 
     private static StartFlags GetFlags(NodeSettings settings)

@@ -247,7 +247,12 @@ internal static class StartDecision
             Extent = default,
             Recovered = false,
         };
-        return Reconcile(new StartPlan(StartAction.Repair, repairing, flags.PeerUrl) { Damage = damage }, log, flags);
+        var plan = new StartPlan(StartAction.Repair, repairing, flags.PeerUrl)
+        {
+            Damage = damage,
+            SalvagedMembers = log.Members,
+        };
+        return Reconcile(plan, log, flags);
 
         bool HasOtherVoter(Configuration members) => members.Voters.Any(voter => voter != identity.Node.Self);
     }

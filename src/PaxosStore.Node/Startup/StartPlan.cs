@@ -74,6 +74,9 @@ internal sealed record StartPlan(StartAction Action, DirectoryIdentity Identity,
     /// <summary>Describes the damage being repaired.</summary>
     public string? Damage { get; init; }
 
+    /// <summary>The newest chosen configuration that the damaged journal shows.</summary>
+    public Configuration? SalvagedMembers { get; init; }
+
     /// <summary>A warning about a conflict between the flags and the directory.</summary>
     public string? Warning { get; init; }
 

@@ -212,6 +212,37 @@ public sealed class DisasterScenarios
         );
     }
 
+    /// <summary>The new journal starts with the founders' IDs, which no running member has.</summary>
+    [Fact]
+    public async Task A_member_with_a_damaged_journal_repairs_itself_after_all_others_were_replaced()
+    {
+        await using var fleet = await Fleet.FormAsync("", Three);
+        await fleet.FillAsync("c", "k", 60);
+        foreach (var name in Three[..2])
+        {
+            await fleet.StopAsync(name);
+            fleet.Wipe(name);
+            fleet.Start(name, Three);
+            await fleet.ReadyAsync(name);
+            await fleet.EventuallyAsync($"{name} votes", () =>
+                fleet[name].Store.Status is { LacksVote: false } status
+                && status.Members.Count(m => !m.IsNonVoting) == 3
+            );
+            await fleet.FillAsync("c", name, Configuration.DefaultAlpha);
+        }
+
+        await fleet.StopAsync("c");
+        Damage(fleet, "c", "k20");
+
+        fleet.Start("c", Three);
+        await fleet.ReadyAsync("c");
+        await fleet.LogsAsync("c", "was set aside");
+        await fleet.EventuallyAsync("c votes", () => !fleet["c"].Store.Status.LacksVote);
+        await fleet.StopAsync("a");
+        await fleet.PutAsync("c", "after", "1");
+        Assert.Equal("20", fleet.Local("c", "k20"));
+    }
+
     [Fact]
     public async Task A_member_with_a_missing_journal_segment_repairs_itself()
     {
