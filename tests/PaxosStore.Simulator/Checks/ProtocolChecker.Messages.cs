@@ -10,7 +10,7 @@ internal sealed partial class ProtocolChecker
     private readonly Dictionary<Ballot, int> _preparedBy = [];
 
     // The leader's watermark at the time of its confirmation request.
-    private readonly Dictionary<(Ballot Ballot, long Number), Slot> _asked = [];
+    private readonly Dictionary<(Ballot Ballot, long Number), (Slot Chosen, long At)> _asked = [];
     private Slot _announcedSlot;
 
     /// <summary>Checks a message to another node, or to another role of the same node.</summary>
@@ -52,13 +52,13 @@ internal sealed partial class ProtocolChecker
                 OnProposed(node, tenure, m, now);
                 break;
             case Confirm { Number: > 0 } m:
-                _asked[(m.Ballot, m.Number)] = m.Chosen;
+                _asked[(m.Ballot, m.Number)] = (m.Chosen, now);
                 break;
             case Confirmed { Number: > 0 } m:
                 var lacked = _nodes[node].MinLag;
                 lacked[m.Ballot] = Math.Min(
                     lacked.GetValueOrDefault(m.Ballot, long.MaxValue),
-                    _asked[(m.Ballot, m.Number)] - m.Chosen
+                    GetHeartbeatWatermark(m.Ballot, m.Number) - m.Chosen
                 );
                 break;
             case ChosenUpTo m:
@@ -84,6 +84,22 @@ internal sealed partial class ProtocolChecker
         }
 
         facts.Evicted = Slot.Max(facts.Evicted, through);
+    }
+
+    /// <summary>
+    /// Returns the leader's watermark one heartbeat interval before a confirmation. The leader measures lag from its
+    /// heartbeats, and the confirmation may be a later read round.
+    /// </summary>
+    private Slot GetHeartbeatWatermark(Ballot ballot, long number)
+    {
+        var asked = _asked[(ballot, number)];
+        var since = asked.At - Plan.Heartbeat;
+        while (asked.At > since && _asked.TryGetValue((ballot, --number), out var earlier))
+        {
+            asked = earlier;
+        }
+
+        return asked.Chosen;
     }
 
     private void OnAnnounced(int node, Slot chosen)
