@@ -125,6 +125,10 @@ public sealed class HealingScenarios
             Three.Select(name => (name, fleet.PeerUrl(name))),
             fleet["b"].Store.Status.Members.Select(member => (member.Name, member.PeerUrls[0])).Order()
         );
+
+        // A member applies a change before its journal holds it. This write needs b's vote, which follows the change.
+        await fleet.StopAsync("c");
+        await fleet.PutAsync("b", "after", "1");
         await fleet.StopAsync("b");
         fleet.Start("b", Three);
         await fleet.ReadyAsync("b");
