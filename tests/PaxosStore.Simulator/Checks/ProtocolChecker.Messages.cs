@@ -31,8 +31,9 @@ internal sealed partial class ProtocolChecker
                 }
                 else
                 {
+                    // A node in doubt cannot know its earlier ballots. Another check forbids it to lead under one.
                     Check(
-                        before == incarnation,
+                        before == incarnation || _nodes[node].IsInDoubt,
                         "ballot used twice",
                         $"n{node + 1} prepares {m.Ballot} again after a restart"
                     );
