@@ -196,7 +196,7 @@ public sealed partial class Acceptor
                 _admission.Admit();
                 break;
             case Welcome m:
-                _admission.OnWelcome(from, m, _effects);
+                _admission.OnWelcome(from, m, Configurations, _effects);
                 AdmitIfReady();
                 break;
             case JournalReport m:

@@ -8,7 +8,8 @@ namespace PaxosStore.Consensus;
 /// the first incarnation that it receives for a node ID and always replies with that one.
 /// <para>
 /// A founder (a voter of the first configuration) needs replies from enough other founders that any two such groups
-/// share a node with an intact journal. That node would report any earlier incarnation that has voted.
+/// share a node with an intact journal. That node would report any earlier incarnation that has voted. Each reply
+/// carries the incarnation of its sender too, because a founder that is already admitted sends no <c>Hello</c>.
 /// </para>
 /// <para>
 /// A node added later needs a majority of the voters of its newest known configuration to vouch that it has never been
@@ -421,7 +422,8 @@ internal sealed class Admission(
                     vouches ? newest : knownIncarnation.Configuration,
                     m.Nonce,
                     Loss == JournalLoss.Certain,
-                    generation
+                    generation,
+                    incarnation
                 )
             )
         );
@@ -439,7 +441,7 @@ internal sealed class Admission(
             _ => m.HasLostRecords && rules.AnswersWhileDamaged,
         };
 
-    public void OnWelcome(NodeId from, Welcome m, Effects effects)
+    public void OnWelcome(NodeId from, Welcome m, ImmutableArray<EffectiveConfiguration> governing, Effects effects)
     {
         if (IsAdmitted || !rules.IsAnswer(Nonce, m.Nonce))
         {
@@ -450,6 +452,14 @@ internal sealed class Admission(
         {
             effects.Stop = StopReason.JournalLost;
             return;
+        }
+
+        // Without a record, this founder would later take the sender for new, even if the sender has voted by then.
+        if (founders.Contains(self) && founders.Contains(from) && !_hasLostRecords && !_peers.ContainsKey(from))
+        {
+            var vouchedVersion = governing[^1].Configuration.Version == 0 ? 0 : Welcome.NotVouched;
+            _peers[from] = new PeerIncarnationRecord(from, m.SenderIncarnation, vouchedVersion);
+            effects.Records.Add(_peers[from]);
         }
 
         _welcomes[from] = m.Configuration;

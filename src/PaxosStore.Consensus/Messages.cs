@@ -205,6 +205,7 @@ public sealed record Hello(
 /// <param name="Nonce">Repeated from the <see cref="Hello"/> that this answers.</param>
 /// <param name="IsDamaged">Whether the sender has certainly lost records and is not admitted again yet.</param>
 /// <param name="Generation">The highest generation that the sender knows of the requester's journal.</param>
+/// <param name="SenderIncarnation">The sender's own incarnation.</param>
 public sealed record Welcome(
     ulong Incarnation,
     Ballot Promised,
@@ -212,7 +213,8 @@ public sealed record Welcome(
     long Configuration,
     ulong Nonce = 0,
     bool IsDamaged = false,
-    long Generation = 0
+    long Generation = 0,
+    ulong SenderIncarnation = 0
 ) : Message
 {
     /// <summary>The configuration version in a reply that reports the sender's state without vouching.</summary>

@@ -129,7 +129,7 @@ public class AdmissionTests
             );
 
         Assert.Equal(
-            new Welcome(10, new Ballot(3, Self), new Slot(7), Welcome.NotVouched),
+            new Welcome(10, new Ballot(3, Self), new Slot(7), Welcome.NotVouched, SenderIncarnation: 2),
             Assert.Single(effects.AfterDurable).Message
         );
     }
@@ -414,11 +414,36 @@ public class AdmissionTests
         }
 
         Ask(0, first);
-        founder.OnWelcome(new NodeId(2), Ask(0, later), new Effects());
-        founder.OnWelcome(new NodeId(3), Ask(1, later), new Effects());
+        founder.OnWelcome(new NodeId(2), Ask(0, later), later, new Effects());
+        founder.OnWelcome(new NodeId(3), Ask(1, later), later, new Effects());
         Assert.False(founder.MayAdmit(later, Slot.Zero));
-        founder.OnWelcome(new NodeId(3), Ask(1, first), new Effects());
+        founder.OnWelcome(new NodeId(3), Ask(1, first), later, new Effects());
         Assert.True(founder.MayAdmit(later, Slot.Zero));
+    }
+
+    /// <summary>
+    /// Admitted founders send no <see cref="Hello"/>, so a founder that starts after them meets them only in their
+    /// replies. If both lose their disks, it is the only one that knows that they have voted.
+    /// </summary>
+    [Fact]
+    public void A_late_founder_detects_that_the_founders_that_admitted_it_have_lost_their_journals()
+    {
+        var governing = Governing(0, (1, MemberKind.Voter), (2, MemberKind.Voter), (3, MemberKind.Voter));
+        var late = Founder(3);
+        List<JournalRecord> journal = [];
+        foreach (var (index, other) in Others(3).Index())
+        {
+            var reply = new Effects();
+            other.OnHello(Self, new Hello(10, false), governing, changeAccepted: false, Ballot.None, Slot.Zero, reply);
+            var welcome = Assert.Single(reply.AfterDurable).Message;
+            journal.AddRange(late.Step(new NodeId((ulong)index + 2), welcome, TimeSpan.Zero).Records);
+        }
+
+        var restarted = Founder(3, [.. journal, new AdmittedRecord()]);
+
+        var answer = restarted.Step(new NodeId(2), new Hello(99, false), TimeSpan.Zero).AfterDurable;
+        Assert.Equal(2UL, Assert.IsType<Welcome>(Assert.Single(answer).Message).Incarnation);
+        Assert.Equal(new[] { new NodeId(2), new NodeId(3) }, restarted.KnownPeers);
     }
 
     [Fact]
@@ -431,6 +456,7 @@ public class AdmissionTests
             admission.OnWelcome(
                 new NodeId(2),
                 new Welcome(10, Ballot.None, Slot.Zero, Welcome.NotVouched, nonce),
+                governing,
                 new Effects()
             );
             admission.StartSecondRoundIfReady(governing);
@@ -721,6 +747,7 @@ public class AdmissionTests
                 self.OnWelcome(
                     hello.To,
                     Assert.IsType<Welcome>(Assert.Single(answer.AfterDurable).Message),
+                    governing,
                     welcomeEffects
                 );
                 if (welcomeEffects.Stop != StopReason.None)

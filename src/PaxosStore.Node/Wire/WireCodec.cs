@@ -421,10 +421,20 @@ internal static class WireCodec
             Nonce = w.Nonce,
             IsDamaged = w.IsDamaged,
             Generation = w.Generation,
+            SenderIncarnation = w.SenderIncarnation,
         };
 
     private static Welcome FromWire(WireWelcome w) =>
-        new(w.Incarnation, FromWire(w.Promised), new Slot(w.Last), w.Configuration, w.Nonce, w.IsDamaged, w.Generation);
+        new(
+            w.Incarnation,
+            FromWire(w.Promised),
+            new Slot(w.Last),
+            w.Configuration,
+            w.Nonce,
+            w.IsDamaged,
+            w.Generation,
+            w.SenderIncarnation
+        );
 
     public static WireJournalPosition ToWire(JournalPosition p) => new() { Generation = p.Generation, Write = p.Write };
 

@@ -151,7 +151,10 @@ internal static class Samples
             ("SnapshotGone", new SnapshotGone(new Slot(8))),
             ("Hello", new Hello(0xEF, true)),
             ("Hello+Generation", new Hello(0xEF, true, Generation: 2)),
-            ("Welcome+Damaged", new Welcome(0xEF, Promised, new Slot(9), 0, IsDamaged: true, Generation: 2)),
+            (
+                "Welcome+Damaged",
+                new Welcome(0xEF, Promised, new Slot(9), 0, IsDamaged: true, Generation: 2, SenderIncarnation: 0x12)
+            ),
             ("Promise in doubt", new Promise(Ballot, new Slot(8), new Slot(9), Slot.End, [], [], JournalLoss.Possible)),
             ("Accepted in doubt", new Accepted(Ballot, new Slot(9), 1, JournalLoss.Possible)),
             ("Confirmed in doubt", new Confirmed(Ballot, 12, new Slot(8), JournalLoss.Certain, new Slot(9))),
