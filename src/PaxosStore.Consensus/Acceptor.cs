@@ -107,8 +107,8 @@ public sealed partial class Acceptor
     /// <summary>Gets what the journal may have lost since the node was last admitted.</summary>
     public JournalLoss Loss => _admission.Loss;
 
-    /// <summary>Gets the members whose request for admission this node has answered.</summary>
-    public ImmutableArray<NodeId> KnownPeers => [.. _admission.Peers.Select(peer => peer.Node)];
+    /// <summary>Gets the members that have run: this node knows their incarnation or their journal's position.</summary>
+    public ImmutableArray<NodeId> KnownPeers => [.. _admission.Peers.Select(peer => peer.Node).Union(Positions.Peers)];
 
     /// <summary>Whether a founder that is not in <see cref="KnownPeers"/> counts as new.</summary>
     public bool VouchesForFounders => _admission.VouchesForFounders;

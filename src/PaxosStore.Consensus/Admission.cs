@@ -393,7 +393,10 @@ internal sealed class Admission(
         var isMember = governing.Nodes().Contains(from);
         var isNewcomer =
             IsAdmitted && isMember && !governing.IsVoter(from) && !rules.MayHaveBeenPromoted(changeAccepted);
-        var vouches = rules.MayVouch(isNewcomer, newest == 0 && governing.IsVoter(from), _hasLostRecords);
+
+        // Only a voter reports its position. The founders that admitted it may have lost their records since.
+        var isNewFounder = newest == 0 && governing.IsVoter(from) && !Positions.Peers.Contains(from);
+        var vouches = rules.MayVouch(isNewcomer, isNewFounder, _hasLostRecords);
         if (!_peers.TryGetValue(from, out var knownIncarnation))
         {
             // A member that lost records needs a reply from every voter, even one that has no record of it.

@@ -38,6 +38,9 @@ internal sealed class JournalPositions(NodeId self, ulong run)
 
     public long Generation => _start.Generation;
 
+    /// <summary>Gets the peers whose position is known.</summary>
+    public IReadOnlyCollection<NodeId> Peers => _peers.Keys;
+
     public void Recover(PeerPositionRecord record) => _peers[record.Node] = record;
 
     /// <summary>Notes the last write that the journal held when the process started.</summary>

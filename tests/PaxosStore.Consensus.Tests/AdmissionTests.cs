@@ -446,6 +446,19 @@ public class AdmissionTests
         Assert.Equal(new[] { new NodeId(2), new NodeId(3) }, restarted.KnownPeers);
     }
 
+    /// <summary>Among five founders, two can be admitted without having met.</summary>
+    [Fact]
+    public void A_founder_does_not_vouch_for_one_that_it_knows_only_as_a_voter()
+    {
+        var voter = new NodeId(2);
+        var founder = Founder(5, new AdmittedRecord());
+        founder.Step(voter, new JournalReport(Run: 1, default, new JournalPosition(0, 5)), TimeSpan.Zero);
+
+        Assert.Equal(voter, Assert.Single(founder.KnownPeers));
+        Assert.Empty(founder.Step(voter, new Hello(99, false), TimeSpan.Zero).AfterDurable);
+        Assert.Single(founder.Step(new NodeId(3), new Hello(30, false), TimeSpan.Zero).AfterDurable);
+    }
+
     [Fact]
     public void An_answer_to_an_earlier_start_does_not_count()
     {

@@ -5,7 +5,7 @@ namespace PaxosStore.Node.Joining;
 
 /// <summary>What a member's journal says about the other members.</summary>
 /// <param name="Governing">The current configurations.</param>
-/// <param name="Met">The members that have asked for admission, and so have run.</param>
+/// <param name="Met">The members that are known to have run.</param>
 /// <param name="VouchesForFounders">Whether a founder that is missing in <paramref name="Met"/> counts as new.</param>
 internal sealed record JournalFacts(
     ImmutableArray<EffectiveConfiguration> Governing,
