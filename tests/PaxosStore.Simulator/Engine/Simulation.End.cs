@@ -336,11 +336,11 @@ internal sealed partial class Simulation
     }
 
     /// <summary>
-    /// Returns whether a node has detected the loss of its journal, or lost it outside the core, where it may never
-    /// find out.
+    /// Returns whether a node has detected the loss of its journal, or lost it outside the core, where it cannot help
+    /// even if late messages admit it.
     /// </summary>
     private bool HasLostItsJournal(SimNode node) =>
-        node.Gone == StopReason.JournalLost || (node.Wiped && !InCore(node.Index) && !_checker[node.Index].Admitted);
+        node.Gone == StopReason.JournalLost || (node.Wiped && !InCore(node.Index));
 
     private bool HasForgotten(SimNode node) =>
         (IsUnderRepair(node) && !CanBeRepaired(node))
