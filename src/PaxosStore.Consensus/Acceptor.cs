@@ -424,7 +424,10 @@ public sealed partial class Acceptor
         var first = held.Next;
         var part = ImmutableArray.CreateBuilder<AcceptedEntry>();
         var size = 0;
-        var sent = 0;
+        var sent = 0L;
+
+        // The local promise crosses no link, and no heartbeat extends the election's deadline until it is complete.
+        var window = from == _self ? long.MaxValue : _options.PipelineBytes;
         for (var slot = first; slot <= _log.Last; slot = slot.Next)
         {
             if (!_log.TryGet(slot, out var ballot, out var value) || !_rules.PromiseReports(slot, held))
@@ -436,7 +439,7 @@ public sealed partial class Acceptor
             {
                 SendPart(slot + -1);
                 sent += size;
-                if (sent >= _options.PipelineBytes)
+                if (sent >= window)
                 {
                     // The proposer asks for the rest once these parts have arrived.
                     return;

@@ -182,6 +182,19 @@ public class AcceptorTests
     }
 
     [Fact]
+    public void The_local_proposer_gets_a_promise_larger_than_the_window_at_once()
+    {
+        var value = Sized(new PaxosOptions().MaxBatchBytes);
+        var acceptor = Admitted([.. Enumerable.Range(1, 64).Select(i => new AcceptRecord(new Slot(i), Leader, value))]);
+
+        var effects = acceptor.Step(Self, new Prepare(new Ballot(9, Self), Slot.End), Now);
+
+        var parts = MessagesTo(effects, Self).OfType<Promise>().ToArray();
+        Assert.Equal(64, parts.Sum(part => part.Entries.Length));
+        Assert.Equal(Slot.End, parts[^1].Last);
+    }
+
+    [Fact]
     public void A_heartbeat_of_phase_1_is_answered_only_behind_the_promise()
     {
         var acceptor = Admitted();
