@@ -176,19 +176,18 @@ internal static class WebSocketBridge
         CancellationToken cancellation
     )
     {
-        var left = text.Length;
+        // An empty sequence may have no segment at all, and the message still needs its final frame.
+        var pending = ReadOnlyMemory<byte>.Empty;
         foreach (var segment in text)
         {
-            left -= segment.Length;
-            if (!segment.IsEmpty || text.IsEmpty)
+            if (!pending.IsEmpty)
             {
-                await socket.SendAsync(segment, WebSocketMessageType.Text, endsLine && left == 0, cancellation);
+                await socket.SendAsync(pending, WebSocketMessageType.Text, endOfMessage: false, cancellation);
             }
 
-            if (left == 0)
-            {
-                return;
-            }
+            pending = segment;
         }
+
+        await socket.SendAsync(pending, WebSocketMessageType.Text, endsLine, cancellation);
     }
 }
