@@ -54,15 +54,12 @@ public sealed partial class Acceptor
                 _promisedBallot = Max(_promisedBallot, r.Promised);
                 _log.MoveChosen(r.Chosen);
                 _chosenRecorded = _log.Chosen;
-                foreach (var peer in r.Peers)
-                {
-                    _admission.Recover(peer);
-                }
-
+                break;
+            case PeerPositionRecord r:
+                Positions.Recover(r);
                 break;
             default:
-                _admission.Recover(record);
-                break;
+                throw new ArgumentException($"Unknown journal record type {record.GetType().Name}.", nameof(record));
         }
     }
 }

@@ -10,20 +10,20 @@ namespace PaxosStore.Consensus;
 public sealed partial class Acceptor
 {
     private readonly NodeId _self;
-    private readonly long? _joinedAt;
     private readonly PaxosOptions _options;
     private readonly SafetyRules _rules;
     private readonly Effects _effects = new();
     private readonly AcceptorLog _log;
-    private readonly Admission _admission;
 
     // Invariant: never decreases. No vote has a higher ballot, except AcceptorLog.Decided.
     private Ballot _promisedBallot;
 
+    // The chosen watermark that is queued for the journal, and the one that is durable there.
     private Slot _chosenRecorded;
+    private Slot _chosenDurable;
 
-    // The highest slot that the local proposer proposed while the disk was behind.
-    private Slot _highestProposedSlot;
+    // The last request that the acceptor has dropped because it lags.
+    private (Ballot Ballot, Slot Chosen) _dropped;
 
     private Ballot _leaderRelayed;
     private TimeSpan _leaderRelayedAt = TimeSpan.MinValue;
@@ -35,55 +35,17 @@ public sealed partial class Acceptor
     /// <param name="self">This node.</param>
     /// <param name="start">The log base to use if the journal contains none.</param>
     /// <param name="options">The timeouts and limits.</param>
-    /// <param name="incarnation">A random number generated when the journal was created.</param>
-    /// <param name="hasLostRecords">
-    /// Whether the journal has lost records. If so, the node votes only after all other voters have reported their
-    /// state.
-    /// </param>
-    /// <param name="joinedAt">
-    /// The configuration version at which this node joined, or null for a founder. A node that joined is never admitted
-    /// just because it knows no other voter.
-    /// </param>
-    /// <param name="nonce">
-    /// A random number generated at each start, used to ignore replies meant for an earlier run.
-    /// </param>
-    public Acceptor(
-        NodeId self,
-        LogBase start,
-        PaxosOptions options,
-        ulong incarnation,
-        bool hasLostRecords = false,
-        long? joinedAt = null,
-        ulong nonce = 0
-    )
-        : this(self, start, options, incarnation, hasLostRecords, joinedAt, nonce, SafetyRules.Paxos) { }
+    /// <param name="run">A random number that identifies this process.</param>
+    public Acceptor(NodeId self, LogBase start, PaxosOptions options, ulong run = 0)
+        : this(self, start, options, run, SafetyRules.Paxos) { }
 
-    internal Acceptor(
-        NodeId self,
-        LogBase start,
-        PaxosOptions options,
-        ulong incarnation,
-        bool hasLostRecords,
-        long? joinedAt,
-        ulong nonce,
-        SafetyRules rules
-    )
+    internal Acceptor(NodeId self, LogBase start, PaxosOptions options, ulong run, SafetyRules rules)
     {
         _self = self;
-        _joinedAt = joinedAt;
         _options = options;
         _rules = rules;
-        _admission = new Admission(
-            self,
-            incarnation,
-            hasLostRecords,
-            joinedAt is not null,
-            start.Founders,
-            nonce,
-            options.BootstrapListenTime,
-            rules
-        );
         _log = new AcceptorLog(start, options, rules);
+        Positions = new JournalPositions(self, run);
     }
 
     /// <summary>Gets the highest promised ballot. The acceptor rejects lower ballots.</summary>
@@ -101,25 +63,14 @@ public sealed partial class Acceptor
     /// <summary>Gets the last slot whose value is no longer in memory. It is at least <see cref="Base"/>.</summary>
     public Slot Evicted => _log.Evicted;
 
-    /// <summary>Whether the node may vote; see <see cref="Hello"/>.</summary>
-    public bool IsAdmitted => _admission.IsAdmitted;
+    /// <summary>Gets the highest version that a leader has reported as done; see <see cref="Confirm"/>.</summary>
+    public long DoneVersion { get; private set; }
 
-    /// <summary>Gets what the journal may have lost since the node was last admitted.</summary>
-    public JournalLoss Loss => _admission.Loss;
-
-    /// <summary>Gets the members that have run: this node knows their incarnation or their journal's position.</summary>
-    public ImmutableArray<NodeId> KnownPeers => [.. _admission.Peers.Select(peer => peer.Node).Union(Positions.Peers)];
-
-    /// <summary>Whether a founder that is not in <see cref="KnownPeers"/> counts as new.</summary>
-    public bool VouchesForFounders => _admission.VouchesForFounders;
+    /// <summary>Gets the approximate memory of the votes that the acceptor can't evict.</summary>
+    internal long UnchosenBytes => _log.UnchosenBytes;
 
     /// <summary>Gets the positions of this journal and of the peers' journals.</summary>
-    internal JournalPositions Positions => _admission.Positions;
-
-    private bool MayVote => _rules.MayVote(IsAdmitted) || _admission.VotesInDoubt;
-
-    /// <summary>Whether the admission record is in the journal or queued for it.</summary>
-    internal bool IsAdmissionRecorded => _admission.IsRecorded;
+    internal JournalPositions Positions { get; }
 
     /// <summary>Gets the known configurations that govern the slots after <see cref="Chosen"/>.</summary>
     public ImmutableArray<EffectiveConfiguration> Configurations => _log.Configurations;
@@ -130,9 +81,13 @@ public sealed partial class Acceptor
     /// <exception cref="InvariantViolationException">A chosen value is missing from the journal.</exception>
     public IEnumerable<Message> GetRecoveredLog(Slot learned) => _log.After(learned);
 
-    /// <summary>Frees the memory of old values, which the journal must hold as chosen.</summary>
-    /// <param name="durableChosen">The highest chosen watermark that is durable in the journal.</param>
-    internal void Evict(Slot durableChosen) => _log.Evict(_rules.MayEvictThrough(durableChosen, _log.Chosen));
+    /// <summary>Notes what the journal holds as chosen, and frees the memory of old values.</summary>
+    /// <param name="chosen">The highest chosen watermark that is durable in the journal.</param>
+    internal void OnDurable(Slot chosen)
+    {
+        _chosenDurable = chosen;
+        _log.Evict(_rules.MayEvictThrough(chosen, _log.Chosen));
+    }
 
     /// <summary>Frees the memory of all values through a slot that the recovered journal marks as chosen.</summary>
     internal void EvictThrough(Slot slot) => _log.EvictThrough(slot);
@@ -144,26 +99,14 @@ public sealed partial class Acceptor
         _effects.Clear();
         switch (message)
         {
-            case var m when ShowsMissedHistory(from, m):
-                if (_admission.NoteMissedHistory(now))
-                {
-                    _effects.Stop = StopReason.JournalLost;
-                }
-
-                break;
             case Prepare m:
-                if (MayVote)
-                {
-                    OnPrepare(from, m);
-                }
-
+                OnPrepare(from, m);
+                break;
+            case Accept m when from != _self && MustCatchUpTo(m.Chosen):
+                _dropped = (m.Ballot, m.Chosen);
                 break;
             case Accept m:
-                if (MayVote)
-                {
-                    OnAccept(from, m, now);
-                }
-
+                OnAccept(from, m, now);
                 break;
             case Confirm { Number: 0 } m:
                 OnConfirmElection(from, m.Ballot);
@@ -189,160 +132,50 @@ public sealed partial class Acceptor
             case Installed m:
                 OnInstalled(m.Base);
                 break;
-            case Hello m:
-                OnHello(from, m);
-                break;
-            case AdmissionDurable when from == _self:
-                _admission.Admit();
-                break;
-            case Welcome m:
-                _admission.OnWelcome(from, m, Configurations, _effects);
-                AdmitIfReady();
-                break;
             case JournalReport m:
                 Positions.OnReport(from, m, _effects);
                 break;
-            case JournalReceipt m when IsAdmitted && _rules.HasGoneBack(Positions.OnReceipt(from, m)):
-                _admission.Revoke(JournalLoss.Certain, _effects);
-                _effects.Send(_self, Role.Proposer, new AdmissionRevoked());
+            case JournalReceipt m when _rules.HasGoneBack(Positions.OnReceipt(from, m)):
+                _effects.Stop = StopReason.Outdated;
                 break;
         }
 
         return _effects;
-    }
-
-    /// <summary>
-    /// Returns whether a message, even from an unknown node, shows that this founder missed a membership change and may
-    /// therefore have lost its journal.
-    /// </summary>
-    public bool ShowsMissedHistory(NodeId from, Message message) =>
-        message is Probe or Prepare or Accept or Confirm
-        && _admission.WasFoundedWithout(from)
-        && _log.LatestConfiguration.Version == 0
-        && _admission.HasMissedHistory(_log.HasUndecidedChange);
-
-    /// <summary>
-    /// Handles a message from another cluster, and returns whether this node must stop. A founder without data or a
-    /// vote may be a member of that cluster that lost its directory, so it never votes from now on. A sole
-    /// founder needs no peer to start voting, so it stays in that doubt until its first membership change. Once it
-    /// votes, it yields only to messages for voters: a mistaken "member add" elsewhere must not stop a store.
-    /// </summary>
-    /// <param name="message">The message.</param>
-    /// <param name="wasFoundedEmpty">False after a restore or a recovery, when the old cluster may still run.</param>
-    public bool YieldsToOtherCluster(Message message, bool wasFoundedEmpty)
-    {
-        var isForVoter = message is Probe or Prepare or JournalReport;
-        var isForMember = isForVoter || message is Accept or Confirm or Fetch;
-        var isSoleFounder = wasFoundedEmpty && _log.LatestConfiguration is { Version: 0, Members.Length: 1 };
-        return (isForMember && Chosen == Slot.Zero && _admission.TryYield()) || (isForVoter && isSoleFounder);
     }
 
     /// <summary>
     /// Returns whether to drop a message because the disk is behind and the reply would have to wait for a journal
-    /// write. The sender retries. Also records the highest slot that the local proposer proposed: other nodes may vote
-    /// in those slots, so they must be reported to a node that has lost its votes.
+    /// write. The sender retries.
     /// </summary>
-    internal bool ShouldDropWhileDiskIsBehind(NodeId from, Message message)
-    {
-        if (from == _self && message is Accept own)
+    internal bool ShouldDropWhileDiskIsBehind(NodeId from, Message message) =>
+        message switch
         {
-            _highestProposedSlot = Slot.Max(_highestProposedSlot, own.First + (own.Values.Length - 1));
-        }
-
-        return message switch
-        {
-            Prepare or Accept or Hello => true,
-            JournalReport or Confirm { Number: 0 } or Ping { ReplyTo: Role.Proposer } => true,
-            Fetch m => from != _self && m.From > _log.Base && HasLeft(from, m.From, Configurations),
+            Prepare or Accept or JournalReport or Confirm { Number: 0 } or Ping { ReplyTo: Role.Proposer } => true,
+            Fetch m => from != _self && m.From > _log.Base && HasLeft(from, m),
             _ => false,
         };
-    }
 
-    /// <summary>Advances the timers. A node that is not admitted yet requests admission.</summary>
+    /// <summary>Advances the timers, and reports the journal's position to the other voters.</summary>
     public Effects Tick(TimeSpan now)
     {
         _effects.Clear();
         Positions.Tick(_effects);
-        if (IsAdmitted)
+        var voters = Configurations.Voters();
+        if (_promisedBallot > Ballot.None && voters.Contains(_self))
         {
-            var voters = Configurations.Voters();
-            if (_promisedBallot > Ballot.None && voters.Contains(_self))
-            {
-                Positions.Report(voters, now, _options.HeartbeatInterval / 2, _effects);
-            }
-
-            return _effects;
-        }
-
-        _admission.Tick(Configurations, now, _options.HeartbeatInterval, _effects);
-        if (_admission.HasRecognitionTimedOut(now, _options.ElectionTimeout))
-        {
-            _effects.Stop = StopReason.JournalLost;
-        }
-        else
-        {
-            AdmitIfReady();
+            Positions.Report(voters, now, _options.HeartbeatInterval / 2, _effects);
         }
 
         return _effects;
     }
 
-    /// <summary>Withdraws the admission of a node whose journal ends with an unreadable write.</summary>
-    internal Effects DoubtLastWrite()
-    {
-        // A node sends no promise or vote before its admission record is durable, so without one it has lost none.
-        _effects.Clear();
-        if (IsAdmitted && _rules.DoubtsUnreadableTail)
-        {
-            _admission.Revoke(JournalLoss.Possible, _effects);
-        }
-
-        return _effects;
-    }
-
-    private void OnHello(NodeId from, Hello m)
-    {
-        if (IsAdmitted || Loss != JournalLoss.None)
-        {
-            Promise(m.Void);
-        }
-
-        // A repair needs this node's reply, and only known members get one. There may be no leader to learn the newer
-        // configuration from until the repair ends, so the node polls the sender.
-        if (m.HasLostRecords && !Configurations.Nodes().Contains(from))
-        {
-            _effects.Send(from, Role.Acceptor, new Fetch(_log.Chosen.Next, Count: 0));
-        }
-
-        var last = Slot.Max(_log.Last, _highestProposedSlot);
-        _admission.OnHello(from, m, Configurations, _log.HasUndecidedChange, _promisedBallot, last, _effects);
-    }
-
-    private void AdmitIfReady()
-    {
-        _admission.StartSecondRoundIfReady(Configurations);
-        if (!_admission.MayAdmit(Configurations, _log.Chosen))
-        {
-            if (_admission.HasLostItsVotes(Configurations))
-            {
-                _effects.Stop = StopReason.JournalLost;
-            }
-            else if (_admission.TryVoteInDoubt(Configurations))
-            {
-                Promise(_admission.Promised);
-            }
-
-            return;
-        }
-
-        if (_rules.RecordsChosenBeforeAdmission)
-        {
-            RecordChosen();
-        }
-
-        Promise(_admission.Promised);
-        _admission.Record(_effects);
-    }
+    /// <summary>
+    /// Returns whether the acceptor must learn a leader's chosen slots before it votes again. Votes beyond a gap can't
+    /// be evicted, so a leader that needs this acceptor waits instead of filling its memory.
+    /// </summary>
+    private bool MustCatchUpTo(Slot leaderChosen) =>
+        leaderChosen > _log.Chosen
+        && _rules.IsLogFull(_log.UnchosenBytes, Math.Max(_options.LogMemoryBytes, _options.PipelineBytes));
 
     private void Promise(Ballot ballot)
     {
@@ -385,12 +218,8 @@ public sealed partial class Acceptor
 
     private void RecordBase(LogBase newBase)
     {
-        // Write the admission record both before and after the base. A crash or a split write may separate the three
-        // records, and one copy must survive when the records before the base are deleted.
         _chosenRecorded = _log.Chosen;
-        _admission.RecordState(_effects);
-        _effects.Records.Add(new BaseRecord(newBase, _promisedBallot, _log.Chosen, _admission.Peers, _joinedAt));
-        _admission.RecordState(_effects);
+        _effects.Records.Add(new BaseRecord(newBase, _promisedBallot, _log.Chosen));
         Positions.RecordAll(Configurations.Nodes(), _effects);
     }
 
@@ -428,9 +257,9 @@ public sealed partial class Acceptor
 
         // The local promise crosses no link, and no heartbeat extends the election's deadline until it is complete.
         var window = from == _self ? long.MaxValue : _options.PipelineBytes;
-        for (var slot = first; slot <= _log.Last; slot = slot.Next)
+        foreach (var (slot, ballot, value) in _log.GetVotesAfter(held))
         {
-            if (!_log.TryGet(slot, out var ballot, out var value) || !_rules.PromiseReports(slot, held))
+            if (!_rules.PromiseReports(slot, held))
             {
                 continue;
             }
@@ -459,7 +288,7 @@ public sealed partial class Acceptor
         void SendPart(Slot last)
         {
             var entries = part.ToImmutable();
-            var promise = new Promise(m.Ballot, _log.Chosen, first, last, entries, governing, _admission.Doubt);
+            var promise = new Promise(m.Ballot, _log.Chosen, first, last, entries, governing);
             outbox.Add(new Outgoing(from, Role.Proposer, promise));
         }
     }
@@ -502,9 +331,9 @@ public sealed partial class Acceptor
         }
 
         var outbox = _rules.VoteWaitsForDisk ? _effects.AfterDurable : _effects.ImmediateMessages;
-        var accepted = new Accepted(m.Ballot, m.First, m.Values.Length, _admission.Doubt);
+        var accepted = new Accepted(m.Ballot, m.First, m.Values.Length);
         outbox.Add(new Outgoing(from, Role.Proposer, accepted));
-        if (m.NotifyLearners && accepted.Loss == JournalLoss.None)
+        if (m.NotifyLearners)
         {
             SendVoteToLearners(from, accepted, outbox);
         }
@@ -574,25 +403,15 @@ public sealed partial class Acceptor
 
     private void OnConfirm(NodeId from, Confirm m, TimeSpan now)
     {
-        if (!MayVote)
-        {
-            if (m.Chosen > _log.Chosen)
-            {
-                _effects.Send(_self, Role.Learner, new ChosenUpTo(m.Ballot, m.Chosen));
-            }
-
-            RelayLeader(m.Ballot, now);
-            return;
-        }
-
+        DoneVersion = Math.Max(DoneVersion, m.DoneVersion);
         if (!_rules.MayConfirm(m.Ballot, _promisedBallot))
         {
             _effects.Send(from, Role.Proposer, new ConfirmRejected(m.Ballot, _promisedBallot));
             return;
         }
 
-        var awaited = _admission.VotesInDoubt ? _admission.Last : Slot.Zero;
-        _effects.Send(from, Role.Proposer, new Confirmed(m.Ballot, m.Number, _log.Chosen, _admission.Doubt, awaited));
+        var durable = _rules.ReportedAsDurable(_chosenDurable, _log.Chosen);
+        _effects.Send(from, Role.Proposer, new Confirmed(m.Ballot, m.Number, _log.Chosen, durable));
         if (m.Chosen > _log.Chosen)
         {
             _effects.Send(_self, Role.Learner, new ChosenUpTo(m.Ballot, m.Chosen));
@@ -607,7 +426,7 @@ public sealed partial class Acceptor
     /// </summary>
     private void OnConfirmElection(NodeId from, Ballot ballot)
     {
-        if (MayVote && ballot == _promisedBallot)
+        if (ballot == _promisedBallot)
         {
             _effects.AfterDurable.Add(new Outgoing(from, Role.Proposer, new Confirmed(ballot, 0, _log.Chosen)));
             RelayElection(from, ballot);
@@ -623,8 +442,8 @@ public sealed partial class Acceptor
     }
 
     /// <summary>
-    /// Answers behind the replies that the asking role waits for. A proposer gets no answer while the acceptor may
-    /// not vote, because it would ignore the repeated data too.
+    /// Answers behind the replies that the asking role waits for. A leader gets no answer while the acceptor drops
+    /// its values, because it would send them again. A higher ballot may need the answer to complete phase 1.
     /// </summary>
     private void OnPing(NodeId from, Ping m)
     {
@@ -633,7 +452,7 @@ public sealed partial class Acceptor
         {
             _effects.Send(from, Role.Learner, pong);
         }
-        else if (MayVote)
+        else if (from != _dropped.Ballot.Node || _promisedBallot > _dropped.Ballot || !MustCatchUpTo(_dropped.Chosen))
         {
             _effects.AfterDurable.Add(new Outgoing(from, Role.Proposer, pong));
         }
@@ -643,18 +462,24 @@ public sealed partial class Acceptor
     {
         var first = m.From;
         var last = first + (m.Count - 1);
-        var governing = Configurations;
+
+        // A poll works in both directions: this node may not know the only members that are ahead of it.
+        if (m.Count == 0 && first > _log.Chosen.Next)
+        {
+            _effects.Send(_self, Role.Learner, new PeerAhead(from, first + -1));
+        }
+
         if (first <= _log.Base)
         {
             _effects.Send(from, Role.Learner, new Truncated(_log.Base, _log.Chosen));
         }
-        else if (HasLeft(from, first, governing))
+        else if (HasLeft(from, m))
         {
             // The removed node has every slot that it could vote in. It may leave once those slots are durably recorded
             // as chosen here.
             RecordChosen();
             _effects.AfterDurable.Add(
-                new Outgoing(from, Role.Learner, new NotMember(governing[^1].Configuration.Version))
+                new Outgoing(from, Role.Learner, new NotMember(Configurations[^1].Configuration.Version))
             );
         }
         else if (first <= Slot.Min(last, _log.Evicted))
@@ -668,8 +493,9 @@ public sealed partial class Acceptor
         }
     }
 
-    private static bool HasLeft(NodeId node, Slot first, ImmutableArray<EffectiveConfiguration> governing) =>
-        first >= governing[0].From && !governing.Nodes().Contains(node);
+    // A node that has just entered knows configurations whose slots it does not hold yet.
+    private bool HasLeft(NodeId node, Fetch m) =>
+        m.Count == 0 && Slot.Min(m.From, _log.Chosen.Next) >= _log.GoverningFrom && !Configurations.Nodes().Contains(node);
 
     /// <summary>
     /// Resends consecutive votes of one ballot to the local learner, which drops votes beyond its window.
@@ -718,12 +544,10 @@ public sealed partial class Acceptor
         }
 
         _log.MoveChosen(m.Through);
-        if (!IsAdmitted)
-        {
-            AdmitIfReady();
-        }
 
-        if (_effects.Records.Count > 0)
+        // A restart must know that a configuration governs, or phase 1 would need the former voters.
+        var passesBoundary = _chosenRecorded.Next < _log.GoverningFrom && _log.GoverningFrom <= _log.Chosen.Next;
+        if (_effects.Records.Count > 0 || (passesBoundary && _rules.BoundaryIsRecorded))
         {
             RecordChosen();
         }

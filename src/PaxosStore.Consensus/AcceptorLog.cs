@@ -13,9 +13,15 @@ internal sealed class AcceptorLog
     /// </summary>
     public static readonly Ballot Decided = new(long.MaxValue, new NodeId(ulong.MaxValue));
 
+    // The array header and the slice of a command.
+    private const int CommandOverhead = 40;
+
     private readonly PaxosOptions _options;
     private readonly SafetyRules _rules;
-    private readonly SlotLog _votes = new();
+    private readonly SlotMap<(Ballot Ballot, Value Value)> _votes;
+
+    // The approximate memory of the values through Chosen.
+    private long _chosenBytes;
 
     // The configurations that govern the slots after Chosen, as the chosen values define them.
     private ConfigurationHistory _configurations;
@@ -24,6 +30,7 @@ internal sealed class AcceptorLog
     {
         _options = options;
         _rules = rules;
+        _votes = rules.CreateSlotMap<(Ballot, Value)>();
         _configurations = new ConfigurationHistory(start.Configurations);
         Rebase(start);
     }
@@ -48,17 +55,32 @@ internal sealed class AcceptorLog
     /// <summary>Gets the known configurations that govern the slots after <see cref="Chosen"/>.</summary>
     public ImmutableArray<EffectiveConfiguration> Configurations => _configurations.From(Chosen.Next);
 
-    /// <summary>The newest configuration known to be chosen.</summary>
-    public Configuration LatestConfiguration => _configurations.LatestConfiguration;
+    /// <summary>Gets the slot from which the first of <see cref="Configurations"/> governs.</summary>
+    public Slot GoverningFrom => _configurations.OldestFrom;
 
-    /// <summary>Whether the log contains a membership change that is not yet known to be chosen.</summary>
-    public bool HasUndecidedChange => _votes.HasChangeAfter(Chosen);
+    /// <summary>Gets the approximate memory of the votes after <see cref="Chosen"/>, which can't be evicted.</summary>
+    public long UnchosenBytes { get; private set; }
 
-    public bool TryGet(Slot slot, out Ballot ballot, out Value value) => _votes.TryGet(slot, out ballot, out value);
+    public bool TryGet(Slot slot, out Ballot ballot, out Value value)
+    {
+        var isHeld = _votes.TryGet(slot, out var vote);
+        ballot = vote.Ballot;
+        value = vote.Value;
+        return isHeld;
+    }
+
+    /// <summary>Returns the votes after a slot, in ascending order.</summary>
+    public IEnumerable<AcceptedEntry> GetVotesAfter(Slot slot) =>
+        _votes.GetRange(slot.Next, Last).Select(vote => new AcceptedEntry(vote.Slot, vote.Entry.Ballot, vote.Entry.Value));
 
     public bool IsChosen(Slot slot, Ballot held) => slot <= Chosen || held == Decided;
 
-    public void Hold(Slot slot, Ballot ballot, Value value) => _votes.Set(slot, ballot, value);
+    public void Hold(Slot slot, Ballot ballot, Value value)
+    {
+        var replaced = TryGet(slot, out _, out var held) ? SizeOf(held) : 0;
+        Count(slot, SizeOf(value) - replaced);
+        _votes.Set(slot, (ballot, value));
+    }
 
     /// <summary>Truncates the log through the slot of <paramref name="start"/> and keeps later votes.</summary>
     public void Rebase(LogBase start)
@@ -69,7 +91,7 @@ internal sealed class AcceptorLog
         }
 
         Base = start.Through;
-        _votes.DropThrough(Base);
+        EvictThrough(Base);
         if (Base < Chosen)
         {
             return;
@@ -82,20 +104,36 @@ internal sealed class AcceptorLog
     /// <summary>Evicts the oldest values, none after <paramref name="limit"/>, until the log fits its memory.</summary>
     public void Evict(Slot limit)
     {
-        while (_votes.Bytes > _options.LogMemoryBytes && Evicted < limit)
+        while (_chosenBytes + UnchosenBytes > _options.LogMemoryBytes && Evicted < limit)
         {
-            EvictThrough(_votes.First);
+            _chosenBytes -= TryGet(_votes.First, out _, out var value) ? SizeOf(value) : 0;
+            _votes.DropThrough(_votes.First);
         }
     }
 
-    public void EvictThrough(Slot slot) => _votes.DropThrough(slot);
+    public void EvictThrough(Slot last)
+    {
+        foreach (var (slot, vote) in _votes.GetRange(_votes.First, last))
+        {
+            Count(slot, -SizeOf(vote.Value));
+        }
+
+        _votes.DropThrough(last);
+    }
 
     /// <summary>Marks all slots through <paramref name="chosen"/> as chosen.</summary>
     public void MoveChosen(Slot chosen)
     {
         for (var slot = Chosen.Next; slot <= chosen; slot = slot.Next)
         {
-            if (TryGet(slot, out _, out var value) && value.Next is { } next)
+            if (!TryGet(slot, out _, out var value))
+            {
+                continue;
+            }
+
+            UnchosenBytes -= SizeOf(value);
+            _chosenBytes += SizeOf(value);
+            if (value.Next is { } next)
             {
                 _configurations.Add(slot, next, _rules);
             }
@@ -114,20 +152,10 @@ internal sealed class AcceptorLog
     public ImmutableArray<Value> Votes(Slot from, Ballot ballot) =>
         Values(from, from + (_options.LearnerWindow - 1), held => held == ballot);
 
-    /// <summary>
-    /// Returns, in order, the messages to replay to the learner at startup. If all local snapshots are damaged, the log
-    /// starts after the learner's state. The learner then receives only the chosen watermark and fetches the state from
-    /// a peer.
-    /// </summary>
+    /// <summary>Returns, in order, the messages to replay to the learner at startup.</summary>
     /// <exception cref="InvariantViolationException">A chosen value is missing from the journal.</exception>
     public IEnumerable<Message> After(Slot learned)
     {
-        if (learned < Base)
-        {
-            yield return new Entries(learned.Next, [], Chosen);
-            yield break;
-        }
-
         var chosen = _rules.ChosenAtStart(Chosen, Last);
         for (var slot = learned.Next; slot <= chosen; )
         {
@@ -137,12 +165,24 @@ internal sealed class AcceptorLog
             slot += values.Length;
         }
 
-        for (var slot = Slot.Max(chosen, learned).Next; slot <= Last; slot = slot.Next)
+        foreach (var (slot, ballot, value) in GetVotesAfter(Slot.Max(chosen, learned)))
         {
-            if (TryGet(slot, out var ballot, out var value))
-            {
-                yield return new LocallyAccepted(ballot, slot, [value], Chosen);
-            }
+            yield return new LocallyAccepted(ballot, slot, [value], Chosen);
+        }
+    }
+
+    private static int SizeOf(Value value) =>
+        JournalRecord.Overhead + value.Size + (CommandOverhead * value.Commands.Length);
+
+    private void Count(Slot slot, int bytes)
+    {
+        if (slot <= Chosen)
+        {
+            _chosenBytes += bytes;
+        }
+        else
+        {
+            UnchosenBytes += bytes;
         }
     }
 

@@ -25,7 +25,11 @@ public enum MemberKind
 /// <param name="Id">The member's ID. The ID of a removed member is never reused.</param>
 /// <param name="Kind">Whether the member votes.</param>
 /// <param name="Address">The member's address. This library does not interpret it.</param>
-public sealed record Member(NodeId Id, MemberKind Kind, string Address = "");
+/// <param name="Directory">
+/// The ID of the only data directory that may run as this member, or null until one has claimed it. It never changes
+/// afterward, so the member's promises and votes can't outlive their journal.
+/// </param>
+public sealed record Member(NodeId Id, MemberKind Kind, string Address = "", ulong? Directory = null);
 
 /// <summary>
 /// The members of the cluster. A configuration comes from the log, never from gossip. Voters form quorums; non-voting
@@ -102,10 +106,6 @@ public sealed class Configuration : IEquatable<Configuration>
 
     /// <summary>Gets the size of a quorum: a strict majority, so that any two quorums overlap.</summary>
     public int QuorumSize => Voters.Length / 2 + 1;
-
-    /// <summary>Returns whether enough of the other founders vouch for a founder to admit it.</summary>
-    public static bool AreEnoughFounders(int vouching, int others) =>
-        SafetyRules.Paxos.HasEnoughWelcomes(vouching, others, hasLostRecords: false, isFounder: true);
 
     /// <summary>Whether <paramref name="node"/> votes.</summary>
     public bool IsVoter(NodeId node) => IndexOf(node) >= 0;

@@ -27,10 +27,6 @@ public sealed record LogBase(
     public static LogBase Initial(Configuration configuration) =>
         new(Slot.Zero, default, [new EffectiveConfiguration(Slot.Zero.Next, configuration)]);
 
-    /// <summary>Gets the initial voters, or an empty array if the membership has changed.</summary>
-    internal ImmutableArray<NodeId> Founders =>
-        Configurations is [{ Configuration: { Version: 0 } first }] ? first.Voters : [];
-
     /// <inheritdoc/>
     public bool Equals(LogBase? other) =>
         other is not null
@@ -52,6 +48,9 @@ internal sealed class ConfigurationHistory(IEnumerable<EffectiveConfiguration> k
     private readonly List<EffectiveConfiguration> _entries = [.. known];
 
     public Configuration LatestConfiguration => _entries[^1].Configuration;
+
+    /// <summary>First slot that the oldest configuration governs.</summary>
+    public Slot OldestFrom => _entries[0].From;
 
     /// <summary>First slot that <see cref="LatestConfiguration"/> governs.</summary>
     public Slot NewestFrom => _entries[^1].From;

@@ -75,75 +75,13 @@ public sealed record ChosenRecord(Slot Chosen) : JournalRecord;
 /// <param name="Base">The new log base.</param>
 /// <param name="Promised">The highest promised ballot.</param>
 /// <param name="Chosen">The chosen watermark.</param>
-/// <param name="Peers">The incarnations of all known peers.</param>
-/// <param name="JoinedAt">
-/// The configuration version at which this node joined, or null for a founder. A snapshot may be older than this
-/// version.
-/// </param>
-public sealed record BaseRecord(
-    LogBase Base,
-    Ballot Promised,
-    Slot Chosen,
-    ImmutableArray<PeerIncarnationRecord> Peers,
-    long? JoinedAt = null
-) : JournalRecord
-{
-    /// <inheritdoc/>
-    public bool Equals(BaseRecord? other) =>
-        other is not null
-        && Base.Equals(other.Base)
-        && Promised == other.Promised
-        && Chosen == other.Chosen
-        && JoinedAt == other.JoinedAt
-        && Peers.AsSpan().SequenceEqual(other.Peers.AsSpan());
-
-    /// <inheritdoc/>
-    public override int GetHashCode() => Base.GetHashCode();
-}
-
-/// <summary>
-/// The first incarnation received from a peer. A different incarnation for the same ID means that the peer has lost its
-/// journal.
-/// </summary>
-/// <param name="Node">The peer.</param>
-/// <param name="Incarnation">A random number generated when the peer's journal was created.</param>
-/// <param name="Configuration">
-/// The configuration version in which this node vouched for the peer; see <see cref="Welcome"/>.
-/// </param>
-public sealed record PeerIncarnationRecord(NodeId Node, ulong Incarnation, long Configuration = 0) : JournalRecord;
-
-/// <summary>
-/// Records that this node may vote: enough peers know its incarnation, and every slot in which it may have lost a vote
-/// is chosen.
-/// </summary>
-/// <param name="Generation">See <see cref="JournalPosition"/>.</param>
-/// <param name="HasLostRecords">Whether the journal has ever lost records for certain.</param>
-public sealed record AdmittedRecord(long Generation = 0, bool HasLostRecords = false) : JournalRecord;
-
-/// <summary>What a journal may have lost.</summary>
-public enum JournalLoss
-{
-    /// <summary>The journal holds everything that the node has acknowledged.</summary>
-    None,
-
-    /// <summary>The last write is unreadable. It was torn and never acknowledged, or it was damaged later.</summary>
-    Possible,
-
-    /// <summary>The journal was damaged, or went back in time.</summary>
-    Certain,
-}
-
-/// <summary>Withdraws the admission until the next <see cref="AdmittedRecord"/>.</summary>
-/// <param name="Loss">The reason.</param>
-/// <param name="Generation">See <see cref="JournalPosition"/>.</param>
-/// <param name="HasLostRecords">Whether the journal has ever lost records for certain.</param>
-public sealed record LossRecord(JournalLoss Loss, long Generation = 0, bool HasLostRecords = false) : JournalRecord;
+public sealed record BaseRecord(LogBase Base, Ballot Promised, Slot Chosen) : JournalRecord;
 
 /// <summary>The highest position that a peer has reported for its journal.</summary>
 /// <param name="Node">The peer.</param>
 /// <param name="Run">The process of the peer that reported it.</param>
-/// <param name="Position">The position.</param>
-public sealed record PeerPositionRecord(NodeId Node, ulong Run, JournalPosition Position) : JournalRecord;
+/// <param name="Position">The number of a durable write.</param>
+public sealed record PeerPositionRecord(NodeId Node, ulong Run, long Position) : JournalRecord;
 
 /// <summary>The reason why a node must stop permanently.</summary>
 public enum StopReason
@@ -151,11 +89,8 @@ public enum StopReason
     /// <summary>The node keeps running.</summary>
     None,
 
-    /// <summary>
-    /// The node has lost its journal: a peer knows an earlier incarnation, or a later configuration lists it as a voter
-    /// although it has no admission record.
-    /// </summary>
-    JournalLost,
+    /// <summary>A peer remembers a later position of the journal, so the node may have lost promises and votes.</summary>
+    Outdated,
 
     /// <summary>The node was removed from the cluster.</summary>
     Removed,
@@ -185,8 +120,12 @@ public sealed class Effects
     /// <summary>Gets a peer's request for values that are only in the journal, or null.</summary>
     internal (NodeId Peer, Slot First, Slot Last)? FetchFromJournal { get; set; }
 
+    /// <summary>Gets the next piece of a snapshot to store, or null.</summary>
+    internal SnapshotPiece? PieceToStore { get; set; }
+
     internal void Clear()
     {
+        PieceToStore = null;
         FetchFromJournal = null;
         Records.Clear();
         ImmediateMessages.Clear();

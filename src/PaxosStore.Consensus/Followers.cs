@@ -7,7 +7,7 @@ namespace PaxosStore.Consensus;
 /// <param name="window">The number of recent heartbeats whose replies count.</param>
 internal sealed class Followers(int window)
 {
-    private readonly Dictionary<NodeId, (Slot Chosen, long Number)> _members = [];
+    private readonly Dictionary<NodeId, (Slot Chosen, Slot Durable, long Number)> _members = [];
 
     // Invariant: in ascending order, and no longer than the window.
     private readonly Queue<(long Number, Slot Chosen)> _heartbeats = new();
@@ -24,11 +24,11 @@ internal sealed class Followers(int window)
     }
 
     /// <summary>Records a reply, unless a later one has overtaken it. A restart may lower a watermark.</summary>
-    public void Acknowledge(NodeId node, Slot chosen, long number)
+    public void Acknowledge(NodeId node, Slot chosen, Slot durable, long number)
     {
         if (number >= GetNumber(node))
         {
-            _members[node] = (chosen, number);
+            _members[node] = (chosen, durable, number);
         }
     }
 
@@ -40,6 +40,9 @@ internal sealed class Followers(int window)
 
     /// <summary>Returns the member's chosen watermark.</summary>
     public Slot GetChosenSlot(NodeId node) => _members.TryGetValue(node, out var member) ? member.Chosen : Slot.Zero;
+
+    /// <summary>Returns the chosen watermark that the member would have after a restart.</summary>
+    public Slot GetDurableSlot(NodeId node) => _members.GetValueOrDefault(node).Durable;
 
     /// <summary>Whether the member has answered one of the last heartbeats.</summary>
     public bool IsAlive(NodeId node) => Lag(node) is not null;

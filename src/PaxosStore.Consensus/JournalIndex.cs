@@ -4,15 +4,13 @@ namespace PaxosStore.Consensus;
 /// Maps each slot to the durable journal write that holds its newest value. The acceptor writes nothing more for a slot
 /// once it is chosen, so for a slot through <see cref="Chosen"/> that value is the chosen one.
 /// </summary>
-/// <param name="logBase">The last truncated slot.</param>
 /// <param name="maxBytes">The size limit of the values in one read, unless a single value is larger.</param>
-internal sealed class JournalIndex(Slot logBase, int maxBytes)
+internal sealed class JournalIndex(int maxBytes)
 {
     // A read ends where the next value lies more writes ahead, so that it reads few writes in vain.
     private const int MaxWriteGap = 8;
 
-    private readonly List<Location> _locations = [];
-    private Slot _base = logBase;
+    private readonly SlotMap<Location> _locations = new();
 
     /// <summary>Gets the highest durable chosen watermark.</summary>
     public Slot Chosen { get; private set; }
@@ -35,7 +33,7 @@ internal sealed class JournalIndex(Slot logBase, int maxBytes)
                     break;
                 case BaseRecord r:
                     Chosen = Slot.Max(Chosen, r.Chosen);
-                    DropThrough(r.Base.Through);
+                    _locations.DropThrough(r.Base.Through);
                     break;
             }
         }
@@ -71,36 +69,13 @@ internal sealed class JournalIndex(Slot logBase, int maxBytes)
         return new JournalRead(peer, first, count, chosen, start.Write, lastWrite);
     }
 
-    private Location? Find(Slot slot)
-    {
-        var index = slot - _base - 1;
-        return index >= 0 && index < _locations.Count && _locations[(int)index] is { Write: > 0 } location
-            ? location
-            : null;
-    }
+    private Location? Find(Slot slot) => _locations.TryGet(slot, out var location) ? location : null;
 
     private void Set(Slot slot, Location location)
     {
-        if (slot <= _base)
+        if (slot >= _locations.First)
         {
-            return;
-        }
-
-        var index = (int)(slot - _base - 1);
-        while (_locations.Count <= index)
-        {
-            _locations.Add(default);
-        }
-
-        _locations[index] = location;
-    }
-
-    private void DropThrough(Slot slot)
-    {
-        if (slot > _base)
-        {
-            _locations.RemoveRange(0, (int)Math.Min(slot - _base, _locations.Count));
-            _base = slot;
+            _locations.Set(slot, location);
         }
     }
 

@@ -2,19 +2,10 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Consensus;
 
-/// <summary>How far a node's durable journal has come. It never decreases unless the journal loses records.</summary>
-/// <param name="Generation">Grows with each repair, because a new journal numbers its writes from 1 again.</param>
-/// <param name="Write">The number of a durable write.</param>
-public readonly record struct JournalPosition(long Generation, long Write)
-{
-    /// <summary>Returns whether this position comes after the other.</summary>
-    public bool IsAfter(JournalPosition other) =>
-        Generation != other.Generation ? Generation > other.Generation : Write > other.Write;
-}
-
 /// <summary>
-/// Detects a journal that went back in time. Each voter reports its position to the other voters, and they store it. A
-/// node whose process started before a position that an earlier process reported has lost records.
+/// Detects a journal that went back in time. Each voter reports its position, the number of its last durable write, to
+/// the other voters, and they store it. A node whose process started before a position that an earlier process reported
+/// has lost records.
 /// <para>
 /// A node reports only durable writes, so no report of an earlier process is ahead of an intact journal, however late
 /// it arrives. The node itself compares, because only it knows which process is the current one.
@@ -29,34 +20,20 @@ internal sealed class JournalPositions(NodeId self, ulong run)
     private readonly SortedSet<NodeId> _unrecorded = [];
 
     // The highest position of this process that each peer has confirmed.
-    private readonly Dictionary<NodeId, JournalPosition> _receipts = [];
+    private readonly Dictionary<NodeId, long> _receipts = [];
 
-    private JournalPosition _start;
+    private long _start;
     private long _lastWrite;
     private bool _isRecordDue;
     private TimeSpan _nextReportAt = TimeSpan.MinValue;
-
-    public long Generation => _start.Generation;
-
-    /// <summary>Gets the peers whose position is known.</summary>
-    public IReadOnlyCollection<NodeId> Peers => _peers.Keys;
 
     public void Recover(PeerPositionRecord record) => _peers[record.Node] = record;
 
     /// <summary>Notes the last write that the journal held when the process started.</summary>
     public void Start(long lastWrite)
     {
-        _start = _start with { Write = lastWrite };
+        _start = lastWrite;
         _lastWrite = lastWrite;
-    }
-
-    /// <summary>Moves to the generation of an admission.</summary>
-    public void Enter(long generation)
-    {
-        if (generation > Generation)
-        {
-            _start = new JournalPosition(generation, 0);
-        }
     }
 
     /// <summary>Notes a durable write. Positions alone do not count, or reports would never end.</summary>
@@ -77,12 +54,11 @@ internal sealed class JournalPositions(NodeId self, ulong run)
         }
 
         _nextReportAt = now + interval;
-        var current = new JournalPosition(Generation, _lastWrite);
         foreach (var voter in voters)
         {
-            if (voter != self && current.IsAfter(_receipts.GetValueOrDefault(voter)))
+            if (voter != self && _lastWrite > _receipts.GetValueOrDefault(voter))
             {
-                effects.Send(voter, Role.Acceptor, new JournalReport(run, _start, current));
+                effects.Send(voter, Role.Acceptor, new JournalReport(run, _start, _lastWrite));
             }
         }
     }
@@ -93,7 +69,7 @@ internal sealed class JournalPositions(NodeId self, ulong run)
         var known = _peers.GetValueOrDefault(from);
         var isNewer =
             known is null
-            || (known.Run == m.Run ? m.Current.IsAfter(known.Position) : !known.Position.IsAfter(m.Start));
+            || (known.Run == m.Run ? m.Current > known.Position : m.Start >= known.Position);
         if (isNewer)
         {
             _peers[from] = new PeerPositionRecord(from, m.Run, m.Current);
@@ -122,27 +98,12 @@ internal sealed class JournalPositions(NodeId self, ulong run)
 
         if (m.Run != run)
         {
-            return m.Position.IsAfter(_start);
+            // A peer that has confirmed this process can know a later position only from a copy that runs elsewhere.
+            return m.Position > _start && !_receipts.ContainsKey(from);
         }
 
         _receipts[from] = m.Position;
         return false;
-    }
-
-    /// <summary>
-    /// Records the generation that a peer under repair is about to enter, so that its next repair chooses a higher one.
-    /// Returns the highest generation known of that peer.
-    /// </summary>
-    public long Reserve(NodeId peer, long generation, Effects effects)
-    {
-        var known = _peers.GetValueOrDefault(peer)?.Position.Generation ?? 0;
-        if (generation > known)
-        {
-            _peers[peer] = new PeerPositionRecord(peer, Run: 0, new JournalPosition(generation, 0));
-            effects.Records.Add(_peers[peer]);
-        }
-
-        return Math.Max(generation, known);
     }
 
     /// <summary>Queues the positions that the journal lacks. They normally share a write with a vote.</summary>

@@ -14,11 +14,14 @@ internal sealed class LeaderStopwatch(TimeSpan maxStep)
     public void Start(TimeSpan now) => _readAt ??= now;
 
     /// <summary>Advances the stopwatch and returns its reading.</summary>
-    public TimeSpan Advance(TimeSpan now)
+    /// <param name="now">The elapsed time.</param>
+    /// <param name="isStalled">Whether no quorum can write. Clients can't renew either, so the time does not count.</param>
+    public TimeSpan Advance(TimeSpan now, bool isStalled)
     {
         if (_readAt is { } before)
         {
-            _reading += now - before < maxStep ? now - before : maxStep;
+            var step = now - before < maxStep ? now - before : maxStep;
+            _reading += isStalled ? TimeSpan.Zero : step;
             _readAt = now;
         }
 

@@ -30,7 +30,7 @@ internal sealed class Leadership
     private ImmutableArray<EffectiveConfiguration> _activeConfigurations;
     private ImmutableArray<NodeId> _recipients;
 
-    // No-ops fill the log through this slot, so that the newest configuration takes effect and repairs end promptly.
+    // No-ops fill the log through this slot, so that the newest configuration takes effect promptly.
     private Slot _fillThrough;
 
     // Invariant: _inFlight[i] is the value of slot _chosenSlot + 1 + i.
@@ -56,14 +56,16 @@ internal sealed class Leadership
     private readonly Dictionary<NodeId, Slot> _votedSlot = [];
     private readonly Dictionary<NodeId, SendWindow> _windows = [];
 
-    // The nodes that have voted in doubt, each with its worst loss and the latest confirmation number at the time of
-    // its last such vote.
-    private readonly Dictionary<NodeId, (JournalLoss Loss, long VotedAt)> _inDoubt = [];
+    // The highest configuration version whose change is known to be done; see Confirm.
+    private long _doneVersion = -1;
 
     private readonly CommandQueue _queue;
     private bool _isNoOpRequested;
 
     private readonly LeaderStopwatch _stopwatch;
+
+    // When the leader began to wait for the oldest slot in flight.
+    private TimeSpan _waitsSince;
 
     private TimeSpan _heartbeatAt = TimeSpan.MinValue;
     private int _heartbeatsWithoutQuorum;
@@ -193,20 +195,11 @@ internal sealed class Leadership
             return;
         }
 
-        if (m.Loss != JournalLoss.None)
-        {
-            var earlier = _inDoubt.GetValueOrDefault(from).Loss;
-            _inDoubt[from] = (m.Loss > earlier ? m.Loss : earlier, _reads.LastNumber);
-        }
-
         _votedSlot[from] = Slot.Max(_votedSlot.GetValueOrDefault(from), m.First + (m.Count - 1));
-        for (
-            var i = Math.Max(0, (int)(m.First - _chosenSlot.Next));
-            i < _inFlight.Count && i < m.First - _chosenSlot.Next + m.Count;
-            i++
-        )
+        var offset = m.First - _chosenSlot.Next;
+        for (var i = Math.Max(0, offset); i < _inFlight.Count && i < offset + m.Count; i++)
         {
-            var slot = _inFlight[i];
+            var slot = _inFlight[(int)i];
             var voter = slot.Configuration.SetOf(from);
             slot.Votes |= voter;
             slot.Messages += voter.Count;
@@ -292,23 +285,13 @@ internal sealed class Leadership
             return;
         }
 
-        if (m.Loss != JournalLoss.None)
+        _followers.Acknowledge(from, m.Chosen, m.DurableChosen, m.Number);
+        if (_doneVersion < LatestConfiguration.Version && IsLatestChangeDone())
         {
-            // An idle cluster would otherwise never reach the slot that admits the node.
-            _fillThrough = Slot.Max(_fillThrough, m.Awaited);
-        }
-        else
-        {
-            _followers.Acknowledge(from, m.Chosen, m.Number);
-
-            // The node has restored its promises since it voted, and none of them rules out this ballot.
-            if (_inDoubt.TryGetValue(from, out var doubt) && m.Number > doubt.VotedAt)
-            {
-                _inDoubt.Remove(from);
-            }
+            _doneVersion = LatestConfiguration.Version;
         }
 
-        var quorumNumber = _reads.Confirm(from, m.Number, _activeConfigurations, effects, m.Loss);
+        var quorumNumber = _reads.Confirm(from, m.Number, _activeConfigurations, effects);
         if (quorumNumber > _quorumNumberSeen)
         {
             _quorumNumberSeen = quorumNumber;
@@ -318,13 +301,19 @@ internal sealed class Leadership
         StartReadRound(effects);
     }
 
+    /// <summary>Returns whether a quorum of the newest voters can do without all former ones.</summary>
+    private bool IsLatestChangeDone()
+    {
+        var boundary = _configurations.NewestFrom + -1;
+        var holders = LatestConfiguration.Voters.Count(voter => _followers.GetDurableSlot(voter) >= boundary);
+        return _chosenSlot >= boundary && _rules.StandsAlone(holders, LatestConfiguration);
+    }
+
     public void Tick(Instant now, Effects effects)
     {
-        _stopwatch.Advance(now.Elapsed);
+        ReadStopwatch(now.Elapsed);
         if (now.Elapsed >= _heartbeatAt + (_options.HeartbeatInterval * EarlyHeartbeat))
         {
-            // Votes in doubt may have become valid.
-            CountVotes(now, effects);
             SendHeartbeat(now, effects);
             CheckFollowers(now.Elapsed, effects);
             HandOverIfBehind(effects);
@@ -351,7 +340,7 @@ internal sealed class Leadership
         if (
             !_rules.MayReconfigure(
                 next.Version == LatestConfiguration.Version + 1,
-                _configurations.NewestFrom <= _chosenSlot.Next,
+                _doneVersion == LatestConfiguration.Version,
                 _chosenSlot >= FirstOwnSlot
             )
         )
@@ -372,6 +361,13 @@ internal sealed class Leadership
         if (next.Voters.Count(v => v == _self || _followers.IsAlive(v)) < next.QuorumSize)
         {
             return Rejection.TooFewAlive;
+        }
+
+        // Clients would wait for the laggards, and the change would not be done before they have caught up.
+        var removesVoter = next.Voters.Length < LatestConfiguration.Voters.Length;
+        if (removesVoter && !_rules.StandsAlone(next.Voters.Count(v => v == _self || HasCaughtUp(v)), next))
+        {
+            return Rejection.TooFewCaughtUp;
         }
 
         if (!HasRoom)
@@ -438,6 +434,12 @@ internal sealed class Leadership
             done++;
         }
 
+        if (done > 0)
+        {
+            ReadStopwatch(now);
+            _waitsSince = now;
+        }
+
         _inFlight.RemoveRange(0, done);
         _chosenSlot += done;
         _windows.GetValueOrDefault(_self)?.ForgetThrough(_chosenSlot);
@@ -461,28 +463,15 @@ internal sealed class Leadership
         }
     }
 
+    /// <summary>Heartbeats need no disk, so a quorum may answer them although it can't write.</summary>
+    private TimeSpan ReadStopwatch(TimeSpan now) =>
+        _stopwatch.Advance(now, isStalled: _inFlight.Count > 0 && now - _waitsSince > _options.ElectionTimeout);
+
     private Value CreateValue(ImmutableArray<ReadOnlyMemory<byte>> commands, Instant now, Configuration? next = null) =>
-        new(Ballot, _stopwatch.Advance(now.Elapsed), now.WallClock, commands, next);
+        new(Ballot, ReadStopwatch(now.Elapsed), now.WallClock, commands, next);
 
     private bool HasQuorum(InFlight slot) =>
-        _rules.IsDecisive(
-            _rules.CountVoters(slot.Votes, slot.Messages),
-            CountInDoubt(slot, JournalLoss.Possible),
-            CountInDoubt(slot, JournalLoss.Certain),
-            slot.Configuration
-        );
-
-    private int CountInDoubt(InFlight slot, JournalLoss atLeast)
-    {
-        var count = 0;
-        foreach (var (node, doubt) in _inDoubt)
-        {
-            var hasVoted = slot.Configuration.IsVoter(node) && slot.Votes.Contains(slot.Configuration.SetOf(node));
-            count += hasVoted && doubt.Loss >= atLeast ? 1 : 0;
-        }
-
-        return count;
-    }
+        _rules.IsQuorum(_rules.CountVoters(slot.Votes, slot.Messages), slot.Configuration);
 
     /// <summary>Sends removed members a final message with the watermark that ends their membership.</summary>
     private void NotifyRemovedMembers(ImmutableArray<NodeId> before, Effects effects)
@@ -512,7 +501,7 @@ internal sealed class Leadership
             _awaitedSlot.Remove(node);
         }
 
-        // The local acceptor gets every value before any peer can vote for it; see Admission.
+        // Messages to the local acceptor cross no link.
         foreach (var node in _recipients)
         {
             _windows.TryAdd(node, new SendWindow(node == _self ? int.MaxValue : _options.PipelineBytes));
@@ -582,6 +571,11 @@ internal sealed class Leadership
     private void Track(Value value, Instant now)
     {
         var slot = NextSlot;
+        if (_inFlight.Count == 0)
+        {
+            _waitsSince = now.Elapsed;
+        }
+
         _inFlight.Add(new InFlight(value, _configurations.At(slot)) { SentAt = now.Elapsed });
         _inFlightBytes += value.Size;
         if (value.Next is not { } next || !_configurations.Add(slot, next, _rules))
@@ -602,7 +596,7 @@ internal sealed class Leadership
         effects.SendTo(_recipients, Role.Acceptor, CreateConfirm(number));
     }
 
-    private Confirm CreateConfirm(long number) => new(Ballot, number, _chosenSlot);
+    private Confirm CreateConfirm(long number) => new(Ballot, number, _chosenSlot, Math.Max(_doneVersion, 0));
 
     private void StartReadRound(Effects effects)
     {
@@ -670,8 +664,8 @@ internal sealed class Leadership
     }
 
     /// <summary>
-    /// Pings the members that owe a vote, and sends the watermark to those that lag. Both messages follow the values,
-    /// so they reveal what was lost.
+    /// Pings the members that owe a vote or are silent, and sends the watermark to those that lag. Both messages follow
+    /// the values, so they reveal what was lost.
     /// </summary>
     private void CheckFollowers(TimeSpan now, Effects effects)
     {
@@ -682,7 +676,7 @@ internal sealed class Leadership
             var window = _windows[node];
             window.IsPaused = node != _self && hasQuorumKeptUp && !HasApplied(node);
             Replicate(node, now, effects);
-            if (now - window.WaitsSince >= _options.HeartbeatInterval)
+            if (now - window.WaitsSince >= _options.HeartbeatInterval || !_followers.IsAlive(node))
             {
                 effects.Send(node, Role.Acceptor, new Ping(now, Role.Proposer));
             }

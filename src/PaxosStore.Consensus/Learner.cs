@@ -33,7 +33,7 @@ public sealed class Learner
     private LogClock _clock;
     private LogHash _hash;
 
-    // The leader, or an unknown member that has answered a poll since the leader's last watermark.
+    // The leader, or a peer other than the known voters that was ahead in a poll since the leader's last watermark.
     private NodeId? _contact;
 
     // The latest votes received from the local acceptor and from the leader's acceptor.
@@ -136,6 +136,12 @@ public sealed class Learner
                 }
 
                 break;
+            case SnapshotPiece m when m.Base.Through > _lastDeliveredSlot:
+                _snapshotFetch.OnPiece(from, m, now, _effects);
+                break;
+            case PeerAhead m:
+                OnPolled(m.Peer, m.Chosen);
+                break;
             case SnapshotGone m:
                 OnSnapshotGone(from, m.Slot, now);
                 break;
@@ -165,7 +171,7 @@ public sealed class Learner
 
         if (now - _polledAt >= _options.ElectionTimeout * 4)
         {
-            PollPeer(now);
+            PollPeers(now);
         }
 
         if (_fetch?.HasFailed(now) == true)
@@ -181,21 +187,11 @@ public sealed class Learner
         return _effects;
     }
 
-    /// <summary>
-    /// Returns whether this is the expected snapshot piece. If so, the caller stores it and calls
-    /// <see cref="OnPieceStored"/>.
-    /// </summary>
-    public bool IsExpectedPiece(NodeId from, SnapshotPiece piece) =>
-        piece.Base.Through > _lastDeliveredSlot && _snapshotFetch.IsExpectedPiece(from, piece);
-
-    /// <summary>Records that the caller has started to store the expected piece.</summary>
-    public void BeginStoringPiece() => _snapshotFetch.BeginStoringPiece();
-
-    /// <summary>Records that the expected piece is stored. The learner requests the next one after a pause.</summary>
-    public Effects OnPieceStored(SnapshotPiece piece, TimeSpan now)
+    /// <summary>Records that the host has stored the piece of a snapshot that it was given.</summary>
+    public Effects OnPieceStored(TimeSpan now)
     {
         BeginStep();
-        _snapshotFetch.OnPieceStored(piece, now, _effects);
+        _snapshotFetch.OnPieceStored(now, _effects);
         EndStep(now);
         return _effects;
     }
@@ -227,7 +223,7 @@ public sealed class Learner
     }
 
     /// <summary>Cancels the snapshot transfer. The learner then fetches the missing slots again.</summary>
-    public void AbandonSnapshotTransfer() => _snapshotFetch.End();
+    public void AbandonSnapshotTransfer() => _snapshotFetch.Abandon();
 
     private void RefreshConfigurations()
     {
@@ -266,8 +262,8 @@ public sealed class Learner
         _effects.SendTo(_configurations.LatestConfiguration.Voters, Role.Acceptor, poll);
     }
 
-    /// <summary>Polls a peer after a long idle period, in case the cluster has stopped sending to this node.</summary>
-    private void PollPeer(TimeSpan now)
+    /// <summary>Polls the voters after a long idle period, in case the cluster has stopped sending to this node.</summary>
+    private void PollPeers(TimeSpan now)
     {
         _polledAt = now;
         if (_fetch is not null || _snapshotFetch.IsInProgress)
@@ -275,8 +271,20 @@ public sealed class Learner
             return;
         }
 
-        ChangeSource();
-        _effects.Send(_source, Role.Acceptor, new Fetch(_lastDeliveredSlot.Next, Count: 0));
+        var poll = new Fetch(_lastDeliveredSlot.Next, Count: 0);
+        _effects.SendTo(WithContact(_activeConfigurations.Voters()), Role.Acceptor, poll);
+    }
+
+    /// <summary>Notes how far a peer has come. It may be the only live member, and unknown to this node.</summary>
+    private void OnPolled(NodeId peer, Slot chosen)
+    {
+        if (chosen > _lastDeliveredSlot && !_activeConfigurations.Voters().Contains(peer))
+        {
+            _contact = peer;
+        }
+
+        _highestChosenSlot = Slot.Max(_highestChosenSlot, chosen);
+        FetchThrough(chosen, peer);
     }
 
     /// <summary>Tries the next peer after a pause, because no peer may have a usable snapshot yet.</summary>
@@ -433,8 +441,7 @@ public sealed class Learner
         // Only a poll raises the goal. While values are fetched, the later ones may be on their way from the leader.
         if (m.Values.IsEmpty)
         {
-            _contact = _activeConfigurations.Nodes().Contains(from) ? _contact : from;
-            FetchThrough(m.Chosen, from);
+            OnPolled(from, m.Chosen);
         }
 
         var before = _lastDeliveredSlot;
@@ -516,14 +523,11 @@ public sealed class Learner
     /// <summary>Moves on to the next peer. Only a sole member asks itself.</summary>
     private void ChangeSource()
     {
-        var peers = GetPeers().Remove(_self);
+        var peers = WithContact(_activeConfigurations.Nodes());
         _source = peers.IsEmpty ? _self : peers[(peers.IndexOf(_source) + 1) % peers.Length];
     }
 
-    /// <summary>Returns the known members and the contact, because all known members may have been removed.</summary>
-    private ImmutableArray<NodeId> GetPeers()
-    {
-        var peers = _activeConfigurations.Nodes();
-        return _contact is { } contact && !peers.Contains(contact) ? peers.Add(contact) : peers;
-    }
+    /// <summary>Returns the other members and the contact, because all known members may have been removed.</summary>
+    private ImmutableArray<NodeId> WithContact(ImmutableArray<NodeId> members) =>
+        (_contact is { } contact && !members.Contains(contact) ? members.Add(contact) : members).Remove(_self);
 }

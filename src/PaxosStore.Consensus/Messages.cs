@@ -52,15 +52,13 @@ public sealed record Prepare(Ballot Ballot, Slot Held) : Message;
 /// <param name="Last">Last slot this part covers; <see cref="Slot.End"/> in the final part.</param>
 /// <param name="Entries">All of the acceptor's votes in the range.</param>
 /// <param name="Governing">The known configurations that govern the slots after <paramref name="Chosen"/>.</param>
-/// <param name="Loss">What the acceptor may have lost. Any loss puts the reply in doubt.</param>
 public sealed record Promise(
     Ballot Ballot,
     Slot Chosen,
     Slot First,
     Slot Last,
     ImmutableArray<AcceptedEntry> Entries,
-    ImmutableArray<EffectiveConfiguration> Governing,
-    JournalLoss Loss = JournalLoss.None
+    ImmutableArray<EffectiveConfiguration> Governing
 ) : Message;
 
 /// <summary>Rejects a phase 1 request.</summary>
@@ -91,8 +89,7 @@ public sealed record Accept(
 /// <param name="Ballot">The ballot of the votes.</param>
 /// <param name="First">Slot of the first vote.</param>
 /// <param name="Count">Number of votes.</param>
-/// <param name="Loss">What the acceptor may have lost. Any loss puts the reply in doubt.</param>
-public sealed record Accepted(Ballot Ballot, Slot First, int Count, JournalLoss Loss = JournalLoss.None) : Message;
+public sealed record Accepted(Ballot Ballot, Slot First, int Count) : Message;
 
 /// <summary>Rejects a phase 2 request.</summary>
 public sealed record AcceptRejected(Ballot Ballot, Ballot Promised) : Message;
@@ -103,21 +100,18 @@ public sealed record AcceptRejected(Ballot Ballot, Ballot Promised) : Message;
 /// A sequence number within the ballot, or 0 during phase 1. The reply echoes the ballot and the number.
 /// </param>
 /// <param name="Chosen">The leader's chosen watermark, for the learner.</param>
-public sealed record Confirm(Ballot Ballot, long Number, Slot Chosen) : Message;
+/// <param name="DoneVersion">
+/// The highest configuration version whose change is done: a quorum of its voters durably holds all slots before it
+/// governs, and has recorded them as chosen.
+/// </param>
+public sealed record Confirm(Ballot Ballot, long Number, Slot Chosen, long DoneVersion = 0) : Message;
 
 /// <summary>The acceptor had promised no newer ballot when confirmation <paramref name="Number"/> arrived.</summary>
 /// <param name="Ballot">The ballot confirmed.</param>
 /// <param name="Number">The number of the confirmation.</param>
 /// <param name="Chosen">The acceptor's chosen watermark.</param>
-/// <param name="Loss">What the acceptor may have lost. Any loss puts the reply in doubt.</param>
-/// <param name="Awaited">For a reply in doubt, the slot that must be chosen before the acceptor is admitted.</param>
-public sealed record Confirmed(
-    Ballot Ballot,
-    long Number,
-    Slot Chosen,
-    JournalLoss Loss = JournalLoss.None,
-    Slot Awaited = default
-) : Message;
+/// <param name="DurableChosen">The chosen watermark that the acceptor would have after a restart.</param>
+public sealed record Confirmed(Ballot Ballot, long Number, Slot Chosen, Slot DurableChosen = default) : Message;
 
 /// <summary>The acceptor has promised a newer ballot.</summary>
 public sealed record ConfirmRejected(Ballot Ballot, Ballot Promised) : Message;
@@ -175,63 +169,17 @@ public sealed record SnapshotPiece(
 /// <summary>The sender has no such snapshot.</summary>
 public sealed record SnapshotGone(Slot Slot) : Message;
 
-/// <summary>Requests admission for a node that may not vote yet.</summary>
-/// <param name="Incarnation">A random number generated when the node's journal was created.</param>
-/// <param name="HasLostRecords">
-/// True when the node kept its identity but may have lost records of its journal.
-/// </param>
-/// <param name="Nonce">Identifies the process run and the round of requests. The reply echoes it.</param>
-/// <param name="Void">
-/// The receiver must reject ballots lower than this one, because the sender may have led under one of them and lost its
-/// own votes.
-/// </param>
-/// <param name="Generation">The generation that the sender will enter; see <see cref="JournalPosition"/>.</param>
-public sealed record Hello(
-    ulong Incarnation,
-    bool HasLostRecords,
-    ulong Nonce = 0,
-    Ballot Void = default,
-    long Generation = 0
-) : Message;
-
-/// <summary>Reply to <see cref="Hello"/>, sent after the requester's incarnation is durable.</summary>
-/// <param name="Incarnation">The first incarnation that the sender recorded for the requester.</param>
-/// <param name="Promised">The sender's promise.</param>
-/// <param name="Last">Highest slot that the sender has voted in or proposed.</param>
-/// <param name="Configuration">
-/// Version of the configuration in which the sender vouches that the asking node has no earlier votes; or
-/// <see cref="NotVouched"/>.
-/// </param>
-/// <param name="Nonce">Repeated from the <see cref="Hello"/> that this answers.</param>
-/// <param name="IsDamaged">Whether the sender has certainly lost records and is not admitted again yet.</param>
-/// <param name="Generation">The highest generation that the sender knows of the requester's journal.</param>
-/// <param name="SenderIncarnation">The sender's own incarnation.</param>
-public sealed record Welcome(
-    ulong Incarnation,
-    Ballot Promised,
-    Slot Last,
-    long Configuration,
-    ulong Nonce = 0,
-    bool IsDamaged = false,
-    long Generation = 0,
-    ulong SenderIncarnation = 0
-) : Message
-{
-    /// <summary>The configuration version in a reply that reports the sender's state without vouching.</summary>
-    public const long NotVouched = -1;
-}
-
 /// <summary>Tells another voter how far the sender's durable journal has come.</summary>
 /// <param name="Run">Identifies the sender's process.</param>
 /// <param name="Start">The position at which that process started.</param>
 /// <param name="Current">The position now.</param>
-public sealed record JournalReport(ulong Run, JournalPosition Start, JournalPosition Current) : Message;
+public sealed record JournalReport(ulong Run, long Start, long Current) : Message;
 
 /// <summary>The highest position that the sender knows of a member's journal.</summary>
 /// <param name="Member">That member. Its replacement may have the same address, and then receives the message.</param>
 /// <param name="Run">The process that reported it.</param>
-/// <param name="Position">The position.</param>
-public sealed record JournalReceipt(NodeId Member, ulong Run, JournalPosition Position) : Message;
+/// <param name="Position">The number of a durable write.</param>
+public sealed record JournalReceipt(NodeId Member, ulong Run, long Position) : Message;
 
 /// <summary>
 /// Reply to a <see cref="Fetch"/> from a removed node. The sender has recorded as chosen every slot that the node could
@@ -267,11 +215,8 @@ public sealed record Truncate(LogBase Base) : Message;
 /// </summary>
 public sealed record Installed(LogBase Base) : Message;
 
-/// <summary>Acceptor to itself: the admission record is durable.</summary>
-public sealed record AdmissionDurable : Message;
-
-/// <summary>Acceptor to its proposer: the journal went back in time, so the acceptor's promises are void.</summary>
-public sealed record AdmissionRevoked : Message;
+/// <summary>Acceptor to its learner: a peer has delivered all slots through <paramref name="Chosen"/>.</summary>
+public sealed record PeerAhead(NodeId Peer, Slot Chosen) : Message;
 
 /// <summary>Learner to proposer: the configurations that govern the slots after the delivered ones.</summary>
 public sealed record Configured(ImmutableArray<EffectiveConfiguration> Governing) : Message;
@@ -330,7 +275,7 @@ public enum Rejection
     Overloaded,
 
     /// <summary>
-    /// The configuration is not the next version, the previous change is not in effect yet, or no entry of the leader's
+    /// The configuration is not the next version, the previous change is not done yet, or no entry of the leader's
     /// own ballot is chosen yet.
     /// </summary>
     NotNext,
@@ -342,9 +287,13 @@ public enum Rejection
     TooFewAlive,
 
     /// <summary>
-    /// The change adds or removes more than one voter, demotes a voter, or changes α. Agreement would not be assured.
+    /// The change adds or removes more than one voter, demotes a voter, changes α or gives a member another directory.
+    /// Agreement would not be assured.
     /// </summary>
     UnsafeChange,
+
+    /// <summary>Too few voters of the new configuration have caught up.</summary>
+    TooFewCaughtUp,
 }
 
 /// <summary>Rejects a batch. This attempt will never add any of its commands to the log.</summary>

@@ -1,9 +1,6 @@
 namespace PaxosStore.Consensus;
 
-/// <summary>
-/// The timeouts and limits of the protocol. None affects safety unless a founder loses its journal (see
-/// <see cref="BootstrapListenTime"/>).
-/// </summary>
+/// <summary>The timeouts and limits of the protocol. None affects safety.</summary>
 public sealed record PaxosOptions
 {
     /// <summary>Time between two heartbeats of a leader.</summary>
@@ -14,12 +11,6 @@ public sealed record PaxosOptions
     /// between one and two times this value.
     /// </summary>
     public TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromMilliseconds(600);
-
-    /// <summary>
-    /// How long a new founder listens for an existing cluster before it first votes. Must exceed the time that members
-    /// need to reach a restarted node: their reconnect interval plus the maximum time between two probes.
-    /// </summary>
-    public TimeSpan BootstrapListenTime { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>Maximum number of slots in flight.</summary>
     public int PipelineWindow { get; init; } = 64;
@@ -81,16 +72,11 @@ public sealed record PaxosOptions
 
     /// <summary>
     /// Number of bytes of the log that an acceptor keeps in memory. It evicts older chosen values, and reads them from
-    /// the journal for a peer that needs them.
+    /// the journal for a peer that needs them. An acceptor that lags stops voting once its unchosen votes reach this
+    /// size.
     /// </summary>
     public int LogMemoryBytes { get; init; } = 16 << 20;
 
     /// <summary>Maximum number of slots that a learner holds before it can deliver them.</summary>
     public int LearnerWindow { get; init; } = 4096;
-
-    /// <summary>
-    /// Pause after each fetched piece of a snapshot. Together with the size of the pieces it bounds the network load of
-    /// a transfer.
-    /// </summary>
-    public TimeSpan SnapshotPause { get; init; } = TimeSpan.FromMilliseconds(5);
 }

@@ -12,7 +12,6 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
     private readonly HashSet<NodeId> _promised = [];
     private readonly HashSet<NodeId> _confirmed = [];
     private readonly Dictionary<NodeId, TimeSpan> _askedAt = [];
-    private readonly Dictionary<NodeId, JournalLoss> _inDoubt = [];
     private readonly Dictionary<NodeId, SortedDictionary<long, long>> _covered = [];
     private readonly SortedDictionary<long, AcceptedEntry> _votes = [];
     private int _messages;
@@ -31,15 +30,12 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
     /// <summary>Whether this node and a quorum of every configuration that governs the suffix have promised.</summary>
     public bool HasQuorum =>
         KnowsVoters
-        && rules.LeadsOnPromises(HasPromised(self))
+        && HasPromised(self)
         && rules
             .ToPrepare(_activeConfigurations)
             .All(g =>
-                IsDecisive(_promised, rules.CountVoters(g.Configuration.SetOf(_promised), _messages), g.Configuration)
+                rules.IsQuorum(rules.CountVoters(g.Configuration.SetOf(_promised), _messages), g.Configuration)
             );
-
-    /// <summary>Whether the local acceptor may have lost records.</summary>
-    public bool IsOwnPromiseInDoubt => _inDoubt.ContainsKey(self);
 
     /// <summary>
     /// Whether this node votes in every configuration that governs the suffix. Valid once there is a quorum.
@@ -80,7 +76,7 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
         _confirmed.Add(from);
         if (
             !_activeConfigurations.All(g =>
-                IsDecisive(_confirmed, g.Configuration.SetOf(_confirmed).Count, g.Configuration)
+                rules.IsQuorum(g.Configuration.SetOf(_confirmed).Count, g.Configuration)
             )
         )
         {
@@ -97,11 +93,6 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
         {
             Held = m.Chosen;
             _fromHeld = m.Governing;
-        }
-
-        if (m.Loss > _inDoubt.GetValueOrDefault(from))
-        {
-            _inDoubt[from] = m.Loss;
         }
 
         if (!_covered.TryGetValue(from, out var covered))
@@ -153,14 +144,6 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
         }
 
         _activeConfigurations = history.From(Held.Next);
-    }
-
-    private bool IsDecisive(HashSet<NodeId> replied, int voters, Configuration configuration)
-    {
-        return rules.IsDecisive(voters, Count(JournalLoss.Possible), Count(JournalLoss.Certain), configuration);
-
-        int Count(JournalLoss atLeast) =>
-            _inDoubt.Count(d => d.Value >= atLeast && replied.Contains(d.Key) && configuration.IsVoter(d.Key));
     }
 
     /// <summary>Returns the slot through which the parts of a promise cover the suffix without a gap.</summary>

@@ -60,9 +60,6 @@ public sealed class Proposer
     private TimeSpan _heartbeatAt;
     private int _failedAttempts;
 
-    // Whether a ballot has completed phase 1 since the journal last lost records. Later ballots are then unused.
-    private bool _hasCompletedPhase1;
-
     private long _probe;
     private readonly HashSet<NodeId> _probeGrants = [];
     private Preparation _preparation;
@@ -208,9 +205,6 @@ public sealed class Proposer
                 break;
             case Configured m:
                 _activeConfigurations = m.Governing;
-                break;
-            case AdmissionRevoked:
-                OnAdmissionRevoked(now);
                 break;
             case HandOver m:
                 HandOver(m.To);
@@ -422,16 +416,6 @@ public sealed class Proposer
 
     private void Lead(Instant now)
     {
-        // A node in doubt may have led under this ballot and lost the record. The promises prove that it has led under
-        // no higher one.
-        var mayHaveUsedBallot = _preparation.IsOwnPromiseInDoubt && !_hasCompletedPhase1;
-        _hasCompletedPhase1 = true;
-        if (mayHaveUsedBallot)
-        {
-            Prepare(now.Elapsed);
-            return;
-        }
-
         _phase = ProposerPhase.Leading;
         _failedAttempts = 0;
         _deadline = null;
@@ -565,19 +549,6 @@ public sealed class Proposer
         }
 
         Prepare(now.Elapsed);
-    }
-
-    private void OnAdmissionRevoked(Instant now)
-    {
-        _hasCompletedPhase1 = false;
-        if (_phase == ProposerPhase.Leading)
-        {
-            StepDown(now);
-        }
-        else
-        {
-            CancelElection();
-        }
     }
 
     private void StepDown(Instant now)

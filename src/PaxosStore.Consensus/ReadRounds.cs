@@ -10,21 +10,12 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
 {
     // Highest confirmation number that each node has answered.
     private readonly Dictionary<NodeId, long> _confirmed = [];
-
-    // The same, including the answers of nodes that may have lost records.
-    private readonly Dictionary<NodeId, long> _undamaged = [];
-
-    // The same, including the answers of nodes that have certainly lost records.
-    private readonly Dictionary<NodeId, long> _answered = [];
     private readonly Queue<Round> _rounds = new();
     private List<(NodeId From, long Number)> _waiting = [];
     private int _count;
     private long _number;
 
     public Ballot Ballot => ballot;
-
-    /// <summary>Gets the number of the latest confirmation.</summary>
-    public long LastNumber => _number;
 
     public long NextNumber() => ++_number;
 
@@ -57,25 +48,9 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
     }
 
     /// <summary>Records a reply and returns the highest number that a quorum has acknowledged.</summary>
-    public long Confirm(
-        NodeId from,
-        long number,
-        ImmutableArray<EffectiveConfiguration> governing,
-        Effects effects,
-        JournalLoss loss = JournalLoss.None
-    )
+    public long Confirm(NodeId from, long number, ImmutableArray<EffectiveConfiguration> governing, Effects effects)
     {
-        _answered[from] = Math.Max(_answered.GetValueOrDefault(from), number);
-        if (loss != JournalLoss.Certain)
-        {
-            _undamaged[from] = Math.Max(_undamaged.GetValueOrDefault(from), number);
-        }
-
-        if (loss == JournalLoss.None)
-        {
-            _confirmed[from] = Math.Max(_confirmed.GetValueOrDefault(from), number);
-        }
-
+        _confirmed[from] = Math.Max(_confirmed.GetValueOrDefault(from), number);
         CompleteConfirmed(governing, effects);
         return GetQuorumNumber(governing);
     }
@@ -104,36 +79,29 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
 
     /// <summary>
     /// Returns the highest number acknowledged by a quorum of every governing configuration. Any newer leader needs a
-    /// quorum of the configuration of the first unchosen slot, and one of these quorums overlaps it. Answers in
-    /// doubt count only if all voters have answered and no quorum is damaged; see <see cref="SafetyRules.IsDecisive"/>.
+    /// quorum of the configuration of the first unchosen slot, and one of these quorums overlaps it.
     /// </summary>
     private long GetQuorumNumber(ImmutableArray<EffectiveConfiguration> governing)
     {
         var min = long.MaxValue;
         foreach (var (_, configuration) in governing)
         {
-            var (voters, quorum) = (configuration.Voters, configuration.QuorumSize);
-            var unanimous = Math.Min(
-                GetNumberReachedBy(voters.Length, voters, _answered),
-                GetNumberReachedBy(voters.Length - quorum + 1, voters, _undamaged)
-            );
-            min = Math.Min(min, Math.Max(GetNumberReachedBy(quorum, voters, _confirmed), unanimous));
+            min = Math.Min(min, GetQuorumNumber(configuration));
         }
 
         return min;
     }
 
-    /// <summary>Returns the highest number that <paramref name="count"/> of the voters have answered.</summary>
-    private static long GetNumberReachedBy(int count, ImmutableArray<NodeId> voters, Dictionary<NodeId, long> answers)
+    private long GetQuorumNumber(Configuration configuration)
     {
-        Span<long> numbers = stackalloc long[voters.Length];
+        Span<long> numbers = stackalloc long[configuration.Voters.Length];
         for (var i = 0; i < numbers.Length; i++)
         {
-            numbers[i] = answers.GetValueOrDefault(voters[i]);
+            numbers[i] = _confirmed.GetValueOrDefault(configuration.Voters[i]);
         }
 
         numbers.Sort();
-        return numbers[^count];
+        return numbers[^configuration.QuorumSize];
     }
 
     private readonly record struct Round(long Number, Slot Barrier, List<(NodeId From, long Number)> Reads);

@@ -10,8 +10,7 @@ public readonly record struct JournalWrite(long Number, ImmutableArray<JournalRe
 /// <summary>The initial state of a replica.</summary>
 /// <param name="Self">This node.</param>
 /// <param name="Log">The log base to use if neither the journal nor the snapshot contains one.</param>
-/// <param name="Incarnation">A random number generated when the journal was created.</param>
-public sealed record ReplicaStart(NodeId Self, LogBase Log, ulong Incarnation)
+public sealed record ReplicaStart(NodeId Self, LogBase Log)
 {
     /// <summary>The journal, oldest write first.</summary>
     public IReadOnlyList<JournalWrite> Journal { get; init; } = [];
@@ -28,32 +27,14 @@ public sealed record ReplicaStart(NodeId Self, LogBase Log, ulong Incarnation)
     /// </summary>
     public long UsedRound { get; init; }
 
-    /// <summary>The base of the newest intact local snapshot, or null if there is none.</summary>
+    /// <summary>The base of the newest local snapshot, or null if there is none. It must reach the log.</summary>
     public LogBase? Snapshot { get; init; }
 
-    /// <summary>
-    /// Whether the journal has lost records. If so, the node votes only after all other voters have reported their
-    /// state.
-    /// </summary>
-    public bool HasLostRecords { get; init; }
+    /// <summary>The version of the newest configuration that this node knew when it became a member.</summary>
+    public long JoinedAt { get; init; }
 
-    /// <summary>
-    /// Whether an unreadable write follows <see cref="Journal"/>. The node may have acknowledged it, so it asks the
-    /// other voters as if it had lost records. The host must keep that evidence until the next write is durable.
-    /// </summary>
-    public bool HasUnreadableTail { get; init; }
-
-    /// <summary>
-    /// The configuration version at which this node joined, or null for a founder. A base record in the journal
-    /// overrides it.
-    /// </summary>
-    public long? JoinedAt { get; init; }
-
-    /// <summary>Whether the node starts a single-member cluster from existing data and may vote immediately.</summary>
-    public bool IsSoleFounder { get; init; }
-
-    /// <summary>A random number generated at each start, used to ignore replies meant for an earlier run.</summary>
-    public ulong Nonce { get; init; }
+    /// <summary>A random number that identifies this process.</summary>
+    public ulong Run { get; init; }
 
     /// <summary>A random seed generated at each start, so that timeouts differ between nodes.</summary>
     public ulong Seed { get; init; }
@@ -61,9 +42,8 @@ public sealed record ReplicaStart(NodeId Self, LogBase Log, ulong Incarnation)
 
 /// <summary>
 /// Combines the proposer, acceptor and learner of one node. It holds messages back until their records are durable,
-/// drops input while the disk is behind, and delays elections until the node has its state. The host (the actors, the
-/// simulator or a test) calls it and performs the returned actions. Each role must be called by one thread at a time;
-/// different roles may run concurrently.
+/// and drops input while the disk is behind. The host (the actors, the simulator or a test) calls it and performs the
+/// returned actions. Each role must be called by one thread at a time; different roles may run concurrently.
 /// </summary>
 public sealed class Replica
 {
@@ -74,11 +54,9 @@ public sealed class Replica
     private readonly JournalIndex _index;
     private readonly ReplicaOutput[] _outputs = [new(), new(), new()];
     private readonly List<Outgoing> _releasedMessages = [];
-    private readonly Slot _minSlotToLead;
     private ImmutableArray<Message> _recoveredMessages;
 
     // Written by one role, read by others.
-    private long _appliedSlot;
     private volatile bool _isDiskBehind;
     private volatile bool _isStopped;
 
@@ -103,47 +81,26 @@ public sealed class Replica
 
         var isNewJournal = start.Journal.Count == 0;
         var logBase = isNewJournal ? start.Snapshot ?? start.Log : start.Log;
-        JournalRecord[] records = [.. start.Journal.SelectMany(write => write.Records)];
-        var lastBase = records.OfType<BaseRecord>().LastOrDefault();
-        var joinedAt = lastBase is null ? start.JoinedAt : lastBase.JoinedAt;
-
-        Acceptor = new Acceptor(
-            _self,
-            logBase,
-            options,
-            start.Incarnation,
-            start.HasLostRecords,
-            joinedAt,
-            start.Nonce,
-            rules
-        );
-        Acceptor.Recover(records);
+        Acceptor = new Acceptor(_self, logBase, options, start.Run, rules);
+        Acceptor.Recover([.. start.Journal.SelectMany(write => write.Records)]);
         Acceptor.Positions.Start(_truncation.LastWrite);
-        _index = new JournalIndex(Acceptor.Base, options.MessageBytes);
+        _index = new JournalIndex(options.MessageBytes);
         foreach (var write in start.Journal)
         {
             _index.Add(write);
         }
 
-        QueueStartupRecords(start, logBase, joinedAt, rules);
+        QueueStartupRecords(start, logBase, rules);
 
         var snapshotSlot = start.Snapshot?.Through ?? Slot.Zero;
         InvariantViolationException.ThrowUnless(
-            start.OmittedThrough <= snapshotSlot,
-            "no snapshot covers the omitted values"
+            Slot.Max(start.OmittedThrough, Acceptor.Base) <= snapshotSlot,
+            "no snapshot covers the slots before the log"
         );
         Acceptor.EvictThrough(start.OmittedThrough);
-        LacksState = snapshotSlot < Acceptor.Base;
-        var learnerBase = start.Snapshot ?? logBase;
-        if (LacksState)
-        {
-            learnerBase = new LogBase(Slot.Zero, default, Acceptor.Configurations);
-            _minSlotToLead = Acceptor.Chosen;
-        }
-
-        Learner = new Learner(_self, learnerBase, options, memberSince: joinedAt ?? 0, rules);
+        Learner = new Learner(_self, start.Snapshot ?? logBase, options, start.JoinedAt, rules);
         _recoveredMessages = [.. Acceptor.GetRecoveredLog(Learner.LastDeliveredSlot)];
-        Acceptor.Evict(_index.Chosen);
+        Acceptor.OnDurable(_index.Chosen);
 
         Proposer = new Proposer(
             _self,
@@ -163,12 +120,6 @@ public sealed class Replica
 
     /// <summary>Gets the role that delivers chosen values.</summary>
     public Learner Learner { get; }
-
-    /// <summary>
-    /// Whether no local snapshot reaches the start of the log. The node must fetch the state from a peer before it
-    /// starts an election.
-    /// </summary>
-    public bool LacksState { get; }
 
     /// <summary>Whether the write backlog has reached <see cref="PaxosOptions.BacklogBytes"/>.</summary>
     public bool IsDiskBehind => _isDiskBehind;
@@ -217,15 +168,6 @@ public sealed class Replica
             case Role.Learner when message is SnapshotRequest request:
                 output.PieceToServe = (from, request);
                 return output;
-            case Role.Learner when message is SnapshotPiece piece:
-                if (!Learner.IsExpectedPiece(from, piece))
-                {
-                    return output;
-                }
-
-                Learner.BeginStoringPiece();
-                output.PieceToStore = piece;
-                return output;
             case Role.Learner:
                 return ShouldDropCatchUp(from, message)
                     ? output
@@ -247,9 +189,7 @@ public sealed class Replica
 
         return role switch
         {
-            Role.Proposer => Volatile.Read(ref _appliedSlot) < _minSlotToLead.Number
-                ? output
-                : Dispatch(output, Proposer.Tick(now)),
+            Role.Proposer => Dispatch(output, Proposer.Tick(now)),
             Role.Acceptor => Persist(output, Acceptor.Tick(now.Elapsed)),
             _ => Learn(output, Learner.Tick(now.Elapsed)),
         };
@@ -264,7 +204,7 @@ public sealed class Replica
         var write = new JournalWrite(_truncation.LastWrite, records);
         _index.Add(write);
         Acceptor.Positions.OnWritten(write);
-        Acceptor.Evict(_index.Chosen);
+        Acceptor.OnDurable(_index.Chosen);
         if (_isStopped)
         {
             return output;
@@ -277,8 +217,7 @@ public sealed class Replica
     }
 
     /// <summary>Reports that a snapshot piece has been stored.</summary>
-    public ReplicaOutput OnPieceStored(SnapshotPiece piece, TimeSpan now) =>
-        Learn(Clear(Role.Learner), Learner.OnPieceStored(piece, now));
+    public ReplicaOutput OnPieceStored(TimeSpan now) => Learn(Clear(Role.Learner), Learner.OnPieceStored(now));
 
     /// <summary>Advances the learner to a complete local snapshot that the state machine has already loaded.</summary>
     public ReplicaOutput Install(LogBase snapshot, TimeSpan now) =>
@@ -288,22 +227,11 @@ public sealed class Replica
     public void AbandonSnapshotTransfer() => Learner.AbandonSnapshotTransfer();
 
     /// <summary>Queues the records that the journal lacks at startup, and updates the acceptor to match.</summary>
-    private void QueueStartupRecords(ReplicaStart start, LogBase logBase, long? joinedAt, SafetyRules rules)
+    private void QueueStartupRecords(ReplicaStart start, LogBase logBase, SafetyRules rules)
     {
         if (start.Journal.Count == 0)
         {
-            _journal.Add([new BaseRecord(logBase, Ballot.None, logBase.Through, [], joinedAt)], messages: []);
-        }
-
-        if (start.HasUnreadableTail)
-        {
-            _journal.Add(Acceptor.DoubtLastWrite().Records, messages: []);
-        }
-
-        if (start.IsSoleFounder)
-        {
-            Acceptor.Recover([new AdmittedRecord()]);
-            _journal.Add([new AdmittedRecord()], messages: []);
+            _journal.Add([new BaseRecord(logBase, Ballot.None, logBase.Through)], messages: []);
         }
 
         // The node crashed after it saved the snapshot but before the journal recorded it.
@@ -368,7 +296,7 @@ public sealed class Replica
 
     private ReplicaOutput Learn(ReplicaOutput output, Effects effects)
     {
-        Volatile.Write(ref _appliedSlot, Learner.LastDeliveredSlot.Number);
+        output.PieceToStore = effects.PieceToStore;
         if (_isDiskBehind)
         {
             effects.ImmediateMessages.RemoveAll(o => ShouldDropCatchUp(o.To, o.Message));

@@ -57,12 +57,6 @@ internal class SafetyRules
     /// </summary>
     public virtual bool OwnPromiseFirst => true;
 
-    /// <summary>
-    /// A node leads only after its own acceptor has promised. Peers may still reply to a request that the node sent
-    /// before it lost records, and those replies alone would let it lead twice with the same ballot.
-    /// </summary>
-    public virtual bool LeadsOnPromises(bool includesOwnPromise) => includesOwnPromise;
-
     /// <summary>Only a promise for the ballot being prepared counts, and only while it is being prepared.</summary>
     public virtual bool PromiseCounts(Ballot current, bool preparing, Ballot promised) =>
         preparing && promised == current;
@@ -81,18 +75,6 @@ internal class SafetyRules
 
     /// <summary>A quorum is a strict majority, so any two quorums share a voter.</summary>
     public virtual bool IsQuorum(int voters, Configuration configuration) => voters >= configuration.QuorumSize;
-
-    /// <summary>
-    /// Replies decide if those that are not in doubt form a quorum, or if all voters have replied and the damaged ones
-    /// form no quorum. Either set shares a node that has lost nothing with every earlier quorum.
-    /// </summary>
-    /// <param name="voters">The voters that have replied.</param>
-    /// <param name="inDoubt">Those of them that may have lost records.</param>
-    /// <param name="damaged">Those in doubt that have certainly lost records.</param>
-    /// <param name="configuration">The configuration whose quorum is needed.</param>
-    public virtual bool IsDecisive(int voters, int inDoubt, int damaged, Configuration configuration) =>
-        IsQuorum(voters - inDoubt, configuration)
-        || (voters == configuration.Voters.Length && !IsQuorum(damaged, configuration));
 
     /// <summary>A voter counts once, however often its vote arrives.</summary>
     public virtual int CountVoters(VoterSet voters, int messages) => voters.Count;
@@ -154,30 +136,43 @@ internal class SafetyRules
         governing;
 
     /// <summary>
-    /// A leader must be a voter in every configuration that governs the suffix. A node that lost its promises queries
-    /// only the voters of the slots where it resumes, so they must include every proposer that could use such a
-    /// promise.
+    /// A leader must be a voter in every configuration that governs the suffix. It could otherwise be removed while it
+    /// leads.
     /// </summary>
     public virtual bool MayLead(bool votesEverywhere) => votesEverywhere;
 
     /// <summary>
-    /// One change at a time: a leader proposes a successor only when the newest configuration governs and an entry of
-    /// its own ballot is chosen.
+    /// One change at a time: a leader proposes a successor only when the last change is done and an entry of its own
+    /// ballot is chosen.
     /// </summary>
-    public virtual bool MayReconfigure(bool isNext, bool newestGoverns, bool ownChosen) =>
-        isNext && newestGoverns && ownChosen;
+    public virtual bool MayReconfigure(bool isNext, bool isLastDone, bool ownChosen) => isNext && isLastDone && ownChosen;
+
+    /// <summary>
+    /// A change is done when a quorum of the new voters holds all earlier slots. A voter may vote without holding them,
+    /// so until then only former voters may have some (tests/Models/change.pml).
+    /// </summary>
+    public virtual bool StandsAlone(int holders, Configuration next) => holders >= next.QuorumSize;
+
+    /// <summary>A slot counts toward a change only once the journal has recorded it as chosen.</summary>
+    public virtual Slot ReportedAsDurable(Slot durableChosen, Slot chosen) => durableChosen;
+
+    /// <summary>The journal records the chosen watermark as soon as a new configuration governs.</summary>
+    public virtual bool BoundaryIsRecorded => true;
 
     /// <summary>
     /// A leader runs no phase 1 for a configuration that it proposes. The quorum that chooses the change must therefore
     /// overlap every quorum of the new voters, which holds if at most one voter differs (tests/Models/membership.pml).
-    /// Admission also assumes that a member without a vote has never had one, and every role that α is constant.
+    /// Every role also assumes that α is constant, and that a member keeps its directory.
     /// </summary>
     public virtual bool IsSafeChange(Configuration current, Configuration next)
     {
         var removed = current.Voters.Where(voter => !next.IsVoter(voter)).ToArray();
         var added = next.Voters.Count(voter => !current.IsVoter(voter));
         var demotes = removed.Any(voter => next.Find(voter) is not null);
-        return removed.Length + added <= 1 && !demotes && next.Alpha == current.Alpha;
+        var movesVote = current.Members.Any(member =>
+            member.Directory is not null && next.Find(member.Id) is { } after && after.Directory != member.Directory
+        );
+        return removed.Length + added <= 1 && !demotes && !movesVote && next.Alpha == current.Alpha;
     }
 
     /// <summary>
@@ -197,7 +192,7 @@ internal class SafetyRules
     /// </summary>
     public virtual bool MayLeave(bool dismissedByQuorum) => dismissedByQuorum;
 
-    // Snapshots and identity.
+    // Snapshots and memory.
 
     /// <summary>The acceptor truncates only chosen slots.</summary>
     public virtual bool MayTruncate(Slot through, Slot chosen) => through <= chosen;
@@ -214,77 +209,11 @@ internal class SafetyRules
     /// </summary>
     public virtual bool ReportsAll(Slot held, Slot truncatedThrough) => held >= truncatedThrough;
 
-    /// <summary>A node does not promise or vote until it is admitted, because it may have lost votes.</summary>
-    public virtual bool MayVote(bool admitted) => admitted;
+    /// <summary>An acceptor that lags stops voting when the votes that it can't evict fill its memory.</summary>
+    public virtual bool IsLogFull(long unchosenBytes, long maxBytes) => unchosenBytes >= maxBytes;
 
-    /// <summary>
-    /// Enough of the <paramref name="others"/> must vouch for a node. An added node needs a majority, which overlaps
-    /// every quorum. A founder needs more: any two such groups must share a node with an intact journal even if a
-    /// minority lost theirs. A node that lost records needs all of them, because a single proposer may hold one of its
-    /// lost promises. A new sole voter is admitted only as a founder; otherwise it must have voted before.
-    /// </summary>
-    public virtual bool HasEnoughWelcomes(int welcomes, int others, bool hasLostRecords, bool isFounder)
-    {
-        if (others == 0)
-        {
-            return hasLostRecords || isFounder;
-        }
-
-        if (hasLostRecords)
-        {
-            return welcomes >= others;
-        }
-
-        var required = isFounder ? (others + (others / 2) + 1) / 2 : (others / 2) + 1;
-        return welcomes >= required;
-    }
-
-    /// <summary>
-    /// A node vouches for a peer only if having no record of the peer proves that the peer is new. This is true for a
-    /// non-voting member. For a voter it is true only among founders, and only if this node has lost no records. Any
-    /// other voter may have been admitted in this node's absence.
-    /// </summary>
-    public virtual bool MayVouch(bool isNewcomer, bool isFounder, bool hasLostRecords) =>
-        isNewcomer || (isFounder && !hasLostRecords);
-
-    /// <summary>
-    /// While an accepted membership change is undecided, any non-voting member may have been promoted.
-    /// </summary>
-    public virtual bool MayHaveBeenPromoted(bool changeAccepted) => changeAccepted;
-
-    /// <summary>Vouching is valid for one configuration only, because a later one has different voters.</summary>
-    public virtual bool VouchIsValid(long newest, long given) => given == newest;
-
-    /// <summary>
-    /// The journal records the chosen watermark before the admission. Otherwise a restart could report an older vote
-    /// for a slot in which the node has lost a newer one.
-    /// </summary>
-    public virtual bool RecordsChosenBeforeAdmission => true;
-
-    /// <summary>
-    /// Only replies to the current request count. A node that lost records again needs its peers' current state.
-    /// </summary>
-    public virtual bool IsAnswer(ulong nonce, ulong answered) => answered == nonce;
-
-    /// <summary>Another incarnation under this node's id means that this node has lost its journal.</summary>
-    public virtual bool IsSameIncarnation(ulong known, ulong own) => known == own;
-
-    /// <summary>
-    /// Learners may still count votes that this node has lost. Before it votes again, its peers promise to reject the
-    /// ballots of those votes.
-    /// </summary>
-    public virtual Ballot FencingBallot(Ballot newest) => newest;
-
-    /// <summary>
-    /// A node votes again only after every slot in which it may have lost a vote is chosen and stored locally.
-    /// </summary>
-    public virtual bool LostVotesAreDecided(Slot chosen, Slot lastElsewhere) => chosen >= lastElsewhere;
-
-    /// <summary>An unreadable end of the journal may be a promise or a vote that the node has sent.</summary>
-    public virtual bool DoubtsUnreadableTail => true;
-
-    /// <summary>A damaged node answers other nodes under repair. Otherwise they would wait for each other.</summary>
-    public virtual bool AnswersWhileDamaged => true;
+    /// <summary>The memory of the log depends on its entries, never on their slot numbers.</summary>
+    public virtual SlotMap<T> CreateSlotMap<T>() => new();
 
     /// <summary>A node has lost records if a peer remembers a later position of its journal.</summary>
     public virtual bool HasGoneBack(bool peerRemembersMore) => peerRemembersMore;

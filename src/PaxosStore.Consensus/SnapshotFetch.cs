@@ -1,28 +1,33 @@
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Fetches a snapshot one piece at a time, with a pause after each. If a piece is lost or the peer falls silent, the
-/// transfer moves to the next peer. It resumes if that peer's snapshot has the same base and digest, and restarts
-/// otherwise. The time that a peer gets to read a piece doubles with each move, so that slow disks can serve too.
+/// Fetches a snapshot. A window of requests keeps the link busy while the host stores one piece at a time, in order. If
+/// a piece is lost or the peer falls silent, the transfer moves to the next peer. It resumes if that peer's snapshot has
+/// the same base and digest, and restarts otherwise. The time that a peer gets to read a piece doubles with each move,
+/// so that slow disks can serve too.
 /// </summary>
 internal sealed class SnapshotFetch(PaxosOptions options)
 {
     private const int MaxTimeoutFactor = 16;
+    private const int MaxWindowPieces = 16;
+
+    // Invariant: both hold only indexes in the window, which begins at _next.
+    private readonly HashSet<int> _requested = [];
+    private readonly Dictionary<int, SnapshotPiece> _received = [];
 
     private NodeId _from;
     private Slot _above;
     private SnapshotPiece? _first;
+    private int _window = 1;
     private int _next;
     private PendingReply? _request;
-    private bool _isStoring;
-    private TimeSpan _dueAt;
     private TimeSpan _maxWait = options.ElectionTimeout;
+
+    // It outlasts a transfer that ends, because the host must not begin another snapshot while it stores a piece.
+    private SnapshotPiece? _storing;
 
     /// <summary>Whether a transfer from a peer is in progress.</summary>
     public bool IsInProgress { get; private set; }
-
-    /// <summary>Gets the number of pieces stored.</summary>
-    public int Pieces => _next;
 
     public void Begin(NodeId from, Slot above, TimeSpan now, Effects effects)
     {
@@ -31,55 +36,58 @@ internal sealed class SnapshotFetch(PaxosOptions options)
             return;
         }
 
+        IsInProgress = true;
         _from = from;
         _above = above;
-        RequestPiece(now, effects);
+        Advance(now, effects);
     }
 
-    public bool IsExpectedPiece(NodeId from, SnapshotPiece piece)
+    public void OnPiece(NodeId from, SnapshotPiece piece, TimeSpan now, Effects effects)
     {
-        if (!IsInProgress || _isStoring || from != _from || _request is null)
-        {
-            return false;
-        }
-
-        if (_first is null || !IsSameSnapshot(piece, _first))
-        {
-            return piece.Index == 0;
-        }
-
-        return piece.Index == _next;
-    }
-
-    /// <summary>Suspends the peer's timeout while the received piece is being stored.</summary>
-    public void BeginStoringPiece() => _isStoring = _request is not null;
-
-    public void OnPieceStored(SnapshotPiece piece, TimeSpan now, Effects effects)
-    {
-        if (!IsInProgress)
+        if (!IsInProgress || from != _from || _requested.Count == 0)
         {
             return;
         }
 
         if (_first is null || !IsSameSnapshot(piece, _first))
         {
+            if (piece.Index != 0)
+            {
+                return;
+            }
+
+            // Half of the link's window is left for new values.
+            Reset();
             _first = piece with { Data = default };
+            _window = Math.Clamp(options.PipelineBytes / 2 / Math.Max(piece.Data.Length, 1), 1, MaxWindowPieces);
+        }
+        else if (!_requested.Remove(piece.Index))
+        {
+            return;
         }
 
-        _next = piece.Index + 1;
-        _request = null;
-        _isStoring = false;
-        _dueAt = now + options.SnapshotPause;
-        if (_dueAt <= now && _next < piece.Count)
+        _received[piece.Index] = piece;
+        Advance(now, effects);
+    }
+
+    public void OnPieceStored(TimeSpan now, Effects effects)
+    {
+        if (_received.TryGetValue(_next, out var piece) && ReferenceEquals(piece, _storing))
         {
-            RequestPiece(now, effects);
+            _received.Remove(_next++);
+        }
+
+        _storing = null;
+        if (IsInProgress)
+        {
+            Advance(now, effects);
         }
     }
 
     /// <summary>Ends the transfer, and returns true, if the peer no longer has the snapshot.</summary>
     public bool OnGone(NodeId from, Slot slot)
     {
-        if (!IsInProgress || from != _from || (slot != Slot.Zero && slot != _first?.Base.Through))
+        if (!IsInProgress || from != _from || slot != (_first?.Base.Through ?? Slot.Zero))
         {
             return false;
         }
@@ -90,21 +98,11 @@ internal sealed class SnapshotFetch(PaxosOptions options)
 
     public void OnPong(NodeId from, Pong m, TimeSpan now) => _request?.OnPong(from, m, now);
 
-    /// <summary>Requests the next piece when it is due. Returns true if the request to the peer has failed.</summary>
+    /// <summary>Watches the open requests. Returns true if they have failed.</summary>
     public bool Tick(TimeSpan now, Effects effects)
     {
-        if (!IsInProgress || _isStoring)
+        if (_request is null || _storing is not null)
         {
-            return false;
-        }
-
-        if (_request is null)
-        {
-            if (now >= _dueAt && _next != _first?.Count)
-            {
-                RequestPiece(now, effects);
-            }
-
             return false;
         }
 
@@ -114,8 +112,9 @@ internal sealed class SnapshotFetch(PaxosOptions options)
             return false;
         }
 
-        // Keep the stored pieces, so that a peer with the same snapshot can resume the transfer.
+        // Keep the pieces, so that a peer with the same snapshot can resume the transfer.
         IsInProgress = false;
+        _requested.Clear();
         _request = null;
         _maxWait = Min(_maxWait * 2, options.ElectionTimeout * MaxTimeoutFactor);
         return true;
@@ -128,14 +127,11 @@ internal sealed class SnapshotFetch(PaxosOptions options)
         _maxWait = options.ElectionTimeout;
     }
 
-    /// <summary>Ends the transfer and resets its progress.</summary>
-    public void End()
+    /// <summary>Ends the transfer because the host can't use the pieces.</summary>
+    public void Abandon()
     {
-        IsInProgress = false;
-        _first = null;
-        _next = 0;
-        _request = null;
-        _isStoring = false;
+        End();
+        _storing = null;
     }
 
     private static bool IsSameSnapshot(SnapshotPiece a, SnapshotPiece b) =>
@@ -143,10 +139,40 @@ internal sealed class SnapshotFetch(PaxosOptions options)
 
     private static TimeSpan Min(TimeSpan a, TimeSpan b) => a < b ? a : b;
 
-    private void RequestPiece(TimeSpan now, Effects effects)
+    private void End()
     {
-        IsInProgress = true;
-        _request = new PendingReply(options, _from, now + _maxWait);
-        effects.Send(_from, Role.Learner, new SnapshotRequest(_above, _first?.Base.Through ?? Slot.Zero, _next));
+        IsInProgress = false;
+        Reset();
+    }
+
+    private void Reset()
+    {
+        _requested.Clear();
+        _received.Clear();
+        _first = null;
+        _window = 1;
+        _next = 0;
+        _request = null;
+    }
+
+    /// <summary>Hands the next piece to the host, fills the window and restarts the peer's timeout.</summary>
+    private void Advance(TimeSpan now, Effects effects)
+    {
+        if (_storing is null && _received.TryGetValue(_next, out _storing))
+        {
+            effects.PieceToStore = _storing;
+        }
+
+        var end = Math.Min(_next + _window, _first?.Count ?? 1);
+        for (var index = _next; index < end; index++)
+        {
+            if (!_received.ContainsKey(index) && _requested.Add(index))
+            {
+                var request = new SnapshotRequest(_above, _first?.Base.Through ?? Slot.Zero, index);
+                effects.Send(_from, Role.Learner, request);
+            }
+        }
+
+        _request = _requested.Count > 0 ? new PendingReply(options, _from, now + _maxWait) : null;
     }
 }

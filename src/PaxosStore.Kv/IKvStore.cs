@@ -93,8 +93,8 @@ public enum ReadConsistency
 /// <param name="StorageBytesInUse">See <see cref="KvView.UsedBytes"/>.</param>
 /// <param name="IsNonVoting">Whether the node is a non-voting member.</param>
 /// <param name="LacksVote">
-/// Whether the node is a voting member that cannot vote yet, because its journal is new or has lost records and it is
-/// still recovering from its peers. Stopping another member in this state may cause a loss of quorum.
+/// Whether the node is meant to vote, but waits for a place in the cluster or for its promotion to be done. Stopping
+/// another member in this state may cause a loss of quorum.
 /// </param>
 /// <param name="Members">All members in the order of the configuration.</param>
 public sealed record StoreStatus(

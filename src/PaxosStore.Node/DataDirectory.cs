@@ -14,6 +14,9 @@ internal sealed class DataDirectory : IDisposable
     /// <summary>The file that identifies the member that owns the directory.</summary>
     public const string IdentityName = "identity";
 
+    /// <summary>The file that holds the directory's ID until a cluster names it.</summary>
+    public const string JoiningName = "joining";
+
     /// <summary>The copy of a backup written by <c>paxosctl snapshot restore</c>.</summary>
     public const string BackupName = "restore.snapshot";
 
@@ -100,6 +103,21 @@ internal sealed class DataDirectory : IDisposable
         return _identity;
     }
 
+    /// <summary>Reads the file <see cref="JoiningName"/>. Returns null if it is missing or damaged.</summary>
+    /// <exception cref="FormatException">The checksum is valid, but the format is unsupported.</exception>
+    public JoiningDirectory? ReadJoining() =>
+        Has(JoiningName) ? IdentityFile.DecodeJoining(File.ReadAllText(PathOf(JoiningName))) : null;
+
+    /// <summary>Replaces the file <see cref="JoiningName"/> durably.</summary>
+    public void WriteJoining(JoiningDirectory joining)
+    {
+        lock (_gate)
+        {
+            ObjectDisposedException.ThrowIf(_lock is null, this);
+            Durable.WriteFile(PathOf(JoiningName), IdentityFile.Encode(joining));
+        }
+    }
+
     /// <summary>Replaces the identity file durably, unless it holds this identity already.</summary>
     public void WriteIdentity(DirectoryIdentity identity)
     {
@@ -148,28 +166,32 @@ internal sealed class DataDirectory : IDisposable
     /// </summary>
     public string SetAside(string path, bool isDamaged)
     {
-        var prefix = System.IO.Path.GetFileName(path) + (isDamaged ? Damaged : Replaced);
-        var number = 1;
-        while (Has($"{prefix}{number}"))
-        {
-            number++;
-        }
-
-        var target = PathOf($"{prefix}{number}");
-        if (Directory.Exists(path))
-        {
-            Directory.Move(path, target);
-        }
-        else
-        {
-            File.Move(path, target);
-        }
-
+        var target = FindFreePath(System.IO.Path.GetFileName(path) + (isDamaged ? Damaged : Replaced));
+        Directory.Move(path, target);
         Durable.FlushDirectory(Path);
         return target;
     }
 
-    /// <summary>Durably deletes processed <c>paxosctl</c> marker files, so that no request runs twice.</summary>
+    /// <summary>
+    /// Moves a former member's files into a subdirectory that the node never deletes, and returns its path. The offline
+    /// commands accept it as a data directory.
+    /// </summary>
+    public string SetAsideMember()
+    {
+        var target = FindFreePath($"member{Damaged}");
+        Durable.CreateDirectory(target);
+        foreach (var name in new[] { Journal, Snapshots, IdentityName }.Where(Has))
+        {
+            Directory.Move(PathOf(name), System.IO.Path.Combine(target, name));
+            Durable.FlushDirectory(target);
+            Durable.FlushDirectory(Path);
+        }
+
+        _identity = null;
+        return target;
+    }
+
+    /// <summary>Durably deletes processed marker files, so that no request runs twice.</summary>
     public void DeleteMarkerFiles(params string[] names)
     {
         foreach (var name in names.Where(Has))
@@ -186,6 +208,17 @@ internal sealed class DataDirectory : IDisposable
             _lock?.Dispose();
             _lock = null;
         }
+    }
+
+    private string FindFreePath(string prefix)
+    {
+        var number = 1;
+        while (Has($"{prefix}{number}"))
+        {
+            number++;
+        }
+
+        return PathOf($"{prefix}{number}");
     }
 
     private bool HasMatch(string pattern) =>

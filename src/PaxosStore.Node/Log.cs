@@ -109,11 +109,11 @@ internal static partial class Log
     [LoggerMessage(
         180,
         LogLevel.Warning,
-        "replacing member={Member}, which is silent, by a new member name={Name} peer={PeerUrl} with an empty directory"
+        "replacing member={Member}, which is silent, by a new member name={Name} peer={PeerUrl} without its data"
     )]
     public static partial void ReplacingMember(this ILogger log, string member, string name, string peerUrl);
 
-    [LoggerMessage(181, LogLevel.Information, "adding the member name={Name} peer={PeerUrl} at its own request")]
+    [LoggerMessage(181, LogLevel.Information, "adding the member name={Name} peer={PeerUrl} at its own request; it votes after 'paxosctl member promote'")]
     public static partial void AddingMember(this ILogger log, string name, string peerUrl);
 
     [LoggerMessage(
@@ -126,11 +126,10 @@ internal static partial class Log
 
     [LoggerMessage(
         19,
-        LogLevel.Warning,
-        "the journal is damaged ({Reason}); it was set aside as {File}, and the member asks the other members "
-            + "for its content"
+        LogLevel.Error,
+        "{Directory} is damaged ({Reason}), so the member asks the others to replace it, and then sets the data aside"
     )]
-    public static partial void JournalSetAside(this ILogger log, string reason, string file);
+    public static partial void DirectoryDamaged(this ILogger log, string directory, string reason);
 
     [LoggerMessage(20, LogLevel.Warning, "{What}")]
     public static partial void NewCluster(this ILogger log, string what);
@@ -150,31 +149,15 @@ internal static partial class Log
     [LoggerMessage(25, LogLevel.Warning, "no connection to peer={Address}, retrying: {Reason}")]
     public static partial void PeerUnreachable(this ILogger log, string address, string reason);
 
-    [LoggerMessage(
-        26,
-        LogLevel.Information,
-        "this member serves reads but has no vote yet: it is waiting for the other members to admit it"
-    )]
-    public static partial void AwaitingAdmission(this ILogger log);
-
     [LoggerMessage(27, LogLevel.Information, "this member votes from now on")]
     public static partial void Votes(this ILogger log);
 
     [LoggerMessage(
         50,
         LogLevel.Warning,
-        "the last write of the journal is unreadable, as after a power failure; this member votes again once all "
-            + "other voters have answered, so start any that are down"
+        "the last write of the journal is unreadable, as after a power failure; the member drops it"
     )]
     public static partial void LastWriteUnreadable(this ILogger log);
-
-    [LoggerMessage(
-        51,
-        LogLevel.Error,
-        "the journal is older than another member remembers, as after a restore of a disk image; this member votes "
-            + "again once all other voters have answered, so start any that are down"
-    )]
-    public static partial void JournalWentBack(this ILogger log);
 
     [LoggerMessage(
         40,

@@ -5,30 +5,21 @@ using PaxosStore.Node.Journal;
 namespace PaxosStore.Node;
 
 /// <summary>The identity of a node. The identity file and the journal both hold it.</summary>
-/// <param name="ClusterId">The id of the cluster.</param>
+/// <param name="ClusterId">The random ID of the cluster, or 0 while the node has none.</param>
 /// <param name="Self">The id of the member.</param>
-/// <param name="Incarnation">A random number generated at the directory's first start.</param>
-/// <param name="HasLostRecords">
-/// Whether the journal has lost records. If so, the node votes only after all other voters have reported their state.
-/// </param>
-/// <param name="JournalId">Distinguishes the journal from other journals of the same member.</param>
-internal sealed record NodeIdentity(
-    ulong ClusterId,
-    NodeId Self,
-    ulong Incarnation,
-    bool HasLostRecords = false,
-    ulong JournalId = 0
-)
+/// <param name="DirectoryId">The random ID that the directory stored before the cluster named it.</param>
+/// <param name="JournalId">Distinguishes the journal from other journals in a database.</param>
+internal sealed record NodeIdentity(ulong ClusterId, NodeId Self, ulong DirectoryId, ulong JournalId = 0)
 {
     /// <summary>The journal's name in a database, which members may share.</summary>
     public string PersistenceId => $"acceptor-{JournalId:x}";
 
     public IdentityRecord ToRecord(string name) =>
-        new(ClusterId, Self.Value, name, Incarnation, HasLostRecords, JournalId);
+        new(ClusterId, Self.Value, name, DirectoryId, JournalId);
 
     /// <summary>Reads the identity from a journal.</summary>
     public static NodeIdentity From(IdentityRecord record) =>
-        new(record.ClusterId, new NodeId(record.MemberId), record.Incarnation, record.HasLostRecords, record.JournalId);
+        new(record.ClusterId, new NodeId(record.MemberId), record.DirectoryId, record.JournalId);
 
     /// <summary>Returns a random nonzero 64-bit ID.</summary>
     public static ulong CreateRandomId() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
@@ -36,7 +27,7 @@ internal sealed record NodeIdentity(
     /// <summary>Returns the ID for a member that is added.</summary>
     public static NodeId CreateMemberId() => new(CreateRandomId() & long.MaxValue);
 
-    /// <summary>The configuration that a new cluster starts with.</summary>
+    /// <summary>The founders in the flags, whose directories are not known yet.</summary>
     public static Configuration FirstConfiguration(NodeSettings settings) =>
         new(
             0,

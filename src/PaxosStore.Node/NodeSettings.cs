@@ -149,11 +149,14 @@ public sealed record NodeSettings
     /// <summary>User-supplied HOCON whose <c>akka</c> section overrides the node's Akka settings.</summary>
     public Config AkkaOverrides { get; init; } = Config.Empty;
 
-    /// <summary>Id of this node: a digest of token and peer URL.</summary>
+    /// <summary>Id of this node if it is a founder: a digest of token and peer URL.</summary>
     public ulong MemberId => MemberIdOf(AdvertisePeerUrl);
 
-    /// <summary>Id of the cluster: a digest of token and member ids.</summary>
-    public ulong ClusterId =>
+    /// <summary>Whether a caller of the peer port needs a certificate.</summary>
+    public bool AuthenticatesPeers => IsTls(ListenPeerUrl) && PeerTls.IsMutual;
+
+    /// <summary>What founders must agree on: a digest of token and member ids.</summary>
+    public ulong Founding =>
         ComputeDigest(
             string.Join(',', InitialCluster.Values.Select(MemberIdOf).Order().Select(id => id.ToString("x")))
         );
@@ -266,7 +269,7 @@ public sealed record NodeSettings
     }
 
     /// <summary>Returns the node's name and IDs, without any secrets.</summary>
-    public override string ToString() => $"{Name} ({MemberId:x}) of {ClusterId:x}";
+    public override string ToString() => $"{Name} ({MemberId:x})";
 
     private static SqlStorage? ReadStorage(bool usesSql, string provider, string connection) =>
         (usesSql, connection.Length > 0) switch

@@ -109,6 +109,7 @@ public sealed class PaxosNode : IAsyncDisposable
         {
             var startup = new NodeStart(settings, directory, log);
             directory.Claim();
+            startup.StoreDirectoryId();
             return new PaxosNode(startup, log, directory, throttler, meters);
         }
         catch

@@ -120,10 +120,8 @@ public class AcceptorSpaceTests
         var acceptor = new Acceptor(
             Self,
             LogBase.Initial(new Configuration([new NodeId(1), new NodeId(2), Self])),
-            options ?? new PaxosOptions(),
-            incarnation: 1
+            options ?? new PaxosOptions()
         );
-        acceptor.Recover([new AdmittedRecord()]);
         return acceptor;
     }
 

@@ -24,12 +24,12 @@ public class AcceptorTests
     private static LogBase At(long slot, Configuration? configuration = null) =>
         new(new Slot(slot), default, [new EffectiveConfiguration(new Slot(slot + 1), configuration ?? Three)]);
 
-    private static Acceptor Admitted(params JournalRecord[] records) => With(new PaxosOptions(), records);
+    private static Acceptor Recovered(params JournalRecord[] records) => With(new PaxosOptions(), records);
 
     private static Acceptor With(PaxosOptions options, params JournalRecord[] records)
     {
-        var acceptor = new Acceptor(Self, LogBase.Initial(Three), options, incarnation: 10);
-        acceptor.Recover([new AdmittedRecord(), .. records]);
+        var acceptor = new Acceptor(Self, LogBase.Initial(Three), options);
+        acceptor.Recover(records);
         return acceptor;
     }
 
@@ -42,17 +42,16 @@ public class AcceptorTests
         [.. MessagesTo(acceptor.Step(N3, new Prepare(new Ballot(round, N3), new Slot(held)), Now), N3).Cast<Promise>()];
 
     [Fact]
-    public void Recovery_restores_promises_votes_chosen_slots_and_known_incarnations()
+    public void Recovery_restores_promises_votes_and_chosen_slots()
     {
-        var acceptor = Admitted(
+        var acceptor = Recovered(
             Vote(1),
             Vote(2),
-            new BaseRecord(At(2), new Ballot(5, N3), new Slot(3), [new PeerIncarnationRecord(N2, 20)]),
+            new BaseRecord(At(2), new Ballot(5, N3), new Slot(3)),
             Vote(2),
             new LearnRecord(new Slot(2), V(2)),
             new LearnRecord(new Slot(3), V(3)),
             Vote(4),
-            new PeerIncarnationRecord(N3, 30),
             new ChosenRecord(new Slot(4)),
             Vote(5)
         );
@@ -61,31 +60,19 @@ public class AcceptorTests
             (new Ballot(5, N3), new Slot(4), new Slot(5), new Slot(2)),
             (acceptor.Promised, acceptor.Chosen, acceptor.Last, acceptor.Base)
         );
-        Assert.Equal(
-            20UL,
-            Assert
-                .IsType<Welcome>(Assert.Single(MessagesTo(acceptor.Step(N2, new Hello(21, false), Now), N2)))
-                .Incarnation
-        );
-        Assert.Equal(
-            30UL,
-            Assert
-                .IsType<Welcome>(Assert.Single(MessagesTo(acceptor.Step(N3, new Hello(31, false), Now), N3)))
-                .Incarnation
-        );
     }
 
     [Fact]
     public void A_base_at_the_end_of_the_journal_sets_the_chosen_watermark()
     {
-        var acceptor = Admitted(Vote(1), Vote(2), Vote(3), new BaseRecord(At(1), Leader, new Slot(3), []));
+        var acceptor = Recovered(Vote(1), Vote(2), Vote(3), new BaseRecord(At(1), Leader, new Slot(3)));
         Assert.Equal(new Slot(3), acceptor.Chosen);
     }
 
     [Fact]
     public void The_learner_receives_chosen_values_before_undecided_votes()
     {
-        var acceptor = Admitted(Vote(1), Vote(2), Vote(3), new ChosenRecord(new Slot(2)));
+        var acceptor = Recovered(Vote(1), Vote(2), Vote(3), new ChosenRecord(new Slot(2)));
         Assert.Equal(
             ["Entries #1", "LocallyAccepted #3"],
             acceptor
@@ -104,16 +91,14 @@ public class AcceptorTests
             acceptor.GetRecoveredLog(new Slot(2)).OfType<LocallyAccepted>().Select(a => $"{a.First.Number}")
         );
 
-        var cut = Admitted(Vote(1), Vote(2), Vote(3), new BaseRecord(At(1), Leader, new Slot(2), []));
-        var behind = Assert.IsType<Entries>(Assert.Single(cut.GetRecoveredLog(Slot.Zero)));
-        Assert.Equal((new Slot(1), 0, new Slot(2)), (behind.First, behind.Values.Length, behind.Chosen));
+        var cut = Recovered(Vote(1), Vote(2), Vote(3), new BaseRecord(At(1), Leader, new Slot(2)));
         Assert.Equal(2, cut.GetRecoveredLog(new Slot(1)).Count());
     }
 
     [Fact]
     public void A_journal_that_is_missing_a_chosen_value_stops_the_node()
     {
-        var acceptor = Admitted(Vote(2), new ChosenRecord(new Slot(2)));
+        var acceptor = Recovered(Vote(2), new ChosenRecord(new Slot(2)));
         Assert.Throws<InvariantViolationException>(() => acceptor.GetRecoveredLog(Slot.Zero).ToArray());
     }
 
@@ -121,7 +106,7 @@ public class AcceptorTests
     public void A_promise_reports_votes_beyond_the_proposers_log_and_marks_decided_ones()
     {
         var promise = Assert.Single(
-            Promises(Admitted(Vote(1), Vote(2), Vote(4), new ChosenRecord(new Slot(2))), held: 1)
+            Promises(Recovered(Vote(1), Vote(2), Vote(4), new ChosenRecord(new Slot(2))), held: 1)
         );
         Assert.Equal((new Slot(2), Slot.End, new Slot(2)), (promise.First, promise.Last, promise.Chosen));
         Assert.Equal(
@@ -160,7 +145,7 @@ public class AcceptorTests
     [Fact]
     public void The_same_ballot_is_promised_again_without_another_record()
     {
-        var acceptor = Admitted();
+        var acceptor = Recovered();
         Assert.Single(acceptor.Step(N3, new Prepare(new Ballot(9, N3), Slot.Zero), Now).Records);
         var again = acceptor.Step(N3, new Prepare(new Ballot(9, N3), Slot.Zero), Now);
         Assert.Empty(again.Records);
@@ -185,7 +170,7 @@ public class AcceptorTests
     public void The_local_proposer_gets_a_promise_larger_than_the_window_at_once()
     {
         var value = Sized(new PaxosOptions().MaxBatchBytes);
-        var acceptor = Admitted([.. Enumerable.Range(1, 64).Select(i => new AcceptRecord(new Slot(i), Leader, value))]);
+        var acceptor = Recovered([.. Enumerable.Range(1, 64).Select(i => new AcceptRecord(new Slot(i), Leader, value))]);
 
         var effects = acceptor.Step(Self, new Prepare(new Ballot(9, Self), Slot.End), Now);
 
@@ -197,7 +182,7 @@ public class AcceptorTests
     [Fact]
     public void A_heartbeat_of_phase_1_is_answered_only_behind_the_promise()
     {
-        var acceptor = Admitted();
+        var acceptor = Recovered();
         var heartbeat = new Confirm(new Ballot(9, N3), 0, Slot.Zero);
         Assert.Empty(MessagesTo(acceptor.Step(N3, heartbeat, Now), N3));
 
@@ -211,7 +196,7 @@ public class AcceptorTests
     [Fact]
     public void An_accept_that_conflicts_with_a_chosen_value_gets_no_reply()
     {
-        var acceptor = Admitted(Vote(1), Vote(2), new ChosenRecord(new Slot(2)));
+        var acceptor = Recovered(Vote(1), Vote(2), new ChosenRecord(new Slot(2)));
         var effects = acceptor.Step(N3, new Accept(new Ballot(9, N3), new Slot(1), [V(1), V(7)], Slot.Zero), Now);
         Assert.Empty(MessagesTo(effects, N3));
         Assert.Empty(effects.Records);
@@ -221,7 +206,7 @@ public class AcceptorTests
     [Fact]
     public void Votes_for_chosen_or_truncated_slots_record_only_the_promise()
     {
-        var acceptor = Admitted(Vote(1), Vote(2), Vote(3), new BaseRecord(At(1), Leader, new Slot(2), []));
+        var acceptor = Recovered(Vote(1), Vote(2), Vote(3), new BaseRecord(At(1), Leader, new Slot(2)));
         var newer = new Ballot(9, N3);
         var effects = acceptor.Step(N3, new Accept(newer, new Slot(1), [V(99), V(2)], Slot.Zero), Now);
         Assert.Equal([new PromiseRecord(newer)], effects.Records);
@@ -236,13 +221,13 @@ public class AcceptorTests
     [Fact]
     public void Two_values_under_one_ballot_stop_the_node() =>
         Assert.Throws<InvariantViolationException>(() =>
-            Admitted(Vote(1)).Step(N2, new Accept(Leader, new Slot(1), [V(2)], Slot.Zero), Now)
+            Recovered(Vote(1)).Step(N2, new Accept(Leader, new Slot(1), [V(2)], Slot.Zero), Now)
         );
 
     [Fact]
     public void A_confirmation_notifies_the_local_learner_and_proposer()
     {
-        var acceptor = Admitted(Vote(1), new ChosenRecord(new Slot(1)));
+        var acceptor = Recovered(Vote(1), new ChosenRecord(new Slot(1)));
         var effects = acceptor.Step(N2, new Confirm(Leader, 5, new Slot(2)), Now);
         Assert.Equal([new Confirmed(Leader, 5, new Slot(1))], MessagesTo(effects, N2));
         Assert.Equal([new ChosenUpTo(Leader, new Slot(2)), new LeaderSeen(Leader)], MessagesTo(effects, Self));
@@ -256,7 +241,7 @@ public class AcceptorTests
     [Fact]
     public void The_leader_is_reported_at_most_twice_per_heartbeat()
     {
-        var acceptor = Admitted();
+        var acceptor = Recovered();
         bool Tells(int ms, Ballot ballot) =>
             MessagesTo(acceptor.Step(N2, new Confirm(ballot, 1, Slot.Zero), TimeSpan.FromMilliseconds(ms)), Self)
                 .OfType<LeaderSeen>()
@@ -268,20 +253,30 @@ public class AcceptorTests
     }
 
     [Fact]
-    public void An_unadmitted_acceptor_forwards_messages_locally_but_does_not_reply()
+    public void A_vote_billions_of_slots_ahead_is_promised_and_recovered_like_any_other()
     {
-        var acceptor = new Acceptor(Self, LogBase.Initial(Three), new PaxosOptions(), incarnation: 10);
-        var effects = acceptor.Step(N2, new Confirm(Leader, 5, new Slot(2)), Now);
-        Assert.Equal([new ChosenUpTo(Leader, new Slot(2)), new LeaderSeen(Leader)], MessagesTo(effects, Self));
-        Assert.Empty(MessagesTo(effects, N2));
-        Assert.Empty(MessagesTo(acceptor.Step(N2, new Confirm(Leader, 6, Slot.Zero), Now), Self));
-        foreach (
-            var message in (Message[])
-                [new Prepare(Leader, Slot.Zero), new Accept(Leader, new Slot(1), [V(1)], Slot.Zero)]
-        )
-        {
-            Assert.Empty(acceptor.Step(N2, message, Now).AfterDurable);
-        }
+        var far = new Slot(3_000_000_000);
+        var journal = new JournalWrite(1, [Vote(1), new AcceptRecord(far, Leader, V(2))]);
+        var replica = new Replica(new ReplicaStart(Self, LogBase.Initial(Three)) { Journal = [journal] }, new PaxosOptions());
+
+        var promise = Assert.Single(Promises(replica.Acceptor));
+
+        Assert.Equal([new Slot(1), far], promise.Entries.Select(vote => vote.Slot));
+    }
+
+    [Fact]
+    public void An_acceptor_that_lacks_the_slots_of_a_removed_member_does_not_release_it()
+    {
+        var without = Three.With([.. Three.Members.Where(m => m.Id != N3)], change: 0);
+        var entered = new LogBase(Slot.Zero, default, [new EffectiveConfiguration(new Slot(9), without)]);
+        var poll = new Fetch(new Slot(9), Count: 0);
+
+        var empty = new Acceptor(Self, entered, new PaxosOptions()).Step(N3, poll, Now);
+        var caughtUp = new Acceptor(Self, At(8, without), new PaxosOptions()).Step(N3, poll, Now);
+
+        Assert.IsType<Entries>(Assert.Single(MessagesTo(empty, N3)));
+        Assert.Equal([new PeerAhead(N3, new Slot(8))], MessagesTo(empty, Self));
+        Assert.IsType<NotMember>(Assert.Single(MessagesTo(caughtUp, N3)));
     }
 
     [Fact]
@@ -295,7 +290,7 @@ public class AcceptorTests
             Vote(4),
             Vote(5),
             Vote(6),
-            new BaseRecord(At(1), Leader, new Slot(5), [])
+            new BaseRecord(At(1), Leader, new Slot(5))
         );
         Entries Answer(long from) =>
             Assert.IsType<Entries>(Assert.Single(MessagesTo(acceptor.Step(N2, new Fetch(new Slot(from)), Now), N2)));
@@ -343,7 +338,7 @@ public class AcceptorTests
     [Fact]
     public void Only_chosen_slots_are_truncated()
     {
-        var acceptor = Admitted(Vote(1), Vote(2), Vote(3), new ChosenRecord(new Slot(2)));
+        var acceptor = Recovered(Vote(1), Vote(2), Vote(3), new ChosenRecord(new Slot(2)));
         Assert.Empty(acceptor.Step(Self, new Truncate(At(3)), Now).Records);
         Assert.Equal(Slot.Zero, acceptor.Base);
         Assert.Single(acceptor.Step(Self, new Truncate(At(2)), Now).Records.OfType<BaseRecord>());
@@ -356,12 +351,12 @@ public class AcceptorTests
     [Fact]
     public void A_snapshot_replaces_only_log_entries_that_are_missing_locally()
     {
-        var acceptor = Admitted(Vote(1), Vote(2), new ChosenRecord(new Slot(2)));
+        var acceptor = Recovered(Vote(1), Vote(2), new ChosenRecord(new Slot(2)));
         Assert.Empty(acceptor.Step(Self, new Installed(At(2)), Now).Records);
         Assert.Equal(Slot.Zero, acceptor.Base);
         var next = Three.With(N3, MemberKind.NonVoting);
         Assert.Equal(
-            new BaseRecord(At(8, configuration: next), Leader, new Slot(8), []),
+            new BaseRecord(At(8, configuration: next), Leader, new Slot(8)),
             Assert.Single(
                 acceptor.Step(Self, new Installed(At(8, configuration: next)), Now).Records.OfType<BaseRecord>()
             )
@@ -376,7 +371,7 @@ public class AcceptorTests
     public void A_learned_value_is_recorded_once_and_may_change_the_configuration()
     {
         var next = Three.With(N3, MemberKind.NonVoting);
-        var acceptor = Admitted(Vote(1), new ChosenRecord(new Slot(1)));
+        var acceptor = Recovered(Vote(1), new ChosenRecord(new Slot(1)));
         var effects = acceptor.Step(
             Self,
             new Learned(
@@ -404,7 +399,7 @@ public class AcceptorTests
     [Fact]
     public void A_missed_message_of_the_learner_stops_the_node_before_a_stale_vote_counts_as_chosen()
     {
-        var acceptor = Admitted(Vote(1));
+        var acceptor = Recovered(Vote(1));
         var second = new Learned(new Slot(2), new Slot(2), [(new Slot(2), V(2))]);
 
         Assert.Throws<InvariantViolationException>(() => acceptor.Step(Self, second, Now));
@@ -415,14 +410,13 @@ public class AcceptorTests
     public void Messages_that_need_the_disk_are_dropped_while_it_is_backlogged()
     {
         var without = Three.With([.. Three.Members.Where(m => m.Id != N3)], change: 0);
-        var acceptor = new Acceptor(Self, At(2, configuration: without), new PaxosOptions(), incarnation: 10);
+        var acceptor = new Acceptor(Self, At(2, configuration: without), new PaxosOptions());
         foreach (
             var message in (Message[])
                 [
                     new Prepare(Leader, Slot.Zero),
                     new Accept(Leader, new Slot(3), [V(1)], Slot.Zero),
-                    new Hello(1, false),
-                    new Fetch(new Slot(3)),
+                    new Fetch(new Slot(3), Count: 0),
                 ]
         )
         {
@@ -437,7 +431,7 @@ public class AcceptorTests
             Assert.False(acceptor.ShouldDropWhileDiskIsBehind(N3, message), $"{message}");
         }
 
-        Assert.False(acceptor.ShouldDropWhileDiskIsBehind(N2, new Fetch(new Slot(3))));
-        Assert.False(acceptor.ShouldDropWhileDiskIsBehind(Self, new Fetch(new Slot(3))));
+        Assert.False(acceptor.ShouldDropWhileDiskIsBehind(N2, new Fetch(new Slot(3), Count: 0)));
+        Assert.False(acceptor.ShouldDropWhileDiskIsBehind(Self, new Fetch(new Slot(3), Count: 0)));
     }
 }

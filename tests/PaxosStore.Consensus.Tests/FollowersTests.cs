@@ -17,7 +17,7 @@ public sealed class FollowersTests
     public void A_follower_is_alive_if_it_answered_a_recent_heartbeat()
     {
         Ask(1, 2, 3);
-        _followers.Acknowledge(Node, new Slot(7), 1);
+        _followers.Acknowledge(Node, new Slot(7), Slot.Zero, 1);
         Assert.True(_followers.IsAlive(Node));
         Ask(5);
         Assert.False(_followers.IsAlive(Node));
@@ -27,11 +27,11 @@ public sealed class FollowersTests
     public void A_delayed_response_does_not_prove_that_a_follower_is_alive()
     {
         Ask(10, 20, 30, 40);
-        _followers.Acknowledge(Node, new Slot(7), 19);
+        _followers.Acknowledge(Node, new Slot(7), Slot.Zero, 19);
         Assert.False(_followers.IsAlive(Node));
-        _followers.Acknowledge(Node, new Slot(7), 20);
+        _followers.Acknowledge(Node, new Slot(7), Slot.Zero, 20);
         Assert.True(_followers.IsAlive(Node));
-        _followers.Acknowledge(Node, new Slot(7), 11);
+        _followers.Acknowledge(Node, new Slot(7), Slot.Zero, 11);
         Assert.True(_followers.IsAlive(Node));
     }
 
@@ -39,8 +39,8 @@ public sealed class FollowersTests
     public void A_late_response_does_not_lower_a_followers_position()
     {
         Assert.Equal(Slot.Zero, _followers.GetChosenSlot(Node));
-        _followers.Acknowledge(Node, new Slot(7), 2);
-        _followers.Acknowledge(Node, new Slot(5), 1);
+        _followers.Acknowledge(Node, new Slot(7), Slot.Zero, 2);
+        _followers.Acknowledge(Node, new Slot(5), Slot.Zero, 1);
         Assert.Equal(new Slot(7), _followers.GetChosenSlot(Node));
     }
 
@@ -49,12 +49,12 @@ public sealed class FollowersTests
     {
         Ask(1, 2);
         Assert.Null(_followers.Lag(Node));
-        _followers.Acknowledge(Node, new Slot(130), 2);
+        _followers.Acknowledge(Node, new Slot(130), Slot.Zero, 2);
         Ask(3);
         Assert.Equal(70, _followers.Lag(Node));
 
         // A confirmation between two heartbeats.
-        _followers.Acknowledge(Node, new Slot(290), 4);
+        _followers.Acknowledge(Node, new Slot(290), Slot.Zero, 4);
         Ask(5);
         Assert.Equal(10, _followers.Lag(Node));
     }

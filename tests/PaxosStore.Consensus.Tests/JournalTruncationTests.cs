@@ -48,5 +48,5 @@ public class JournalTruncationTests
     private static AcceptRecord Vote(long slot) => new(new Slot(slot), Ballot, NoOp);
 
     private static BaseRecord Base(long through) =>
-        new(LogBase.Initial(Alone) with { Through = new Slot(through) }, Ballot, new Slot(through), []);
+        new(LogBase.Initial(Alone) with { Through = new Slot(through) }, Ballot, new Slot(through));
 }

@@ -469,41 +469,6 @@ public class LeaderTests
     }
 
     [Fact]
-    public void Votes_and_confirmations_in_doubt_count_only_if_all_voters_reply()
-    {
-        Lead(new PaxosOptions());
-        Step(N1, new Accepted(_leader.Ballot, new Slot(1), 1));
-        Step(N2, new Accepted(_leader.Ballot, new Slot(1), 1, JournalLoss.Possible));
-        Assert.Equal(Slot.Zero, _leader.Chosen);
-        Step(N3, new Accepted(_leader.Ballot, new Slot(1), 1, JournalLoss.Possible));
-        Assert.Equal(new Slot(1), _leader.Chosen);
-
-        Step(N1, new ReadBarrierRequest(1));
-        Step(N1, new Confirmed(_leader.Ballot, _confirmed, Slot.Zero));
-        Step(N2, new Confirmed(_leader.Ballot, _confirmed, Slot.Zero, JournalLoss.Possible, new Slot(1)));
-        Assert.Empty(_toClients);
-        Step(N3, new Confirmed(_leader.Ballot, _confirmed, Slot.Zero, JournalLoss.Possible, new Slot(1)));
-        Assert.IsType<ReadBarrier>(Assert.Single(_toClients));
-    }
-
-    [Theory]
-    [InlineData(JournalLoss.Possible, true)]
-    [InlineData(JournalLoss.Certain, false)]
-    public void All_voters_decide_only_if_no_quorum_of_them_is_damaged(JournalLoss third, bool decides)
-    {
-        (NodeId Node, JournalLoss Loss)[] voters = [(N1, JournalLoss.None), (N2, JournalLoss.Certain), (N3, third)];
-        Lead(new PaxosOptions());
-        Array.ForEach(voters, v => Step(v.Node, new Accepted(_leader.Ballot, new Slot(1), 1, v.Loss)));
-        Assert.Equal(decides, _leader.Chosen == new Slot(1));
-
-        Lead(new PaxosOptions());
-        Array.ForEach(voters, v => Step(v.Node, new Accepted(_leader.Ballot, new Slot(1), 1)));
-        Step(N1, new ReadBarrierRequest(1));
-        Array.ForEach(voters, v => Step(v.Node, new Confirmed(_leader.Ballot, _confirmed, Slot.Zero, v.Loss)));
-        Assert.Equal(decides, _toClients.OfType<ReadBarrier>().Any());
-    }
-
-    [Fact]
     public void A_batch_is_known_only_to_the_leadership_that_took_it()
     {
         Lead(new PaxosOptions());
@@ -589,6 +554,7 @@ public class LeaderTests
             new PaxosOptions(),
             [new EffectiveConfiguration(new Slot(1), new Configuration([N1, N2, N3], [Newcomer]))]
         );
+        Step(N2, new Confirmed(_leader.Ballot, 1, Slot.Zero));
         Step(N3, new Confirmed(_leader.Ballot, 1, Slot.Zero));
         Step(Newcomer, new Confirmed(_leader.Ballot, 1, Slot.Zero));
         Choose(1);

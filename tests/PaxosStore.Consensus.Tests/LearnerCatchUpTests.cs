@@ -142,14 +142,13 @@ public class LearnerCatchUpTests
     }
 
     [Fact]
-    public void A_learner_polls_its_peers_after_four_election_timeouts_without_progress()
+    public void A_learner_polls_the_voters_after_four_election_timeouts_without_progress()
     {
         Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1)], new Slot(1)), 1000);
         Assert.Empty(Fetches(Tick(1000 + (4 * Timeout) - 1)));
-        var first = Assert.Single(Fetches(Tick(1000 + (4 * Timeout))));
-        Assert.NotEqual(N1, first.To);
+        Assert.Equal([(N2, 2), (N3, 2)], Fetches(Tick(1000 + (4 * Timeout))));
         Assert.Empty(Fetches(Tick(1000 + (8 * Timeout) - 1)));
-        Assert.NotEqual(first.To, Assert.Single(Fetches(Tick(1000 + (8 * Timeout)))).To);
+        Assert.Equal([(N2, 2), (N3, 2)], Fetches(Tick(1000 + (8 * Timeout))));
     }
 
     [Fact]
@@ -177,8 +176,8 @@ public class LearnerCatchUpTests
             new byte[] { 1 },
             new byte[] { 2 }
         );
-        Assert.True(_learner.IsExpectedPiece(N2, piece));
-        Assert.False(_learner.IsExpectedPiece(N3, piece));
+        Assert.Null(Step(N3, piece).PieceToStore);
+        Assert.Same(piece, Step(N2, piece).PieceToStore);
     }
 
     [Fact]

@@ -29,19 +29,18 @@ public class LearnerTests
         Assert.True(whole > 100, $"only {whole} learned everything");
     }
 
-    /// <summary>No leader may exist until this node knows the other one and answers it.</summary>
+    /// <summary>No leader may exist until this node knows the configuration of the other one.</summary>
     [Fact]
-    public void A_node_catches_up_from_an_unknown_member_under_repair_although_a_reply_is_lost()
+    public void A_node_catches_up_from_an_unknown_member_that_polls_it_although_a_reply_is_lost()
     {
         var options = new PaxosOptions();
         var unknown = new NodeId(7);
-        var acceptor = new Acceptor(N1, Start, options, incarnation: 1, hasLostRecords: true);
+        var acceptor = new Acceptor(N1, Start, options);
         var learner = new Learner(N1, Start, options);
 
-        var poll = acceptor.Step(unknown, new Hello(7, HasLostRecords: true), TimeSpan.Zero).ImmediateMessages;
-        Assert.Equal(new Outgoing(unknown, Role.Acceptor, new Fetch(new Slot(1), Count: 0)), Assert.Single(poll));
+        var hint = acceptor.Step(unknown, new Fetch(new Slot(6), Count: 0), TimeSpan.Zero).ImmediateMessages;
+        learner.Step(N1, Assert.Single(hint, m => m.To == N1).Message, TimeSpan.Zero);
 
-        learner.Step(unknown, new Entries(new Slot(1), [], new Slot(5)), TimeSpan.Zero);
         var fetches = 0;
         for (var now = TimeSpan.Zero; now < 10 * options.ElectionTimeout; now += options.HeartbeatInterval)
         {

@@ -33,24 +33,6 @@ public class PreparationTests
 
     private static ImmutableArray<Value> Adopt(Preparation p) => [.. p.Adopted(0)];
 
-    /// <summary>The proposer may have chosen values alone, and lost them.</summary>
-    [Fact]
-    public void A_damaged_proposer_does_not_lead_into_a_configuration_in_which_it_is_the_only_voter()
-    {
-        var two = new Configuration([N1, N2]);
-        var alone = new Configuration(1, two.Alpha, [new Member(N1, MemberKind.Voter)]);
-        var change = new Value(Ballot.None, TimeSpan.Zero, 0, [], alone);
-        var preparation = new Preparation(N1, [new(new Slot(1), two)], SafetyRules.Paxos);
-        var promise = new Promise(Mine, Slot.Zero, new Slot(1), Slot.End, [], [new(new Slot(1), two)]);
-        preparation.Add(N1, promise with { Loss = JournalLoss.Certain });
-        preparation.Add(N2, promise);
-        Assert.True(preparation.HasQuorum);
-
-        preparation.Add(N2, promise with { Entries = [new AcceptedEntry(new Slot(1), new Ballot(1, N1), change)] });
-
-        Assert.False(preparation.HasQuorum);
-    }
-
     [Fact]
     public void Every_pair_of_reports_of_one_slot_adopts_the_vote_of_the_highest_ballot()
     {

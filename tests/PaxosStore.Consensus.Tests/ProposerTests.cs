@@ -237,36 +237,6 @@ public class ProposerTests
         UntilPhase(ProposerPhase.Probing, 2 * Timeout);
     }
 
-    /// <summary>It may have led under the first ballot before its journal lost the record of it.</summary>
-    [Fact]
-    public void A_proposer_in_doubt_leads_only_with_its_second_ballot()
-    {
-        Prepares();
-        var first = _proposer.Ballot;
-        AllPromise();
-        Assert.Equal(ProposerPhase.Preparing, _proposer.Phase);
-        Assert.True(_proposer.Ballot > first);
-
-        AllPromise();
-        Assert.Equal(ProposerPhase.Leading, _proposer.Phase);
-
-        void AllPromise()
-        {
-            var promise = new Promise(
-                _proposer.Ballot,
-                Slot.Zero,
-                new Slot(1),
-                Slot.End,
-                [],
-                Three,
-                JournalLoss.Possible
-            );
-            Step(N1, promise);
-            Step(N2, promise);
-            Step(N3, promise);
-        }
-    }
-
     [Fact]
     public void A_proposer_that_is_too_far_behind_gives_up_its_ballot()
     {

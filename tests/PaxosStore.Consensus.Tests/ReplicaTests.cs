@@ -70,31 +70,21 @@ public class ReplicaTests
     }
 
     [Fact]
-    public void A_node_without_the_state_before_its_log_does_not_try_to_lead()
+    public void A_replica_refuses_to_start_without_the_state_before_its_log()
     {
         var later = Beginning with { Through = new Slot(9) };
-        var hollow = Start(new BaseRecord(later, Ballot, new Slot(9), []));
-        Assert.True(hollow.LacksState);
-        for (var second = 1; second < 60; second++)
-        {
-            Assert.Empty(hollow.Tick(Role.Proposer, At(second)).MessagesToSend);
-        }
 
-        hollow.Install(later, TimeSpan.FromSeconds(60));
-        Assert.Contains(
-            Enumerable.Range(61, 9).SelectMany(s => hollow.Tick(Role.Proposer, At(s)).MessagesToSend.ToArray()),
-            o => o.Message is Probe
-        );
+        Assert.Throws<InvariantViolationException>(() => Start(new BaseRecord(later, Ballot, new Slot(9))));
     }
 
     [Fact]
     public void A_node_stops_when_it_detects_journal_loss()
     {
-        var fresh = new Replica(new ReplicaStart(Self, Beginning, 10), new PaxosOptions());
+        var fresh = new Replica(new ReplicaStart(Self, Beginning), new PaxosOptions());
         fresh.Begin();
         Assert.Equal(
-            StopReason.JournalLost,
-            fresh.Step(Role.Acceptor, Leader, new Welcome(11, Ballot, new Slot(3), 0), At(1)).Stop
+            StopReason.Outdated,
+            fresh.Step(Role.Acceptor, Leader, new JournalReceipt(Self, Run: 11, Position: 3), At(1)).Stop
         );
         Assert.Empty(fresh.OnWritten().MessagesToSend);
         Assert.Empty(
@@ -133,13 +123,12 @@ public class ReplicaTests
         var journal = new JournalWrite(
             1,
             [
-                new AdmittedRecord(),
                 new AcceptRecord(new Slot(1), Ballot, grown),
                 .. noOps,
                 new ChosenRecord(new Slot(Configuration.DefaultAlpha + 1)),
             ]
         );
-        var founder = new Replica(new ReplicaStart(Self, alone, 10) { Journal = [journal] }, new PaxosOptions());
+        var founder = new Replica(new ReplicaStart(Self, alone) { Journal = [journal] }, new PaxosOptions());
 
         Assert.Empty(founder.Tick(Role.Proposer, At(1)).MessagesToSend);
         Assert.Equal(
@@ -157,8 +146,7 @@ public class ReplicaTests
         var joined = before.With([.. before.Members, new Member(four, MemberKind.NonVoting)], change: 1);
         var start = new ReplicaStart(
             four,
-            new LogBase(Slot.Zero, default, [new EffectiveConfiguration(new Slot(1), joined)]),
-            10
+            new LogBase(Slot.Zero, default, [new EffectiveConfiguration(new Slot(1), joined)])
         )
         {
             JoinedAt = joined.Version,
@@ -180,8 +168,8 @@ public class ReplicaTests
 
     private static Replica Start(params JournalRecord[] records)
     {
-        var journal = new JournalWrite(1, [new AdmittedRecord(), .. records]);
-        return new Replica(new ReplicaStart(Self, Beginning, 10) { Journal = [journal] }, new PaxosOptions());
+        var journal = new JournalWrite(1, [.. records]);
+        return new Replica(new ReplicaStart(Self, Beginning) { Journal = [journal] }, new PaxosOptions());
     }
 
     private ReplicaOutput Accept(int slot, byte[]? command = null) =>

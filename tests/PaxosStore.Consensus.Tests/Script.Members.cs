@@ -12,12 +12,6 @@ internal sealed partial class Script
         return _options;
     }
 
-    private PaxosOptions Fresh(int yes)
-    {
-        _fresh = yes != 0;
-        return _options;
-    }
-
     /// <summary>
     /// Requests a change of the members, in the form <c>n4:candidate</c>. It follows the newest configuration of the
     /// asked node.
@@ -43,8 +37,7 @@ internal sealed partial class Script
             _nodes[IdOf(name).Value] = new Node(
                 IdOf(name),
                 joinBase,
-                joinBase.Configurations[^1].Configuration.Version,
-                admitted: false
+                joinBase.Configurations[^1].Configuration.Version
             )
         );
     }
@@ -73,7 +66,7 @@ internal sealed partial class Script
             return;
         }
 
-        Perform(node, node.Replica.OnPieceStored(piece, _now));
+        Perform(node, node.Replica.OnPieceStored(_now));
         if (piece.Index + 1 < piece.Count)
         {
             return;
@@ -104,8 +97,6 @@ internal sealed partial class Script
             LearnRecord r => $"learn {r.Slot} {Text(r.Value)}",
             ChosenRecord r => $"chosen {r.Chosen}",
             BaseRecord r => $"base {r.Base.Through} promised {r.Promised} chosen {r.Chosen}",
-            PeerIncarnationRecord r => $"met n{r.Node} as {r.Incarnation}",
-            AdmittedRecord => "admitted",
             _ => record.ToString(),
         };
 
@@ -119,8 +110,8 @@ internal sealed partial class Script
             Accept m => $"Accept {m.Ballot} {m.First} {string.Join(' ', m.Values.Select(Text))} chosen {m.Chosen}",
             Accepted m => $"Accepted {m.Ballot} {m.First}{(m.Count > 1 ? $"..{m.First + (m.Count - 1)}" : "")}",
             AcceptRejected m => $"AcceptRejected {m.Ballot} promised {m.Promised}",
-            Confirm m => $"Confirm {m.Ballot} number {m.Number} chosen {m.Chosen}",
-            Confirmed m => $"Confirmed {m.Ballot} number {m.Number}",
+            Confirm m => $"Confirm {m.Ballot} number {m.Number} chosen {m.Chosen}" + (m.DoneVersion > 0 ? $" done v{m.DoneVersion}" : ""),
+            Confirmed m => $"Confirmed {m.Ballot} number {m.Number} durable {m.DurableChosen}",
             ConfirmRejected m => $"ConfirmRejected {m.Ballot} promised {m.Promised}",
             ChosenUpTo m => $"ChosenUpTo {m.Ballot} {m.Chosen}",
             Probe m => $"Probe {m.Number}",
@@ -130,9 +121,7 @@ internal sealed partial class Script
             SnapshotRequest m => $"SnapshotRequest above {m.Above} piece {m.Index}",
             SnapshotPiece m => $"SnapshotPiece {m.Index + 1}/{m.Count} of {m.Base.Through}",
             SnapshotGone m => $"SnapshotGone {m.Slot}",
-            Hello m => $"Hello incarnation {m.Incarnation}{(m.HasLostRecords ? " forgetful" : "")}",
-            Welcome m => $"Welcome incarnation {m.Incarnation} promised {m.Promised} last {m.Last}",
-            AdmissionDurable => "AdmissionDurable",
+            PeerAhead m => $"PeerAhead n{m.Peer} {m.Chosen}",
             NotMember m => $"NotMember v{m.Version}",
             TakeOver m => $"TakeOver {m.Ballot}",
             HandOver m => $"HandOver{(m.To is { } to ? $" to n{to}" : "")}",

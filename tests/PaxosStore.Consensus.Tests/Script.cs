@@ -8,7 +8,7 @@ namespace PaxosStore.Consensus.Tests;
 /// in send order until delivered or dropped. Steps: <c>nodes 3 [option value]…</c>; <c>time +ms</c>; <c>tick n1</c>;
 /// <c>deliver [n1&gt;n2] [Type]</c> (the first match), <c>deliver all</c> (until no match is left), <c>deliver all
 /// within</c> (within nodes only); <c>drop …</c>, <c>drop all …</c>; <c>propose n1 words…</c>; <c>read n1 from n2</c>;
-/// <c>crash n1</c>, <c>start n1</c>, <c>wipe n1</c> (empty disks, new incarnation); <c>state</c>; <c>change n1
+/// <c>crash n1</c>, <c>start n1</c>; <c>state</c>; <c>change n1
 /// n2:voter…</c> (requests this membership from n1), <c>handover n1 [n2]</c>, <c>join n4 from n1</c>; <c>snapshot
 /// n1</c> (takes a snapshot and truncates the log).
 /// </summary>
@@ -19,12 +19,9 @@ internal sealed partial class Script
     private readonly SortedDictionary<ulong, Node> _nodes = [];
     private PaxosOptions _options = new()
     {
-        SnapshotPause = TimeSpan.Zero,
-        BootstrapListenTime = TimeSpan.Zero,
         AnnounceDelay = TimeSpan.Zero,
     };
     private int _alpha = Configuration.DefaultAlpha;
-    private bool _fresh;
     private TimeSpan _now;
     private long _number;
 
@@ -79,9 +76,6 @@ internal sealed partial class Script
             case "start":
                 Start(Of(words[1]));
                 break;
-            case "wipe":
-                Of(words[1]).Wipe();
-                break;
             case "change":
                 Change(Of(words[1]), words[2..]);
                 break;
@@ -124,7 +118,6 @@ internal sealed partial class Script
                 "window" => _options with { PipelineWindow = number },
                 "message" => _options with { MessageBytes = number },
                 "alpha" => Alpha(number),
-                "fresh" => Fresh(number),
                 _ => throw new ArgumentException($"unknown option '{words[i]}'"),
             };
         }
@@ -135,7 +128,7 @@ internal sealed partial class Script
         var first = LogBase.Initial(new Configuration(0, _alpha, voters));
         foreach (var voter in first.Configurations[0].Configuration.Voters)
         {
-            Start(_nodes[voter.Value] = new Node(voter, first, joinedAt: null, admitted: !_fresh));
+            Start(_nodes[voter.Value] = new Node(voter, first, joinedAt: 0));
         }
     }
 
@@ -250,7 +243,7 @@ internal sealed partial class Script
             _out.AppendLine($"    disk: {Text(record)}");
         }
 
-        // The reports of journal positions would bury the story of each script. RepairTests covers them.
+        // The reports of journal positions would bury the story of each script. JournalPositionsTests covers them.
         foreach (var message in ready.MessagesToSend.Where(o => o.Message is not JournalReport))
         {
             _waiting.Add((node.Id, message));
@@ -296,15 +289,14 @@ internal sealed partial class Script
         _out.AppendLine($"  {_waiting.Count} messages wait");
     }
 
-    private sealed class Node(NodeId id, LogBase first, long? joinedAt, bool admitted)
+    private sealed class Node(NodeId id, LogBase first, long joinedAt)
     {
-        private ulong _incarnation = id.Value;
-        private ulong _nonce;
+        private ulong _run;
 
         public NodeId Id { get; } = id;
         public bool Up { get; private set; }
-        public List<JournalWrite> Journal { get; } = admitted ? [new JournalWrite(1, [new AdmittedRecord()])] : [];
-        public long Written { get; set; } = admitted ? 1 : 0;
+        public List<JournalWrite> Journal { get; } = [new JournalWrite(1, [new BaseRecord(first, Ballot.None, Slot.Zero)])];
+        public long Written { get; set; } = 1;
         public LogBase? Snapshot { get; set; }
         public Replica Replica { get; private set; } = null!;
 
@@ -312,12 +304,12 @@ internal sealed partial class Script
         {
             Up = true;
             Replica = new Replica(
-                new ReplicaStart(Id, first, _incarnation)
+                new ReplicaStart(Id, first)
                 {
                     Journal = Journal,
                     Snapshot = Snapshot,
                     JoinedAt = joinedAt,
-                    Nonce = ++_nonce,
+                    Run = ++_run,
                     Seed = Id.Value,
                 },
                 options
@@ -325,13 +317,5 @@ internal sealed partial class Script
         }
 
         public void Crash() => Up = false;
-
-        public void Wipe()
-        {
-            Up = false;
-            Journal.Clear();
-            Snapshot = null;
-            _incarnation += 100;
-        }
     }
 }

@@ -2,18 +2,150 @@ namespace PaxosStore.Consensus.Tests;
 
 public class SnapshotFetchTests
 {
+    private const int Count = 5;
+
     private static readonly NodeId Peer = new(2);
     private static readonly NodeId Other = new(3);
-    private static readonly PaxosOptions Options = new()
-    {
-        SnapshotPause = TimeSpan.FromMilliseconds(5),
-        ElectionTimeout = TimeSpan.FromMilliseconds(600),
-    };
+    private static readonly Slot Above = new(4);
     private static readonly Configuration Three = new([new NodeId(1), Peer, Other]);
+
+    // The window holds three pieces.
+    private readonly SnapshotFetch _fetch = new(new PaxosOptions { PipelineBytes = 6 });
+    private readonly Effects _effects = new();
+
+    public SnapshotFetchTests()
+    {
+        _fetch.Begin(Peer, Above, Ms(0), _effects);
+        Assert.Equal([new SnapshotRequest(Above, Slot.Zero, 0)], TakeRequests(Peer));
+    }
+
+    [Fact]
+    public void The_window_moves_as_soon_as_a_piece_is_stored()
+    {
+        Assert.Equal(0, Receive(Piece(0)));
+        Assert.Equal([1, 2], TakeIndexes());
+
+        Assert.Null(Store());
+        Assert.Equal([3], TakeIndexes());
+    }
+
+    [Fact]
+    public void Pieces_are_stored_one_at_a_time_and_in_order()
+    {
+        Receive(Piece(0));
+        Assert.Null(Receive(Piece(2)));
+        Assert.Null(Store());
+        Assert.Equal(1, Receive(Piece(1)));
+        Assert.Null(Receive(Piece(3)));
+        Assert.Equal(2, Store());
+        Assert.Equal(3, Store());
+        Assert.Null(Store());
+        Assert.Equal(4, Receive(Piece(4)));
+        Assert.Null(Store());
+
+        // All pieces are here, so a further delay is not the peer's fault.
+        Assert.False(_fetch.Tick(Ms(10_000), _effects));
+        Assert.True(_fetch.IsInProgress);
+    }
+
+    [Fact]
+    public void Only_requested_pieces_from_the_requested_peer_count()
+    {
+        Assert.Null(Receive(Piece(0), Other));
+        Assert.Null(Receive(Piece(1)));
+        Assert.Equal(0, Receive(Piece(0)));
+        Receive(Piece(0));
+        Receive(Piece(4));
+        Receive(Piece(1), Other);
+
+        Assert.Null(Store());
+    }
+
+    [Theory]
+    [InlineData(11, 1, Count)]
+    [InlineData(10, 2, Count)]
+    [InlineData(10, 1, Count + 1)]
+    public void A_different_snapshot_restarts_the_transfer(int through, int digest, int count)
+    {
+        Receive(Piece(0));
+        Store();
+        TakeIndexes();
+
+        Assert.Null(Receive(Piece(1, through, digest, count)));
+        Assert.Equal(0, Receive(Piece(0, through, digest, count)));
+        Assert.Equal(new SnapshotRequest(Above, new Slot(through), 1), TakeRequests(Peer)[0]);
+    }
+
+    [Fact]
+    public void A_transfer_resumes_from_the_next_peer_with_the_missing_pieces()
+    {
+        Receive(Piece(0));
+        Store();
+        Receive(Piece(2));
+        Assert.False(_fetch.Tick(Ms(1199), _effects));
+        Assert.True(_fetch.Tick(Ms(1200), _effects));
+        Assert.False(_fetch.IsInProgress);
+
+        _fetch.Begin(Other, Above, Ms(1210), _effects);
+
+        Assert.Equal([1, 3], TakeRequests(Other).Select(request => request.Index));
+        Assert.Equal(1, Receive(Piece(1), Other));
+    }
+
+    [Fact]
+    public void The_timeout_grows_with_each_abandoned_peer_until_a_snapshot_is_installed()
+    {
+        var now = Ms(0);
+        foreach (var maxWait in new[] { 1, 2, 4, 8, 16, 16 })
+        {
+            _fetch.Begin(Peer, Above, now, _effects);
+            Assert.False(_fetch.Tick(now + Ms((600 * (maxWait + 1)) - 1), _effects));
+            now += Ms(600 * (maxWait + 1));
+            Assert.True(_fetch.Tick(now, _effects));
+        }
+
+        _fetch.OnInstalled();
+        _fetch.Begin(Peer, new Slot(10), now, _effects);
+        Assert.True(_fetch.Tick(now + Ms(1200), _effects));
+    }
+
+    [Fact]
+    public void The_peer_timeout_does_not_apply_to_storing()
+    {
+        Receive(Piece(0));
+        Assert.False(_fetch.Tick(Ms(5_000), _effects));
+
+        _fetch.OnPieceStored(Ms(5_000), _effects);
+        Assert.False(_fetch.Tick(Ms(5_100), _effects));
+    }
+
+    [Fact]
+    public void A_transfer_in_progress_is_not_restarted()
+    {
+        _fetch.Begin(Other, Above, Ms(1), _effects);
+
+        Assert.Empty(TakeRequests(Other));
+        Assert.Equal(0, Receive(Piece(0)));
+    }
+
+    [Fact]
+    public void A_new_transfer_waits_until_the_host_has_stored_the_last_piece_of_one_that_is_gone()
+    {
+        Receive(Piece(0));
+        Assert.False(_fetch.OnGone(Other, new Slot(10)));
+        Assert.False(_fetch.OnGone(Peer, new Slot(9)));
+        Assert.True(_fetch.OnGone(Peer, new Slot(10)));
+        TakeIndexes();
+
+        _fetch.Begin(Peer, Above, Ms(1), _effects);
+        Assert.Equal([new SnapshotRequest(Above, Slot.Zero, 0)], TakeRequests(Peer));
+        Assert.Null(Receive(Piece(0, through: 20)));
+        Assert.Equal(0, Store());
+    }
 
     private static TimeSpan Ms(double ms) => TimeSpan.FromMilliseconds(ms);
 
-    private static SnapshotPiece Piece(int index, long through = 10, int digest = 1, int count = 3) =>
+    private static SnapshotPiece Piece(int index, long through = 10, int digest = 1, int count = Count) =>
         new(
             new LogBase(new Slot(through), default, [new(new Slot(1), Three)]),
             count,
@@ -22,188 +154,28 @@ public class SnapshotFetchTests
             new byte[] { 7 }
         );
 
-    private static SnapshotRequest? Asked(Effects effects, NodeId peer)
+    /// <summary>Returns the index of the piece that the host must store next, if any.</summary>
+    private int? Receive(SnapshotPiece piece, NodeId? from = null)
     {
-        var message = effects.ImmediateMessages.SingleOrDefault(o => o.To == peer && o.Role == Role.Learner).Message;
-        effects.Clear();
-        return (SnapshotRequest?)message;
+        _effects.PieceToStore = null;
+        _fetch.OnPiece(from ?? Peer, piece, Ms(0), _effects);
+        return _effects.PieceToStore?.Index;
     }
 
-    private static (SnapshotFetch Fetch, Effects Effects) Begun()
+    /// <inheritdoc cref="Receive"/>
+    private int? Store()
     {
-        var fetch = new SnapshotFetch(Options);
-        var effects = new Effects();
-        fetch.Begin(Peer, new Slot(4), Ms(0), effects);
-        Assert.Equal(new SnapshotRequest(new Slot(4), Slot.Zero, 0), Asked(effects, Peer));
-        return (fetch, effects);
+        _effects.PieceToStore = null;
+        _fetch.OnPieceStored(Ms(0), _effects);
+        return _effects.PieceToStore?.Index;
     }
 
-    [Fact]
-    public void Pieces_are_requested_one_at_a_time_with_a_pause_after_each()
+    private int[] TakeIndexes() => [.. TakeRequests(Peer).Select(request => request.Index)];
+
+    private SnapshotRequest[] TakeRequests(NodeId peer)
     {
-        var (fetch, effects) = Begun();
-        for (var index = 0; index < 3; index++)
-        {
-            var now = Ms(10 * index);
-            Assert.True(fetch.IsExpectedPiece(Peer, Piece(index)));
-            fetch.BeginStoringPiece();
-            fetch.OnPieceStored(Piece(index), now, effects);
-            Assert.Equal(index + 1, fetch.Pieces);
-            fetch.Tick(now + Ms(4), effects);
-            Assert.Null(Asked(effects, Peer));
-            Assert.False(fetch.Tick(now + Ms(5), effects));
-            var next = Asked(effects, Peer);
-            if (index == 2)
-            {
-                Assert.Null(next);
-            }
-            else
-            {
-                Assert.Equal(new SnapshotRequest(new Slot(4), new Slot(10), index + 1), next);
-            }
-        }
-
-        // All pieces are here, so a further delay is not the peer's fault.
-        Assert.False(fetch.Tick(Ms(10_000), effects));
-        Assert.True(fetch.IsInProgress);
-    }
-
-    [Fact]
-    public void Only_the_requested_piece_from_the_requested_peer_is_accepted()
-    {
-        var (fetch, effects) = Begun();
-        Assert.False(fetch.IsExpectedPiece(Other, Piece(0)));
-        Assert.False(fetch.IsExpectedPiece(Peer, Piece(1)));
-        fetch.OnPieceStored(Piece(0), Ms(0), effects);
-        Assert.False(fetch.IsExpectedPiece(Peer, Piece(1)));
-        fetch.Tick(Ms(5), effects);
-
-        Assert.True(fetch.IsExpectedPiece(Peer, Piece(1)));
-        Assert.False(fetch.IsExpectedPiece(Peer, Piece(0)));
-        Assert.False(fetch.IsExpectedPiece(Peer, Piece(2)));
-        Assert.False(fetch.IsExpectedPiece(Other, Piece(1)));
-    }
-
-    [Fact]
-    public void A_second_copy_of_a_piece_is_ignored_while_the_first_is_being_stored()
-    {
-        var (fetch, _) = Begun();
-
-        fetch.BeginStoringPiece();
-
-        Assert.False(fetch.IsExpectedPiece(Peer, Piece(0)));
-    }
-
-    [Theory]
-    [InlineData(11, 1, 3)]
-    [InlineData(10, 2, 3)]
-    [InlineData(10, 1, 4)]
-    public void A_different_snapshot_restarts_the_transfer(int through, int digest, int count)
-    {
-        var (fetch, effects) = Begun();
-        fetch.OnPieceStored(Piece(0), Ms(0), effects);
-        fetch.Tick(Ms(5), effects);
-
-        Assert.False(fetch.IsExpectedPiece(Peer, Piece(1, through, digest, count)));
-        Assert.True(fetch.IsExpectedPiece(Peer, Piece(0, through, digest, count)));
-        fetch.OnPieceStored(Piece(0, through, digest, count), Ms(5), effects);
-        effects.Clear();
-        fetch.Tick(Ms(10), effects);
-        Assert.Equal(new SnapshotRequest(new Slot(4), new Slot(through), 1), Asked(effects, Peer));
-    }
-
-    [Fact]
-    public void A_transfer_resumes_from_the_next_peer_after_a_silence()
-    {
-        var (fetch, effects) = Begun();
-        fetch.OnPieceStored(Piece(0), Ms(0), effects);
-        fetch.Tick(Ms(5), effects);
-        effects.Clear();
-        Assert.False(fetch.Tick(Ms(1204), effects));
-        Assert.True(fetch.Tick(Ms(1205), effects));
-        Assert.False(fetch.IsInProgress);
-
-        fetch.Begin(Other, new Slot(4), Ms(1210), effects);
-        Assert.Equal(new SnapshotRequest(new Slot(4), new Slot(10), 1), Asked(effects, Other));
-        Assert.True(fetch.IsExpectedPiece(Other, Piece(1)));
-    }
-
-    [Fact]
-    public void The_timeout_grows_with_each_abandoned_peer_until_a_snapshot_is_installed()
-    {
-        var (fetch, effects) = Begun();
-        var now = Ms(0);
-        foreach (var maxWait in new[] { 1, 2, 4, 8, 16, 16 })
-        {
-            fetch.Begin(Peer, new Slot(4), now, effects);
-            Assert.False(fetch.Tick(now + Ms((600 * (maxWait + 1)) - 1), effects));
-            now += Ms(600 * (maxWait + 1));
-            Assert.True(fetch.Tick(now, effects));
-        }
-
-        fetch.OnInstalled();
-        fetch.Begin(Peer, new Slot(10), now, effects);
-        Assert.True(fetch.Tick(now + Ms(1200), effects));
-    }
-
-    [Fact]
-    public void The_timeout_eventually_allows_for_a_peer_slower_than_an_election_timeout()
-    {
-        var (fetch, effects) = Begun();
-        var now = Ms(0);
-        var answer = Ms(5_000);
-        for (var asked = 0; fetch.Pieces != 3; asked++)
-        {
-            Assert.InRange(asked, 0, 20);
-            fetch.Begin(Peer, new Slot(4), now, effects);
-            while (now < answer && fetch.IsInProgress)
-            {
-                fetch.Tick(now += Ms(5), effects);
-            }
-
-            if (fetch.IsInProgress)
-            {
-                Assert.True(fetch.IsExpectedPiece(Peer, Piece(fetch.Pieces)));
-                fetch.OnPieceStored(Piece(fetch.Pieces), now, effects);
-                fetch.Tick(now += Ms(5), effects);
-            }
-
-            answer = now + Ms(5_000);
-        }
-    }
-
-    [Fact]
-    public void The_peer_timeout_does_not_apply_to_storing()
-    {
-        var (fetch, effects) = Begun();
-        fetch.BeginStoringPiece();
-
-        Assert.False(fetch.Tick(Ms(5_000), effects));
-        Assert.True(fetch.IsInProgress);
-    }
-
-    [Fact]
-    public void A_transfer_in_progress_is_not_restarted()
-    {
-        var (fetch, effects) = Begun();
-        fetch.Begin(Other, new Slot(4), Ms(1), effects);
-
-        Assert.Null(Asked(effects, Other));
-        Assert.True(fetch.IsExpectedPiece(Peer, Piece(0)));
-    }
-
-    [Fact]
-    public void A_transfer_ends_when_the_peer_does_not_have_the_snapshot()
-    {
-        var (fetch, effects) = Begun();
-        fetch.OnPieceStored(Piece(0), Ms(0), effects);
-        fetch.OnGone(Other, new Slot(10));
-        fetch.OnGone(Peer, new Slot(9));
-        Assert.True(fetch.IsInProgress);
-
-        fetch.OnGone(Peer, new Slot(10));
-        Assert.False(fetch.IsInProgress);
-        fetch.Begin(Peer, new Slot(4), Ms(1), effects);
-        Assert.Equal(new SnapshotRequest(new Slot(4), Slot.Zero, 0), Asked(effects, Peer));
+        SnapshotRequest[] requests = [.. _effects.ImmediateMessages.Where(o => o.To == peer).Select(o => o.Message).OfType<SnapshotRequest>()];
+        _effects.Clear();
+        return requests;
     }
 }

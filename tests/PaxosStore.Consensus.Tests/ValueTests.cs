@@ -160,18 +160,17 @@ public class ValueTests
     [Fact]
     public void Bases_are_equal_when_all_fields_are_equal()
     {
-        BaseRecord Record(long through = 1, long promised = 2, long chosen = 3, ulong met = 4) =>
+        BaseRecord Record(long through = 1, long promised = 2, long chosen = 3) =>
             new(
                 new LogBase(new Slot(through), default, [new EffectiveConfiguration(new Slot(1), Changed)]),
                 new Ballot(promised, new NodeId(1)),
-                new Slot(chosen),
-                [new PeerIncarnationRecord(new NodeId(1), met)]
+                new Slot(chosen)
             );
 
         Assert.Equal(Record(), Record());
         foreach (
             var other in (BaseRecord?[])
-                [Record(through: 9), Record(promised: 9), Record(chosen: 9), Record(met: 9), null]
+                [Record(through: 9), Record(promised: 9), Record(chosen: 9), null]
         )
         {
             Assert.NotEqual(Record(), other);

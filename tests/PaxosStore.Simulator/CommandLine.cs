@@ -111,7 +111,6 @@ internal static class CommandLine
             Budget,
             Record,
             Hash,
-            Exploring.ExploreCommand.Create(),
         };
         root.SetAction(Run);
         try

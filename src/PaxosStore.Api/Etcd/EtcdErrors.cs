@@ -232,6 +232,14 @@ internal static class EtcdErrors
             KvErrorCode.BadLeaderTarget => BadLeaderTransferee,
             KvErrorCode.ReconfigurationInProgress => Reconfiguring,
             KvErrorCode.InvalidPeerUrl => MemberBadUrls,
+            KvErrorCode.VotersNotCaughtUp => CreateError(
+                StatusCode.FailedPrecondition,
+                "too few of the remaining voters have caught up, try again when they have"
+            ),
+            KvErrorCode.ChangeNotDone => CreateError(
+                StatusCode.DeadlineExceeded,
+                "the membership change is not done until the new voters have caught up; keep all members running"
+            ),
             KvErrorCode.WrongIncarnation => Unexpected,
             KvErrorCode.UserEmpty => UserEmpty,
             KvErrorCode.PermissionDenied => PermissionDenied,

@@ -144,8 +144,7 @@ internal static class Probes
     ) =>
         Task.FromResult(
             store.Status.LacksVote
-                ? "this member's vote does not count until it has recovered possibly lost journal records from "
-                    + "all other members"
+                ? "this member's vote does not count yet: it waits for a place in the cluster, or for its promotion"
                 : store.Status.DiskProblem
         );
 

@@ -85,6 +85,12 @@ public enum KvErrorCode
     /// </summary>
     WrongIncarnation = 40,
 
+    /// <summary>The removal did not happen, because too few of the remaining voters have caught up.</summary>
+    VotersNotCaughtUp = 41,
+
+    /// <summary>The membership change is chosen, but a majority of the new voters still lacks earlier writes.</summary>
+    ChangeNotDone = 42,
+
     // Authentication and authorization errors. The request had no effect.
     /// <summary>Credentials are required but missing, or a user name is empty.</summary>
     UserEmpty = 60,

@@ -57,6 +57,8 @@ public sealed class KvException : Exception
             KvErrorCode.ReconfigurationInProgress => "Another membership change is in progress.",
             KvErrorCode.InvalidPeerUrl => "The peer URL is invalid.",
             KvErrorCode.WrongIncarnation => "The member has lost its journal and must join with a new ID.",
+            KvErrorCode.VotersNotCaughtUp => "Too few of the remaining voters have caught up.",
+            KvErrorCode.ChangeNotDone => "The membership change is not done until the new voters have caught up.",
             KvErrorCode.UserEmpty => "The request has no user name.",
             KvErrorCode.PermissionDenied => "The user lacks the permission.",
             KvErrorCode.AuthOldRevision => "Users or roles have changed. Authenticate again.",

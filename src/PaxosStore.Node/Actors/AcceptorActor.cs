@@ -2,7 +2,6 @@ using Akka.Actor;
 using Akka.Persistence;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
-using PaxosStore.Node.Joining;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Wire;
 
@@ -13,6 +12,9 @@ internal sealed record StartAcceptor(Replica Replica);
 
 /// <summary>The node must stop; the reason is a message for the operator.</summary>
 internal sealed record NodeFailure(string Reason);
+
+/// <summary>A peer has shown that the journal went back in time.</summary>
+internal sealed record JournalOutdated;
 
 /// <summary>
 /// Drives the acceptor of a <see cref="Replica"/> and writes its journal. A failed or rejected write stops the node,
@@ -67,17 +69,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
                 _replica = m.Replica;
                 var journal = Journal;
                 _catchUp = Context.ActorOf(Props.Create(() => new CatchUpActor(_node, journal, _log)), "catch-up");
-                _node.MayVote = _replica.Acceptor.IsAdmitted;
-                if (_replica.Acceptor.Loss == JournalLoss.Possible)
-                {
-                    _log.LastWriteUnreadable();
-                }
-
-                if (!_node.MayVote && !_node.Newest.Nodes.SequenceEqual([_node.Self]))
-                {
-                    _log.AwaitingAdmission();
-                }
-
+                _node.MayVote = _replica.Acceptor.Configurations.IsVoterInAll(_node.Self);
                 Dispatch(_replica.Begin());
                 if (!_isWriting && _unwritten is null)
                 {
@@ -85,18 +77,17 @@ internal sealed class AcceptorActor : UntypedPersistentActor
                 }
 
                 break;
-            case PeerMessage m when _replica is not null && ShouldHandle(m):
+            case PeerMessage m when _replica is not null && _node.Accepts(m):
                 Dispatch(_replica.Step(Role.Acceptor, m.From, m.Message, _node.Now));
                 break;
-            case PeerMessage m when _replica is not null && m.ClusterId != _node.ClusterId:
-                OnOtherCluster(m);
-                break;
-            case JoinRequest m when _replica is not null:
-                _parent.Forward(new JoinInquiry(m, JournalFacts.Of(_replica.Acceptor)));
+            case PeerMessage m when _replica is not null && !_hasWarnedOfOtherCluster:
+                _hasWarnedOfOtherCluster = true;
+                _log.OtherCluster(m.From.Value, m.ClusterId, _node.ClusterId);
                 break;
             case Tick:
                 Dispatch(_replica!.Tick(Role.Acceptor, _node.Now));
                 Write();
+                PublishDoneVersion();
                 break;
             case DeleteMessagesFailure m:
                 _log.JournalTruncationFailed(m.Cause.GetBaseException().Message);
@@ -131,38 +122,11 @@ internal sealed class AcceptorActor : UntypedPersistentActor
         );
     }
 
-    /// <summary>
-    /// Returns whether the acceptor handles a message. A message from a non-member is handled only if it shows that
-    /// this node missed a membership change.
-    /// </summary>
-    private bool ShouldHandle(PeerMessage m) =>
-        _node.Accepts(m)
-        || (m.ClusterId == _node.ClusterId && _replica!.Acceptor.ShowsMissedHistory(m.From, m.Message));
-
-    private void OnOtherCluster(PeerMessage m)
-    {
-        // A restore and a recovery give the cluster an ID that differs from the one of its flags.
-        if (
-            _replica!.Acceptor.YieldsToOtherCluster(
-                m.Message,
-                wasFoundedEmpty: _node.ClusterId == _node.Settings.ClusterId
-            )
-        )
-        {
-            _parent.Tell(NodeFailures.MemberOfOtherCluster(_node, m.ClusterId));
-        }
-        else if (!_hasWarnedOfOtherCluster)
-        {
-            _hasWarnedOfOtherCluster = true;
-            _log.OtherCluster(m.From.Value, m.ClusterId, _node.ClusterId);
-        }
-    }
-
     private void Dispatch(ReplicaOutput output)
     {
-        if (output.Stop == StopReason.JournalLost)
+        if (output.Stop == StopReason.Outdated)
         {
-            _parent.Tell(NodeFailures.JournalLost(_node));
+            _parent.Tell(new JournalOutdated());
         }
 
         _node.Send(output.MessagesToSend);
@@ -186,20 +150,15 @@ internal sealed class AcceptorActor : UntypedPersistentActor
         {
             DeleteMessages(output.DeleteThroughWrite);
         }
+    }
 
-        if (_node.MayVote == _replica!.Acceptor.IsAdmitted)
+    private void PublishDoneVersion()
+    {
+        _node.RecordDone(_replica!.Acceptor.DoneVersion);
+        if (!_node.MayVote && _node.Newest is var newest && newest.IsVoter(_node.Self) && newest.Version <= _node.DoneVersion)
         {
-            return;
-        }
-
-        _node.MayVote = _replica.Acceptor.IsAdmitted;
-        if (_node.MayVote)
-        {
+            _node.MayVote = true;
             _log.Votes();
-        }
-        else
-        {
-            _log.JournalWentBack();
         }
     }
 

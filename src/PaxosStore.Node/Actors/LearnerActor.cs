@@ -122,8 +122,8 @@ internal sealed class LearnerActor : UntypedActor
                 }
 
                 break;
-            case SnapshotPieceStored m:
-                Dispatch(_replica.OnPieceStored(m.Piece, _node.Elapsed));
+            case SnapshotPieceStored:
+                Dispatch(_replica.OnPieceStored(_node.Elapsed));
                 break;
             case SnapshotReceived m:
                 Install(m);
@@ -145,13 +145,13 @@ internal sealed class LearnerActor : UntypedActor
 
     private void OnPeer(PeerMessage m)
     {
-        if (m.Message is StateChecksum other)
-        {
-            _checksums.OnReport(m.From, other);
-        }
-        else
+        if (m.Message is not StateChecksum other)
         {
             Dispatch(_replica.Step(Role.Learner, m.From, m.Message, _node.Now));
+        }
+        else if (_node.IsMember(m.From))
+        {
+            _checksums.OnReport(m.From, other);
         }
     }
 
@@ -159,7 +159,9 @@ internal sealed class LearnerActor : UntypedActor
     {
         if (output.Stop == StopReason.Removed)
         {
-            _parent.Tell(NodeFailures.Removed(_node));
+            // A quorum has released this member, so the change is done. The delay lets its caller get that answer.
+            _node.RecordDone(_node.Newest.Version);
+            StopLater(NodeFailures.Removed(_node));
         }
 
         if (output.PieceToServe is { } serve)
@@ -322,14 +324,12 @@ internal sealed class LearnerActor : UntypedActor
         if (_checksums.CorruptSlot is { } slot)
         {
             // The delay lets the last reports reach the other members, which raise the alarm.
-            Context.System.Scheduler.ScheduleTellOnce(
-                _node.Settings.ElectionTimeout,
-                _parent,
-                NodeFailures.Corrupt(_node, slot.Number),
-                Self
-            );
+            StopLater(NodeFailures.Corrupt(_node, slot.Number));
         }
     }
+
+    private void StopLater(NodeFailure failure) =>
+        Context.System.Scheduler.ScheduleTellOnce(_node.Settings.ElectionTimeout, _parent, failure, Self);
 }
 
 /// <summary>The log or state of another member differs from that of a quorum.</summary>

@@ -4,6 +4,7 @@ using Akka.Actor;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Diagnostics;
 using PaxosStore.Node.Messages;
+using PaxosStore.Node.Options;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Transport;
 using PaxosStore.Node.Wire;
@@ -15,34 +16,17 @@ namespace PaxosStore.Node.Actors;
 /// </summary>
 internal sealed class NodeContext
 {
-    // The configurations known at startup remain valid until the applied log catches up with them, because a new member
-    // may load a snapshot that predates its membership.
+    // Bounds the routes to senders that no known configuration lists.
+    private const int MaxRoutes = 1024;
+
     private sealed record Members(
         ImmutableArray<EffectiveConfiguration> Governing,
-        ImmutableArray<EffectiveConfiguration> Known,
         ImmutableDictionary<NodeId, IActorRef[]> Routes
-    )
-    {
-        public bool Has(NodeId node) =>
-            Has(Governing, node)
-            || (Governing[^1].Configuration.Version < Known[^1].Configuration.Version && Has(Known, node));
-
-        private static bool Has(ImmutableArray<EffectiveConfiguration> governing, NodeId node)
-        {
-            foreach (var (_, configuration) in governing)
-            {
-                if (configuration.Find(node) is not null)
-                {
-                    return true;
-                }
-            }
-
-            return false;
-        }
-    }
+    );
 
     private readonly TimeProvider _time;
     private readonly long _start;
+    private readonly string _peerUrl;
     private readonly IActorRef?[] _local = new IActorRef?[4];
     private readonly Lock _gate = new();
     private IActorRefProvider? _provider;
@@ -50,6 +34,7 @@ internal sealed class NodeContext
     private Members _members;
     private bool _mayVote;
     private long _lastWrite;
+    private long _doneVersion;
 
     /// <summary>
     /// Creates a context with a provisional identity from the settings. Startup replaces the identity.
@@ -60,12 +45,13 @@ internal sealed class NodeContext
         Settings = settings;
         _time = time;
         _start = time.GetTimestamp();
-        _identity = new NodeIdentity(settings.ClusterId, new NodeId(settings.MemberId), NodeIdentity.CreateRandomId());
+        _peerUrl = NodeSettings.FormatUrl(settings.AdvertisePeerUrl);
+        _identity = new NodeIdentity(ClusterId: 0, new NodeId(settings.MemberId), NodeIdentity.CreateRandomId());
         ImmutableArray<EffectiveConfiguration> first =
         [
             new EffectiveConfiguration(Slot.Zero.Next, NodeIdentity.FirstConfiguration(settings)),
         ];
-        _members = new Members(first, first, ImmutableDictionary<NodeId, IActorRef[]>.Empty);
+        _members = new Members(first, ImmutableDictionary<NodeId, IActorRef[]>.Empty);
     }
 
     public NodeSettings Settings { get; }
@@ -109,15 +95,15 @@ internal sealed class NodeContext
 
     public Instant Now => new(Elapsed, _time.GetUtcNow().ToUnixTimeMilliseconds());
 
-    /// <summary>
-    /// Whether this node is admitted to vote. A node that lost journal records serves reads, but votes only after the
-    /// other voters have reported their state.
-    /// </summary>
+    /// <summary>Whether this node is a voter, and the change that made it one is done.</summary>
     public bool MayVote
     {
         get => Volatile.Read(ref _mayVote);
         set => Volatile.Write(ref _mayVote, value);
     }
+
+    /// <summary>The highest configuration version whose change is known to be done; see <see cref="Confirm"/>.</summary>
+    public long DoneVersion => Volatile.Read(ref _doneVersion);
 
     /// <summary>The sequence number of the last durable journal write, or 0 if none is known yet.</summary>
     public long LastWrite
@@ -143,19 +129,12 @@ internal sealed class NodeContext
         SetConfigurations(Governing);
     }
 
-    /// <summary>Sets the configurations that the node starts with.</summary>
-    /// <param name="governing">The configurations of the journal.</param>
-    /// <param name="salvaged">The newest configuration of a damaged journal that was just set aside, or null.</param>
-    public void SetStartupConfigurations(ImmutableArray<EffectiveConfiguration> governing, Configuration? salvaged)
+    /// <summary>Raises <see cref="DoneVersion"/>.</summary>
+    public void RecordDone(long version)
     {
-        // All members that the new journal starts with may have been replaced, so the node must reach the later ones.
-        var known =
-            salvaged?.Version > governing[^1].Configuration.Version
-                ? governing.Add(new EffectiveConfiguration(Slot.End, salvaged))
-                : governing;
         lock (_gate)
         {
-            Volatile.Write(ref _members, new Members(governing, known, AddRoutes(known)));
+            Volatile.Write(ref _doneVersion, Math.Max(_doneVersion, version));
         }
     }
 
@@ -168,7 +147,7 @@ internal sealed class NodeContext
     {
         lock (_gate)
         {
-            Volatile.Write(ref _members, _members with { Governing = governing, Routes = AddRoutes(governing) });
+            Volatile.Write(ref _members, new Members(governing, AddRoutes(governing)));
         }
     }
 
@@ -254,8 +233,8 @@ internal sealed class NodeContext
     public void Forward(object message, Role role) => _local[(int)role]?.Tell(message, ActorRefs.NoSender);
 
     /// <summary>
-    /// Returns whether a message comes from a member of this cluster. Some messages from removed members are also
-    /// accepted, so that they can learn of their removal.
+    /// Returns whether a message comes from this cluster, and remembers how to answer an unknown sender. A node that has
+    /// missed a membership change may need that sender for a quorum.
     /// </summary>
     public bool Accepts(PeerMessage message)
     {
@@ -264,17 +243,27 @@ internal sealed class NodeContext
             return false;
         }
 
-        if (message.From == Self)
+        if (message.SenderUrl.Length > 0 && message.From != Self && !IsMember(message.From))
         {
-            return true;
+            AddRoute(message.From, message.SenderUrl);
         }
 
-        var members = Volatile.Read(ref _members);
-        return members.Has(message.From)
-            || (
-                message.Message is Probe or Fetch or Ping or SnapshotRequest or NotMember
-                && members.Routes.ContainsKey(message.From)
-            );
+        return true;
+    }
+
+    /// <summary>Returns whether a governing configuration lists a node.</summary>
+    public bool IsMember(NodeId node) => Governing.Nodes().Contains(node);
+
+    private void AddRoute(NodeId peer, string peerUrl)
+    {
+        lock (_gate)
+        {
+            var routes = _members.Routes;
+            if (!routes.ContainsKey(peer) && routes.Count < MaxRoutes && OptionValue.ParseUrl(peerUrl) is { } url)
+            {
+                Volatile.Write(ref _members, _members with { Routes = routes.Add(peer, [.. RolesAt(url)]) });
+            }
+        }
     }
 
     private void TickRoles()
@@ -302,7 +291,8 @@ internal sealed class NodeContext
         }
     }
 
-    private PeerMessage Wrap(Message message) => new(ClusterId, Self, message);
+    private PeerMessage Wrap(Message message) =>
+        new(ClusterId, Self, message) { SenderUrl = PeerMessage.NeedsSenderUrl(message) ? _peerUrl : "" };
 
     private IActorRef? Target(Outgoing message)
     {

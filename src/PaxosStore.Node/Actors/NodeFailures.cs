@@ -3,23 +3,11 @@ namespace PaxosStore.Node.Actors;
 /// <summary>Creates the messages for permanent node failures. Each includes the remedy.</summary>
 internal static class NodeFailures
 {
-    public static NodeFailure JournalLost(NodeContext node) =>
+    public static NodeFailure Outdated(NodeContext node) =>
         new(
-            $"member {node.Self} ('{node.Settings.Name}') has voted before, but {node.Settings.DataDirectory} "
-                + "does not contain the member's journal, so the member must not vote again. Restore the original "
-                + "directory, or move this one away and start the member again: it replaces itself. If the "
-                + "other members do not form a majority, first run 'paxosctl recover' on one of them. To create a "
-                + "separate cluster, use a different --initial-cluster-token. The same applies to a founder that "
-                + "started only after a membership change"
-        );
-
-    public static NodeFailure MemberOfOtherCluster(NodeContext node, ulong cluster) =>
-        new(
-            $"cluster {cluster:x} has a member at this peer URL, so this one does not found a new cluster in "
-                + $"{node.Settings.DataDirectory}. If the member lost its directory, move this one away and start the "
-                + "member again: it replaces itself. To keep this directory's store, stop the other cluster or remove "
-                + "this URL from it. Founders of one cluster need the same --initial-cluster, "
-                + "--initial-cluster-token and backup"
+            $"{node.Settings.DataDirectory} is older than another member remembers, as after a restore of a disk image, "
+                + $"so member {node.Self} ('{node.Settings.Name}') must not vote again. At its next start the member "
+                + "sets the data aside and replaces itself"
         );
 
     public static NodeFailure Removed(NodeContext node) =>

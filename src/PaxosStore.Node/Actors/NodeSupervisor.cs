@@ -84,7 +84,7 @@ internal sealed class NodeSupervisor : UntypedActor
                 _services.Fail(m.Reason);
                 break;
             case JoinStep m:
-                Load(m as JoinStep.Enter);
+                Load(m);
                 break;
             case StartupState m:
                 Start(m);
@@ -99,11 +99,14 @@ internal sealed class NodeSupervisor : UntypedActor
             case PeerDiffers m when _node.Newest.Find(m.Member) is not null:
                 RaiseCorrupt(m);
                 break;
-            case JoinRequest m:
-                (_acceptor ?? _joiner)?.Forward(m);
+            case JournalOutdated:
+                Task.Run(MarkOutdated).PipeTo(Self, failure: StartFailed);
                 break;
-            case JoinInquiry m:
-                _responder!.Answer(m, Sender);
+            case JoinRequest m when _responder is not null:
+                _responder.Answer(m, Sender);
+                break;
+            case JoinRequest m:
+                _joiner?.Forward(m);
                 break;
             case Terminated m when m.ActorRef.Equals(_acceptor):
                 _services.Fail("the acceptor has stopped");
@@ -111,9 +114,15 @@ internal sealed class NodeSupervisor : UntypedActor
         }
     }
 
-    private void Load(JoinStep.Enter? joined) =>
+    private void Load(JoinStep? joined) =>
         Task.Run(() => _services.Start.RunAsync(_node, joined, _services.Stopping))
             .PipeTo(Self, ActorRefs.NoSender, prepared => prepared, StartFailed);
+
+    private NodeFailure MarkOutdated()
+    {
+        _services.Directory.WriteJoining(new JoiningDirectory(NodeIdentity.CreateRandomId(), IsOutdated: true));
+        return NodeFailures.Outdated(_node);
+    }
 
     private static NodeFailure StartFailed(Exception error) =>
         new(
@@ -153,7 +162,7 @@ internal sealed class NodeSupervisor : UntypedActor
             _facade.Tell(new StateInstalled(_services.Progress.View), ActorRefs.NoSender);
         }
 
-        _node.SetStartupConfigurations(acceptor.Configurations, m.SalvagedMembers);
+        _node.SetConfigurations(acceptor.Configurations);
         _acceptor = Context.ActorOf(
             Props.Create(() => new AcceptorActor(_node, self, _services.Directory.HasRoom, _services.Log)),
             NodeContext.GetActorName(Role.Acceptor)

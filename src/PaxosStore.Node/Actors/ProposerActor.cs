@@ -52,10 +52,6 @@ internal sealed class ProposerActor : UntypedActor
                 var now = _node.Now;
                 Dispatch(_replica.Step(Role.Proposer, m.From, m.Message, now), now);
                 break;
-            // A probe from a non-member may show that this node has lost its journal. The acceptor decides that.
-            case PeerMessage { Message: Probe } m:
-                _node.Forward(m, Role.Acceptor);
-                break;
             case Tick:
                 OnTick();
                 break;

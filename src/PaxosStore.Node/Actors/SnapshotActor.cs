@@ -24,8 +24,8 @@ internal sealed record ServeSnapshotPiece(NodeId To, SnapshotRequest Request);
 /// <summary>Stores a piece that the learner has requested.</summary>
 internal sealed record ReceiveSnapshotPiece(SnapshotPiece Piece);
 
-/// <summary>The piece is stored; the learner may request the next one.</summary>
-internal sealed record SnapshotPieceStored(SnapshotPiece Piece);
+/// <summary>The piece is stored; the learner may hand over the next one.</summary>
+internal sealed record SnapshotPieceStored;
 
 /// <summary>All pieces are stored; the snapshot is verified and durable.</summary>
 internal sealed record SnapshotReceived(LogBase Base, KvStateMachine State, long Bytes);
@@ -327,7 +327,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
                 _log.SnapshotPiece(slot, m.Piece.Index + 1, count);
             }
 
-            m.Learner.Tell(new SnapshotPieceStored(m.Piece));
+            m.Learner.Tell(new SnapshotPieceStored());
             if (m.Piece.Index + 1 < count)
             {
                 return;

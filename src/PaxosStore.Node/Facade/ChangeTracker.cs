@@ -7,11 +7,11 @@ namespace PaxosStore.Node.Facade;
 /// <summary>The outcome of a membership change.</summary>
 internal enum ChangeOutcome
 {
-    /// <summary>The change is applied.</summary>
-    Done,
+    /// <summary>The change is applied, but may not be done yet.</summary>
+    Applied,
 
     /// <summary>
-    /// Another change came first, or an earlier change is not in effect yet. If this node caught up from a snapshot,
+    /// Another change came first, or an earlier change is not done yet. If this node caught up from a snapshot,
     /// the change may still have succeeded, so the caller must check the member list.
     /// </summary>
     Superseded,
@@ -21,6 +21,9 @@ internal enum ChangeOutcome
 
     /// <summary>The change did not happen: too few of the remaining voters are alive.</summary>
     TooFewAlive,
+
+    /// <summary>The change did not happen: too few of the remaining voters have caught up.</summary>
+    TooFewCaughtUp,
 }
 
 /// <summary>A pending membership change.</summary>
@@ -82,7 +85,7 @@ internal sealed class ChangeTracker(TimeSpan requestTimeout, TimeSpan repeatAfte
         {
             // The rejection of a retry is inconclusive, because an earlier attempt may already be in this or another
             // leader's log. Wait for the applied configuration.
-            case Rejection.NotNext or Rejection.NotCaughtUp or Rejection.TooFewAlive when change.Attempts > 1:
+            case Rejection.NotNext or Rejection.NotCaughtUp or Rejection.TooFewAlive or Rejection.TooFewCaughtUp when change.Attempts > 1:
                 break;
             case Rejection.NotNext:
                 Complete(change, ChangeOutcome.Superseded);
@@ -92,6 +95,9 @@ internal sealed class ChangeTracker(TimeSpan requestTimeout, TimeSpan repeatAfte
                 break;
             case Rejection.TooFewAlive:
                 Complete(change, ChangeOutcome.TooFewAlive);
+                break;
+            case Rejection.TooFewCaughtUp:
+                Complete(change, ChangeOutcome.TooFewCaughtUp);
                 break;
             case Rejection.UnsafeChange:
                 _pending.Remove(change);
@@ -112,7 +118,7 @@ internal sealed class ChangeTracker(TimeSpan requestTimeout, TimeSpan repeatAfte
         {
             if (decided.Configuration.Change == change.Next.Change)
             {
-                Complete(change, decided.IsSuperseded ? ChangeOutcome.Superseded : ChangeOutcome.Done);
+                Complete(change, decided.IsSuperseded ? ChangeOutcome.Superseded : ChangeOutcome.Applied);
             }
             else if (!decided.IsSuperseded && decided.Configuration.Version >= change.Next.Version)
             {

@@ -66,7 +66,7 @@ internal sealed class KvFacadeActor : UntypedActor
             case PeerMessage { Message: ReconfigureRejected rejected } m when _node.Accepts(m):
                 _changes.Step(rejected);
                 break;
-            case PeerMessage { Message: MemberStatus status } m when _node.Accepts(m):
+            case PeerMessage { Message: MemberStatus status } m when _node.Accepts(m) && _node.IsMember(m.From):
                 _node.Health.SetDiskFull(m.From, status.IsDiskFull);
                 _node.Health.SetReport(m.From, status.Report, now);
                 break;

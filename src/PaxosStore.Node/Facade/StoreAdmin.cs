@@ -12,6 +12,7 @@ namespace PaxosStore.Node.Facade;
 internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgress progress) : IStoreAdmin
 {
     private static readonly TimeSpan RetryAfter = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan CatchUpTimeout = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan SnapshotTimeout = TimeSpan.FromSeconds(3);
 
     public ValueTask<MemberInfo> AddMemberAsync(string peerUrl, bool nonVoting, CancellationToken cancellationToken) =>
@@ -183,7 +184,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
 
     public IStoreBackup OpenBackup() => new KvBackup(store.Pin());
 
-    /// <summary>Applies a membership change, retrying if a concurrent change comes first.</summary>
+    /// <summary>Applies a membership change and waits until it is done. Retries if another comes first.</summary>
     /// <param name="change">
     /// Returns the new members, or null if no change is needed. Its second argument is true on a retry, when an earlier
     /// attempt may already have succeeded.
@@ -199,23 +200,25 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
         // The leader's first refusal may be out of date: only later heartbeat replies show that a member is alive
         // and has caught up.
         var catchUpDeadline = node.Elapsed + node.Settings.ElectionTimeout;
+        var removalDeadline = node.Elapsed + CatchUpTimeout;
         for (var isRetry = false; ; isRetry = true)
         {
             await store.ReadAsync(ReadConsistency.Linearizable, cancellationToken).ConfigureAwait(false);
             var current = node.Newest;
             if (change(current, isRetry) is not { } members)
             {
+                await WaitUntilDoneAsync(current.Version, deadline, cancellationToken).ConfigureAwait(false);
                 return;
             }
 
-            switch (
-                await store
-                    .ChangeAsync(current.With(members, NodeIdentity.CreateRandomId()), cancellationToken)
-                    .ConfigureAwait(false)
-            )
+            var next = current.With(members, NodeIdentity.CreateRandomId());
+            switch (await store.ChangeAsync(next, cancellationToken).ConfigureAwait(false))
             {
-                case ChangeOutcome.Done:
+                case ChangeOutcome.Applied:
+                    await WaitUntilDoneAsync(next.Version, deadline, cancellationToken).ConfigureAwait(false);
                     return;
+                case ChangeOutcome.TooFewCaughtUp when node.Elapsed >= removalDeadline || node.Elapsed >= deadline:
+                    throw new KvException(KvErrorCode.VotersNotCaughtUp);
                 case ChangeOutcome.NotCaughtUp when node.Elapsed >= catchUpDeadline || node.Elapsed >= deadline:
                     throw new KvException(KvErrorCode.NonVotingNotReady);
                 case ChangeOutcome.TooFewAlive when node.Elapsed >= catchUpDeadline || node.Elapsed >= deadline:
@@ -228,6 +231,20 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
             }
 
             await Task.Delay(RetryAfter, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Waits until a quorum of a configuration's voters no longer needs the former ones.</summary>
+    private async ValueTask WaitUntilDoneAsync(long version, TimeSpan deadline, CancellationToken cancellationToken)
+    {
+        while (node.DoneVersion < version)
+        {
+            if (node.Elapsed >= deadline)
+            {
+                throw new KvException(KvErrorCode.ChangeNotDone, KvOutcome.Unknown);
+            }
+
+            await Task.Delay(RetryAfter / 5, cancellationToken).ConfigureAwait(false);
         }
     }
 

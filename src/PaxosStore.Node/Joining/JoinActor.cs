@@ -29,7 +29,7 @@ internal sealed class JoinActor(NodeContext node, JoinAttempt attempt, ILogger l
                 OnTick(node.Elapsed);
                 break;
             case JoinRequest m:
-                Sender.Tell(attempt.Answer(m), ActorRefs.NoSender);
+                Sender.Tell(attempt.Answer(m, node.Elapsed), ActorRefs.NoSender);
                 break;
             case JoinAnswer m:
                 attempt.OnAnswer(m, node.Elapsed);

@@ -3,30 +3,29 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Node.Joining;
 
-/// <summary>What a node with an empty directory does next.</summary>
+/// <summary>What a node without a place in a cluster does next.</summary>
 internal abstract record JoinStep
 {
     /// <summary>The node sends the request to the peers and keeps waiting.</summary>
     public sealed record Ask(JoinRequest Request, ImmutableArray<string> Peers) : JoinStep;
 
-    /// <summary>No peer knows the node, so it starts as a founder.</summary>
-    public sealed record Found : JoinStep;
+    /// <summary>The node founds a cluster of these directories, which are listed by peer URL.</summary>
+    public sealed record Found(ImmutableDictionary<string, ulong> Directories) : JoinStep;
 
-    /// <summary>The node starts as a new member of a running cluster.</summary>
+    /// <summary>The node starts as the member that names its directory.</summary>
     public sealed record Enter(ClusterOutline Cluster, NodeId Member) : JoinStep;
 
-    /// <summary>The node stops, and its directory stays empty.</summary>
+    /// <summary>The node stops, and its data stays as it is.</summary>
     public sealed record GiveUp(string Reason) : JoinStep;
 }
 
 /// <summary>
-/// Finds out from the peers what a node with an empty directory is: a founder, a new member, or the replacement of a
-/// lost one. It is deterministic and does no I/O. The node writes nothing before the result, so an interrupted attempt
-/// simply starts again.
+/// Gets a directory its place in a cluster. A node enters only when a chosen configuration names its directory, so it
+/// can never vote in place of a lost one (tests/Models/directory.pml). The attempt is deterministic and does no I/O.
 /// <para>
-/// The node founds a cluster only if no peer knows it, and as many founders vouch for it as admission will need. It
-/// asks for a membership change only after a majority of the voters has agreed. Their answers also prove that the peer
-/// URL leads to this process.
+/// The first founder creates that configuration once all founders have answered as empty. Any other node asks for a
+/// membership change, after a majority of the voters has agreed. Their answers also prove that the peer URL leads to
+/// this process.
 /// </para>
 /// </summary>
 internal sealed class JoinAttempt
@@ -49,11 +48,17 @@ internal sealed class JoinAttempt
     private TimeSpan _lastPeerAddedAt;
     private TimeSpan? _refusedSince;
 
-    // The change may remove the founder at any later time, so the node can no longer start as that founder.
-    private bool _hasAskedForChange;
+    // The first founder's list of the other founders' directories, and when it began to have the list confirmed.
+    private ImmutableDictionary<string, ulong>? _founders;
+    private int _round;
+    private TimeSpan _roundStartedAt;
+
+    // The last round that this node has confirmed. Answers to earlier requests could lead it into another cluster.
+    private (ulong Run, int Round) _confirmedRound;
+    private TimeSpan _confirmedAt = TimeSpan.MinValue;
 
     /// <param name="request">Describes the node.</param>
-    /// <param name="peers">The configured peer URLs. For a founder, they are those of all other founders.</param>
+    /// <param name="peers">The configured peer URLs. For a founder, they are those of all founders.</param>
     /// <param name="options">The timeouts.</param>
     public JoinAttempt(JoinRequest request, IEnumerable<string> peers, PaxosOptions options)
     {
@@ -66,9 +71,25 @@ internal sealed class JoinAttempt
         }
     }
 
+    /// <summary>
+    /// Gets how long a founder listens for members that were added to its former cluster. The time must exceed their
+    /// reconnect interval plus the time between two of their calls.
+    /// </summary>
+    public TimeSpan ListenTime { get; init; } = TimeSpan.FromSeconds(1);
+
+    /// <summary>Gets whether the directory holds a backup. The node then only founds, and ignores callers.</summary>
+    public bool Restores { get; init; }
+
     /// <summary>The latest answers, without those of unrelated clusters.</summary>
     private IEnumerable<JoinAnswer> Answers =>
         _answers.Values.OfType<JoinAnswer>().Where(a => a.Cluster is null || _clusters.Contains(a.Cluster.Id));
+
+    /// <summary>
+    /// Answers of any age count here, so a peer that has shown a cluster prevents a new one even after it fails.
+    /// </summary>
+    private bool MayFound => _request.Founding is not null && Answers.All(a => a.Cluster is null);
+
+    private bool IsFirstFounder => _configured.All(peer => string.CompareOrdinal(_request.PeerUrl, peer) < 0);
 
     /// <summary>
     /// Adds a peer to ask. A node that calls this one may belong to its former cluster, which is how a sole founder
@@ -76,24 +97,25 @@ internal sealed class JoinAttempt
     /// </summary>
     public void AddPeer(string peerUrl, TimeSpan now)
     {
-        if (peerUrl != _request.PeerUrl && _answers.TryAdd(peerUrl, null))
+        if (!Restores && peerUrl != _request.PeerUrl && _answers.TryAdd(peerUrl, null))
         {
             _lastPeerAddedAt = now;
         }
     }
 
-    /// <summary>Answers another node with an empty directory.</summary>
-    public JoinAnswer Answer(JoinRequest other)
+    /// <summary>Answers another node without a cluster.</summary>
+    public JoinAnswer Answer(JoinRequest other, TimeSpan now)
     {
-        var vouches = other.Founds is not null && other.Founds == _request.Founds;
-        var reason =
-            other.Founds is null || vouches
-                ? $"'{_request.Name}' has an empty directory too"
-                : $"'{_request.Name}' has an empty directory too, but does not found the same cluster (founders need "
-                    + "the same --initial-cluster and --initial-cluster-token)";
-        return new JoinAnswer(other.Run, other.SentAt, _request.PeerUrl, JoinVerdict.Empty, reason)
+        var foundsToo = MayFound && other.Founding == _request.Founding;
+        if (foundsToo && other.FoundingRound > 0 && _confirmedRound != (other.Run, other.FoundingRound))
         {
-            Vouches = vouches,
+            _confirmedRound = (other.Run, other.FoundingRound);
+            _confirmedAt = now;
+        }
+
+        return new JoinAnswer(other.Run, other.SentAt, _request.PeerUrl, JoinVerdict.Empty, Explain(other))
+        {
+            FounderDirectory = foundsToo ? _request.Directory : null,
         };
     }
 
@@ -104,7 +126,7 @@ internal sealed class JoinAttempt
             return;
         }
 
-        if (answer.SentAt < previous?.SentAt)
+        if (answer.SentAt < previous?.SentAt || (answer.Cluster is not null && answer.SentAt <= _confirmedAt))
         {
             return;
         }
@@ -129,61 +151,89 @@ internal sealed class JoinAttempt
     public JoinStep Tick(TimeSpan now)
     {
         _startedAt ??= now;
-        if (IsUnknownToEnoughFounders())
+        if (Answers.FirstOrDefault(a => a.Verdict == JoinVerdict.Named)?.Cluster is { } cluster)
         {
-            return now - _startedAt >= _options.BootstrapListenTime ? new JoinStep.Found() : Ask(now);
+            return new JoinStep.Enter(cluster, JoinPolicy.FindNamed(cluster.Newest, _request)!.Id);
         }
 
-        var answers = GetCurrentAnswers(now);
-        if (answers.Find(a => a is { Verdict: JoinVerdict.NotMember or JoinVerdict.Refused, Vouches: false }) is { } no)
+        if (MayFound && IsFirstFounder)
         {
-            _refusedSince ??= now;
-            var isFinal = now - _refusedSince >= RefusalTimeInElections * _options.ElectionTimeout;
-            return isFinal ? new JoinStep.GiveUp(no.Reason) : Ask(now);
+            return Found(now);
         }
 
-        _refusedSince = null;
-        if (!HasConsent(answers))
-        {
-            return Ask(now);
-        }
-
-        var cluster = answers[0].Cluster!;
-        if (!answers.Exists(a => a.Verdict == JoinVerdict.Agreed))
-        {
-            return new JoinStep.Enter(cluster, cluster.Newest.Members.First(m => m.Address == _request.PeerUrl).Id);
-        }
-
-        // A peer that has just become known gets time to object: it may be the member that this node would replace.
-        if (now - _lastPeerAddedAt < _options.ElectionTimeout)
-        {
-            return Ask(now);
-        }
-
-        _hasAskedForChange = true;
-        return Ask(now, cluster.Newest.Version);
+        return Restores ? Ask(now) : RequestPlace(now);
     }
 
     /// <summary>Tells the operator what the node waits for.</summary>
     public string Describe(TimeSpan now)
     {
-        var reasons = Answers.Where(a => IsRecent(a, now) && !(a.Vouches && a.Cluster is not null));
+        var reasons = Answers
+            .Where(a => IsRecent(a, now))
+            .Select(a =>
+                Restores && a.Cluster is not null
+                    ? $"{a.PeerUrl} still runs its old cluster: restore the backup on all members"
+                    : a.Reason
+            );
         var silent = _answers.Where(peer => peer.Value is null || !IsRecent(peer.Value, now)).Select(peer => peer.Key);
         string[] missing = silent.Any() ? [$"no answer yet from {string.Join(", ", silent)}"] : [];
-        return string.Join("; ", missing.Concat(reasons.Select(a => a.Reason).Distinct()));
+        return string.Join("; ", missing.Concat(reasons.Distinct()));
+    }
+
+    private string Explain(JoinRequest other)
+    {
+        if (!MayFound)
+        {
+            return $"'{_request.Name}' waits for a place in a running cluster, and founds none";
+        }
+
+        return other.Founding is null || other.Founding == _request.Founding
+            ? $"'{_request.Name}' has an empty directory too"
+            : $"'{_request.Name}' has an empty directory too, but does not found the same cluster (founders need the "
+                + "same --initial-cluster, --initial-cluster-token and backup)";
     }
 
     /// <summary>
-    /// Answers of any age count here, so a peer that has shown a cluster prevents a new one even after it fails.
+    /// Collects the founders' directories, and then has all of them confirm the complete list. After only one round, an
+    /// early founder could have entered the cluster of a lost predecessor before a late one answered.
     /// </summary>
-    private bool IsUnknownToEnoughFounders()
+    private JoinStep Found(TimeSpan now)
     {
-        var vouching = Answers.Count(a => a.Vouches && _configured.Contains(a.PeerUrl));
-        return _request.Founds is not null
-            && !_hasAskedForChange
-            && Configuration.AreEnoughFounders(vouching, _configured.Count)
-            && Answers.All(a => a.Vouches || a.Cluster is null)
-            && _answers.All(peer => peer.Value is not null || _configured.Contains(peer.Key));
+        var answers = _configured.Select(peer => _answers[peer]).OfType<JoinAnswer>().ToList();
+        if (answers.Count(a => a.FounderDirectory is not null) < _configured.Count)
+        {
+            _founders = null;
+            return Ask(now);
+        }
+
+        if (_founders is null || answers.Exists(a => a.FounderDirectory != _founders[a.PeerUrl]))
+        {
+            _founders = answers.ToImmutableDictionary(a => a.PeerUrl, a => a.FounderDirectory!.Value);
+            _round++;
+            _roundStartedAt = now;
+        }
+
+        var isConfirmed = answers.TrueForAll(a => a.SentAt >= _roundStartedAt && IsRecent(a, now));
+        var hasListened = Restores || (now - _startedAt >= ListenTime && !_answers.ContainsValue(null));
+        return isConfirmed && hasListened
+            ? new JoinStep.Found(_founders.Add(_request.PeerUrl, _request.Directory))
+            : Ask(now);
+    }
+
+    private JoinStep RequestPlace(TimeSpan now)
+    {
+        var answers = GetCurrentAnswers(now);
+        if (answers.Find(a => a.Verdict is JoinVerdict.NotMember or JoinVerdict.Refused) is { } refusal)
+        {
+            _refusedSince ??= now;
+            var isFinal = now - _refusedSince >= RefusalTimeInElections * _options.ElectionTimeout;
+            return isFinal ? new JoinStep.GiveUp(refusal.Reason) : Ask(now);
+        }
+
+        // A peer that has just become known gets time to object: it may hear the member that this node would replace.
+        _refusedSince = null;
+        return HasConsent(answers) && now - _lastPeerAddedAt >= _options.ElectionTimeout
+            ? Ask(now, answers[0].Cluster!.Newest.Version)
+            : Ask(now);
     }
 
     /// <summary>Returns the recent answers of the members that know the newest configuration.</summary>
@@ -206,12 +256,10 @@ internal sealed class JoinAttempt
             return false;
         }
 
-        var consenting = answers.Count(a =>
-            a.Verdict is JoinVerdict.Agreed or JoinVerdict.Vacant && members.IsVoter(a.Cluster!.Sender)
-        );
+        var consenting = answers.Count(a => a.Verdict == JoinVerdict.Agreed && members.IsVoter(a.Cluster!.Sender));
         return consenting >= members.QuorumSize && !answers.Exists(a => a.Verdict == JoinVerdict.Occupied);
     }
 
     private JoinStep.Ask Ask(TimeSpan now, long? agreedVersion = null) =>
-        new(_request with { SentAt = now, AgreedVersion = agreedVersion }, [.. _answers.Keys]);
+        new(_request with { SentAt = now, FoundingRound = _round, AgreedVersion = agreedVersion }, [.. _answers.Keys]);
 }

@@ -2,20 +2,24 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Node.Joining;
 
-/// <summary>The question that a node with an empty directory repeats to its peers.</summary>
+/// <summary>The question that a node without a place in a cluster repeats to its peers.</summary>
 /// <param name="Token">The node's cluster token.</param>
 /// <param name="Name">The node's name.</param>
 /// <param name="PeerUrl">The node's peer URL. Answers go there.</param>
+/// <param name="Directory">The ID that the node's directory has stored.</param>
 /// <param name="Run">A random number that identifies the process.</param>
-internal sealed record JoinRequest(string Token, string Name, string PeerUrl, ulong Run)
+internal sealed record JoinRequest(string Token, string Name, string PeerUrl, ulong Directory, ulong Run)
 {
     /// <summary>The time on the node's own clock.</summary>
     public TimeSpan SentAt { get; init; }
 
-    /// <summary>The ID of the cluster that the node would found, or null if it may only join.</summary>
-    public ulong? Founds { get; init; }
+    /// <summary>A digest of what founders must agree on, or null if the node may only join.</summary>
+    public ulong? Founding { get; init; }
 
-    /// <summary>Whether the node permits a membership change on its behalf.</summary>
+    /// <summary>Counts the complete lists of directories that the first founder has collected.</summary>
+    public int FoundingRound { get; init; }
+
+    /// <summary>Whether the node permits that it replaces a member or adds one.</summary>
     public bool AllowsChange { get; init; }
 
     /// <summary>Whether the node wants to be added if the cluster does not know it.</summary>
@@ -28,7 +32,7 @@ internal sealed record JoinRequest(string Token, string Name, string PeerUrl, ul
 /// <summary>What a peer thinks of a <see cref="JoinRequest"/>.</summary>
 internal enum JoinVerdict
 {
-    /// <summary>The peer's directory is empty too.</summary>
+    /// <summary>The peer has no cluster either.</summary>
     Empty,
 
     /// <summary>The peer can't tell now. A majority of the others may decide without it.</summary>
@@ -43,11 +47,11 @@ internal enum JoinVerdict
     /// <summary>The peer has recently heard from the member that the node would replace.</summary>
     Occupied,
 
-    /// <summary>The peer agrees to a membership change that makes a place for the node.</summary>
+    /// <summary>The peer agrees to a membership change that names the node's directory.</summary>
     Agreed,
 
-    /// <summary>The node's peer URL belongs to a new member that has never run, as far as the peer knows.</summary>
-    Vacant,
+    /// <summary>A chosen configuration names the node's directory.</summary>
+    Named,
 }
 
 /// <summary>The answer to a <see cref="JoinRequest"/>.</summary>
@@ -58,17 +62,17 @@ internal enum JoinVerdict
 /// <param name="Reason">Explains the verdict to the operator.</param>
 internal sealed record JoinAnswer(ulong Run, TimeSpan SentAt, string PeerUrl, JoinVerdict Verdict, string Reason)
 {
-    /// <summary>Whether the sender founds the same cluster, and does not know that the node has run before.</summary>
-    public bool Vouches { get; init; }
+    /// <summary>The sender's directory, if the sender is empty and would found the same cluster.</summary>
+    public ulong? FounderDirectory { get; init; }
 
-    /// <summary>The sender's cluster; null if its directory is empty.</summary>
+    /// <summary>The sender's cluster, or null if it has none.</summary>
     public ClusterOutline? Cluster { get; init; }
 }
 
 /// <summary>A cluster as one of its members knows it.</summary>
 /// <param name="Id">The ID of the cluster.</param>
 /// <param name="Sender">That member.</param>
-/// <param name="Start">The current configurations, as the beginning of a new member's log.</param>
+/// <param name="Start">The chosen configurations that govern now, as the beginning of a new member's log.</param>
 internal sealed record ClusterOutline(ulong Id, NodeId Sender, LogBase Start)
 {
     public Configuration Newest => Start.Configurations[^1].Configuration;

@@ -3,39 +3,21 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Node.Joining;
 
-/// <summary>What a member's journal says about the other members.</summary>
-/// <param name="Governing">The current configurations.</param>
-/// <param name="Met">The members that are known to have run.</param>
-/// <param name="VouchesForFounders">Whether a founder that is missing in <paramref name="Met"/> counts as new.</param>
-internal sealed record JournalFacts(
-    ImmutableArray<EffectiveConfiguration> Governing,
-    ImmutableArray<NodeId> Met,
-    bool VouchesForFounders
-)
-{
-    public static JournalFacts Of(Acceptor acceptor) =>
-        new(acceptor.Configurations, acceptor.KnownPeers, acceptor.VouchesForFounders);
-}
-
 /// <summary>A membership change that the leader must propose for a node.</summary>
 /// <param name="Next">The new configuration.</param>
-/// <param name="Replaced">The member that leaves, or null.</param>
-internal sealed record JoinChange(Configuration Next, Member? Replaced);
+/// <param name="Previous">The member that had the node's address until then, or null.</param>
+internal sealed record JoinChange(Configuration Next, Member? Previous);
 
 /// <summary>
-/// Decides how a member answers a node with an empty directory. It is a pure function of what the member knows.
+/// Decides how a member answers a node without a place in the cluster. It is a pure function of what the member knows.
 /// <para>
-/// A replacement is one membership change. It removes the old member, and adds one with a new ID and without a vote.
-/// Agreement therefore depends only on the rules for changes and for admission. This type decides whether a change is
-/// wanted.
+/// Each way in is one membership change that names the node's directory. The node claims a member that an administrator
+/// has added, replaces the member whose name and address it has, or adds a member without a vote. Agreement therefore
+/// depends only on the rules for changes. This type decides whether a change is wanted.
 /// </para>
 /// </summary>
 internal sealed record JoinPolicy
 {
-    // A node at another address may be a copy of a member that only restarts. One at the same address is not, because
-    // it receives the answers.
-    private const int OtherAddressFactor = 10;
-
     public required ulong ClusterId { get; init; }
 
     public required NodeId Self { get; init; }
@@ -46,10 +28,17 @@ internal sealed record JoinPolicy
 
     public required string Token { get; init; }
 
-    /// <summary>Whether nodes may change the membership.</summary>
+    /// <summary>Whether nodes may replace members and add themselves.</summary>
     public required bool AllowsChange { get; init; }
 
-    public required JournalFacts Journal { get; init; }
+    /// <summary>Whether users are enabled although anybody may connect to the peer port.</summary>
+    public required bool DistrustsPeers { get; init; }
+
+    /// <summary>The maximum number of members that wait for an administrator to promote them.</summary>
+    public required int MaxNonVoting { get; init; }
+
+    /// <summary>The chosen configurations that govern now.</summary>
+    public required ImmutableArray<EffectiveConfiguration> Governing { get; init; }
 
     /// <summary>The leader; null if there is none, or if this member has not caught up since its start.</summary>
     public required NodeId? Leader { get; init; }
@@ -60,27 +49,21 @@ internal sealed record JoinPolicy
     /// <summary>Returns for how long this member has heard nothing from another.</summary>
     public required Func<NodeId, TimeSpan> SilenceOf { get; init; }
 
-    /// <summary>The silence after which a node at a member's address may replace that member.</summary>
+    /// <summary>The silence after which a node may replace a member.</summary>
     public required TimeSpan MinSilence { get; init; }
 
-    private Configuration Newest => Journal.Governing[^1].Configuration;
+    private Configuration Newest => Governing[^1].Configuration;
+
+    /// <summary>Returns the member that names a node's directory, or null.</summary>
+    public static Member? FindNamed(Configuration members, JoinRequest node) =>
+        members.Members.FirstOrDefault(member => member.Address == node.PeerUrl && member.Directory == node.Directory);
 
     public JoinAnswer Answer(JoinRequest request)
     {
         var (verdict, reason) = Judge(request);
-
-        // A later member knows only the first configuration while it catches up, but has met no founder's first run.
-        var vouches =
-            request.Founds == ClusterId
-            && Journal.VouchesForFounders
-            && Newest.Version == 0
-            && Newest.IsVoter(Self)
-            && FindAt(request.PeerUrl) is { } founder
-            && !Journal.Met.Contains(founder.Id);
         return new JoinAnswer(request.Run, request.SentAt, PeerUrl, verdict, reason)
         {
-            Vouches = vouches,
-            Cluster = new ClusterOutline(ClusterId, Self, new LogBase(Slot.Zero, default, Journal.Governing)),
+            Cluster = new ClusterOutline(ClusterId, Self, new LogBase(Slot.Zero, default, Governing)),
         };
     }
 
@@ -89,35 +72,46 @@ internal sealed record JoinPolicy
     /// <param name="newId">An ID that no member has ever had.</param>
     public JoinChange? GetChange(JoinRequest request, NodeId newId)
     {
-        // Another voter may have met a member that looks unused here.
-        var agrees = Judge(request).Verdict is JoinVerdict.Agreed or JoinVerdict.Vacant;
-        if (Leader != Self || request.AgreedVersion != Newest.Version || !agrees || !AllowsChange)
+        if (Leader != Self || request.AgreedVersion != Newest.Version || Judge(request).Verdict != JoinVerdict.Agreed)
         {
             return null;
         }
 
-        var old = FindPlace(request);
-        var kind = old is null || old.Kind == MemberKind.Voter ? MemberKind.Candidate : old.Kind;
-        var members = Newest.Members.Where(member => member != old).Append(new Member(newId, kind, request.PeerUrl));
-        return new JoinChange(Newest.With(members, change: newId.Value), old);
+        var previous = FindAt(request.PeerUrl);
+        var member = previous switch
+        {
+            null => new Member(newId, MemberKind.NonVoting, request.PeerUrl),
+            { Directory: null } => previous,
+            { Kind: MemberKind.Voter } => previous with { Id = newId, Kind = MemberKind.Candidate },
+            _ => previous with { Id = newId },
+        };
+        var members = Newest.Members.Where(m => m != previous).Append(member with { Directory = request.Directory });
+        return new JoinChange(Newest.With(members, change: newId.Value), previous);
     }
 
     private (JoinVerdict Verdict, string Reason) Judge(JoinRequest request)
     {
+        var place = FindAt(request.PeerUrl);
+        if (FindNamed(Newest, request) is not null)
+        {
+            return (JoinVerdict.Named, "the cluster has a place for this member");
+        }
+
+        // A place that no directory has claimed may come from a mistyped "member add".
         if (request.Token != Token)
         {
             return (
-                FindAt(request.PeerUrl) is null ? JoinVerdict.NotMember : JoinVerdict.Refused,
+                place?.Directory is null ? JoinVerdict.NotMember : JoinVerdict.Refused,
                 "the cluster has a different --initial-cluster-token: use the same token as the other members"
             );
         }
 
-        var place = FindPlace(request);
-        if (place?.Id == Self)
+        if (place is null && Newest.Members.FirstOrDefault(m => GetName(m) == request.Name) is { } namesake)
         {
             return (
                 JoinVerdict.Refused,
-                $"member '{Name}' is running at {PeerUrl}: stop it first, or give this one another --name"
+                $"member '{request.Name}' has the peer URL {namesake.Address}: start this one there, give it another "
+                    + $"--name, or run 'paxosctl member update {request.Name} {request.PeerUrl}' if that one is gone"
             );
         }
 
@@ -129,37 +123,59 @@ internal sealed record JoinPolicy
             );
         }
 
-        if (Journal.Governing.Length > 1)
+        if (Governing.Length > 1)
         {
             return (JoinVerdict.Undecided, "a membership change is in progress");
         }
 
-        return place is null ? JudgeAddition(request) : JudgeReplacement(request, place);
+        return place switch
+        {
+            null => JudgeAddition(request),
+            { Directory: null } => (JoinVerdict.Agreed, $"the ID {place.Id} is reserved for this member"),
+            _ => JudgeReplacement(request, place),
+        };
     }
 
     private (JoinVerdict Verdict, string Reason) JudgeAddition(JoinRequest request)
     {
-        if (request.WantsToBeAdded && request.AllowsChange && AllowsChange)
+        if (FindObstacleToAddition(request) is not { } obstacle)
         {
-            return (JoinVerdict.Agreed, "the cluster adds this member");
+            return (JoinVerdict.Agreed, "the cluster adds this member without a vote");
         }
 
-        var remedy = request.WantsToBeAdded ? "--auto-join is off, so" : $"start this member with --join {PeerUrl}, or";
         return (
             JoinVerdict.NotMember,
-            $"no member of the cluster has the name '{request.Name}' or the peer URL {request.PeerUrl}: {remedy} add "
+            $"no member of the cluster has the name '{request.Name}' or the peer URL {request.PeerUrl}: {obstacle} add "
                 + $"it first (paxosctl member add {request.PeerUrl})"
         );
     }
 
-    private (JoinVerdict Verdict, string Reason) JudgeReplacement(JoinRequest request, Member old)
+    private string? FindObstacleToAddition(JoinRequest request)
     {
-        var name = NameOf(old.Id);
-        if (name is null && old.Kind != MemberKind.Voter && !Journal.Met.Contains(old.Id))
+        if (!request.WantsToBeAdded)
         {
-            return (JoinVerdict.Vacant, $"the ID {old.Id} is reserved for this member");
+            return $"start this member with --join {PeerUrl}, or";
         }
 
+        if (!request.AllowsChange || !AllowsChange)
+        {
+            return "--auto-join is off, so";
+        }
+
+        if (DistrustsPeers)
+        {
+            return "users are enabled and the peer port requires no certificate, so";
+        }
+
+        return Newest.Members.Count(member => member.Kind == MemberKind.NonVoting) >= MaxNonVoting
+            ? "--max-learners allows no further member without a vote, so promote or remove one, or"
+            : null;
+    }
+
+    private (JoinVerdict Verdict, string Reason) JudgeReplacement(JoinRequest request, Member old)
+    {
+        // A member that was lost right after it entered has published no name.
+        var name = GetName(old);
         if (name is not null && name != request.Name)
         {
             return (
@@ -175,21 +191,17 @@ internal sealed record JoinPolicy
             var remedy = name is null ? $"remove {old.Id}' and 'paxosctl member add" : $"replace {name}";
             return (
                 JoinVerdict.Refused,
-                $"{who} has run before with another data directory, and --auto-join is off: restore that directory, "
-                    + $"or run 'paxosctl member {remedy} {request.PeerUrl}' and start this member again"
+                $"{who} belongs to another data directory, and --auto-join is off: restore that directory, or run "
+                    + $"'paxosctl member {remedy} {request.PeerUrl}' and start this member again"
             );
         }
 
-        var silence = old.Address == request.PeerUrl ? MinSilence : OtherAddressFactor * MinSilence;
-        return SilenceOf(old.Id) < silence
-            ? (JoinVerdict.Occupied, $"{who} at {old.Address} must be silent for {(long)silence.TotalSeconds} s")
+        return old.Id == Self || SilenceOf(old.Id) < MinSilence
+            ? (JoinVerdict.Occupied, $"{who} at {old.Address} must be silent for {(long)MinSilence.TotalSeconds} s")
             : (JoinVerdict.Agreed, $"this member replaces {who}");
     }
 
-    /// <summary>Returns the member whose place the node asks for. A new member has published no name yet.</summary>
-    private Member? FindPlace(JoinRequest request) =>
-        FindAt(request.PeerUrl)
-        ?? Newest.Members.FirstOrDefault(member => (member.Id == Self ? Name : NameOf(member.Id)) == request.Name);
+    private string? GetName(Member member) => member.Id == Self ? Name : NameOf(member.Id);
 
     private Member? FindAt(string peerUrl) => Newest.Members.FirstOrDefault(member => member.Address == peerUrl);
 }

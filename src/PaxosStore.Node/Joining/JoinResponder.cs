@@ -5,10 +5,7 @@ using PaxosStore.Node.Actors;
 
 namespace PaxosStore.Node.Joining;
 
-/// <summary>A request that has passed the acceptor, which alone may read what its journal knows.</summary>
-internal sealed record JoinInquiry(JoinRequest Request, JournalFacts Journal);
-
-/// <summary>Answers nodes with an empty directory for a running member. <see cref="JoinPolicy"/> decides.</summary>
+/// <summary>Answers nodes without a place in the cluster for a running member. <see cref="JoinPolicy"/> decides.</summary>
 internal sealed class JoinResponder(NodeContext node, NodeProgress progress, ILogger log)
 {
     // Members report every second; see PeerPings.
@@ -17,10 +14,9 @@ internal sealed class JoinResponder(NodeContext node, NodeProgress progress, ILo
     private readonly TimeSpan _startedAt = node.Elapsed;
     private long _loggedVersion;
 
-    public void Answer(JoinInquiry inquiry, IActorRef sender)
+    public void Answer(JoinRequest request, IActorRef sender)
     {
-        var request = inquiry.Request;
-        var policy = CreatePolicy(inquiry.Journal);
+        var policy = CreatePolicy();
         sender.Tell(policy.Answer(request), ActorRefs.NoSender);
         if (policy.GetChange(request, NodeIdentity.CreateMemberId()) is not { } change)
         {
@@ -35,17 +31,17 @@ internal sealed class JoinResponder(NodeContext node, NodeProgress progress, ILo
         }
 
         _loggedVersion = change.Next.Version;
-        if (change.Replaced is { } old)
+        if (change.Previous is { Directory: not null } old)
         {
             log.ReplacingMember(old.Id.ToString(), request.Name, request.PeerUrl);
         }
-        else
+        else if (change.Previous is null)
         {
             log.AddingMember(request.Name, request.PeerUrl);
         }
     }
 
-    private JoinPolicy CreatePolicy(JournalFacts journal) =>
+    private JoinPolicy CreatePolicy() =>
         new()
         {
             ClusterId = node.ClusterId,
@@ -54,7 +50,9 @@ internal sealed class JoinResponder(NodeContext node, NodeProgress progress, ILo
             PeerUrl = NodeSettings.FormatUrl(node.Settings.AdvertisePeerUrl),
             Token = node.Settings.ClusterToken,
             AllowsChange = node.Settings.AutoJoin,
-            Journal = journal,
+            DistrustsPeers = progress.View.Auth.Enabled && !node.Settings.AuthenticatesPeers,
+            MaxNonVoting = node.Settings.MaxNonVoting,
+            Governing = node.Governing,
             Leader = progress is { HasCaughtUp: true, Leader: not 0 and var leader } ? new NodeId(leader) : null,
             NameOf = member => progress.View.Members.GetValueOrDefault(member.Value)?.Name,
             SilenceOf = member => node.Elapsed - (node.Health.GetReportTime(member) ?? _startedAt),

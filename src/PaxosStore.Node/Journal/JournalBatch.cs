@@ -17,15 +17,13 @@ internal sealed record JournalBatch(ImmutableArray<JournalRecord> Records);
 /// <param name="ClusterId">Id of the cluster.</param>
 /// <param name="MemberId">Id of the member.</param>
 /// <param name="Name">Name of the member when it wrote the record.</param>
-/// <param name="Incarnation">A random number generated when the node created the journal.</param>
-/// <param name="HasLostRecords">Whether the journal replaces a damaged one, so the node may have lost votes.</param>
-/// <param name="JournalId">Distinguishes the journal from other journals of the same member.</param>
+/// <param name="DirectoryId">Id of the member's directory.</param>
+/// <param name="JournalId">Distinguishes the journal from other journals in a database.</param>
 internal sealed record IdentityRecord(
     ulong ClusterId,
     ulong MemberId,
     string Name,
-    ulong Incarnation = 0,
-    bool HasLostRecords = false,
+    ulong DirectoryId = 0,
     ulong JournalId = 0
 ) : JournalRecord;
 
@@ -121,24 +119,17 @@ internal static class JournalCodec
                     Cluster = r.ClusterId,
                     Member = r.MemberId,
                     Name = r.Name,
-                    Incarnation = r.Incarnation,
-                    HasLostRecords = r.HasLostRecords,
+                    Directory = r.DirectoryId,
                     Journal = r.JournalId,
                 },
             },
-            BaseRecord r => new WireJournalEntry { Base = ToWire(r) },
-            PeerIncarnationRecord r => new WireJournalEntry { Met = ToWire(r) },
-            AdmittedRecord r => new WireJournalEntry
+            BaseRecord r => new WireJournalEntry
             {
-                Admitted = new WireAdmission { Generation = r.Generation, HasLostRecords = r.HasLostRecords },
-            },
-            LossRecord r => new WireJournalEntry
-            {
-                Loss = new WireAdmission
+                Base = new WireBaseRecord
                 {
-                    Generation = r.Generation,
-                    HasLostRecords = r.HasLostRecords,
-                    IsCertain = r.Loss == JournalLoss.Certain,
+                    Base = WireCodec.ToWire(r.Base),
+                    Promised = WireCodec.ToWire(r.Promised),
+                    Chosen = r.Chosen.Number,
                 },
             },
             PeerPositionRecord r => new WireJournalEntry
@@ -147,7 +138,7 @@ internal static class JournalCodec
                 {
                     Node = r.Node.Value,
                     Run = r.Run,
-                    Position = WireCodec.ToWire(r.Position),
+                    Position = r.Position,
                 },
             },
             _ => throw new ArgumentException(
@@ -170,61 +161,21 @@ internal static class JournalCodec
                 entry.Identity.Cluster,
                 entry.Identity.Member,
                 entry.Identity.Name,
-                entry.Identity.Incarnation,
-                entry.Identity.HasLostRecords,
+                entry.Identity.Directory,
                 entry.Identity.Journal
             ),
             WireJournalEntry.BodyOneofCase.Base => new BaseRecord(
                 WireCodec.FromWire(entry.Base.Base),
                 WireCodec.FromWire(entry.Base.Promised),
-                new Slot(entry.Base.Chosen),
-                [.. entry.Base.Met.Select(FromWire)],
-                entry.Base.HasJoinedAt ? entry.Base.JoinedAt : null
-            ),
-            WireJournalEntry.BodyOneofCase.Met => FromWire(entry.Met),
-            WireJournalEntry.BodyOneofCase.Admitted => new AdmittedRecord(
-                entry.Admitted.Generation,
-                entry.Admitted.HasLostRecords
-            ),
-            WireJournalEntry.BodyOneofCase.Loss => new LossRecord(
-                entry.Loss.IsCertain ? JournalLoss.Certain : JournalLoss.Possible,
-                entry.Loss.Generation,
-                entry.Loss.HasLostRecords
+                new Slot(entry.Base.Chosen)
             ),
             WireJournalEntry.BodyOneofCase.PeerPosition => new PeerPositionRecord(
                 new NodeId(entry.PeerPosition.Node),
                 entry.PeerPosition.Run,
-                WireCodec.FromWire(entry.PeerPosition.Position)
+                entry.PeerPosition.Position
             ),
             _ => throw new JournalCorruptException("a journal record has a type that this version does not support"),
         };
-
-    private static WireBaseRecord ToWire(BaseRecord r)
-    {
-        var wire = new WireBaseRecord
-        {
-            Base = WireCodec.ToWire(r.Base),
-            Promised = WireCodec.ToWire(r.Promised),
-            Chosen = r.Chosen.Number,
-        };
-        wire.Met.AddRange(r.Peers.Select(ToWire));
-        if (r.JoinedAt is { } joinedAt)
-        {
-            wire.JoinedAt = joinedAt;
-        }
-
-        return wire;
-    }
-
-    private static WireMet ToWire(PeerIncarnationRecord r) =>
-        new()
-        {
-            Node = r.Node.Value,
-            Incarnation = r.Incarnation,
-            Configuration = r.Configuration,
-        };
-
-    private static PeerIncarnationRecord FromWire(WireMet m) => new(new NodeId(m.Node), m.Incarnation, m.Configuration);
 
     private static AcceptRecord Accept(AcceptedEntry e) => new(e.Slot, e.Ballot, e.Value);
 }

@@ -5,7 +5,7 @@ namespace PaxosStore.Node.Journal;
 /// <summary>
 /// Stores numbered records in preallocated files. <see cref="Append"/> makes each record durable before the next is
 /// written. An unreadable record followed by a valid record or mark was therefore durable, and is damaged. An
-/// unreadable record at the very end is either a torn write or damage; see <see cref="HasUnreadableTail"/>.
+/// unreadable record at the very end counts as a torn write, and is dropped; see <see cref="HasUnreadableTail"/>.
 /// </summary>
 internal sealed class SegmentLog : IDisposable
 {
@@ -23,6 +23,7 @@ internal sealed class SegmentLog : IDisposable
     private SegmentFormat _format;
     private long _end;
     private bool _hasSpare;
+    private bool _hasUnflushedMark;
     private byte[] _buffer = [];
 
     private SegmentLog(ISegmentDisk disk, int fileBytes = DefaultFileBytes)
@@ -67,6 +68,7 @@ internal sealed class SegmentLog : IDisposable
             if (log._tail is not null)
             {
                 log.RewriteLastRecord(lastAt);
+                log.WriteMark();
             }
 
             return log;
@@ -184,11 +186,18 @@ internal sealed class SegmentLog : IDisposable
         _end += size;
         Last = number;
         HasUnreadableTail = false;
+        WriteMark();
+    }
 
-        // The mark proves that the record was durable. It is not flushed, because the page cache survives a process
-        // crash. The next record overwrites it.
-        _format.WriteMark(record, number);
-        _tail.Write(_end, record[..BlockBytes]);
+    /// <summary>Makes the mark durable, so that later damage to the last record can't pass as a torn write.</summary>
+    /// <exception cref="IOException">The content of the disk is unknown. Do not write to the log again.</exception>
+    public void FlushMark()
+    {
+        if (_hasUnflushedMark)
+        {
+            _hasUnflushedMark = false;
+            _tail!.Flush();
+        }
     }
 
     /// <summary>Deletes the files that contain no record after the given number. Keeps one of them for reuse.</summary>
@@ -285,6 +294,18 @@ internal sealed class SegmentLog : IDisposable
         _tail!.Read(at, record);
         _tail.Write(at, record);
         _tail.Flush();
+    }
+
+    /// <summary>
+    /// Proves that the last record was durable. The mark needs no flush of its own while records follow: the page cache
+    /// survives a process crash, and the next record overwrites it.
+    /// </summary>
+    private void WriteMark()
+    {
+        Span<byte> mark = stackalloc byte[BlockBytes];
+        _format.WriteMark(mark, Last);
+        _tail!.Write(_end, mark);
+        _hasUnflushedMark = true;
     }
 
     /// <summary>Starts a file. It gets its name only when its new salt is durable.</summary>

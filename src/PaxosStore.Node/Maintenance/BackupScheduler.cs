@@ -52,7 +52,7 @@ internal sealed partial class BackupScheduler
     private TimeSpan RetryDelay => _settings.Interval < MaxRetryDelay ? _settings.Interval : MaxRetryDelay;
 
     private BackupDirectory Files =>
-        new(_settings.Directory, _node.Settings.Name, _node.Identity.Incarnation, () =>
+        new(_settings.Directory, _node.Settings.Name, _node.Identity.DirectoryId, () =>
             new DriveInfo(_settings.Directory).AvailableFreeSpace
         );
 

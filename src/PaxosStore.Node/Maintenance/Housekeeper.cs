@@ -148,11 +148,11 @@ internal sealed partial class Housekeeper(
         var isPublished =
             view.Members.TryGetValue(self, out var knownMember)
             && knownMember.Name == node.Settings.Name
-            && knownMember.Incarnation == node.Identity.Incarnation
+            && knownMember.Incarnation == node.Identity.DirectoryId
             && knownMember.ClientUrls.SequenceEqual(urls);
         if (!isPublished)
         {
-            return new PublishMemberCommand(self, node.Settings.Name, urls, node.Identity.Incarnation);
+            return new PublishMemberCommand(self, node.Settings.Name, urls, node.Identity.DirectoryId);
         }
 
         var settings = GetOwnSettings(view);

@@ -40,8 +40,8 @@ internal sealed record DirectoryIdentity(NodeIdentity Node, string Name, LogBase
     /// <summary>The members configured at the first start.</summary>
     public IReadOnlyDictionary<string, Uri> InitialCluster { get; init; } = ImmutableDictionary<string, Uri>.Empty;
 
-    /// <summary>Version of the configuration with which the member joined; null for a founder.</summary>
-    public long? JoinedAt { get; init; }
+    /// <summary>The version of the configuration with which the member entered its cluster.</summary>
+    public long JoinedAt { get; init; }
 
     /// <summary>Whether <c>paxosctl recover</c> created a new cluster from this member's data.</summary>
     public bool Recovered { get; init; }
@@ -49,3 +49,12 @@ internal sealed record DirectoryIdentity(NodeIdentity Node, string Name, LogBase
     /// <summary>Whether the journal is known to have a durable write.</summary>
     public bool HasJournal => Extent.LastWrite > 0;
 }
+
+/// <summary>
+/// The content of the file <c>joining</c>. It holds the directory's ID until a cluster names it. The node deletes the
+/// file before its first vote, so the ID can't return without the journal.
+/// </summary>
+/// <param name="DirectoryId">The ID under which the directory asks for a place.</param>
+/// <param name="Founding">The cluster that the directory may found with that ID; see <see cref="StartFlags"/>.</param>
+/// <param name="IsOutdated">Whether a peer has shown that the journal beside the file went back in time.</param>
+internal sealed record JoiningDirectory(ulong DirectoryId, ulong? Founding = null, bool IsOutdated = false);

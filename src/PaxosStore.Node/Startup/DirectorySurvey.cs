@@ -32,7 +32,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         var reading = "the identity file";
         try
         {
-            facts = facts with { Identity = directory.ReadIdentity() };
+            facts = facts with { Identity = directory.ReadIdentity(), Joining = directory.ReadJoining() };
             if (facts.Identity?.FeatureLevel > flags.MaxFeatureLevel)
             {
                 return new DirectorySurvey(facts, snapshots);
@@ -47,7 +47,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             var journal = OwnThread.RunAsync(() => ReadJournal(settings, member, expected), CancellationToken.None);
             try
             {
-                snapshots = SnapshotSurvey.Read(files, manifests, member.Node.Incarnation, log);
+                snapshots = SnapshotSurvey.Read(files, manifests, member.Node.DirectoryId, log);
             }
             finally
             {
@@ -66,7 +66,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             reading = "a snapshot";
             if (facts is { Identity: null, Journal.Owners: [var owner] })
             {
-                snapshots = SnapshotSurvey.Read(files, files.List(), owner.Incarnation, log);
+                snapshots = SnapshotSurvey.Read(files, files.List(), owner.DirectoryId, log);
             }
 
             facts = facts with { Snapshot = snapshots.LatestSnapshot?.Base };

@@ -21,6 +21,9 @@ internal sealed record DiskFacts
     /// <summary>The content of the identity file; null if the file is missing or damaged.</summary>
     public DirectoryIdentity? Identity { get; init; }
 
+    /// <summary>The content of the file <c>joining</c>; null if the file is missing or damaged.</summary>
+    public JoiningDirectory? Joining { get; init; }
+
     /// <summary>
     /// Whether there is an identity file, even a damaged one, or files that an earlier start set aside.
     /// </summary>

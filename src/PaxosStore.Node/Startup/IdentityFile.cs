@@ -8,8 +8,8 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.Startup;
 
 /// <summary>
-/// Encodes the identity file as <c>key=value</c> lines. The last line holds the CRC-32C of the others. Future formats
-/// must keep that line, so that this version can distinguish a newer file from a damaged one.
+/// Encodes the files <c>identity</c> and <c>joining</c> as <c>key=value</c> lines. The last line holds the CRC-32C of
+/// the others. Future formats must keep that line, so that this version can distinguish a newer file from a damaged one.
 /// </summary>
 internal static class IdentityFile
 {
@@ -30,10 +30,9 @@ internal static class IdentityFile
             cluster={identity.Node.ClusterId:x}
             member={identity.Node.Self.Value:x}
             name={Uri.EscapeDataString(identity.Name)}
-            incarnation={identity.Node.Incarnation:x}
+            directory={identity.Node.DirectoryId:x}
             storage={identity.Storage}
             journal={identity.Node.JournalId:x}
-            repair={identity.Node.HasLostRecords}
             recovered={identity.Recovered}
             last-write={identity.Extent.LastWrite}
             deleted-through={identity.Extent.DeletedThrough}
@@ -49,9 +48,28 @@ internal static class IdentityFile
         return WithChecksum(body.ReplaceLineEndings("\n"));
     }
 
+    /// <summary>Returns the text for a directory that waits for a place.</summary>
+    public static string Encode(JoiningDirectory joining) =>
+        WithChecksum(
+            $"format={Format}\ndirectory={joining.DirectoryId:x}\nfounding={joining.Founding:x}\n"
+                + $"outdated={joining.IsOutdated}\n"
+        );
+
     /// <summary>Reads an identity. Returns null if the text fails its checksum.</summary>
     /// <exception cref="FormatException">The checksum is valid, but the format is unsupported.</exception>
-    public static DirectoryIdentity? Decode(string text)
+    public static DirectoryIdentity? Decode(string text) => Decode(text, FromFields);
+
+    /// <summary>Reads the file <c>joining</c>. Returns null if the text fails its checksum.</summary>
+    /// <exception cref="FormatException">The checksum is valid, but the format is unsupported.</exception>
+    public static JoiningDirectory? DecodeJoining(string text) =>
+        Decode(text, fields => new JoiningDirectory(
+            ParseId(fields["directory"]),
+            fields["founding"].Length == 0 ? null : ParseId(fields["founding"]),
+            bool.Parse(fields["outdated"])
+        ));
+
+    private static T? Decode<T>(string text, Func<Dictionary<string, string>, T> read)
+        where T : class
     {
         var end = text.LastIndexOf(ChecksumKey, StringComparison.Ordinal);
         if (end < 0 || WithChecksum(text[..end]) != text)
@@ -66,7 +84,7 @@ internal static class IdentityFile
 
         try
         {
-            return FromFields(Pairs(text, '\n'));
+            return read(Pairs(text, '\n'));
         }
         catch (Exception e)
             when (e
@@ -86,8 +104,7 @@ internal static class IdentityFile
         var node = new NodeIdentity(
             Id("cluster"),
             new NodeId(Id("member")),
-            Id("incarnation"),
-            bool.Parse(fields["repair"]),
+            Id("directory"),
             Id("journal")
         );
         var start = WireCodec.FromWire(WireLogBase.Parser.ParseFrom(ByteString.FromBase64(fields["start"])));
@@ -105,14 +122,17 @@ internal static class IdentityFile
             ),
             Token = Uri.UnescapeDataString(fields["token"]),
             InitialCluster = new SortedDictionary<string, Uri>(peers, StringComparer.Ordinal),
-            JoinedAt = fields["joined-at"].Length == 0 ? null : Number("joined-at"),
+            JoinedAt = Number("joined-at"),
             Recovered = bool.Parse(fields["recovered"]),
         };
 
-        ulong Id(string key) => ulong.Parse(fields[key], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
+        ulong Id(string key) => ParseId(fields[key]);
 
         long Number(string key) => long.Parse(fields[key], CultureInfo.InvariantCulture);
     }
+
+    private static ulong ParseId(string text) =>
+        ulong.Parse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
 
     private static Dictionary<string, string> Pairs(string text, char separator) =>
         text.Split(separator, StringSplitOptions.RemoveEmptyEntries)

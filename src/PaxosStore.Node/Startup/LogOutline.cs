@@ -29,9 +29,6 @@ internal sealed class LogOutline
                     Base = cut.Base;
                     Chosen = Slot.Max(Chosen, cut.Chosen);
                     break;
-                case AdmittedRecord or LossRecord { Generation: > 0 }:
-                    IsAdmitted = true;
-                    break;
             }
         }
 
@@ -57,9 +54,6 @@ internal sealed class LogOutline
 
     /// <summary>Whether no snapshot reaches the beginning of the log.</summary>
     public bool LacksState { get; }
-
-    /// <summary>Whether the journal shows that the node was admitted with it.</summary>
-    public bool IsAdmitted { get; }
 
     /// <summary>The newest configuration known to be chosen.</summary>
     public Configuration Members { get; }

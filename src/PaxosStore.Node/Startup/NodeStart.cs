@@ -11,14 +11,12 @@ namespace PaxosStore.Node.Startup;
 
 /// <summary>The loaded state from which the actors start.</summary>
 /// <param name="Replica">The roles, built from the journal and the snapshot.</param>
-/// <param name="State">The initial state machine, or null if there is no usable snapshot.</param>
+/// <param name="State">The initial state machine, or null if there is no snapshot.</param>
 /// <param name="Snapshots">Snapshots on disk, newest first.</param>
-/// <param name="SalvagedMembers">The newest configuration of the damaged journal, or null without damage.</param>
 internal sealed record StartupState(
     Replica Replica,
     KvStateMachine? State,
-    IReadOnlyList<SnapshotManifest> Snapshots,
-    Configuration? SalvagedMembers
+    IReadOnlyList<SnapshotManifest> Snapshots
 );
 
 /// <summary>
@@ -53,10 +51,19 @@ internal sealed class NodeStart
             log.FlagsDiffer(warning);
         }
 
+        if (plan.Damage is { } damage)
+        {
+            log.DirectoryDamaged(flags.Directory, damage);
+        }
+        else if (survey.Facts.Journal.HasUnreadableTail)
+        {
+            log.LastWriteUnreadable();
+        }
+
         _pending = (plan, survey);
         Identity = plan.Identity.Node;
         Settings = Override(settings, plan);
-        Files = new SnapshotFiles(directory.SnapshotPath, log) { Owner = Identity.Incarnation };
+        Files = new SnapshotFiles(directory.SnapshotPath, log) { Owner = Identity.DirectoryId };
     }
 
     /// <summary>The node's identity. A joining node receives its cluster ID and member ID later.</summary>
@@ -68,46 +75,76 @@ internal sealed class NodeStart
     /// <summary>The member's snapshots.</summary>
     public SnapshotFiles Files { get; }
 
-    /// <summary>Returns the attempt that must end before <see cref="RunAsync"/>, or null if there is data.</summary>
+    /// <summary>Stores the ID of a directory that no cluster names yet. The node must own the directory.</summary>
+    /// <exception cref="NodeStartupException">The directory can't be written.</exception>
+    public void StoreDirectoryId()
+    {
+        try
+        {
+            if (_pending is ({ Joining: { } joining }, var survey) && joining != survey.Facts.Joining)
+            {
+                _directory.WriteJoining(joining);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new NodeStartupException(
+                $"data directory {_directory.Path} can't be written ({e.Message}): check the disk, then start the "
+                    + "member again"
+            );
+        }
+    }
+
+    /// <summary>Returns the attempt that must end before <see cref="RunAsync"/>, or null for a member.</summary>
     public JoinAttempt? CreateJoinAttempt()
     {
-        if (_pending?.Plan.Action is not ((StartAction.Found or StartAction.Join) and var action))
+        if (_pending?.Plan is not { Joining: { } joining } plan)
         {
             return null;
         }
 
-        var peerUrl = NodeSettings.FormatUrl(Settings.AdvertisePeerUrl);
-        var request = new JoinRequest(Settings.ClusterToken, Settings.Name, peerUrl, NodeIdentity.CreateRandomId())
+        var run = NodeIdentity.CreateRandomId();
+        var request = new JoinRequest(Settings.ClusterToken, Settings.Name, plan.PeerUrl, joining.DirectoryId, run)
         {
-            Founds = action == StartAction.Found ? Identity.ClusterId : null,
+            Founding = joining.Founding,
             AllowsChange = Settings.AutoJoin,
             WantsToBeAdded = Settings.JoinUrls.Count > 0,
         };
         var peers = Settings.InitialCluster.Values.Concat(Settings.JoinUrls).Select(NodeSettings.FormatUrl);
-        return new JoinAttempt(request, peers, Settings.Paxos);
+        return new JoinAttempt(request, peers.Concat(plan.FormerPeers), Settings.Paxos)
+        {
+            Restores = plan.Backup is not null,
+        };
     }
 
     /// <summary>Makes the plan durable and builds the replica.</summary>
     /// <param name="node">Receives the identity.</param>
-    /// <param name="joined">The node's place in a running cluster, if it has just got one.</param>
+    /// <param name="joined">The last step of the node's <see cref="JoinAttempt"/>, or null if it needed none.</param>
     /// <param name="cancellation">Ends the start.</param>
-    public async Task<StartupState> RunAsync(NodeContext node, JoinStep.Enter? joined, CancellationToken cancellation)
+    public async Task<StartupState> RunAsync(NodeContext node, JoinStep? joined, CancellationToken cancellation)
     {
         var (plan, survey) = _pending ?? throw new InvalidOperationException("The member has started before.");
         _pending = null;
-        var snapshots = survey.Snapshots;
-        var newState = plan.Action switch
+        if (joined is JoinStep.Found founding)
         {
-            StartAction.Import => survey.Backup,
-            StartAction.Recover => RecoverState(survey, plan.Identity.Start),
-            _ => null,
-        };
-        if (joined is not null)
-        {
-            plan = StartDecision.Join(plan, joined, NodeIdentity.CreateRandomId());
-            _log.Joining($"this is the new member {joined.Member} of cluster {joined.Cluster.Id:x}");
+            joined = StartDecision.Found(plan, founding, NodeIdentity.CreateRandomId());
         }
 
+        if (joined is JoinStep.Enter place)
+        {
+            plan = StartDecision.Enter(plan, place, NodeIdentity.CreateRandomId());
+            _log.Joining($"this is the new member {place.Member} of cluster {place.Cluster.Id:x}");
+        }
+
+        if (plan.Damage is not null)
+        {
+            var aside = _directory.SetAsideMember();
+            _log.SetAside(aside);
+            survey = new DirectorySurvey(new DiskFacts(), SnapshotSurvey.None);
+        }
+
+        var snapshots = survey.Snapshots;
+        var newState = plan.Action == StartAction.Recover ? RecoverState(survey, plan.Identity.Start) : survey.Backup;
         Files.DeleteUnfinished();
         if (newState is not null)
         {
@@ -116,25 +153,25 @@ internal sealed class NodeStart
                 .ConfigureAwait(false);
             snapshots = new SnapshotSurvey(newState, [manifest]);
             var what =
-                plan.Action == StartAction.Import
+                plan.Backup is not null
                     ? "starting a new cluster from a backup"
                     : "recovered as a new single-member cluster";
             _log.NewCluster(
-                $"{what}: id={Identity.ClusterId:x} slot={manifest.Slot} revision={newState.View.Revision}"
+                $"{what}: id={plan.Identity.Node.ClusterId:x} slot={manifest.Slot} revision={newState.View.Revision}"
             );
         }
 
         cancellation.ThrowIfCancellationRequested();
         _directory.WriteIdentity(plan.Identity);
         SetAsideUnused(plan, survey.Facts, snapshots);
-        _directory.DeleteMarkerFiles(DataDirectory.RestoreName, DataDirectory.BackupName, DataDirectory.RecoverName);
+        _directory.DeleteMarkerFiles(DataDirectory.RestoreName, DataDirectory.BackupName, DataDirectory.RecoverName, DataDirectory.JoiningName);
 
         node.SetIdentity(plan.Identity.Node);
         var start = plan.ToReplicaStart(snapshots.LatestSnapshot?.Base) with
         {
             OmittedThrough = plan.Journal.Count > 0 ? survey.Facts.Journal.OmittedThrough : Slot.Zero,
             UsedRound = (long)(snapshots.State?.View.Term ?? 0),
-            Nonce = NodeIdentity.CreateRandomId(),
+            Run = NodeIdentity.CreateRandomId(),
             Seed = NodeIdentity.CreateRandomId(),
         };
         if (Settings.MembersMoved)
@@ -144,16 +181,7 @@ internal sealed class NodeStart
             node.Moved = MovedMembers.Find(Settings.InitialCluster, plan.Identity, published, log);
         }
 
-        // A founder has just listened for an existing cluster, while it asked its peers.
-        var hasListened = plan.Action == StartAction.Found;
-        var options = hasListened ? Settings.Paxos with { BootstrapListenTime = TimeSpan.Zero } : Settings.Paxos;
-        var replica = new Replica(start, options);
-        return new StartupState(
-            replica,
-            replica.LacksState ? null : snapshots.State,
-            snapshots.Usable,
-            plan.SalvagedMembers
-        );
+        return new StartupState(new Replica(start, Settings.Paxos), snapshots.State, snapshots.Usable);
     }
 
     private static StartFlags GetFlags(NodeSettings settings)
@@ -161,7 +189,7 @@ internal sealed class NodeStart
         // A founder's journal ID derives from the flags, so that a node that lost its directory still detects its old
         // journal in a database.
         var node = new NodeIdentity(
-            settings.ClusterId,
+            ClusterId: 0,
             new NodeId(settings.MemberId),
             NodeIdentity.CreateRandomId(),
             JournalId: settings.MemberId
@@ -182,6 +210,8 @@ internal sealed class NodeStart
             NodeIdentity.CreateRandomId()
         )
         {
+            Founding = settings.Founding,
+            JoinsByUrl = settings.JoinUrls.Any(url => url != settings.AdvertisePeerUrl),
             Joins = settings.ClusterState == ClusterState.Existing || settings.JoinUrls.Count > 0,
             IsMarkedExisting = settings.ClusterState == ClusterState.Existing,
             HasPeers = settings.InitialCluster.Count > 1 || settings.JoinUrls.Any(u => u != settings.AdvertisePeerUrl),
@@ -266,14 +296,7 @@ internal sealed class NodeStart
         if (beginsJournal && facts.Journal.Segments.Count > 0)
         {
             var aside = _directory.SetAside(DataDirectory.GetJournalPath(_directory.Path), isDamaged);
-            if (plan.Damage is { } damage)
-            {
-                _log.JournalSetAside(damage, aside);
-            }
-            else
-            {
-                _log.SetAside(aside);
-            }
+            _log.SetAside(aside);
         }
 
         foreach (var file in Files.PathsExcept(snapshots.Usable))

@@ -54,14 +54,14 @@ public sealed class OfflineLog
         }
 
         var journal = JournalContents.ReadFiles(DataDirectory.GetJournalPath(path));
-        if (journal.Owners.Any(owner => owner.Incarnation != identity.Node.Incarnation))
+        if (journal.Owners.Any(owner => owner.DirectoryId != identity.Node.DirectoryId))
         {
             throw new NodeStartupException($"{path} lacks its own journal: use another member's directory or a backup");
         }
 
         var files = new SnapshotFiles(directory.SnapshotPath, NullLogger.Instance);
         var manifests = files.List().Where(manifest => manifest.Slot <= maxSnapshot);
-        var snapshots = SnapshotSurvey.Read(files, manifests, identity.Node.Incarnation, NullLogger.Instance);
+        var snapshots = SnapshotSurvey.Read(files, manifests, identity.Node.DirectoryId, NullLogger.Instance);
         var log = new LogOutline(
             identity.Start,
             journal.Writes.SelectMany(write => write.Records),

@@ -52,15 +52,12 @@ internal static class Refusals
                 + $"{Restore}"
         );
 
-    public static StartRefusal JournalMissing(StartFlags flags, DirectoryIdentity identity)
-    {
-        var place = identity.Storage == JournalKind.Sql ? "the database of --storage-connection" : flags.Directory;
-        return new StartRefusal(
-            $"member {identity.Node.Self} ('{identity.Name}') has voted before, but {place} does not contain the "
-                + $"member's journal, so the member must not vote again. Restore the journal if you can. "
-                + ReplaceOrRestore
+    public static StartRefusal JournalMissing(DirectoryIdentity identity) =>
+        new(
+            $"member {identity.Node.Self} ('{identity.Name}') has voted before, but the database of --storage-connection "
+                + "does not contain the member's journal, so the member must not vote again. Check that option, and "
+                + $"restore the journal if you can. {ReplaceOrRestore}"
         );
-    }
 
     public static StartRefusal ForeignJournal(StartFlags flags, DirectoryIdentity identity, NodeIdentity owner) =>
         new(
@@ -69,26 +66,17 @@ internal static class Refusals
                 + $"Restore the original files if you can. {ReplaceOrRestore}"
         );
 
-    public static StartRefusal JournalDamaged(StartFlags flags, string damage) =>
+    public static StartRefusal Damaged(StartFlags flags, string damage) =>
         new(
-            $"the journal in {flags.Directory} is damaged ({damage}), and no other member is known to have "
-                + $"the lost data: {Restore}. 'paxosctl log export' creates a backup of the data before the damage. "
-                + $"{Replace}"
+            $"{flags.Directory} is damaged ({damage}), and no other member is known to have the lost data: {Restore}. "
+                + $"'paxosctl log export' creates a backup of the data before the damage. {Replace}"
         );
-
-    public static StartRefusal DatabaseDamaged(StartFlags flags, string damage) =>
-        new($"the journal of {flags.Directory} in the database is damaged ({damage}). {ReplaceOrRestore}");
 
     public static StartRefusal DatabaseInUse(StartFlags flags) =>
         new(
             $"the database holds the journal of a member at {flags.PeerUrl}, but {flags.Directory} is not "
                 + "that member's directory: specify the correct one with --data-dir. A new cluster needs another "
                 + "database or another --initial-cluster-token"
-        );
-
-    public static StartRefusal SnapshotsLost(StartFlags flags) =>
-        new(
-            $"the snapshots in {flags.Directory} are damaged or missing, and no other member holds the data: {Restore}"
         );
 
     public static StartRefusal BackupUnusable(StartFlags flags, string error) =>

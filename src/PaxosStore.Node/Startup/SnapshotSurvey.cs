@@ -17,7 +17,7 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
     /// <summary>The snapshot that holds <see cref="State"/>.</summary>
     public SnapshotManifest? LatestSnapshot => Usable.Count > 0 ? Usable[0] : null;
 
-    /// <summary>Loads the first of the snapshots that is valid and that an incarnation wrote. Modifies no file.</summary>
+    /// <summary>Loads the first of the snapshots that is valid and that a directory wrote. Modifies no file.</summary>
     /// <exception cref="FormatException">A snapshot has a valid checksum but an unsupported format.</exception>
     public static SnapshotSurvey Read(
         SnapshotFiles files,

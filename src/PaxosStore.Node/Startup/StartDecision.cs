@@ -12,6 +12,7 @@ internal static class StartDecision
 {
     // Large enough that no membership change from the old cluster can pass as the next version.
     private const int RecoveredVersionJump = 1_000;
+    private const string SnapshotsLost = "its snapshots are damaged or missing";
 
     /// <summary>Returns a plan or a refusal for the given disk state and flags.</summary>
     public static StartOutcome Decide(DiskFacts disk, StartFlags flags)
@@ -49,9 +50,10 @@ internal static class StartDecision
             return Refusals.BackupInUsedDirectory(flags);
         }
 
-        if (!journal.Exists)
+        // The wrong database is more likely than a lost journal.
+        if (!journal.Exists && identity.Storage == JournalKind.Sql)
         {
-            return Refusals.JournalMissing(flags, identity);
+            return Refusals.JournalMissing(identity);
         }
 
         if (journal.Owners.FirstOrDefault(owner => owner != identity.Node) is { } otherOwner)
@@ -63,57 +65,83 @@ internal static class StartDecision
         var damage = FindDamage(journal, log) ?? FindLoss(journal, identity);
         if (disk.RecoverRequested)
         {
-            return Recover(identity.Node, log, damage, disk, flags);
+            return Recover(log, damage, disk, flags);
+        }
+
+        if (disk.Joining is { IsOutdated: true } joining && joining.DirectoryId != identity.Node.DirectoryId)
+        {
+            damage ??= "it is older than another member remembers";
         }
 
         if (damage is not null)
         {
-            return Repair(identity, log, damage, disk, flags);
+            return Replace(identity, log, damage, disk, flags) ?? Refusals.Damaged(flags, damage);
         }
 
-        var plan = new StartPlan(StartAction.Resume, identity, flags.PeerUrl)
-        {
-            Journal = journal.Writes,
-            HasUnreadableTail = journal.HasUnreadableTail,
-        };
+        var plan = new StartPlan(StartAction.Resume, identity, flags.PeerUrl) { Journal = journal.Writes };
         return Reconcile(plan, log, flags);
     }
 
-    /// <summary>Completes the plan of a node without data that has got a place in a running cluster.</summary>
-    public static StartPlan Join(StartPlan plan, JoinStep.Enter place, ulong journalId) =>
-        plan with
+    /// <summary>Returns the place of the first founder in the cluster that it founds.</summary>
+    public static JoinStep.Enter Found(StartPlan plan, JoinStep.Found founding, ulong clusterId)
+    {
+        var listed = plan.Identity.Start.Configurations[^1].Configuration;
+        var members = listed.Members.Select(member => member with { Directory = founding.Directories[member.Address] });
+        var first = new EffectiveConfiguration(
+            (plan.Backup?.Slot ?? Slot.Zero).Next,
+            new Configuration(listed.Version, listed.Alpha, members)
+        );
+        var self = plan.Identity.Node.Self;
+        return new JoinStep.Enter(new ClusterOutline(clusterId, self, new LogBase(Slot.Zero, default, [first])), self);
+    }
+
+    /// <summary>Completes the plan of a node that has got its place in a cluster.</summary>
+    public static StartPlan Enter(StartPlan plan, JoinStep.Enter place, ulong journalId)
+    {
+        var node = plan.Identity.Node;
+        var start = place.Cluster.Start;
+        return plan with
         {
-            Action = StartAction.Join,
             Identity = plan.Identity with
             {
-                Node = plan.Identity.Node with
+                Node = node with
                 {
                     ClusterId = place.Cluster.Id,
                     Self = place.Member,
-                    JournalId = journalId,
+                    JournalId = place.Member == node.Self ? node.JournalId : journalId,
                 },
-                Start = place.Cluster.Start,
+                Start = plan.Backup is { } backup
+                    ? start with
+                    {
+                        Through = backup.Slot,
+                        Clock = new LogClock(backup.LogTime),
+                    }
+                    : start,
                 JoinedAt = place.Cluster.Newest.Version,
             },
         };
+    }
 
     private static StartOutcome WithoutIdentity(DiskFacts disk, StartFlags flags)
     {
         var founder = flags.Founder;
+        var log = new LogOutline(founder.Start, disk.Journal.Records, disk.Snapshot);
         if (disk.RecoverRequested)
         {
-            if (disk.Journal.Owners is not [var owner])
-            {
-                return Refusals.CannotRecover(flags, "it holds no journal that belongs to exactly one member");
-            }
-
-            var log = new LogOutline(founder.Start, disk.Journal.Records, disk.Snapshot);
-            return Recover(owner, log, FindDamage(disk.Journal, log), disk, flags);
+            return disk.Journal.Owners is [_]
+                ? Recover(log, FindDamage(disk.Journal, log), disk, flags)
+                : Refusals.CannotRecover(flags, "it holds no journal that belongs to exactly one member");
         }
 
-        if (disk.WasUsed || disk.Journal.Segments.Count > 0)
+        // An interrupted restore may have left its snapshot.
+        var hasBackup = disk.Backup is not null || disk.BackupError is not null;
+        if (disk.WasUsed || disk.Journal.Segments.Count > 0 || (disk.HasSnapshotFiles && !hasBackup))
         {
-            return Refusals.IdentityLost(flags);
+            var former = disk.Journal.Owners is [var owner] ? founder with { Node = owner } : founder;
+            return hasBackup
+                ? Refusals.BackupInUsedDirectory(flags)
+                : Replace(former, log, "its file 'identity' is missing or damaged", disk, flags)
+                    ?? Refusals.IdentityLost(flags);
         }
 
         if (disk.Foreign != ForeignStore.None)
@@ -126,16 +154,16 @@ internal static class StartDecision
             return Refusals.BackupUnusable(flags, error);
         }
 
-        // An interrupted import may have left its snapshot.
         if (disk.Backup is { } backup)
         {
             var isAlone = founder.Start.Configurations[^1].Configuration.Members.Length == 1;
-            return flags.Joins && isAlone ? Refusals.RestoreWhileJoining(flags) : Import(backup, disk, flags);
-        }
-
-        if (disk.HasSnapshotFiles)
-        {
-            return Refusals.IdentityLost(flags);
+            var founding = DeriveId($"{flags.Founding} {backup.Slot.Number} {backup.Revision} {backup.Term}");
+            return flags.JoinsByUrl || (flags.Joins && isAlone)
+                ? Refusals.RestoreWhileJoining(flags)
+                : Join(founding, disk, flags) with
+                {
+                    Backup = backup,
+                };
         }
 
         if (disk.NestedStore is { } nested)
@@ -146,12 +174,12 @@ internal static class StartDecision
         // A journal in the database proves that this node's cluster has been founded.
         if (!flags.Joins && !disk.Journal.Exists)
         {
-            return new StartPlan(StartAction.Found, founder, flags.PeerUrl);
+            return Join(flags.Founding, disk, flags);
         }
 
         if (flags.HasPeers)
         {
-            return new StartPlan(StartAction.Join, founder, flags.PeerUrl);
+            return Join(founding: null, disk, flags);
         }
 
         return flags.Joins ? Refusals.NoPeerToJoin : Refusals.DatabaseInUse(flags);
@@ -162,8 +190,7 @@ internal static class StartDecision
     /// </summary>
     private static StartOutcome Finish(DirectoryIdentity identity, DiskFacts disk, StartFlags flags)
     {
-        var replacesJournal = identity.Node.HasLostRecords || identity.Recovered;
-        if (!replacesJournal && disk.Journal.Owners is [var otherOwner, ..])
+        if (!identity.Recovered && disk.Journal.Owners is [var otherOwner, ..])
         {
             return Refusals.ForeignJournal(flags, identity, otherOwner);
         }
@@ -173,24 +200,30 @@ internal static class StartDecision
             return Refusals.CannotRecover(flags, "it holds no journal");
         }
 
-        var action = identity.Node.HasLostRecords ? StartAction.Repair : StartAction.Resume;
         var log = new LogOutline(identity.Start, [], disk.Snapshot);
-        return Reconcile(new StartPlan(action, identity, flags.PeerUrl), log, flags);
+        return log.LacksState
+            ? Replace(identity, log, SnapshotsLost, disk, flags) ?? Refusals.Damaged(flags, SnapshotsLost)
+            : Reconcile(new StartPlan(StartAction.Resume, identity, flags.PeerUrl), log, flags);
     }
 
     private static string? FindDamage(JournalContents journal, LogOutline log)
     {
         if (journal.Damage is not null)
         {
-            return journal.Damage;
+            return $"in its journal, {journal.Damage}";
         }
 
         if (journal.Owners.Count == 0)
         {
-            return "its beginning is missing";
+            return journal.Exists ? "the beginning of its journal is missing" : "its journal is missing";
         }
 
-        return log.FindMissingSlot() is { } slot ? $"the chosen slot {slot.Number} is missing" : null;
+        if (log.LacksState)
+        {
+            return SnapshotsLost;
+        }
+
+        return log.FindMissingSlot() is { } slot ? $"its journal lacks the chosen slot {slot.Number}" : null;
     }
 
     /// <summary>
@@ -203,7 +236,7 @@ internal static class StartDecision
         var last = journal.Writes[^1].Number;
         if (last < extent.LastWrite)
         {
-            return $"the records after {last} are missing";
+            return $"its journal lacks the records after {last}";
         }
 
         if (identity.Storage == JournalKind.Sql)
@@ -213,48 +246,54 @@ internal static class StartDecision
 
         if (first - 1 > extent.DeletedThrough)
         {
-            return $"the records before {first} are missing";
+            return $"its journal lacks the records before {first}";
         }
 
         var isTruncated = journal.Segments.TryGetValue(extent.Segment, out var bytes) && bytes < extent.SegmentBytes;
-        return isTruncated ? $"its last file has {bytes} of {extent.SegmentBytes} bytes" : null;
+        return isTruncated ? $"the last file of its journal has {bytes} of {extent.SegmentBytes} bytes" : null;
     }
 
-    private static StartOutcome Repair(
-        DirectoryIdentity identity,
+    /// <summary>Plans the start of a directory that no configuration names. It keeps the ID that it has stored.</summary>
+    private static StartPlan Join(ulong? founding, DiskFacts disk, StartFlags flags)
+    {
+        var founder = flags.Founder;
+        var stored = disk.Joining;
+        var isCurrent = stored?.Founding == founding && stored?.DirectoryId != disk.Identity?.Node.DirectoryId;
+        var joining = isCurrent && stored is not null ? stored : new JoiningDirectory(founder.Node.DirectoryId, founding);
+
+        // A founder that loses its directory finds its old journal in a database by the ID that follows from the flags.
+        var journalId = disk.Journal.Exists || disk.WasUsed ? flags.RandomId : founder.Node.JournalId;
+        var node = founder.Node with { DirectoryId = joining.DirectoryId, JournalId = journalId };
+        return new StartPlan(StartAction.Join, founder with { Node = node }, flags.PeerUrl) { Joining = joining };
+    }
+
+    /// <summary>
+    /// Plans the start of a damaged directory as an empty one that founds no cluster. Returns null if no other voter
+    /// is known.
+    /// </summary>
+    private static StartOutcome? Replace(
+        DirectoryIdentity former,
         LogOutline log,
         string damage,
         DiskFacts disk,
         StartFlags flags
     )
     {
-        if (identity.Storage == JournalKind.Sql)
+        var self = log.Members.Find(former.Node.Self);
+        var peers = log.Members.Members.Where(member => member != self).ToList();
+        if (!flags.JoinsByUrl && !peers.Exists(peer => peer.Kind == MemberKind.Voter))
         {
-            return Refusals.DatabaseDamaged(flags, damage);
+            return null;
         }
 
-        // The new journal starts with the configuration at its base, so that configuration also needs another voter.
-        var firstMembers = (disk.Snapshot ?? log.Base).Configurations[^1].Configuration;
-        if (!HasOtherVoter(log.Members) || !HasOtherVoter(firstMembers))
+        var plan = Join(founding: null, disk, flags);
+        return plan with
         {
-            return Refusals.JournalDamaged(flags, damage);
-        }
-
-        var repairing = identity with
-        {
-            Node = identity.Node with { HasLostRecords = true, JournalId = flags.RandomId },
-            Start = new LogBase(Slot.Zero, default, log.Base.Configurations),
-            Extent = default,
-            Recovered = false,
-        };
-        var plan = new StartPlan(StartAction.Repair, repairing, flags.PeerUrl)
-        {
+            Identity = plan.Identity with { Token = former.Token, InitialCluster = former.InitialCluster },
+            PeerUrl = flags.PeerUrlIsGiven ? flags.PeerUrl : self?.Address ?? flags.PeerUrl,
             Damage = damage,
-            SalvagedMembers = log.Members,
+            FormerPeers = [.. peers.Select(peer => peer.Address)],
         };
-        return Reconcile(plan, log, flags);
-
-        bool HasOtherVoter(Configuration members) => members.Voters.Any(voter => voter != identity.Node.Self);
     }
 
     /// <summary>
@@ -264,11 +303,6 @@ internal static class StartDecision
     {
         var identity = plan.Identity;
         var isAlone = log.Members.Nodes.All(node => node == identity.Node.Self);
-        if (log.LacksState && isAlone)
-        {
-            return Refusals.SnapshotsLost(flags);
-        }
-
         var address = log.Members.Find(identity.Node.Self)?.Address ?? flags.PeerUrl;
         if (address == flags.PeerUrl)
         {
@@ -319,49 +353,11 @@ internal static class StartDecision
         return Refusals.OtherMember(flags, identity, address);
     }
 
-    private static StartPlan Import(BackupPosition backup, DiskFacts disk, StartFlags flags)
-    {
-        // Members that restore the same backup with the same flags must derive the same cluster ID independently.
-        var founder = flags.Founder;
-        var clusterId = DeriveId($"{founder.Node.ClusterId} {backup.Slot.Number} {backup.Revision} {backup.Term}");
-        var members = founder.Start.Configurations[^1].Configuration;
-
-        // A node that loses its directory can find its old SQL journal only if that journal has the founder's journal
-        // ID.
-        var journalId = disk.Journal.Exists ? flags.RandomId : founder.Node.JournalId;
-        var identity = founder with
-        {
-            Node = founder.Node with { ClusterId = clusterId, JournalId = journalId },
-            Start = new LogBase(
-                backup.Slot,
-                new LogClock(backup.LogTime),
-                [new EffectiveConfiguration(backup.Slot.Next, members)]
-            ),
-        };
-        return new StartPlan(StartAction.Import, identity, flags.PeerUrl);
-    }
-
-    private static StartOutcome Recover(
-        NodeIdentity old,
-        LogOutline log,
-        string? damage,
-        DiskFacts disk,
-        StartFlags flags
-    )
+    private static StartOutcome Recover(LogOutline log, string? damage, DiskFacts disk, StartFlags flags)
     {
         if (damage is not null)
         {
-            return Refusals.CannotRecover(flags, $"its journal is damaged ({damage})");
-        }
-
-        if (log.LacksState)
-        {
-            return Refusals.CannotRecover(flags, "its snapshots are damaged or missing");
-        }
-
-        if (old.HasLostRecords && !log.IsAdmitted)
-        {
-            return Refusals.CannotRecover(flags, "its repair is not complete");
+            return Refusals.CannotRecover(flags, $"it is damaged ({damage})");
         }
 
         var through = disk.Snapshot?.Through ?? Slot.Zero;
@@ -379,9 +375,10 @@ internal static class StartDecision
 
         // Use a new slot, so that the new snapshot does not overwrite an old one.
         through = through.Next;
-        var self = new Member(new NodeId(DeriveId($"member {flags.RandomId}")), MemberKind.Voter, flags.PeerUrl);
-        var alone = new Configuration(log.Members.Version + RecoveredVersionJump, Configuration.DefaultAlpha, [self]);
         var founder = flags.Founder;
+        var id = new NodeId(DeriveId($"member {flags.RandomId}"));
+        var self = new Member(id, MemberKind.Voter, flags.PeerUrl, founder.Node.DirectoryId);
+        var alone = new Configuration(log.Members.Version + RecoveredVersionJump, Configuration.DefaultAlpha, [self]);
         var clusterId = DeriveId($"cluster {flags.RandomId}");
         var identity = founder with
         {

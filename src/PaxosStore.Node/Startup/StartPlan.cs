@@ -4,12 +4,18 @@ namespace PaxosStore.Node.Startup;
 
 /// <summary>The flags and random numbers that the startup decision uses.</summary>
 /// <param name="Directory">The data directory, for messages.</param>
-/// <param name="Founder">The identity to use if the node founds a cluster, with a new random incarnation.</param>
+/// <param name="Founder">The identity that follows from the flags, with a new directory ID and no cluster ID.</param>
 /// <param name="RandomId">A new random number, from which a new journal or cluster takes its id.</param>
 internal sealed record StartFlags(string Directory, DirectoryIdentity Founder, ulong RandomId)
 {
+    /// <summary>A digest of the flags that founders must agree on.</summary>
+    public ulong Founding { get; init; }
+
     /// <summary>Whether a node without data must not found a cluster.</summary>
     public bool Joins { get; init; }
+
+    /// <summary>Whether <c>--join</c> names another node.</summary>
+    public bool JoinsByUrl { get; init; }
 
     /// <summary>Whether the cluster state is <c>existing</c>, which etcd's procedure for a moved member sets.</summary>
     public bool IsMarkedExisting { get; init; }
@@ -33,20 +39,11 @@ internal sealed record StartFlags(string Directory, DirectoryIdentity Founder, u
 /// <summary>The ways in which a node starts.</summary>
 internal enum StartAction
 {
-    /// <summary>Asks the peers, and founds a cluster with them unless they have one.</summary>
-    Found,
-
-    /// <summary>Asks the peers for a place in their cluster.</summary>
+    /// <summary>Asks the peers for a place in their cluster, or founds one with them.</summary>
     Join,
 
     /// <summary>Continues from the journal and the newest usable snapshot.</summary>
     Resume,
-
-    /// <summary>Sets a damaged journal aside. The node votes again after it has caught up from its peers.</summary>
-    Repair,
-
-    /// <summary>Forms a new cluster from a backup.</summary>
-    Import,
 
     /// <summary>Forms a new cluster of one from this member's data.</summary>
     Recover,
@@ -68,27 +65,27 @@ internal sealed record StartPlan(StartAction Action, DirectoryIdentity Identity,
     /// <summary>The journal writes to resume from. If empty, the node starts a new journal.</summary>
     public IReadOnlyList<JournalWrite> Journal { get; init; } = [];
 
-    /// <summary>Whether an unreadable write follows <see cref="Journal"/>.</summary>
-    public bool HasUnreadableTail { get; init; }
+    /// <summary>What a joining node stores before it asks its peers.</summary>
+    public JoiningDirectory? Joining { get; init; }
 
-    /// <summary>Describes the damage being repaired.</summary>
+    /// <summary>The position of the backup from which the node founds a cluster, or null.</summary>
+    public BackupPosition? Backup { get; init; }
+
+    /// <summary>Why the node sets its data aside once it has a new place, or null.</summary>
     public string? Damage { get; init; }
 
-    /// <summary>The newest chosen configuration that the damaged journal shows.</summary>
-    public Configuration? SalvagedMembers { get; init; }
+    /// <summary>The peer URLs that the damaged data lists.</summary>
+    public IReadOnlyList<string> FormerPeers { get; init; } = [];
 
     /// <summary>A warning about a conflict between the flags and the directory.</summary>
     public string? Warning { get; init; }
 
     /// <summary>Returns the initial state of the replica.</summary>
     public ReplicaStart ToReplicaStart(LogBase? snapshot) =>
-        new(Identity.Node.Self, Identity.Start, Identity.Node.Incarnation)
+        new(Identity.Node.Self, Identity.Start)
         {
             Journal = Journal,
-            HasUnreadableTail = HasUnreadableTail,
             Snapshot = snapshot,
-            HasLostRecords = Identity.Node.HasLostRecords,
             JoinedAt = Identity.JoinedAt,
-            IsSoleFounder = Identity.Recovered && Journal.Count == 0,
         };
 }

@@ -28,8 +28,8 @@ internal static partial class Log
     [LoggerMessage(
         83,
         LogLevel.Warning,
-        "member={Member:x} of another cluster={Other:x} contacted this cluster={Own:x}: all members must "
-            + "start with the same --initial-cluster, token and backup"
+        "member={Member:x} of another cluster={Other:x} contacted this cluster={Own:x} and is ignored: remove "
+            + "this member's peer URL from that cluster, or, if this member belongs there, move its directory away"
     )]
     public static partial void OtherCluster(this ILogger log, ulong member, ulong other, ulong own);
 

@@ -3,7 +3,7 @@ using PaxosStore.Node.Joining;
 
 namespace PaxosStore.Node.Wire;
 
-/// <summary>Converts the messages of a node with an empty directory to and from their wire format.</summary>
+/// <summary>Converts the messages of a node without a place in a cluster to and from their wire format.</summary>
 internal static class JoinCodec
 {
     public static WireJoinRequest ToWire(JoinRequest m)
@@ -13,14 +13,16 @@ internal static class JoinCodec
             Token = m.Token,
             Name = m.Name,
             PeerUrl = m.PeerUrl,
+            Directory = m.Directory,
             Run = m.Run,
             SentAtTicks = m.SentAt.Ticks,
+            FoundingRound = m.FoundingRound,
             AllowsChange = m.AllowsChange,
             WantsToBeAdded = m.WantsToBeAdded,
         };
-        if (m.Founds is { } cluster)
+        if (m.Founding is { } founding)
         {
-            wire.Founds = cluster;
+            wire.Founding = founding;
         }
 
         if (m.AgreedVersion is { } version)
@@ -32,33 +34,41 @@ internal static class JoinCodec
     }
 
     public static JoinRequest FromWire(WireJoinRequest m) =>
-        new(m.Token, m.Name, m.PeerUrl, m.Run)
+        new(m.Token, m.Name, m.PeerUrl, m.Directory, m.Run)
         {
             SentAt = new TimeSpan(m.SentAtTicks),
-            Founds = m.HasFounds ? m.Founds : null,
+            Founding = m.HasFounding ? m.Founding : null,
+            FoundingRound = m.FoundingRound,
             AllowsChange = m.AllowsChange,
             WantsToBeAdded = m.WantsToBeAdded,
             AgreedVersion = m.HasAgreedVersion ? m.AgreedVersion : null,
         };
 
-    public static WireJoinAnswer ToWire(JoinAnswer m) =>
-        new()
+    public static WireJoinAnswer ToWire(JoinAnswer m)
+    {
+        var wire = new WireJoinAnswer
         {
             Run = m.Run,
             SentAtTicks = m.SentAt.Ticks,
             PeerUrl = m.PeerUrl,
             Verdict = (int)m.Verdict,
             Reason = m.Reason,
-            Vouches = m.Vouches,
             Cluster = m.Cluster?.Id ?? 0,
             Sender = m.Cluster?.Sender.Value ?? 0,
             Start = m.Cluster is null ? null : WireCodec.ToWire(m.Cluster.Start),
         };
+        if (m.FounderDirectory is { } directory)
+        {
+            wire.FounderDirectory = directory;
+        }
+
+        return wire;
+    }
 
     public static JoinAnswer FromWire(WireJoinAnswer m) =>
         new(m.Run, new TimeSpan(m.SentAtTicks), m.PeerUrl, (JoinVerdict)m.Verdict, m.Reason)
         {
-            Vouches = m.Vouches,
+            FounderDirectory = m.HasFounderDirectory ? m.FounderDirectory : null,
             Cluster = m.Start is null
                 ? null
                 : new ClusterOutline(m.Cluster, new NodeId(m.Sender), WireCodec.FromWire(m.Start)),

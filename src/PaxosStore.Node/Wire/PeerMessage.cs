@@ -11,8 +11,17 @@ namespace PaxosStore.Node.Wire;
 /// <param name="Message">The message.</param>
 internal sealed record PeerMessage(ulong ClusterId, NodeId From, Message Message)
 {
+    /// <summary>The sender's peer URL, so that a member that has not heard of it can answer. Empty if omitted.</summary>
+    public string SenderUrl { get; init; } = "";
+
     /// <summary>The encoded message, kept after the first use because the message may go to several nodes.</summary>
     internal byte[]? Encoded { get; set; }
+
+    /// <summary>
+    /// Returns whether a message carries <see cref="SenderUrl"/>. A node repeats these to a peer that does not answer,
+    /// so the frequent messages need none.
+    /// </summary>
+    public static bool NeedsSenderUrl(Message message) => message is Probe or Prepare or Fetch or Ping;
 }
 
 /// <summary>

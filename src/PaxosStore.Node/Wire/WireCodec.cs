@@ -15,7 +15,7 @@ internal static class WireCodec
 {
     public static WirePeerMessage ToWire(PeerMessage m)
     {
-        var wire = new WirePeerMessage { Cluster = m.ClusterId, From = m.From.Value };
+        var wire = new WirePeerMessage { Cluster = m.ClusterId, From = m.From.Value, SenderUrl = m.SenderUrl };
         switch (m.Message)
         {
             case Prepare b:
@@ -43,7 +43,6 @@ internal static class WireCodec
                     Ballot = ToWire(b.Ballot),
                     First = b.First.Number,
                     Count = b.Count,
-                    Loss = (WireLoss)b.Loss,
                 };
                 break;
             case AcceptRejected b:
@@ -55,6 +54,7 @@ internal static class WireCodec
                     Ballot = ToWire(b.Ballot),
                     Number = b.Number,
                     Chosen = b.Chosen.Number,
+                    DoneVersion = b.DoneVersion,
                 };
                 break;
             case Confirmed b:
@@ -63,8 +63,7 @@ internal static class WireCodec
                     Ballot = ToWire(b.Ballot),
                     Number = b.Number,
                     Chosen = b.Chosen.Number,
-                    Loss = (WireLoss)b.Loss,
-                    Awaited = b.Awaited.Number,
+                    DurableChosen = b.DurableChosen.Number,
                 };
                 break;
             case ConfirmRejected b:
@@ -149,25 +148,12 @@ internal static class WireCodec
             case SnapshotGone b:
                 wire.SnapshotGone = new WireSnapshotGone { Slot = b.Slot.Number };
                 break;
-            case Hello b:
-                wire.Hello = new WireHello
-                {
-                    Incarnation = b.Incarnation,
-                    HasLostRecords = b.HasLostRecords,
-                    Nonce = b.Nonce,
-                    Void = b.Void == Ballot.None ? null : ToWire(b.Void),
-                    Generation = b.Generation,
-                };
-                break;
-            case Welcome b:
-                wire.Welcome = ToWire(b);
-                break;
             case JournalReport b:
                 wire.JournalReport = new WireJournalReport
                 {
                     Run = b.Run,
-                    Start = ToWire(b.Start),
-                    Current = ToWire(b.Current),
+                    Start = b.Start,
+                    Current = b.Current,
                 };
                 break;
             case JournalReceipt b:
@@ -175,7 +161,7 @@ internal static class WireCodec
                 {
                     Member = b.Member.Value,
                     Run = b.Run,
-                    Position = ToWire(b.Position),
+                    Position = b.Position,
                 };
                 break;
             case NotMember b:
@@ -214,7 +200,7 @@ internal static class WireCodec
     /// <exception cref="InvalidDataException">
     /// The message has no body, or one that this version does not know.
     /// </exception>
-    public static PeerMessage FromWire(WirePeerMessage wire) => new(wire.Cluster, new NodeId(wire.From), Body(wire));
+    public static PeerMessage FromWire(WirePeerMessage wire) => new(wire.Cluster, new NodeId(wire.From), Body(wire)) { SenderUrl = wire.SenderUrl };
 
     private static Message Body(WirePeerMessage w) =>
         w.BodyCase switch
@@ -235,8 +221,7 @@ internal static class WireCodec
             WirePeerMessage.BodyOneofCase.Accepted => new Accepted(
                 FromWire(w.Accepted.Ballot),
                 new Slot(w.Accepted.First),
-                w.Accepted.Count,
-                FromWire(w.Accepted.Loss)
+                w.Accepted.Count
             ),
             WirePeerMessage.BodyOneofCase.AcceptRejected => new AcceptRejected(
                 FromWire(w.AcceptRejected.Ballot),
@@ -245,14 +230,14 @@ internal static class WireCodec
             WirePeerMessage.BodyOneofCase.Confirm => new Confirm(
                 FromWire(w.Confirm.Ballot),
                 w.Confirm.Number,
-                new Slot(w.Confirm.Chosen)
+                new Slot(w.Confirm.Chosen),
+                w.Confirm.DoneVersion
             ),
             WirePeerMessage.BodyOneofCase.Confirmed => new Confirmed(
                 FromWire(w.Confirmed.Ballot),
                 w.Confirmed.Number,
                 new Slot(w.Confirmed.Chosen),
-                FromWire(w.Confirmed.Loss),
-                new Slot(w.Confirmed.Awaited)
+                new Slot(w.Confirmed.DurableChosen)
             ),
             WirePeerMessage.BodyOneofCase.ConfirmRejected => new ConfirmRejected(
                 FromWire(w.ConfirmRejected.Ballot),
@@ -323,23 +308,15 @@ internal static class WireCodec
             ),
             WirePeerMessage.BodyOneofCase.SnapshotPiece => FromWire(w.SnapshotPiece),
             WirePeerMessage.BodyOneofCase.SnapshotGone => new SnapshotGone(new Slot(w.SnapshotGone.Slot)),
-            WirePeerMessage.BodyOneofCase.Hello => new Hello(
-                w.Hello.Incarnation,
-                w.Hello.HasLostRecords,
-                w.Hello.Nonce,
-                w.Hello.Void is null ? Ballot.None : FromWire(w.Hello.Void),
-                w.Hello.Generation
-            ),
-            WirePeerMessage.BodyOneofCase.Welcome => FromWire(w.Welcome),
             WirePeerMessage.BodyOneofCase.JournalReport => new JournalReport(
                 w.JournalReport.Run,
-                FromWire(w.JournalReport.Start),
-                FromWire(w.JournalReport.Current)
+                w.JournalReport.Start,
+                w.JournalReport.Current
             ),
             WirePeerMessage.BodyOneofCase.JournalReceipt => new JournalReceipt(
                 new NodeId(w.JournalReceipt.Member),
                 w.JournalReceipt.Run,
-                FromWire(w.JournalReceipt.Position)
+                w.JournalReceipt.Position
             ),
             WirePeerMessage.BodyOneofCase.NotMember => new NotMember(w.NotMember.Version),
             WirePeerMessage.BodyOneofCase.TakeOver => new TakeOver(FromWire(w.TakeOver.Ballot)),
@@ -384,7 +361,6 @@ internal static class WireCodec
             Chosen = p.Chosen.Number,
             First = p.First.Number,
             Last = p.Last.Number,
-            Loss = (WireLoss)p.Loss,
         };
         wire.Entries.AddRange(p.Entries.Select(ToWire));
         wire.Governing.AddRange(p.Governing.Select(ToWire));
@@ -398,47 +374,8 @@ internal static class WireCodec
             First: new Slot(p.First),
             Last: new Slot(p.Last),
             Entries: [.. p.Entries.Select(FromWire)],
-            Governing: [.. p.Governing.Select(FromWire)],
-            Loss: FromWire(p.Loss)
+            Governing: [.. p.Governing.Select(FromWire)]
         );
-
-    // An unknown value counts as the worst loss.
-    private static JournalLoss FromWire(WireLoss loss) =>
-        loss switch
-        {
-            WireLoss.None => JournalLoss.None,
-            WireLoss.Possible => JournalLoss.Possible,
-            _ => JournalLoss.Certain,
-        };
-
-    private static WireWelcome ToWire(Welcome w) =>
-        new()
-        {
-            Incarnation = w.Incarnation,
-            Promised = ToWire(w.Promised),
-            Last = w.Last.Number,
-            Configuration = w.Configuration,
-            Nonce = w.Nonce,
-            IsDamaged = w.IsDamaged,
-            Generation = w.Generation,
-            SenderIncarnation = w.SenderIncarnation,
-        };
-
-    private static Welcome FromWire(WireWelcome w) =>
-        new(
-            w.Incarnation,
-            FromWire(w.Promised),
-            new Slot(w.Last),
-            w.Configuration,
-            w.Nonce,
-            w.IsDamaged,
-            w.Generation,
-            w.SenderIncarnation
-        );
-
-    public static WireJournalPosition ToWire(JournalPosition p) => new() { Generation = p.Generation, Write = p.Write };
-
-    public static JournalPosition FromWire(WireJournalPosition? p) => new(p?.Generation ?? 0, p?.Write ?? 0);
 
     private static WirePing ToWirePing(TimeSpan sentAt, Role replyTo, bool isOrdered) =>
         new()
@@ -518,16 +455,28 @@ internal static class WireCodec
             Alpha = c.Alpha,
             Change = c.Change,
         };
-        wire.Members.AddRange(
-            c.Members.Select(m => new WireMember
-            {
-                Id = m.Id.Value,
-                Kind = (int)m.Kind,
-                Address = m.Address,
-            })
-        );
+        wire.Members.AddRange(c.Members.Select(ToWire));
         return wire;
     }
+
+    private static WireMember ToWire(Member m)
+    {
+        var wire = new WireMember
+        {
+            Id = m.Id.Value,
+            Kind = (int)m.Kind,
+            Address = m.Address,
+        };
+        if (m.Directory is { } directory)
+        {
+            wire.Directory = directory;
+        }
+
+        return wire;
+    }
+
+    private static Member FromWire(WireMember m) =>
+        new(new NodeId(m.Id), (MemberKind)m.Kind, m.Address, m.HasDirectory ? m.Directory : null);
 
     /// <exception cref="InvalidDataException">The configuration is missing or invalid.</exception>
     private static Configuration FromWire(WireConfiguration? c)
@@ -542,7 +491,7 @@ internal static class WireCodec
             return new Configuration(
                 c.Version,
                 c.Alpha,
-                c.Members.Select(m => new Member(new NodeId(m.Id), (MemberKind)m.Kind, m.Address)),
+                c.Members.Select(FromWire),
                 c.Change
             );
         }

@@ -8,11 +8,15 @@ namespace PaxosStore.Simulator;
 /// </summary>
 internal sealed class LoadChecker(Plan plan)
 {
+    // The part of the link's bandwidth that a snapshot must get.
+    private const double MinSnapshotShare = 0.25;
+
     // The arrival time of each value sent, by receiver. A promise's entries count for each sender.
     private readonly Dictionary<(int To, int PromisedBy, Ballot Ballot, Slot Slot), long> _arrivals = [];
     private Ballot _ballot;
     private int _elections;
     private long _lastWriteAt;
+    private long _snapshotBeganAt;
 
     /// <summary>Gets the bound of a link's queue: a window of votes, one of promises, a fetch, and writes.</summary>
     private long MaxQueuedBytes => (2L * plan.Options.PipelineBytes) + ((2L + plan.Clients) * LoadPlans.ValueBytes);
@@ -37,6 +41,9 @@ internal sealed class LoadChecker(Plan plan)
             case Entries m when !ExpectsElection && now > LoadPlans.FaultAt:
                 RecordValues(to, _ballot, m.First, m.Values.Length, arrival, now);
                 break;
+            case SnapshotPiece { Index: 0 }:
+                _snapshotBeganAt = now;
+                break;
             case Promise m:
                 foreach (var entry in m.Entries)
                 {
@@ -44,6 +51,24 @@ internal sealed class LoadChecker(Plan plan)
                 }
 
                 break;
+        }
+    }
+
+    public void OnInstalled(int node, int bytes, long now)
+    {
+        var share = bytes * 1e6 / (now - _snapshotBeganAt) / plan.Extras.Bandwidths![node];
+        if (share < MinSnapshotShare)
+        {
+            throw new ViolationException("slow catch-up", $"the snapshot for n{node + 1} used {share:P0} of the link");
+        }
+    }
+
+    /// <summary>Checks the memory of a follower's votes that are not chosen: its limit, and a window beyond it.</summary>
+    public void OnVoted(int node, long unchosenBytes)
+    {
+        if (unchosenBytes > plan.Options.LogMemoryBytes + (2 * plan.Options.PipelineBytes))
+        {
+            throw new ViolationException("unbounded log", $"n{node + 1} can't evict {unchosenBytes} B of votes");
         }
     }
 

@@ -25,6 +25,13 @@ internal sealed partial class ProtocolChecker
 
     private int _alpha => Newest.Alpha;
 
+    /// <summary>Sets the first configuration. Nothing is chosen yet.</summary>
+    public void OnFounded(Configuration first)
+    {
+        _governing.Clear();
+        _governing.Add(new EffectiveConfiguration(_origin.Next, first));
+    }
+
     /// <summary>Returns the configuration that governs a slot.</summary>
     public Configuration GetConfigurationAt(Slot slot)
     {
@@ -63,7 +70,7 @@ internal sealed partial class ProtocolChecker
 
     private void MoveWatermark()
     {
-        while (_watermark.Number < _slots.Count && GetSlotFacts(_watermark.Next) is { Chosen: { } value })
+        while (_watermark - _origin < _slots.Count && GetSlotFacts(_watermark.Next) is { Chosen: { } value })
         {
             _watermark = _watermark.Next;
             if (value.Next is not { } next || next.Version != Newest.Version + 1)
@@ -168,9 +175,9 @@ internal sealed partial class ProtocolChecker
     /// </summary>
     public void CheckSnapshot(int node, Snapshot snapshot, INodeState state)
     {
-        var facts = snapshot.Slot == Slot.Zero ? new SlotFacts() : GetSlotFacts(snapshot.Slot);
         Check(
-            facts.State == state.Digest && state.Applied == snapshot.Slot.Number,
+            (snapshot.Slot == _origin || GetSlotFacts(snapshot.Slot).State == state.Digest)
+                && state.Applied == snapshot.Slot.Number,
             "snapshot differs from the log",
             $"n{node + 1} at {snapshot.Slot}"
         );
@@ -188,7 +195,7 @@ internal sealed partial class ProtocolChecker
             "base beyond what is chosen",
             $"n{node + 1} begins after {found.Through}, chosen is {_watermark}"
         );
-        var logTime = found.Through == Slot.Zero ? TimeSpan.Zero : GetSlotFacts(found.Through).LogTime;
+        var logTime = found.Through <= _origin ? TimeSpan.Zero : GetSlotFacts(found.Through).LogTime;
         Check(
             found.Clock.Time == logTime,
             "base with another log time",
@@ -200,7 +207,7 @@ internal sealed partial class ProtocolChecker
             && _governing
                 .Where(g => g.From >= first && g.From + -g.Configuration.Alpha <= found.Through)
                 .All(found.Configurations.Contains)
-            && (first <= found.Through.Next || _governing[0].From != first);
+            && (first <= found.Through.Next || found.Through < _origin || _governing[0].From != first);
         Check(
             all,
             "base with wrong configurations",
@@ -212,7 +219,7 @@ internal sealed partial class ProtocolChecker
     {
         var facts = _nodes[node];
         Check(
-            facts.Base <= facts.Snapshot || facts.HasLogGap,
+            facts.Base <= facts.Snapshot || facts.IsLost,
             "hole between snapshot and log",
             $"n{node + 1} has a snapshot of {facts.Snapshot}, its log begins after {facts.Base}"
         );

@@ -31,20 +31,16 @@ internal sealed partial class ProtocolChecker
                 }
                 else
                 {
-                    // A node in doubt cannot know its earlier ballots. Another check forbids it to lead under one.
                     Check(
-                        before == incarnation || _nodes[node].IsInDoubt,
+                        before == incarnation,
                         "ballot used twice",
                         $"n{node + 1} prepares {m.Ballot} again after a restart"
                     );
                 }
 
                 break;
-            case Hello { Generation: > 0 } when _nodes[node] is { Admitted: true, IsInDoubt: false } facts:
-                facts.HasUnrecordedRepair = true;
-                break;
             case Promise m:
-                CheckMayAcknowledge(node, m.Ballot, m.Loss != JournalLoss.None);
+                CheckMayAcknowledge(node, m.Ballot);
                 var onDisk = _nodes[node].DurablePromise;
                 Check(onDisk >= m.Ballot, "said before durable", $"n{node + 1} promises {m.Ballot}, on disk {onDisk}");
                 break;
@@ -54,6 +50,7 @@ internal sealed partial class ProtocolChecker
                 break;
             case Confirm { Number: > 0 } m:
                 _asked[(m.Ballot, m.Number)] = (m.Chosen, now);
+                OnCalledDone(m.DoneVersion);
                 break;
             case Confirmed { Number: > 0 } m:
                 var lacked = _nodes[node].MinLag;
@@ -66,7 +63,7 @@ internal sealed partial class ProtocolChecker
                 OnAnnounced(node, m.Chosen);
                 break;
             case Accepted m:
-                CheckMayAcknowledge(node, m.Ballot, m.Loss != JournalLoss.None);
+                CheckMayAcknowledge(node, m.Ballot);
                 OnVoted(node, m);
                 break;
         }
@@ -76,7 +73,7 @@ internal sealed partial class ProtocolChecker
     public void OnEvicted(int node, Slot through)
     {
         var facts = _nodes[node];
-        if (through > facts.DurableChosen)
+        if (through > facts.DurableChosen && !facts.IsLost)
         {
             throw new ViolationException(
                 "evicted before durable",
@@ -117,32 +114,16 @@ internal sealed partial class ProtocolChecker
     }
 
     /// <summary>Checks that an acceptor may promise or accept a ballot.</summary>
-    private void CheckMayAcknowledge(int node, Ballot ballot, bool isInDoubt)
+    private void CheckMayAcknowledge(int node, Ballot ballot)
     {
         var facts = _nodes[node];
-        Check(!facts.Wiped, "wiped node votes", $"n{node + 1} speaks for {ballot} although its journal was lost");
-        Check(facts.Admitted || isInDoubt, "votes before it is admitted", $"n{node + 1} speaks for {ballot}");
-
-        // A node that has not caught up may not know the proposer of a lost promise. Its replies in doubt count only
-        // with those of all voters, which include that proposer.
-        if (isInDoubt && facts.HasLostRecords && ballot < facts.HighestAcknowledged)
-        {
-            return;
-        }
-
+        Check(!facts.IsLost, "lost directory votes", $"n{node + 1} speaks for {ballot} although it has lost records");
         Check(
             ballot >= facts.HighestAcknowledged,
             "promise taken back",
             $"n{node + 1} says {ballot} after {facts.HighestAcknowledged}"
         );
-        if (ballot.Node.Value == (ulong)node + 1)
-        {
-            facts.AcknowledgedOwn = ballot;
-        }
-        else
-        {
-            facts.AcknowledgedOthers[ballot.Node] = ballot;
-        }
+        facts.HighestAcknowledged = ballot;
     }
 
     private void OnProposed(int node, long tenure, Accept m, long now)
@@ -161,7 +142,7 @@ internal sealed partial class ProtocolChecker
                     $"n{node + 1} under {m.Ballot} in {configuration}, which governs from {from}"
                 );
                 var promised = BitOperations.PopCount(
-                    GetNodeMask(n => n.Promised >= m.Ballot) & GetVoterMask(configuration)
+                    GetNodeMask(n => n.DurablePromise >= m.Ballot) & GetVoterMask(configuration)
                 );
                 Check(
                     promised >= configuration.QuorumSize,

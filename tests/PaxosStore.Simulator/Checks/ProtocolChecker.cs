@@ -20,14 +20,16 @@ internal sealed partial class ProtocolChecker
 {
     private readonly List<SlotFacts> _slots = [];
     private readonly NodeFacts[] _nodes;
-    private readonly Func<Ballot, bool> _isLeading;
 
-    public ProtocolChecker(Plan plan, Configuration first, Func<Ballot, bool> leads)
+    // The slot of the state from which the cluster was founded.
+    private readonly Slot _origin;
+
+    public ProtocolChecker(Plan plan, Configuration first)
     {
         _clock = new ClockCheck(plan);
-        _isLeading = leads;
         _nodes = [.. Enumerable.Range(0, plan.Nodes).Select(_ => new NodeFacts())];
-        _governing.Add(new EffectiveConfiguration(Slot.Zero.Next, first));
+        _origin = _watermark = _announcedSlot = new Slot(plan.Extras.Origin);
+        OnFounded(first);
     }
 
     /// <summary>Slots chosen so far.</summary>
@@ -52,7 +54,7 @@ internal sealed partial class ProtocolChecker
     public void OnDurable(int node, JournalRecord record, long now)
     {
         var facts = _nodes[node];
-        switch (record)
+        switch (facts.IsLost ? null : record)
         {
             case PromiseRecord r:
                 Check(
@@ -60,7 +62,7 @@ internal sealed partial class ProtocolChecker
                     "promise goes back on disk",
                     $"n{node + 1} {r.Ballot} after {facts.DurablePromise}"
                 );
-                OnPromised(facts, r.Ballot);
+                facts.DurablePromise = r.Ballot;
                 break;
             case AcceptRecord r:
                 Check(
@@ -68,7 +70,7 @@ internal sealed partial class ProtocolChecker
                     "vote below the promise on disk",
                     $"n{node + 1} {r.Ballot} at {r.Slot} under {facts.DurablePromise}"
                 );
-                OnPromised(facts, r.Ballot);
+                facts.DurablePromise = r.Ballot;
                 facts.Hold(r.Slot, r.Ballot, r.Value);
                 CountVote(node, r, now);
                 break;
@@ -89,57 +91,12 @@ internal sealed partial class ProtocolChecker
                     "promise goes back on disk",
                     $"n{node + 1} {r.Promised} after {facts.DurablePromise}"
                 );
-                OnPromised(facts, r.Promised);
-                foreach (var met in r.Peers)
-                {
-                    facts.Met.Add((met.Node, met.Incarnation));
-                }
-
+                facts.DurablePromise = r.Promised;
                 facts.Base = Slot.Max(facts.Base, r.Base.Through);
                 facts.DurableChosen = Slot.Max(facts.DurableChosen, r.Chosen);
                 CheckBase(node, r.Base);
                 CheckContiguous(node);
                 break;
-            case PeerIncarnationRecord r:
-                facts.Met.Add((r.Node, r.Incarnation));
-                break;
-            case LossRecord r:
-                Check(
-                    r.Loss == JournalLoss.Possible
-                        || !facts.Admitted
-                        || facts.HasLostAdmission
-                        || facts.HasUnrecordedRepair,
-                    "loss without cause",
-                    $"n{node + 1} takes its intact journal for an old one"
-                );
-                facts.IsInDoubt = true;
-                facts.HasUnrecordedRepair = false;
-                break;
-            case AdmittedRecord:
-                Check(
-                    facts.DurableChosen >= facts.MustKnowChosen,
-                    "admitted before it has learned",
-                    $"n{node + 1} has recorded {facts.DurableChosen} as chosen, not {facts.MustKnowChosen}"
-                );
-                facts.IsInDoubt = false;
-                var returns = !facts.Admitted && facts.HasLostRecords;
-                facts.Admitted = true;
-                facts.HasLostRecords = false;
-                if (returns)
-                {
-                    CheckDisks();
-                }
-
-                break;
-        }
-    }
-
-    private static void OnPromised(NodeFacts facts, Ballot ballot)
-    {
-        facts.DurablePromise = ballot;
-        if (ballot > facts.Promised)
-        {
-            facts.Promised = ballot;
         }
     }
 
@@ -153,11 +110,8 @@ internal sealed partial class ProtocolChecker
             $"n{node + 1} at {r.Slot} under {r.Ballot}"
         );
         proposal!.Voters |= 1UL << node;
-        proposal.Lost &= ~(1UL << node);
-        var counted = _isLeading(r.Ballot) ? proposal.Lost : proposal.Lost & (1UL << ((int)r.Ballot.Node.Value - 1));
-        var votes = proposal.Voters | counted;
         var configuration = GetConfigurationAt(r.Slot);
-        if (BitOperations.PopCount(votes & GetVoterMask(configuration)) < configuration.QuorumSize)
+        if (BitOperations.PopCount(proposal.Voters & GetVoterMask(configuration)) < configuration.QuorumSize)
         {
             return;
         }
@@ -179,9 +133,9 @@ internal sealed partial class ProtocolChecker
 
     /// <summary>
     /// Checks a record that a node hands to its journal. The record must not contradict what the node has promised to
-    /// others, unless the node has lost that promise and votes in doubt.
+    /// others.
     /// </summary>
-    public void CheckSubmittedRecord(int node, JournalRecord record, Acceptor acceptor)
+    public void CheckSubmittedRecord(int node, JournalRecord record)
     {
         if (record is not AcceptRecord r)
         {
@@ -189,7 +143,7 @@ internal sealed partial class ProtocolChecker
         }
 
         Check(
-            r.Ballot >= _nodes[node].HighestAcknowledged || (!acceptor.IsAdmitted && _nodes[node].HasLostRecords),
+            r.Ballot >= _nodes[node].HighestAcknowledged,
             "vote below what was promised to others",
             $"n{node + 1} {r.Ballot} at {r.Slot} after {_nodes[node].HighestAcknowledged}"
         );
@@ -212,21 +166,15 @@ internal sealed partial class ProtocolChecker
     }
 
     /// <summary>
-    /// Checks after a crash that no quorum of admitted voters lacks a chosen value. This suffices, because the next
+    /// Checks after a crash that no quorum of intact voters lacks a chosen value. This suffices, because the next
     /// leader asks a quorum of every configuration that governs a slot it does not hold, and an acceptor that has
     /// truncated a slot refuses a proposer that lacks it.
     /// </summary>
     public void CheckDisks()
     {
-        for (var slot = new Slot(1); slot.Number <= _slots.Count; slot = slot.Next)
+        foreach (var (slot, facts) in GetChosenSlots())
         {
-            var facts = GetSlotFacts(slot);
-            if (facts.Chosen is null)
-            {
-                continue;
-            }
-
-            var ignorant = GetNodeMask(n => n.Admitted && slot > n.Base && !n.Holds(slot, facts));
+            var ignorant = GetNodeMask(n => !n.IsLost && slot > n.Base && !n.Holds(slot, facts));
             var isSafe = From(slot)
                 .Any(g =>
                     BitOperations.PopCount(ignorant & GetVoterMask(g.Configuration)) < g.Configuration.QuorumSize
@@ -244,114 +192,21 @@ internal sealed partial class ProtocolChecker
         }
     }
 
-    /// <summary>
-    /// Returns whether every chosen value stays safe, and on some disk, if a node loses its journal (or only its
-    /// snapshots).
-    /// </summary>
-    public bool CouldLose(int node, bool journal, ulong gone)
+    /// <summary>Checks that some nodes together hold every chosen value on their disks.</summary>
+    public void CheckHeldBy(ulong nodes)
     {
-        for (var slot = new Slot(1); slot.Number <= _slots.Count; slot = slot.Next)
+        foreach (var (slot, facts) in GetChosenSlots())
         {
-            var facts = GetSlotFacts(slot);
-            if (facts.Chosen is null)
-            {
-                continue;
-            }
-
-            var loses = 1UL << node;
-            if ((GetNodeMask(n => n.Holds(slot, facts)) & ~gone & ~loses & GetVoterMask(Newest)) == 0)
-            {
-                return false;
-            }
-
-            var ignorant = GetNodeMask(n => n.Admitted && slot > n.Base && !n.Holds(slot, facts)) & ~loses;
-            if (
-                journal
-                && !From(slot)
-                    .Any(g =>
-                        BitOperations.PopCount(ignorant & GetVoterMask(g.Configuration)) < g.Configuration.QuorumSize
-                    )
-            )
-            {
-                return false;
-            }
-        }
-
-        return true;
-    }
-
-    /// <summary>Returns whether these nodes together hold every chosen value on their disks.</summary>
-    public bool HoldAll(ulong nodes)
-    {
-        for (var slot = new Slot(1); slot.Number <= _slots.Count; slot = slot.Next)
-        {
-            var facts = GetSlotFacts(slot);
-            if (facts.Chosen is not null && (GetNodeMask(n => n.Holds(slot, facts)) & nodes) == 0)
-            {
-                return false;
-            }
-        }
-
-        return true;
-    }
-
-    /// <summary>
-    /// Records that a node's journal is lost or damaged. The caller reports the records that are left through
-    /// <see cref="OnDurable"/>.
-    /// </summary>
-    public void OnRecordsLost(int node, bool wiped)
-    {
-        var facts = _nodes[node];
-        var bit = 1UL << node;
-        RememberShared(node);
-        foreach (var other in _nodes)
-        {
-            other.Shared.Remove(new NodeId((ulong)node + 1));
-        }
-
-        foreach (var proposal in _slots.SelectMany(s => s.Proposals).Where(p => (p.Voters & bit) != 0))
-        {
-            proposal.Voters &= ~bit;
-            proposal.Lost |= bit;
-        }
-
-        foreach (
-            var ballot in _preparedBy
-                .Keys.Where(b => b.Node.Value == (ulong)node + 1 && !_tenures.ContainsKey(b))
-                .ToArray()
-        )
-        {
-            _preparedBy.Remove(ballot);
-        }
-
-        facts.Wiped |= wiped && facts.Admitted && HadVote(new NodeId((ulong)node + 1));
-        facts.HasLostRecords = !wiped && (facts.HasLostRecords || facts.Admitted);
-        facts.Forget();
-        if (wiped)
-        {
-            facts.Snapshot = Slot.Zero;
-            facts.HasLogGap = false;
+            Check(
+                (GetNodeMask(n => !n.IsLost && n.Holds(slot, facts)) & nodes) != 0,
+                "chosen value lost",
+                $"{slot} is on none of the disks of {FormatNodes(nodes)}, which are a majority"
+            );
         }
     }
 
-    private void RememberShared(int node)
-    {
-        for (var slot = new Slot(1); slot.Number <= _slots.Count; slot = slot.Next)
-        {
-            if (_nodes[node].Held(slot) is null)
-            {
-                continue;
-            }
-
-            for (var other = 0; other < _nodes.Length; other++)
-            {
-                if (other != node && _nodes[other].Held(slot) is not null)
-                {
-                    _nodes[node].Shared[new NodeId((ulong)other + 1)] = slot;
-                }
-            }
-        }
-    }
+    private IEnumerable<(Slot Slot, SlotFacts Facts)> GetChosenSlots() =>
+        _slots.Select((facts, i) => (Slot: _origin + i + 1, Facts: facts)).Where(slot => slot.Facts.Chosen is not null);
 
     private ulong GetNodeMask(Func<NodeFacts, bool> condition)
     {
@@ -369,7 +224,8 @@ internal sealed partial class ProtocolChecker
 
     private SlotFacts GetSlotFacts(Slot slot)
     {
-        var index = (int)slot.Number - 1;
+        Check(slot > _origin, "slot before the log", $"{slot} precedes {_origin}");
+        var index = checked((int)(slot - _origin - 1));
         while (_slots.Count <= index)
         {
             _slots.Add(new SlotFacts());

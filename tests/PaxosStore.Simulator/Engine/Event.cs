@@ -74,10 +74,9 @@ internal sealed class Counters
     public long Void { get; set; }
     public long Joined { get; set; }
     public long Removed { get; set; }
-    public long JournalsLost { get; set; }
+    public long Outdated { get; set; }
     public long QuorumsLost { get; set; }
-    public long Readmitted { get; set; }
-    public long Doubts { get; set; }
+    public long TornWrites { get; set; }
     public long OldImages { get; set; }
     public long WatchEvents { get; set; }
 
@@ -112,9 +111,8 @@ internal sealed class Counters
         Void = Void + o.Void;
         Joined = Joined + o.Joined;
         Removed = Removed + o.Removed;
-        JournalsLost = JournalsLost + o.JournalsLost;
-        Readmitted = Readmitted + o.Readmitted;
-        Doubts = Doubts + o.Doubts;
+        Outdated = Outdated + o.Outdated;
+        TornWrites = TornWrites + o.TornWrites;
         OldImages = OldImages + o.OldImages;
         QuorumsLost = QuorumsLost + o.QuorumsLost;
         WatchEvents = WatchEvents + o.WatchEvents;
@@ -128,7 +126,7 @@ internal sealed class Counters
                 WatchEvents > 0 ? $", events watched {WatchEvents:N0}" : ""
             )}
             faults: crashes {Crashes:N0} (records lost {RecordsLost:N0}), pauses {Pauses:N0}, partitions {Partitions:N0}, disk {DiskFaults:N0}, clock {ClockFaults:N0}
-            snapshots: taken {Snapshots:N0}, installed {Installed:N0}, log cut {Cuts:N0}, journal reads {JournalReads:N0}; storage: damaged {Damaged:N0}, in doubt {Doubts:N0}, old images {OldImages:N0} (readmitted {Readmitted:N0}), wiped {Wiped:N0} (stopped {JournalsLost:N0}), quorums lost {QuorumsLost:N0}
+            snapshots: taken {Snapshots:N0}, installed {Installed:N0}, log cut {Cuts:N0}, journal reads {JournalReads:N0}; storage: damaged {Damaged:N0}, torn {TornWrites:N0}, old images {OldImages:N0} (noticed {Outdated:N0}), wiped {Wiped:N0}, quorums lost {QuorumsLost:N0}
             members: changes {Changes:N0}, void {Void:N0}, joined {Joined:N0}, removed {Removed:N0}
             messages {Messages:N0}: dropped {Dropped:N0}, duplicated {Duplicated:N0}, late {Late:N0}, cut off {Cut:N0}, while a disk was behind {DroppedByBacklog:N0}
             """;

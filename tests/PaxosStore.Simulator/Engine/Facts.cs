@@ -14,14 +14,8 @@ internal sealed class Proposal(Ballot ballot, Value value, long proposedAt)
     /// <summary>When this value was first proposed for the slot, under any ballot.</summary>
     public long ProposedAt { get; } = proposedAt;
 
-    /// <summary>Nodes with this vote on disk.</summary>
+    /// <summary>Nodes that have had this vote on disk.</summary>
     public ulong Voters { get; set; }
-
-    /// <summary>
-    /// Nodes that had this vote on disk and lost it. The ballot's leader may still count them, and learners still count
-    /// the leader's own vote.
-    /// </summary>
-    public ulong Lost { get; set; }
 }
 
 /// <summary>The checker's record of one slot.</summary>
@@ -82,67 +76,17 @@ internal sealed class SlotFacts
 /// </summary>
 internal sealed class NodeFacts
 {
-    private readonly List<(Ballot Ballot, Value? Value)> _votes = [];
+    private readonly Dictionary<long, (Ballot Ballot, Value Value)> _votes = [];
 
     public Ballot DurablePromise { get; set; }
 
-    /// <summary>Gets or sets the highest promise that was ever on this node's disks.</summary>
-    public Ballot Promised { get; set; }
-
-    /// <summary>Gets or sets the highest of the node's own ballots that it has promised or accepted.</summary>
-    public Ballot AcknowledgedOwn { get; set; }
-
-    /// <summary>Gets the highest ballot that this node has promised or accepted, for each other proposer.</summary>
-    public Dictionary<NodeId, Ballot> AcknowledgedOthers { get; } = [];
-
-    public Ballot HighestAcknowledged
-    {
-        get
-        {
-            var highest = AcknowledgedOwn;
-            foreach (var ballot in AcknowledgedOthers.Values)
-            {
-                if (ballot > highest)
-                {
-                    highest = ballot;
-                }
-            }
-
-            return highest;
-        }
-    }
-
-    /// <summary>Gets or sets whether the node's journal records its admission as a voter.</summary>
-    public bool Admitted { get; set; }
+    public Ballot HighestAcknowledged { get; set; }
 
     /// <summary>
-    /// Gets or sets whether the node lost the journal with which it was admitted, and so must never vote again.
+    /// Gets or sets whether a fault has taken records from the node, which must never vote again. The other facts then
+    /// describe its disk before the fault.
     /// </summary>
-    public bool Wiped { get; set; }
-
-    /// <summary>Gets or sets whether the node has lost journal records since it was admitted.</summary>
-    public bool HasLostRecords { get; set; }
-
-    /// <summary>Gets or sets whether the node's journal withdraws its admission, with or without a real loss.</summary>
-    public bool IsInDoubt { get; set; }
-
-    /// <summary>Gets or sets whether the node lost its first admission record, and so started as a new one.</summary>
-    public bool HasLostAdmission { get; set; }
-
-    /// <summary>
-    /// Gets or sets whether the node has told its peers of a repair that its journal does not record yet. They make it
-    /// repeat the repair, even if a crash leaves its journal readable.
-    /// </summary>
-    public bool HasUnrecordedRepair { get; set; }
-
-    /// <summary>Gets or sets the slot that the journal must record as chosen before the next admission.</summary>
-    public Slot MustKnowChosen { get; set; }
-
-    /// <summary>
-    /// For each other node, the highest slot in which both had voted when this node lost its journal. This node must
-    /// learn that slot before voting again.
-    /// </summary>
-    public Dictionary<NodeId, Slot> Shared { get; } = [];
+    public bool IsLost { get; set; }
 
     /// <summary>Gets or sets the slot after which the node's durable log begins.</summary>
     public Slot Base { get; set; }
@@ -159,35 +103,11 @@ internal sealed class NodeFacts
     /// <summary>Gets or sets the slot of the node's newest intact snapshot.</summary>
     public Slot Snapshot { get; set; }
 
-    /// <summary>Gets or sets whether snapshot damage has left a gap between the snapshot and the log.</summary>
-    public bool HasLogGap { get; set; }
+    public void Hold(Slot slot, Ballot ballot, Value value) => _votes[slot.Number] = (ballot, value);
 
-    /// <summary>Gets all peer incarnations that the node has ever recorded on disk.</summary>
-    public HashSet<(NodeId Node, ulong Incarnation)> Met { get; } = [];
+    public void DropVote(Slot slot) => _votes.Remove(slot.Number);
 
-    public void Hold(Slot slot, Ballot ballot, Value value)
-    {
-        var index = (int)slot.Number - 1;
-        while (_votes.Count <= index)
-        {
-            _votes.Add(default);
-        }
-
-        _votes[index] = (ballot, value);
-    }
-
-    public void DropVote(Slot slot)
-    {
-        if (slot.Number <= _votes.Count)
-        {
-            _votes[(int)slot.Number - 1] = default;
-        }
-    }
-
-    public (Ballot Ballot, Value Value)? Held(Slot slot) =>
-        slot.Number <= _votes.Count && _votes[(int)slot.Number - 1] is { Value: { } value } vote
-            ? (vote.Ballot, value)
-            : null;
+    public (Ballot Ballot, Value Value)? Held(Slot slot) => _votes.TryGetValue(slot.Number, out var vote) ? vote : null;
 
     /// <summary>Returns whether a restart would find the chosen value of a slot, as a vote or in a snapshot.</summary>
     public bool Holds(Slot slot, SlotFacts facts) =>
@@ -196,20 +116,6 @@ internal sealed class NodeFacts
             : Held(slot) is { } held
                 && (held.Ballot >= facts.ChosenUnder || slot <= DurableChosen)
                 && held.Value.Equals(facts.Chosen);
-
-    /// <summary>Records that the node's journal is lost or was set aside.</summary>
-    public void Forget()
-    {
-        _votes.Clear();
-        DurablePromise = Ballot.None;
-        AcknowledgedOwn = Ballot.None;
-        Admitted = false;
-        IsInDoubt = false;
-        MustKnowChosen = Slot.Zero;
-        Base = Slot.Zero;
-        DurableChosen = Slot.Zero;
-        Evicted = Slot.Zero;
-    }
 }
 
 /// <summary>

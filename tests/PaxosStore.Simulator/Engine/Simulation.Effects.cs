@@ -22,12 +22,14 @@ internal sealed partial class Simulation
             _checker.OnEvicted(node.Index, node.Acceptor.Evicted);
         }
 
-        if (!node.AdmissionNoted && node.Acceptor.IsAdmissionRecorded)
+        if (role == Role.Learner)
         {
-            RecordAdmission(node);
+            node.AddRoutes(node.Learner.ActiveConfigurations);
         }
-
-        node.AdmissionNoted = node.Acceptor.IsAdmissionRecorded;
+        else if (role == Role.Acceptor && !node.WasLeading)
+        {
+            _loadChecker?.OnVoted(node.Index, node.Acceptor.UnchosenBytes);
+        }
 
         if (!ready.RecordsToWrite.IsEmpty)
         {
@@ -82,7 +84,7 @@ internal sealed partial class Simulation
         if (ready.PieceToStore is { } piece)
         {
             After(
-                DrawStorageDelay(node, 1),
+                DrawStorageDelay(node, 1) + (_defects.Flow == FlowDefect.PiecesWaitForTick ? TickInterval : 0),
                 new Event(EventKind.PieceStored, Node: node.Index, Incarnation: node.Incarnation, Message: piece)
             );
         }
@@ -130,7 +132,7 @@ internal sealed partial class Simulation
     {
         foreach (var record in records)
         {
-            _checker.CheckSubmittedRecord(node.Index, record, node.Acceptor);
+            _checker.CheckSubmittedRecord(node.Index, record);
         }
 
         node.WriteInProgress = _defects.BaseWithoutPromise
@@ -195,14 +197,8 @@ internal sealed partial class Simulation
     {
         foreach (var record in records)
         {
-            // A node with an old image repeats an admission that no longer holds when it truncates its log.
-            if (record is not AdmittedRecord || !node.HasOldImage)
-            {
-                _checker.OnDurable(node.Index, record, _now);
-            }
-
+            _checker.OnDurable(node.Index, record, _now);
             _trace.RecordDurable(_now, node.Index, record);
-            node.HasOldImage &= record is not LossRecord;
         }
     }
 
@@ -216,7 +212,7 @@ internal sealed partial class Simulation
         {
             SendLocally(node, from, outgoing.Role, outgoing.Message);
         }
-        else
+        else if ((node.Routes & (1UL << to)) != 0)
         {
             SendRemotely(node.Index, to, outgoing.Role, outgoing.Message);
         }
@@ -355,6 +351,16 @@ internal sealed partial class Simulation
         After(downFor, new Event(EventKind.Restart, Node: node.Index, Incarnation: node.Incarnation));
     }
 
+    private Ending DrawEnding(bool tears)
+    {
+        if (tears)
+        {
+            return Ending.TornWrite;
+        }
+
+        return _faultRandom.Below(3) == 0 ? Ending.PowerFailure : Ending.Kill;
+    }
+
     private void Die(SimNode node, bool tears = false)
     {
         var inProgress = node.WriteInProgress;
@@ -381,9 +387,8 @@ internal sealed partial class Simulation
         OnDurable(node, kept);
         if (_defects.JournalLostAtRestart)
         {
-            _checker.OnRecordsLost(node.Index, wiped: false);
-            node.Journal.Replace([new AdmittedRecord()]);
-            _checker.OnDurable(node.Index, new AdmittedRecord(), _now);
+            _checker[node.Index].IsLost = true;
+            node.Journal.Replace([]);
         }
 
         _checker.CheckDisks();

@@ -45,6 +45,9 @@ internal sealed partial class Simulation
                 }
 
                 break;
+            case FaultKind.CrashFollower when _nodes[(target + fault.Arg) % _plan.Voters] is { Up: true } follower:
+                Crash(follower, fault.For);
+                break;
             case FaultKind.PowerLoss or FaultKind.TornWrites:
                 foreach (var n in _nodes.Where(n => n.Up))
                 {
@@ -98,12 +101,11 @@ internal sealed partial class Simulation
             case FaultKind.JournalDamage
             or FaultKind.SnapshotDamage
             or FaultKind.Wipe
-            or FaultKind.LastRecordDamage
             or FaultKind.OldImage:
                 InjectStorageFault(node, fault);
                 break;
-            case FaultKind.DiskCopy:
-                CopyDisk(node);
+            case FaultKind.DiskCopy when node.Up && _checker[node.Index].DurablePromise > Ballot.None:
+                node.Journal.TakeImage();
                 break;
         }
     }

@@ -10,7 +10,7 @@ namespace PaxosStore.Simulator;
 /// </summary>
 internal sealed partial class Simulation
 {
-    private const ulong ClusterId = 1;
+    private const ulong Founding = 1;
     private const long MinSilence = 2 * Plan.ElectionTimeout;
 
     private readonly List<Host> _hosts = [];
@@ -19,13 +19,15 @@ internal sealed partial class Simulation
 
     // The slot in which each member has published its name.
     private readonly Dictionary<NodeId, long> _publishedAt = [];
-    private readonly HashSet<NodeId> _admittedBeforeWipe = [];
+    private readonly HashSet<Host> _wipedBeforeFounding = [];
+    private ulong _clusterId;
+    private ulong _lastDirectory = Extras.MaxNodes;
     private ulong _runs;
     private ulong _joinChanges;
 
     private bool HasHosts => _plan.Hosts > 0;
 
-    private IEnumerable<SimNode> UnusedNodes => _nodes.Where(n => !_checker.WasMember(n.Id, long.MaxValue));
+    private IEnumerable<SimNode> UnusedNodes => _nodes.Where(n => n.Identity is null && !_checker.WasMember(n.Id, long.MaxValue));
 
     private int PlaceOf(int node) => HasHosts && _hostOf.TryGetValue(node, out var host) ? host.Index : node;
 
@@ -33,9 +35,12 @@ internal sealed partial class Simulation
 
     private void StartHosts()
     {
+        _clusterId = _plan.Extras.Fresh ? 0UL : 1;
         for (var i = 0; i < _plan.Hosts; i++)
         {
-            var host = AddHost($"m{i + 1}");
+            var host = new Host(i) { Directory = (ulong)i + 1 };
+            _hosts.Add(host);
+            After(_storageRandom.Below((int)Plan.Heartbeat), new Event(EventKind.HostTick, Node: i));
             host.StartsAt = _storageRandom.Below(Plan.Pick(_storageRandom, 1, 1, 6) * (int)Plan.ElectionTimeout);
             if (i >= _plan.Voters)
             {
@@ -52,14 +57,6 @@ internal sealed partial class Simulation
         }
     }
 
-    private Host AddHost(string name)
-    {
-        var host = new Host(_hosts.Count, name);
-        _hosts.Add(host);
-        After(_storageRandom.Below((int)Plan.Heartbeat), new Event(EventKind.HostTick, Node: host.Index));
-        return host;
-    }
-
     private void TickHost(Host host)
     {
         After(Plan.Heartbeat, new Event(EventKind.HostTick, Node: host.Index));
@@ -72,17 +69,45 @@ internal sealed partial class Simulation
         {
             ReportStatus(host, member);
         }
-        else if (host.Member is { Gone: StopReason.JournalLost })
-        {
-            // A voter that missed the question has met an earlier run of this member. The error message says to delete
-            // the directory.
-            EmptyDisk(host, Plan.ElectionTimeout);
-        }
         else if (host.Member is null && _now >= host.StartsAt)
         {
             host.Attempt ??= CreateAttempt(host);
             Take(host, host.Attempt.Tick(HostClock));
         }
+
+        Administer(host);
+    }
+
+    /// <summary>Gives the hosts that are no founders their votes: it adds one in advance, and promotes the other.</summary>
+    private void Administer(Host host)
+    {
+        var newest = _checker.Newest;
+        var member = newest.Members.FirstOrDefault(m => m.Address == host.Address);
+        if (host.Index < _plan.Voters || LeaderIndex() is not (>= 0 and var leader))
+        {
+            return;
+        }
+
+        if (member is { Kind: MemberKind.NonVoting } && !_guarantees.IsLost(member))
+        {
+            Request(_nodes[leader], newest.With(member.Id, MemberKind.Voter));
+        }
+        else if (member is null && !JoinsByItself(host) && FindNextMember(host) is { } spare)
+        {
+            _hostOf[spare.Index] = host;
+            var added = new Member(spare.Id, MemberKind.Candidate, host.Address);
+            Request(_nodes[leader], newest.With(newest.Members.Add(added), change: 0));
+        }
+    }
+
+    private static bool JoinsByItself(Host host) => host.Index % 2 == 0;
+
+    private void Request(SimNode leader, Configuration next)
+    {
+        // The server draws a new ID for each attempt, which also identifies the change.
+        next = new Configuration(next.Version, next.Alpha, next.Members, ++_joinChanges);
+        _checker.OnChangeRequested(next);
+        SendFromClient(leader, leader.Id, new Reconfigure(0, next));
     }
 
     private void ReportStatus(Host host, SimNode member)
@@ -108,13 +133,16 @@ internal sealed partial class Simulation
     private JoinAttempt CreateAttempt(Host host)
     {
         var isFounder = host.Index < _plan.Voters;
-        var request = new JoinRequest("token", host.Name, host.Address, ++_runs)
+        var request = new JoinRequest("token", host.Name, host.Address, host.Directory, ++_runs)
         {
-            Founds = isFounder ? ClusterId : null,
+            Founding = isFounder && !host.HasDamagedData ? Founding : null,
             AllowsChange = true,
-            WantsToBeAdded = !isFounder && host.Index < _plan.Hosts,
+            WantsToBeAdded = !isFounder && JoinsByItself(host),
         };
-        return new JoinAttempt(request, _hosts.Take(_plan.Voters).Select(peer => peer.Address), _plan.Options);
+
+        // A sole founder whose data is damaged finds the later members in that data.
+        var peers = _hosts.Take(host.HasDamagedData ? _plan.Hosts : _plan.Voters).Select(peer => peer.Address);
+        return new JoinAttempt(request, peers, _plan.Options) { ListenTime = 3 * _plan.Options.HeartbeatInterval };
     }
 
     private void Take(Host host, JoinStep step)
@@ -128,12 +156,14 @@ internal sealed partial class Simulation
                 }
 
                 break;
-            case JoinStep.Found:
-                StartOn(host, _nodes[host.Index], LogBase.Initial(_initialConfiguration), joinedAt: null);
+            case JoinStep.Found founding:
+                Found(host, founding);
                 break;
+            case JoinStep.Enter place when place.Cluster.Id != _clusterId:
+                throw new ViolationException("two clusters", $"{host.Address} enters one that another has replaced");
             case JoinStep.Enter place:
                 Counters.Joined++;
-                StartOn(host, Node(place.Member), place.Cluster.Start, place.Cluster.Newest.Version);
+                StartOn(host, Node(place.Member), place.Cluster.Start);
                 break;
             case JoinStep.GiveUp refusal:
                 _trace.Note(_now, -1, $"{host.Address} gives up: {refusal.Reason}");
@@ -142,9 +172,33 @@ internal sealed partial class Simulation
         }
     }
 
-    private void StartOn(Host host, SimNode node, LogBase start, long? joinedAt)
+    /// <summary>A second founding is allowed only if every directory that has entered the first cluster is lost.</summary>
+    private void Found(Host host, JoinStep.Found founding)
     {
-        if (node.Up || _admittedBeforeWipe.Contains(node.Id))
+        if (_nodes.Any(n => n.Identity is not null && !n.Retired) || _checker.Chosen > 0)
+        {
+            throw new ViolationException("two clusters", $"{host.Address} founds one although the first has members");
+        }
+
+        // The simulator has no cluster IDs in its messages, so a founder that has run gets a new member ID.
+        var self = _nodes[host.Index].Identity is null ? _nodes[host.Index] : UnusedNodes.First();
+        _hostOf[self.Index] = host;
+        var members = _initialConfiguration.Members.Select(m =>
+            m with
+            {
+                Id = m.Address == host.Address ? self.Id : m.Id,
+                Directory = founding.Directories[m.Address],
+            }
+        );
+        var first = new Configuration(0, _initialConfiguration.Alpha, members);
+        _clusterId++;
+        _checker.OnFounded(first);
+        StartOn(host, self, LogBase.Initial(first));
+    }
+
+    private void StartOn(Host host, SimNode node, LogBase start)
+    {
+        if (node.Identity is not null)
         {
             throw new ViolationException("identity used again", $"{host.Address} starts empty as n{node.Index + 1}");
         }
@@ -152,8 +206,7 @@ internal sealed partial class Simulation
         _trace.Note(_now, node.Index, $"begins on {host.Address}");
         host.Attempt = null;
         host.Member = node;
-        node.Retired = false;
-        node.Identity = new Identity(++_incarnations, false, start, joinedAt);
+        node.Identity = new Identity(host.Directory, start);
         Start(node);
     }
 
@@ -183,11 +236,11 @@ internal sealed partial class Simulation
         else if (host.Attempt is { } attempt)
         {
             attempt.AddPeer(from.Address, HostClock);
-            SendToHost(host, from, attempt.Answer((JoinRequest)content));
+            SendToHost(host, from, attempt.Answer((JoinRequest)content, HostClock));
         }
         else if (host.Member is { Up: true, Paused: false } member)
         {
-            var policy = CreatePolicy(host, member);
+            var policy = CreatePolicy(host, member, (JoinRequest)content);
             SendToHost(host, from, policy.Answer((JoinRequest)content));
             ProposeChange(member, policy, from, (JoinRequest)content);
         }
@@ -202,18 +255,21 @@ internal sealed partial class Simulation
             : _nodes[e.Node];
     }
 
-    private JoinPolicy CreatePolicy(Host host, SimNode member)
+    private JoinPolicy CreatePolicy(Host host, SimNode member, JoinRequest request)
     {
         var process = _processes[member.Id];
-        var policy = new JoinPolicy
+        var governing = member.Learner.ActiveConfigurations;
+        return new JoinPolicy
         {
-            ClusterId = ClusterId,
+            ClusterId = _clusterId,
             Self = member.Id,
             Name = host.Name,
             PeerUrl = host.Address,
             Token = "token",
             AllowsChange = true,
-            Journal = JournalFacts.Of(member.Acceptor),
+            DistrustsPeers = false,
+            MaxNonVoting = 1,
+            Governing = _defects.EntersByAddress ? [governing[^1] with { Configuration = NameDirectory() }] : governing,
             Leader = GetLeader(member),
             NameOf = id =>
                 _publishedAt.TryGetValue(id, out var slot) && slot <= member.State.Applied
@@ -223,33 +279,30 @@ internal sealed partial class Simulation
                 TimeSpan.FromMicroseconds(_now - process.HeardAt.GetValueOrDefault(id, process.StartedAt)),
             MinSilence = TimeSpan.FromMicroseconds(MinSilence),
         };
-        return _defects.Join switch
+
+        Configuration NameDirectory()
         {
-            JoinDefect.ForgetsPeers => policy with { Journal = policy.Journal with { Met = [] } },
-            JoinDefect.IgnoresLife => policy with { Name = "", SilenceOf = _ => TimeSpan.MaxValue },
-            _ => policy,
-        };
+            var newest = governing[^1].Configuration;
+            var members = newest.Members.Select(m => m.Address == request.PeerUrl ? m with { Directory = request.Directory } : m);
+            return new Configuration(newest.Version, newest.Alpha, members, newest.Change);
+        }
     }
 
     private void ProposeChange(SimNode leader, JoinPolicy policy, Host host, JoinRequest request)
     {
-        if (FindNextMember(host) is not { } spare || policy.GetChange(request, spare.Id) is not var (next, replaced))
+        if (FindNextMember(host) is not { } spare || policy.GetChange(request, spare.Id) is not var (next, previous))
         {
             return;
         }
 
         _hostOf[spare.Index] = host;
-        var old = replaced is null ? null : _hostOf[Node(replaced.Id).Index];
         var isCurrent = next.Version > _checker.Newest.Version;
-        if (isCurrent && old?.Member is { } living && living.Id == replaced!.Id && _now - old.TroubledAt > MinSilence)
+        if (isCurrent && host.Member is { } living && living.Id == previous?.Id && _now - host.TroubledAt > MinSilence)
         {
-            throw new ViolationException("living member displaced", $"{host.Address} replaces n{living.Index + 1}");
+            throw new ViolationException("living member displaced", $"a late request replaces n{living.Index + 1}");
         }
 
-        // The server draws a new ID for each attempt, which also identifies the change.
-        next = new Configuration(next.Version, next.Alpha, next.Members, ++_joinChanges);
-        _checker.OnChangeRequested(next);
-        SendFromClient(leader, leader.Id, new Reconfigure(0, next));
+        Request(leader, next);
     }
 
     /// <summary>A node that was proposed for a host may still become its member, so no other gets it.</summary>
@@ -263,9 +316,6 @@ internal sealed partial class Simulation
     {
         switch (fault.Kind)
         {
-            case FaultKind.StartTwin:
-                AddHost(host.Name);
-                return true;
             case FaultKind.Wipe when MayWipe(host):
                 EmptyDisk(host, fault.For);
                 return true;
@@ -276,54 +326,49 @@ internal sealed partial class Simulation
             case FaultKind.Crash when host.Member is null:
                 StopAttempt(host, fault.For);
                 return true;
+            case FaultKind.JournalDamage or FaultKind.SnapshotDamage or FaultKind.OldImage:
+                // Only an empty directory founds a cluster, so the first founder must not be damaged while it is alone.
+                return host.Member is null || !HasSpareNode || _nodes.Count(n => n is { Identity: not null, Retired: false }) < 2;
             default:
                 return fault.Kind is FaultKind.Wipe or FaultKind.WipeTwo;
         }
     }
 
+    private bool HasSpareNode => UnusedNodes.Count() > _hosts.Count(host => host.Member is null);
+
     /// <summary>A sole founder that is wiped and cut off can't know of its cluster, so its disk is spared.</summary>
-    private bool MayWipe(Host host) =>
-        host.Member is { } member
-        && !(_plan.Voters == 1 && host.Index == 0)
-        && UnusedNodes.Count() > _hosts.Count(other => other.Member is null)
-        && !_nodes.Any(n => n.Gone == StopReason.None && IsUnderRepair(n))
-        && CanSpare(member, journal: true);
+    private bool MayWipe(Host host)
+    {
+        var isTolerated = _clusterId == 0
+            ? 2 * _wipedBeforeFounding.Append(host).Distinct().Count() < _plan.Voters
+            : MayLose(host.Directory);
+        return isTolerated && HasSpareNode && !(_plan.Voters == 1 && host.Index == 0);
+    }
 
     private void EmptyDisk(Host host, long downFor)
     {
-        if (host.Member is not { } node)
-        {
-            return;
-        }
-
-        if (node.Up)
-        {
-            Die(node);
-        }
-
-        if (_checker[node.Index].Admitted)
-        {
-            _admittedBeforeWipe.Add(node.Id);
-        }
-
         Counters.Wiped++;
-        node.Wiped = true;
-        node.Retired = true;
-        node.Gone = StopReason.JournalLost;
-        node.Snapshots.Clear();
-        ReplaceJournal(node, [], wiped: true);
-        _trace.Note(_now, node.Index, "has lost its disks");
-        _checker.CheckDisks();
+        if (host.Member is { } node)
+        {
+            Retire(node);
+        }
+
+        _wipedBeforeFounding.Add(host);
+        ReplaceDirectory(host, downFor, isDamaged: false);
+    }
+
+    private void ReplaceDirectory(Host host, long downFor, bool isDamaged)
+    {
+        _guarantees.OnLost(host.Directory);
         host.Member = null;
+        host.Directory = ++_lastDirectory;
+        host.HasDamagedData = isDamaged;
         StopAttempt(host, downFor);
     }
 
     // Liveness.
 
-    /// <summary>
-    /// Checks that each name gets one running voter again. Returns false if that is impossible, because a quorum is
-    /// lost or the run has no node left for a new member.
-    /// </summary>
+    /// <summary>Checks that each host gets a voter again. Returns false if the run has no node left for one.</summary>
     private bool CheckHostsHeal()
     {
         RunFor(10 * Plan.ElectionTimeout, AreHostsHealed);
@@ -333,7 +378,7 @@ internal sealed partial class Simulation
             return true;
         }
 
-        if (LacksNodes() || NoteQuorumLost())
+        if (LacksNodes())
         {
             return false;
         }
@@ -341,15 +386,11 @@ internal sealed partial class Simulation
         var waiting = _hosts.Where(h => h.Attempt is not null).Select(h => h.Attempt!.Describe(HostClock));
         throw new ViolationException("not healed", $"{_checker.Newest}: {string.Join(" | ", waiting)}");
 
-        bool LacksNodes() => _hosts.Take(_plan.Hosts).Any(host => host.Member is null && FindNextMember(host) is null);
+        bool LacksNodes() => _hosts.Any(host => host.Member is null && FindNextMember(host) is null);
     }
 
     private bool AreHostsHealed() =>
-        _checker.NewestFrom <= _checker.Watermark.Next
+        _checker.DoneVersion == _checker.Newest.Version
         && _checker.Newest.Members.Length == _plan.Hosts
-        && _checker
-            .Newest.Voters.Select(Node)
-            .Where(n => n.Up && _checker[n.Index].Admitted && !IsUnderRepair(n))
-            .DistinctBy(n => _hostOf[n.Index].Name)
-            .Count() == _plan.Hosts;
+        && _hosts.All(host => host.Member is { Up: true, HasOldImage: false } member && _checker.Newest.IsVoter(member.Id));
 }

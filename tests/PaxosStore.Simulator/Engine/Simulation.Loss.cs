@@ -1,61 +1,100 @@
 using PaxosStore.Consensus;
+using PaxosStore.Node.Journal;
+using PaxosStore.Node.Startup;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>Injects the faults that take the newest writes from a journal, and checks that repairs end.</summary>
+/// <summary>Wipes and damages directories, and puts old copies back, as far as the guarantees allow.</summary>
 internal sealed partial class Simulation
 {
     // A restarted node may write a few records on its own before a peer tells it that its journal is old.
     private const int MinWritesUndone = 5;
 
-    /// <summary>Returns whether a node has been admitted before and must be admitted again.</summary>
-    private bool IsUnderRepair(SimNode node) =>
-        _checker[node.Index] is var facts
-        && (
-            facts.IsInDoubt
-            || facts.HasLostRecords
-            || (facts.Admitted ? node.Journal.HasUnreadableTail : node.Identity is { HasLostRecords: true })
-        );
+    /// <summary>An old copy is covered only while a peer can tell, so no further directory is lost meanwhile.</summary>
+    private bool MayLose(ulong directory) =>
+        _guarantees.Tolerate(directory) && !_nodes.Any(n => n is { HasOldImage: true, Retired: false });
 
-    /// <summary>
-    /// Decides whether a crash is a power failure. A node in doubt needs all voters, so the power stays on once a node
-    /// has lost its disk or the faults have ended.
-    /// </summary>
-    private Ending DrawEnding(bool tears)
+    private void InjectStorageFault(SimNode node, Fault fault)
     {
-        if (_healed || _nodes.Any(n => n.Wiped))
+        if (node.Identity is null || _checker[node.Index].IsLost || !MayLose(node.Identity.Directory))
         {
-            return Ending.Kill;
+            return;
         }
 
-        if (tears)
+        if (node.Up)
         {
-            return Ending.TornWrite;
+            Crash(node, fault.For);
         }
 
-        return _faultRandom.Below(3) == 0 ? Ending.PowerFailure : Ending.Kill;
-    }
-
-    /// <summary>Tells the checker that a journal has lost its newest writes and kept the others.</summary>
-    private void OnNewestWritesLost(SimNode node)
-    {
-        var records = node.Journal.Writes.SelectMany(w => w.Records).ToArray();
-
-        // Without its first admission record, a voter cannot tell its journal from a new one, and may stop for good.
-        var wasAdmitted = records.Any(r => r is AdmittedRecord or LossRecord) || node.Identity!.HasLostRecords;
-        var facts = _checker[node.Index];
-        facts.HasLostAdmission |= !wasAdmitted && facts.Admitted;
-        node.Wiped |= facts.HasLostAdmission;
-        _checker.OnRecordsLost(node.Index, wiped: false);
-        OnDurable(node, [.. records.Where(r => r is not AdmittedRecord)]);
-        facts.HasLostRecords &= wasAdmitted;
-    }
-
-    private void CopyDisk(SimNode node)
-    {
-        if (node.Up && node.Acceptor.IsAdmitted && _checker[node.Index].DurablePromise > Ballot.None)
+        switch (fault.Kind)
         {
-            node.Journal.TakeImage(node.Acceptor.Positions.Generation);
+            case FaultKind.JournalDamage:
+                DamageJournal(node, fault.For);
+                break;
+            case FaultKind.SnapshotDamage:
+                DamageSnapshots(node, fault.Arg % 3 == 0, fault.For);
+                break;
+            case FaultKind.OldImage:
+                RestoreImage(node);
+                break;
+            case FaultKind.Wipe:
+                Counters.Wiped++;
+                Retire(node);
+                break;
+        }
+    }
+
+    private void DamageJournal(SimNode node, long downFor)
+    {
+        var intact = node.Journal.Writes.SelectMany(write => write.Records).ToArray();
+        if (!node.Journal.Damage(_storageRandom))
+        {
+            return;
+        }
+
+        Counters.Damaged++;
+        if (_defects.Journal == JournalDefect.EndsAtDamage)
+        {
+            OnLost(node);
+            node.Journal.Replace([.. intact[..(intact.Length / 2)]]);
+            return;
+        }
+
+        SetAside(node, new JournalContents { Damage = "a bit has flipped", Salvaged = [.. node.Journal.Salvage()] }, downFor);
+    }
+
+    private void DamageSnapshots(SimNode node, bool all, long downFor)
+    {
+        foreach (var snapshot in node.Snapshots.All.Take(all ? 2 : 1).Where(snapshot => snapshot.Intact))
+        {
+            Counters.Damaged++;
+            snapshot.Damage();
+        }
+
+        // An older snapshot and the log after it may still hold everything.
+        RecordSnapshots(node);
+        if (_checker[node.Index].Snapshot < _checker[node.Index].Base)
+        {
+            SetAside(node, new JournalContents { Writes = node.Journal.Writes }, downFor);
+        }
+    }
+
+    /// <summary>Checks that the start does not resume from a directory that has lost data, and retires its node.</summary>
+    private void SetAside(SimNode node, JournalContents journal, long downFor, JoiningDirectory? joining = null)
+    {
+        var snapshot = node.Snapshots.All.FirstOrDefault(s => s.Intact)?.Base;
+        var outcome = node.Decide(journal, snapshot, joining);
+
+        // A journal that is damaged in its first write has never voted, and simply begins again.
+        if (outcome is StartPlan { Joining: not { Founding: null } } && _checker[node.Index].DurablePromise > Ballot.None)
+        {
+            throw new ViolationException("damage unnoticed", $"n{node.Index + 1} starts with {outcome}");
+        }
+
+        Retire(node);
+        if (HasHosts)
+        {
+            ReplaceDirectory(_hostOf[node.Index], downFor, isDamaged: true);
         }
     }
 
@@ -65,23 +104,17 @@ internal sealed partial class Simulation
     /// </summary>
     private void RestoreImage(SimNode node)
     {
-        if (node.Journal.ImagePosition is not { } image)
-        {
-            return;
-        }
-
-        var undone = image with { Write = image.Write + MinWritesUndone };
-        var records = _nodes.SelectMany(peer => peer.Journal.Writes).SelectMany(write => write.Records);
-        if (!records.Any(r => r is PeerPositionRecord peer && peer.Node == node.Id && peer.Position.IsAfter(undone)))
+        var records = _nodes.Where(peer => !peer.Retired).SelectMany(peer => peer.Journal.Writes).SelectMany(w => w.Records);
+        var undone = node.Journal.ImagePosition + MinWritesUndone;
+        if (!records.Any(r => r is PeerPositionRecord peer && peer.Node == node.Id && peer.Position > undone))
         {
             return;
         }
 
         Counters.OldImages++;
+        OnLost(node);
         node.Journal.RestoreImage();
-        OnNewestWritesLost(node);
         node.HasOldImage = true;
-        _trace.Note(_now, node.Index, $"gets the image of its journal at {image} back");
     }
 
     /// <summary>Returns whether to drop a message because its receiver has not heard of its old image.</summary>
@@ -98,42 +131,30 @@ internal sealed partial class Simulation
         }
 
         node.HasHeardOfOldImage =
-            HasStarted(node, role) && receipt.Run != node.Nonce && receipt.Position.IsAfter(node.StartPosition);
+            HasStarted(node, role) && receipt.Member == node.Id && receipt.Run != node.Run && receipt.Position > node.StartPosition;
         return false;
     }
 
-    /// <summary>Returns whether all the voters that a node under repair must ask can answer it.</summary>
-    private bool CanBeRepaired(SimNode node)
+    /// <summary>Ends a node for good, because its directory is gone.</summary>
+    private void Retire(SimNode node)
     {
-        var known = node.Up ? node.Acceptor.Configurations : [];
-        return CanAnswer(node)
-            && _checker
-                .From(KnownOn(node).Next)
-                .Concat(known)
-                .Select(g => g.Configuration)
-                .Concat(_checker.Pending)
-                .All(c =>
-                    c.Voters.Select(Node).All(CanAnswer) && c.Voters.Select(Node).Count(IsDamaged) < c.QuorumSize
-                );
-
-        bool CanAnswer(SimNode voter) =>
-            InCore(voter.Index)
-            && voter is { Up: true, Wiped: false, HasOldImage: false }
-            && !HasLostTruncatedSlots(voter)
-            && (voter.Acceptor.IsAdmitted || voter.Acceptor.Loss != JournalLoss.None);
-
-        static bool IsDamaged(SimNode voter) => voter.Acceptor.Loss == JournalLoss.Certain;
-    }
-
-    private void CheckRepairs()
-    {
-        RunWhileApplying(40 * Plan.ElectionTimeout, () => FindUnrepaired() is null);
-        if (FindUnrepaired() is { } node)
+        if (node.Up)
         {
-            throw new ViolationException("not repaired", $"n{node.Index + 1} does not vote again");
+            Die(node);
         }
 
-        SimNode? FindUnrepaired() =>
-            _nodes.FirstOrDefault(n => IsUnderRepair(n) && _checker.Newest.IsVoter(n.Id) && CanBeRepaired(n));
+        node.Retired = true;
+        OnLost(node);
+    }
+
+    private void OnLost(SimNode node)
+    {
+        _trace.Note(_now, node.Index, "has lost its directory");
+        _checker[node.Index].IsLost = true;
+        _guarantees.OnLost(node.Identity!.Directory);
+        if (_guarantees.Hold)
+        {
+            _checker.CheckHeldBy(Mask(_guarantees.VoterSets.SelectMany(voters => voters)));
+        }
     }
 }

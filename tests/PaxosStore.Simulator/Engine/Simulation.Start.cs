@@ -1,5 +1,6 @@
-using System.Collections.Immutable;
 using PaxosStore.Consensus;
+using PaxosStore.Node.Journal;
+using PaxosStore.Node.Startup;
 
 namespace PaxosStore.Simulator;
 
@@ -7,58 +8,20 @@ namespace PaxosStore.Simulator;
 internal sealed partial class Simulation
 {
     private readonly HashSet<int> _expected = [];
-    private ulong _incarnations;
 
-    /// <summary>Starts a founding member, with an empty journal or as if it had been admitted long ago.</summary>
+    /// <summary>Starts a member of the first configuration. In an old cluster it has a snapshot, as after a restore.</summary>
     private void StartFoundingMember(SimNode node)
     {
-        node.Identity = new Identity(++_incarnations, false, LogBase.Initial(_initialConfiguration), null);
-        if (!_plan.Extras.Fresh)
+        var origin = new Slot(_plan.Extras.Origin);
+        var start = new LogBase(origin, default, [new EffectiveConfiguration(origin.Next, _initialConfiguration)]);
+        node.Identity = new Identity(node.Id.Value, start);
+        if (origin > Slot.Zero)
         {
-            ImmutableArray<JournalRecord> journal = [.. KnownPeerRecords(node), new AdmittedRecord()];
-            node.Journal.Replace(journal);
-            OnDurable(node, journal);
+            StoreSnapshot(node, Snapshot.Make(start, node.State.CreateOld(origin.Number)));
+            _checker[node.Index].Base = origin;
         }
 
         Start(node);
-    }
-
-    /// <summary>
-    /// Returns the journal records of the peers that this node vouched for. The incarnations of the founding members
-    /// are known in advance.
-    /// </summary>
-    private IEnumerable<PeerIncarnationRecord> KnownPeerRecords(SimNode node)
-    {
-        for (var i = 0; i < _plan.FirstNodes; i++)
-        {
-            var others = _initialConfiguration.Voters.Where(v => (int)v.Value != i + 1).ToArray();
-            var vouch = Enumerable
-                .Range(i, (others.Length / 2) + 1)
-                .Select(k => others.Length == 0 ? default : others[k % others.Length]);
-            if (vouch.Contains(node.Id))
-            {
-                yield return new PeerIncarnationRecord(new NodeId((ulong)i + 1), (ulong)i + 1);
-            }
-        }
-    }
-
-    private void RecordAdmission(SimNode node)
-    {
-        node.AdmissionNoted = true;
-        var wasUnderRepair = node.Acceptor.Loss != JournalLoss.None;
-        if (wasUnderRepair)
-        {
-            Counters.Readmitted++;
-        }
-
-        _trace.Note(_now, node.Index, $"is admitted as {node.Identity!.Incarnation}");
-        _checker.OnAdmitted(
-            node.Index,
-            node.Identity!.Incarnation,
-            wasUnderRepair,
-            node.Acceptor.Configurations,
-            node.Acceptor.Chosen
-        );
     }
 
     private void Start(SimNode node)
@@ -74,7 +37,7 @@ internal sealed partial class Simulation
 
         node.Gone = StopReason.None;
         _processes[node.Id] = new MemberProcess(_now, _checker.AppliedAnywhere);
-        Counters.Doubts += node.Journal.HasUnreadableTail ? 1 : 0;
+        Counters.TornWrites += node.Journal.HasUnreadableTail ? 1 : 0;
         _trace.Note(
             _now,
             node.Index,
@@ -107,17 +70,17 @@ internal sealed partial class Simulation
     private void StopPermanently(SimNode node, StopReason reason)
     {
         _trace.Note(_now, node.Index, $"stops for good: {reason}");
-        if (reason == StopReason.Removed)
+        _checker.OnStopped(node.Index, reason, node.Identity!.JoinedAt);
+        Die(node);
+        if (reason == StopReason.Outdated)
         {
-            Counters.Removed++;
-        }
-        else
-        {
-            Counters.JournalsLost++;
+            Counters.Outdated++;
+            var note = new JoiningDirectory(ulong.MaxValue, IsOutdated: true);
+            SetAside(node, new JournalContents { Writes = node.Journal.Writes }, Plan.Heartbeat, note);
+            return;
         }
 
-        _checker.OnStopped(node.Index, reason, node.Identity!.JoinedAt ?? 0, node.Wiped);
-        Die(node);
+        Counters.Removed++;
         node.Gone = reason;
 
         // A service manager may restart the node. The node must then stop again.
@@ -157,12 +120,7 @@ internal sealed partial class Simulation
         if (AskToJoin(node) is { } joinBase)
         {
             Counters.Joined++;
-            node.Identity = new Identity(
-                ++_incarnations,
-                false,
-                joinBase,
-                joinBase.Configurations[^1].Configuration.Version
-            );
+            node.Identity = new Identity(node.Id.Value, joinBase);
             Start(node);
         }
         else

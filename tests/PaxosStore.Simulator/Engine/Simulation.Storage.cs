@@ -1,11 +1,8 @@
-using System.Collections.Immutable;
 using PaxosStore.Consensus;
-using PaxosStore.Node.Journal;
-using PaxosStore.Node.Startup;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>Takes, sends and installs snapshots, and damages storage.</summary>
+/// <summary>Takes, sends and installs snapshots.</summary>
 internal sealed partial class Simulation
 {
     private void TakeSnapshotIfDue(SimNode node)
@@ -80,15 +77,8 @@ internal sealed partial class Simulation
         _checker.CheckSnapshot(node.Index, snapshot, node.State.Read(snapshot.Data));
     }
 
-    private void RecordSnapshots(SimNode node)
-    {
-        var facts = _checker[node.Index];
-        facts.Snapshot = node.Snapshots.All.FirstOrDefault(s => s.Intact)?.Slot ?? Slot.Zero;
-        if (facts.Snapshot >= facts.Base)
-        {
-            facts.HasLogGap = false;
-        }
-    }
+    private void RecordSnapshots(SimNode node) =>
+        _checker[node.Index].Snapshot = node.Snapshots.All.FirstOrDefault(s => s.Intact)?.Slot ?? Slot.Zero;
 
     /// <summary>Deletes old writes, or randomly skips the deletion. The next deletion then removes them.</summary>
     private void DeleteWrites(SimNode node, long through)
@@ -142,7 +132,7 @@ internal sealed partial class Simulation
 
         intake.Add(piece);
         var incarnation = node.Incarnation;
-        Perform(node, Role.Learner, node.Replica.OnPieceStored(piece, node.Elapsed(_now)));
+        Perform(node, Role.Learner, node.Replica.OnPieceStored(node.Elapsed(_now)));
         if (!node.Up || node.Incarnation != incarnation || (piece.Index + 1 < piece.Count && !_defects.InstallsPart))
         {
             return;
@@ -183,6 +173,7 @@ internal sealed partial class Simulation
         if (whole.Slot > node.Learner.LastDeliveredSlot)
         {
             Counters.Installed++;
+            _loadChecker?.OnInstalled(node.Index, whole.Data.Length, _now);
             node.SinceSnapshot = 0;
             node.ExternalConfigurationVersion = whole.Base.Configurations[^1].Configuration.Version;
             node.State.Install(whole.Data);
@@ -197,201 +188,5 @@ internal sealed partial class Simulation
         }
 
         Perform(node, Role.Learner, node.Replica.Install(whole.Base, node.Elapsed(_now)));
-    }
-
-    // Storage faults, limited to what the cluster must tolerate.
-
-    /// <summary>Returns whether the cluster must survive the loss of this node's disk.</summary>
-    private bool CanSpare(SimNode node, bool journal)
-    {
-        if (node.Identity is null || node.Gone != StopReason.None || node.Wiped || node.HasOldImage)
-        {
-            return false;
-        }
-
-        var known = _nodes
-            .Where(n => n != node && !IsBroken(n))
-            .Select(n => _checker[n.Index].DurableChosen)
-            .DefaultIfEmpty(Slot.Zero)
-            .Max();
-        foreach (var found in _checker.From(known.Next).Select(g => g.Configuration).Concat(_checker.Pending))
-        {
-            var configuration = found.Find(node.Id) is { Kind: MemberKind.Candidate }
-                ? found.With(node.Id, MemberKind.Voter)
-                : found;
-            var broken = configuration.Voters.Count(v => v == node.Id || IsBroken(Node(v)));
-            if (configuration.IsVoter(node.Id) && broken > (configuration.Voters.Length - 1) / 2)
-            {
-                return false;
-            }
-        }
-
-        return _checker.CouldLose(node.Index, journal, Gone);
-    }
-
-    private bool IsBroken(SimNode node) =>
-        node.Identity is null
-        || node.Gone != StopReason.None
-        || node.Wiped
-        || !_checker[node.Index].Admitted
-        || _checker[node.Index].HasLogGap;
-
-    private ulong Gone =>
-        _nodes
-            .Where(n => n.Identity is null || n.Gone != StopReason.None || n.Wiped)
-            .Aggregate(0UL, (mask, n) => mask | (1UL << n.Index));
-
-    private void InjectStorageFault(SimNode node, Fault fault)
-    {
-        if (!CanSpare(node, fault.Kind != FaultKind.SnapshotDamage))
-        {
-            return;
-        }
-
-        // Nodes with no record of this node cannot distinguish a wiped former voter from a new member.
-        var mayBeTakenForNew = _checker
-            .Pending.Append(_checker.Newest)
-            .Any(c => c.Find(node.Id) is { Kind: not MemberKind.Voter });
-        if (fault.Kind == FaultKind.Wipe && mayBeTakenForNew && _checker.HadVote(node.Id))
-        {
-            return;
-        }
-
-        // A repair needs all voters.
-        if (fault.Kind == FaultKind.Wipe && _nodes.Any(IsUnderRepair))
-        {
-            return;
-        }
-
-        if (node.Up)
-        {
-            Crash(node, fault.For);
-        }
-
-        switch (fault.Kind)
-        {
-            case FaultKind.JournalDamage or FaultKind.LastRecordDamage:
-                DamageJournal(node, fault.Kind == FaultKind.LastRecordDamage);
-                break;
-            case FaultKind.OldImage:
-                RestoreImage(node);
-                break;
-            case FaultKind.SnapshotDamage:
-                DamageSnapshots(node, fault.Arg % 3 == 0);
-                break;
-            case FaultKind.Wipe:
-                Wipe(node, fault.Arg);
-                break;
-        }
-
-        _checker.CheckDisks();
-    }
-
-    /// <summary>Damages a journal, then executes the resulting startup decision.</summary>
-    private void DamageJournal(SimNode node, bool hitsLastRecord)
-    {
-        var before = node.Journal.Writes.SelectMany(w => w.Records).ToImmutableArray();
-        var lastWrite = node.Journal.LastWrite;
-        if (!node.Journal.Damage(_storageRandom, hitsLastRecord))
-        {
-            if (node.Journal.LastWrite < lastWrite)
-            {
-                Counters.Damaged++;
-                OnNewestWritesLost(node);
-                _trace.Note(_now, node.Index, "has lost its last write");
-            }
-
-            return;
-        }
-
-        Counters.Damaged++;
-        if (_defects.Journal == JournalDefect.EndsAtDamage)
-        {
-            ReplaceJournal(node, before[..(before.Length / 2)], wiped: false);
-            return;
-        }
-
-        var journal = new JournalContents { Damage = "a bit has flipped", Salvaged = [.. node.Journal.Salvage()] };
-        if (node.Decide(journal, node.Snapshots.All.FirstOrDefault(s => s.Intact)?.Base) is StartPlan plan)
-        {
-            var file = plan.Identity;
-            node.Identity = new Identity(file.Node.Incarnation, file.Node.HasLostRecords, file.Start, file.JoinedAt);
-        }
-        else
-        {
-            // Only a node that knows no other voter may refuse the repair. The operator must replace such a node.
-            var wasOnlyVoter = _checker.From(Slot.Zero.Next).Any(g => g.Configuration.Voters.All(v => v == node.Id));
-            if (!wasOnlyVoter)
-            {
-                throw new ViolationException("start refused", $"n{node.Index + 1} refuses a repair");
-            }
-
-            node.Gone = StopReason.JournalLost;
-            node.Retired = true;
-            node.Wiped = true;
-        }
-
-        ReplaceJournal(node, [], wiped: false);
-        _trace.Note(_now, node.Index, "finds its journal damaged");
-    }
-
-    private void DamageSnapshots(SimNode node, bool all)
-    {
-        foreach (var snapshot in node.Snapshots.All.Take(all ? 2 : 1))
-        {
-            snapshot.Damage();
-        }
-
-        if (node.Snapshots.Newest is null)
-        {
-            return;
-        }
-
-        Counters.Damaged++;
-        RecordSnapshots(node);
-        if (_checker[node.Index].Snapshot < _checker[node.Index].Base)
-        {
-            _checker[node.Index].HasLogGap = true;
-        }
-
-        _trace.Note(_now, node.Index, "finds snapshots damaged");
-    }
-
-    /// <summary>
-    /// Gives a node empty disks under its old ID. The node either starts with its old flags or asks the other members
-    /// to let it join.
-    /// </summary>
-    private void Wipe(SimNode node, int arg)
-    {
-        Counters.Wiped++;
-        node.Wiped = true;
-        node.Snapshots.Clear();
-        ReplaceJournal(node, [], wiped: true);
-        var joinedAt = node.Identity!.JoinedAt;
-        var asks = node.Identity.JoinedAt > 0 || _plan.Voters == 1 || arg % 2 == 0;
-        var joinBase = asks ? AskToJoin(node) : null;
-
-        // A single founding member, or a node that joined later, stays down when no member answers it.
-        if (asks && joinBase is null && (joinedAt > 0 || _plan.Voters == 1))
-        {
-            node.Gone = StopReason.JournalLost;
-            node.Retired = true;
-        }
-
-        node.Identity = new Identity(
-            ++_incarnations,
-            false,
-            joinBase ?? LogBase.Initial(_initialConfiguration),
-            joinBase is null ? joinedAt : joinBase.Configurations[^1].Configuration.Version
-        );
-        _trace.Note(_now, node.Index, "has lost its disks");
-    }
-
-    private void ReplaceJournal(SimNode node, ImmutableArray<JournalRecord> records, bool wiped)
-    {
-        _checker.OnRecordsLost(node.Index, wiped);
-        node.Journal.Replace(records);
-        node.HasOldImage = false;
-        OnDurable(node, records);
     }
 }

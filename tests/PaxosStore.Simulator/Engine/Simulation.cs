@@ -1,4 +1,6 @@
 using PaxosStore.Consensus;
+using PaxosStore.Node.Actors;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Simulator;
 
@@ -10,6 +12,9 @@ internal sealed partial class Simulation
 {
     private const long TickInterval = Plan.Heartbeat;
 
+    // Far more than the values of a run, and far less than one byte for each slot of an old cluster.
+    private const long MaxBytesPerStep = 8 << 20;
+
     private readonly Plan _plan;
     private readonly Defects _defects;
     private readonly EventQueue _queue = new();
@@ -18,6 +23,7 @@ internal sealed partial class Simulation
     private readonly Operator? _operator;
     private readonly Network _network;
     private readonly ProtocolChecker _checker;
+    private readonly Guarantees _guarantees;
     private readonly LoadChecker? _loadChecker;
     private readonly SplitMix _diskRandom;
     private readonly SplitMix _localRandom;
@@ -39,16 +45,14 @@ internal sealed partial class Simulation
         _faultRandom = new SplitMix(Plan.Mix(plan.Seed, 5));
         _storageRandom = new SplitMix(Plan.Mix(plan.Seed, 8));
         _network = new Network(plan, Counters);
-        var kinds = Enumerable
+        var founders = Enumerable
             .Range(0, plan.FirstNodes)
-            .Select(i => i < plan.Voters ? MemberKind.Voter : MemberKind.NonVoting);
-        _initialConfiguration = new Configuration(
-            0,
-            plan.Extras.Alpha,
-            kinds.Select((kind, i) => new Member(new NodeId((ulong)i + 1), kind, HasHosts ? Host.AddressOf(i) : ""))
-        );
+            .Select(i => Operator.CreateMember(new NodeId((ulong)i + 1), i < plan.Voters ? MemberKind.Voter : MemberKind.NonVoting))
+            .Select((member, i) => HasHosts ? member with { Address = Host.AddressOf(i) } : member);
+        _initialConfiguration = new Configuration(0, plan.Extras.Alpha, founders);
         _nodes = [.. Enumerable.Range(0, plan.Nodes).Select(i => new SimNode(i, plan, defects))];
-        _checker = new ProtocolChecker(plan, _initialConfiguration, IsLeading);
+        _checker = new ProtocolChecker(plan, _initialConfiguration) { ChecksDisksWhenDone = !defects.HidesUntilOutage };
+        _guarantees = new Guarantees(_checker);
         _loadChecker = plan.Load == Load.None ? null : new LoadChecker(plan);
         _workload = plan.Steps is null
             ? new Clients(this, plan, defects, _nodes, _checker)
@@ -241,7 +245,7 @@ internal sealed partial class Simulation
         }
 
         var message = e.Message!;
-        if (IsHeldBack(node, e.Role, message))
+        if (IsHeldBack(node, e.Role, message) || !Accepts(node, e.From, message))
         {
             return;
         }
@@ -260,11 +264,7 @@ internal sealed partial class Simulation
             Counters.DroppedByBacklog++;
         }
 
-        // A probe from an unknown node may show that this node has lost its journal. The acceptor decides that.
-        var role =
-            e.Role == Role.Proposer && message is Probe && node.Acceptor.ShowsMissedHistory(from, message)
-                ? Role.Acceptor
-                : e.Role;
+        var role = e.Role;
         if (!HasStarted(node, role))
         {
             DropBeforeStart(node, message);
@@ -275,8 +275,26 @@ internal sealed partial class Simulation
         }
         else
         {
-            Perform(node, role, node.Replica.Step(role, from, message, node.Instant(_now)));
+            var allocated = GC.GetAllocatedBytesForCurrentThread();
+            var output = node.Replica.Step(role, from, message, node.Instant(_now));
+            if (GC.GetAllocatedBytesForCurrentThread() - allocated > MaxBytesPerStep)
+            {
+                throw new ViolationException("memory grows with the slot", $"n{node.Index + 1} at {Trace.Describe(message)}");
+            }
+
+            Perform(node, role, output);
         }
+    }
+
+    /// <summary>Learns the address of an unknown sender, as <see cref="NodeContext.Accepts"/> does.</summary>
+    private bool Accepts(SimNode node, int from, Message message)
+    {
+        if (PeerMessage.NeedsSenderUrl(message) && !_defects.IgnoresUnknownMembers)
+        {
+            node.Routes |= 1UL << from;
+        }
+
+        return !_defects.IgnoresUnknownMembers || from == node.Index || (node.Routes & (1UL << from)) != 0;
     }
 
     private void Tick(SimNode node, in Event e)
@@ -321,13 +339,6 @@ internal sealed partial class Simulation
     }
 
     private static bool IsStill(SimNode node, in Event e) => node.Up && node.Incarnation == e.Incarnation;
-
-    /// <summary>Returns whether a node still leads under a ballot, and so may still count its votes.</summary>
-    private bool IsLeading(Ballot ballot)
-    {
-        var node = Node(ballot.Node);
-        return node.Up && node.Proposer.Phase == ProposerPhase.Leading && node.Proposer.Ballot == ballot;
-    }
 
     private SimNode Node(NodeId id) => _nodes[(int)id.Value - 1];
 }

@@ -29,9 +29,9 @@ internal sealed class HistoryChecker
 
     private readonly CatalogChecker _catalog;
 
-    public HistoryChecker()
+    public HistoryChecker(long origin = 0)
     {
-        Model = new Model { Effect = OnEffect };
+        Model = new Model(origin) { Effect = OnEffect };
         Watches = new WatchChecker(Model);
         _catalog = new CatalogChecker(Model);
     }

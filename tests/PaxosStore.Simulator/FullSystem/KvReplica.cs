@@ -42,9 +42,11 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
     /// <summary>In a quarter of the runs a share holds only a few requests, so that batches defer the others.</summary>
     private long Share => plan.Seed % 4 == 3 ? 1 + (long)(plan.Seed / 4 % 40) : BatchBudget.DefaultShare;
 
+    public static KvStateMachine CreateMachine() => new(CreateState());
+
     /// <summary>Creates an empty state in which Consul's clients compete with etcd's for the same keys.</summary>
-    public static KvStateMachine CreateMachine() =>
-        new(new KvState(LeaseEndings.End) { Auth = AuthState.Initial.With(new ApiSettings(ConsulRoot: "")) });
+    private static KvState CreateState() =>
+        new(LeaseEndings.End) { Auth = AuthState.Initial.With(new ApiSettings(ConsulRoot: "")) };
 
     public void Reset()
     {
@@ -116,6 +118,14 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
         {
             _written!.AddRange(writing.Current.Span);
         }
+    }
+
+    public byte[] CreateOld(long origin)
+    {
+        var state = CreateState();
+        state.Slot = origin;
+        state.Store.CompactAll(Model.OldRevisionBump);
+        return [.. KvSnapshot.Write(new KvStateMachine(state).View).SelectMany(piece => piece.ToArray())];
     }
 
     public void Load(byte[] saved)

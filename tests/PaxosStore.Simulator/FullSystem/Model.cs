@@ -47,6 +47,9 @@ internal sealed record ModelSlot(
 /// </summary>
 internal sealed class Model
 {
+    /// <summary>What an old cluster has added to its revision. Its history is compacted.</summary>
+    public const long OldRevisionBump = 1L << 32;
+
     private readonly List<ModelSlot> _slots = [];
     private readonly Dictionary<ulong, (long Below, Dictionary<long, string> Replies)> _sessions = [];
     private readonly HashSet<(ulong Client, string? User)> _deferred = [];
@@ -56,12 +59,22 @@ internal sealed class Model
     private ulong _term;
     private bool _hasRun;
 
-    public Model()
+    // The state of a node that has not received the first snapshot of an old cluster yet.
+    private readonly ModelSlot _empty;
+
+    /// <param name="origin">The slot at which the run begins; see <see cref="Extras.Origin"/>.</param>
+    public Model(long origin = 0)
     {
         Keys = new ModelKeys { HasLease = id => _leases.ContainsKey(id), Moved = Move };
         Catalog = new ModelCatalog(Keys);
         Znodes = new ModelZnodes(Keys);
-        _slots.Add(new ModelSlot(0, 1, -1, TimeSpan.Zero, _auth, _leases, 0, []));
+        _empty = new ModelSlot(0, Keys.Revision, Keys.Compacted, TimeSpan.Zero, _auth, _leases, 0, []);
+        if (origin > 0)
+        {
+            Keys.Skip(OldRevisionBump);
+        }
+
+        _slots.Add(_empty with { Slot = origin, Revision = Keys.Revision, Compacted = Keys.Compacted });
     }
 
     public ModelKeys Keys { get; }
@@ -81,7 +94,7 @@ internal sealed class Model
 
     public ModelSlot Last => _slots[^1];
 
-    public ModelSlot this[long slot] => _slots[(int)slot];
+    public ModelSlot this[long slot] => slot == 0 ? _empty : _slots[checked((int)(slot - _slots[0].Slot))];
 
     /// <summary>Called when a request takes effect.</summary>
     public Action<Asked, long, string> Effect { get; init; } = (_, _, _) => { };

@@ -246,6 +246,9 @@ internal sealed class ModelKeys
     /// <summary>Uses up a revision for a change outside these keys.</summary>
     public void Advance() => Revision++;
 
+    /// <summary>Skips revisions and compacts them, as a restore does.</summary>
+    public void Skip(long revisions) => Compacted = Revision += revisions;
+
     private void Commit()
     {
         if (Events.Count > 0 && Events[^1].After.ModRevision == _pendingRevision)

@@ -21,7 +21,7 @@ internal sealed partial class StoreWorkload : IWorkload
     private readonly FullSystemDefect _defect;
     private readonly SimNode[] _nodes;
     private readonly ProtocolChecker _protocolChecker;
-    private readonly HistoryChecker _checker = new();
+    private readonly HistoryChecker _checker;
     private readonly Facade?[] _facades;
     private readonly Client[] _clients;
     private readonly Watchers _watchers;
@@ -35,6 +35,7 @@ internal sealed partial class StoreWorkload : IWorkload
     public StoreWorkload(Simulation simulation, Plan plan, Defects defects, SimNode[] nodes, ProtocolChecker protocol)
     {
         _simulation = simulation;
+        _checker = new HistoryChecker(plan.Extras.Origin);
         _defect = defects.SystemDefect;
         _nodes = nodes;
         _protocolChecker = protocol;

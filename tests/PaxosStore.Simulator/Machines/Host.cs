@@ -5,17 +5,22 @@ namespace PaxosStore.Simulator;
 
 /// <summary>A machine with a name and an address. After each loss of its disk it runs another member.</summary>
 /// <param name="index">Its place in the network.</param>
-/// <param name="name">The name in its flags.</param>
-internal sealed class Host(int index, string name)
+internal sealed class Host(int index)
 {
     public int Index => index;
 
-    public string Name => name;
+    public string Name { get; } = $"m{index + 1}";
 
     public string Address { get; } = AddressOf(index);
 
-    /// <summary>Gets or sets the member whose data is on the disk, or null if the disk is empty.</summary>
+    /// <summary>Gets or sets the member whose data is on the disk, or null if it has none.</summary>
     public SimNode? Member { get; set; }
+
+    /// <summary>Gets or sets the ID of the directory on the disk.</summary>
+    public ulong Directory { get; set; }
+
+    /// <summary>Gets or sets whether the disk holds damaged data, so that the host founds no cluster.</summary>
+    public bool HasDamagedData { get; set; }
 
     /// <summary>Gets or sets the attempt of the process that runs on the empty disk, if one runs.</summary>
     public JoinAttempt? Attempt { get; set; }

@@ -243,7 +243,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
     private bool IsLost(NodeId id)
     {
         var node = nodes[(int)id.Value - 1];
-        return node.Identity is null || node.Wiped || node.Gone != StopReason.None || !checker[node.Index].Admitted;
+        return node.Identity is null || checker[node.Index].IsLost;
     }
 
     private T Pick<T>(IReadOnlyList<T> choices) => choices[_random.Below(choices.Count)];
@@ -262,7 +262,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
 
     private Member[]? Grow(Configuration known) =>
         known.Members.Count(m => m.Kind != MemberKind.NonVoting) < 5 && PickSpareNode(known) is { } spare
-            ? [.. known.Members, new Member(spare, MemberKind.Candidate)]
+            ? [.. known.Members, CreateMember(spare, MemberKind.Candidate)]
             : null;
 
     private Member[]? Shrink(Configuration known) =>
@@ -270,11 +270,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
 
     private Member[]? Replace(Configuration known)
     {
-        var lost = known
-            .Members.Where(m =>
-                nodes[(int)m.Id.Value - 1] is { Identity: not null } n && (n.Wiped || n.Gone != StopReason.None)
-            )
-            .ToArray();
+        var lost = known.Members.Where(m => checker[(int)m.Id.Value - 1].IsLost).ToArray();
         if (lost.Length > 0)
         {
             return Without(known, Pick(lost).Id);
@@ -285,12 +281,12 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
 
     private Member[]? PickArbitraryMembers(Configuration known, SimNode node)
     {
-        switch (_random.Below(8))
+        switch (_random.Below(9))
         {
             case 0 when PickSpareNode(known) is { } spare:
-                return [.. known.Members, new Member(spare, (MemberKind)_random.Below(3))];
+                return [.. known.Members, CreateMember(spare, (MemberKind)_random.Below(3))];
             case 1 when PickSpareNode(known) is { } spare:
-                return [.. known.Members, new Member(spare, MemberKind.Candidate)];
+                return [.. known.Members, CreateMember(spare, MemberKind.Candidate)];
             case 2:
                 return Without(known, Pick(known.Nodes));
             case 3 when node.Proposer.Leader is { } leader && known.Find(leader) is not null:
@@ -309,6 +305,9 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
                         m.Kind == MemberKind.NonVoting ? m with { Kind = (MemberKind)(_random.Below(2) * 2) } : m
                     ),
                 ];
+            case 6:
+                var moved = Pick(known.Nodes);
+                return [.. known.Members.Select(m => m.Id == moved ? m with { Directory = ulong.MaxValue } : m)];
             default:
                 // Draw the voters among all members.
                 return
@@ -322,6 +321,9 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
                 ];
         }
     }
+
+    /// <summary>Returns a member that names its directory. Without hosts, that has the ID of the node.</summary>
+    public static Member CreateMember(NodeId id, MemberKind kind) => new(id, kind, Directory: id.Value);
 
     private static Member[] Without(Configuration known, NodeId node) => [.. known.Members.Where(m => m.Id != node)];
 }

@@ -6,16 +6,14 @@ using PaxosStore.Node.Startup;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>
-/// A node's identity, on disk beside the journal. It changes when the journal turns out to be damaged.
-/// </summary>
-/// <param name="Incarnation">The ID generated when the journal was created.</param>
-/// <param name="HasLostRecords">Whether the journal has lost records.</param>
+/// <summary>A node's identity, on disk beside the journal.</summary>
+/// <param name="Directory">The ID of its directory.</param>
 /// <param name="Start">The base of the log, unless the journal records a different base.</param>
-/// <param name="JoinedAt">
-/// Version of the configuration with which the node joined, or null for a founding member.
-/// </param>
-internal sealed record Identity(ulong Incarnation, bool HasLostRecords, LogBase Start, long? JoinedAt);
+internal sealed record Identity(ulong Directory, LogBase Start)
+{
+    /// <summary>Gets the version of the configuration with which the node entered.</summary>
+    public long JoinedAt => Start.Configurations[^1].Configuration.Version;
+}
 
 /// <summary>
 /// One node: its roles, disks, clock and state machine. <see cref="Simulation"/> executes the work that its replica
@@ -30,7 +28,6 @@ internal sealed class SimNode
     private long _clockAt;
     private double _clock;
     private double _rate;
-    private ulong _startedAs;
 
     public SimNode(int index, Plan plan, Defects defects)
     {
@@ -41,7 +38,7 @@ internal sealed class SimNode
         Id = new NodeId((ulong)index + 1);
         _seeds = new SplitMix(Plan.Mix(plan.Seed, 20 + (ulong)index));
         State = plan.Steps is null
-            ? new StateMachine(plan.Clients + 1, plan.Extras.SnapshotEvery, defects)
+            ? new StateMachine(plan.Clients + 1, plan.Extras, defects)
             : new FullSystem.KvReplica(this, plan, defects);
         Journal = new SimulatedJournal(defects.Journal);
         Snapshots = new SnapshotStore(defects.OldSnapshotWins);
@@ -64,23 +61,20 @@ internal sealed class SimNode
     /// <summary>Gets or sets whether the node never starts again.</summary>
     public bool Retired { get; set; }
 
-    /// <summary>Gets or sets whether the node has ever lost its journal.</summary>
-    public bool Wiped { get; set; }
-
-    /// <summary>Gets or sets whether the journal went back in time, and no durable record says so yet.</summary>
+    /// <summary>Gets or sets whether the journal went back in time.</summary>
     public bool HasOldImage { get; set; }
 
     /// <summary>Gets or sets whether this process has received a receipt that reveals the old image.</summary>
     public bool HasHeardOfOldImage { get; set; }
 
     /// <summary>Gets the position of the journal when this process started.</summary>
-    public JournalPosition StartPosition { get; private set; }
+    public long StartPosition { get; private set; }
 
     /// <summary>Gets the number of times that the node has started.</summary>
     public int Incarnation { get; private set; }
 
     /// <summary>Gets a number that no other process of any node has.</summary>
-    public ulong Nonce => ((ulong)Index << 16) + (ulong)Incarnation;
+    public ulong Run => ((ulong)Index << 16) + (ulong)Incarnation;
 
     /// <summary>
     /// Gets or sets the number of effects that the node executes before it crashes. Negative if no crash is scheduled.
@@ -94,9 +88,6 @@ internal sealed class SimNode
     /// is scheduled.
     /// </summary>
     public int DiesAfterChange { get; set; } = -1;
-
-    /// <summary>Gets or sets whether the checker has checked the node's admission.</summary>
-    public bool AdmissionNoted { get; set; }
 
     public SimulatedJournal Journal { get; }
 
@@ -149,6 +140,9 @@ internal sealed class SimNode
     /// <summary>Gets or sets whether the proposer of this process has missed its learner's configurations.</summary>
     public bool MissedConfigurations { get; set; }
 
+    /// <summary>Gets or sets the mask of the nodes whose address this process knows.</summary>
+    public ulong Routes { get; set; }
+
     /// <summary>Wall clock minus true time, ms.</summary>
     public long WallOffset { get; set; }
 
@@ -158,7 +152,6 @@ internal sealed class SimNode
     /// <summary>Starts a new process from the node's disk.</summary>
     public void Start(long now)
     {
-        var identity = Identity!;
         Incarnation++;
         Up = true;
         Paused = false;
@@ -173,65 +166,66 @@ internal sealed class SimNode
         Array.Clear(LocalArrival);
         State.Reset();
         var snapshot = Snapshots.Load(_defects.TakesDamagedSnapshot);
-        var contents = new JournalContents { Writes = Journal.Writes, HasUnreadableTail = Journal.HasUnreadableTail };
-        var plan = Decide(contents, snapshot?.Base) switch
+        var plan = Decide(new JournalContents { Writes = Journal.Writes }, snapshot?.Base) switch
         {
             StartPlan { Damage: null } sound => sound,
-            StartPlan repair => throw new ViolationException("start finds damage", $"n{Index + 1}: {repair.Damage}"),
+            StartPlan damaged => throw new ViolationException("start finds damage", $"n{Index + 1}: {damaged.Damage}"),
             var refusal => throw new ViolationException("start refused", $"n{Index + 1}: {refusal}"),
         };
-        _startedAs = identity.Incarnation;
-        var start = plan.ToReplicaStart(snapshot?.Base) with { Nonce = Nonce, Seed = _seeds.Next() };
+        var start = plan.ToReplicaStart(snapshot?.Base) with { Run = Run, Seed = _seeds.Next() };
         if (snapshot is not null && _plan.Options.LogMemoryBytes < new PaxosOptions().LogMemoryBytes)
         {
             start = OmitCommands(start, snapshot.Slot);
         }
 
-        if (_defects.HidesLoss)
-        {
-            start = start with { HasLostRecords = false };
-        }
-
-        // Founding members skip the wait for an existing cluster, unless their disk was wiped.
-        var options = Wiped ? _plan.Options : _plan.Options with { BootstrapListenTime = TimeSpan.Zero };
+        var options = _plan.Options;
         if (_defects.Flow == FlowDefect.NoWindow)
         {
             options = options with { PipelineBytes = int.MaxValue };
         }
 
         Replica = new Replica(start, options, _defects.Rules);
-        if (snapshot is not null && !Replica.LacksState)
+        if (snapshot is not null)
         {
             State.Load(snapshot.Data);
         }
 
         ExternalConfigurationVersion = Learner.ActiveConfigurations[^1].Configuration.Version;
-        AdmissionNoted = Acceptor.IsAdmitted;
+        Routes = 0;
+        AddRoutes(Acceptor.Configurations);
+        AddRoutes(Learner.ActiveConfigurations);
         HasHeardOfOldImage = false;
-        StartPosition = new JournalPosition(Acceptor.Positions.Generation, Journal.LastWrite);
+        StartPosition = Journal.LastWrite;
+    }
+
+    public void AddRoutes(ImmutableArray<EffectiveConfiguration> governing)
+    {
+        foreach (var member in governing.Nodes())
+        {
+            Routes |= 1UL << ((int)member.Value - 1);
+        }
     }
 
     /// <summary>Runs the production startup decision. The simulated journal always belongs to this node.</summary>
-    public StartOutcome Decide(JournalContents journal, LogBase? snapshot)
+    /// <param name="journal">What the start reads of the journal.</param>
+    /// <param name="snapshot">The newest intact snapshot.</param>
+    /// <param name="joining">The file in which the node has noted that it is outdated.</param>
+    public StartOutcome Decide(JournalContents journal, LogBase? snapshot, JoiningDirectory? joining = null)
     {
         var identity = Identity!;
-        var owner = new NodeIdentity(ClusterId: 1, Id, identity.Incarnation, identity.HasLostRecords);
+        var owner = new NodeIdentity(ClusterId: 1, Id, identity.Directory);
         var file = new DirectoryIdentity(owner, $"n{Index + 1}", identity.Start) { JoinedAt = identity.JoinedAt };
-        var isNew = _startedAs != identity.Incarnation && !journal.Exists;
         var disk = new DiskFacts
         {
-            Identity = isNew ? null : file with { Extent = Journal.Extent },
-            WasUsed = !isNew,
+            Identity = file with { Extent = Journal.Extent },
+            Joining = joining,
+            WasUsed = true,
             Journal = journal.Exists ? journal with { Owners = [owner] } : journal,
             HasSnapshotFiles = Snapshots.Newest is not null,
             Snapshot = snapshot,
         };
-        var flags = new StartFlags(file.Name, file, (ulong)Incarnation)
-        {
-            Joins = identity.JoinedAt is not null,
-            HasPeers = true,
-        };
-        return StartDecision.Decide(disk, flags);
+        var address = identity.Start.Configurations[^1].Configuration.Find(Id)!.Address;
+        return StartDecision.Decide(disk, new StartFlags(file.Name, file, (ulong)Incarnation) { PeerUrl = address });
     }
 
     public void Stop()

@@ -19,7 +19,7 @@ internal sealed class SimulatedJournal
     private SimulatedDisk _disk = null!;
     private SegmentLog _log = null!;
     private List<JournalWrite> _writes = [];
-    private (SimulatedDisk Disk, JournalExtent Extent, JournalPosition Position)? _image;
+    private (SimulatedDisk Disk, JournalExtent Extent, long Position)? _image;
     private int _flippedBits;
 
     public SimulatedJournal(JournalDefect defect)
@@ -36,11 +36,11 @@ internal sealed class SimulatedJournal
 
     public long LastWrite => _log.Last;
 
-    /// <summary>Whether recovery would find an unreadable write after <see cref="Writes"/>.</summary>
+    /// <summary>Whether the last recovery has dropped an unreadable write after <see cref="Writes"/>.</summary>
     public bool HasUnreadableTail => _log.HasUnreadableTail;
 
     /// <summary>Gets the position of the image of this journal, or null if there is none.</summary>
-    public JournalPosition? ImagePosition => _image?.Position;
+    public long? ImagePosition => _image?.Position;
 
     /// <summary>Whether the next write fails.</summary>
     public bool IsBroken
@@ -131,7 +131,7 @@ internal sealed class SimulatedJournal
 
         if (HasUnreadableTail && !wasUnreadable && ending == Ending.Kill)
         {
-            throw new ViolationException("doubt without cause", "the journal has an unreadable tail after a kill");
+            throw new ViolationException("torn without cause", "the journal has an unreadable tail after a kill");
         }
 
         if (ending == Ending.TornWrite && _writes.Count > 0)
@@ -161,8 +161,7 @@ internal sealed class SimulatedJournal
     }
 
     /// <summary>Copies the files, as a snapshot of a virtual disk does.</summary>
-    public void TakeImage(long generation) =>
-        _image = (_disk.Copy(), Extent, new JournalPosition(generation, _log.Last));
+    public void TakeImage() => _image = (_disk.Copy(), Extent, _log.Last);
 
     /// <summary>Replaces the files by their image.</summary>
     public void RestoreImage()
@@ -172,10 +171,8 @@ internal sealed class SimulatedJournal
         _writes = Read();
     }
 
-    /// <summary>Flips a bit. Returns true if the start detects the corruption and sets the journal aside.</summary>
-    /// <param name="random">Picks the bit.</param>
-    /// <param name="hitsLastRecord">Whether the bit is in the last record, whose mark is lost.</param>
-    public bool Damage(SplitMix random, bool hitsLastRecord)
+    /// <summary>Flips a bit. Returns true if that destroys a record, which the start must then notice.</summary>
+    public bool Damage(SplitMix random)
     {
         var files = _disk.Contents.ToArray();
         if (files.Length == 0)
@@ -184,21 +181,17 @@ internal sealed class SimulatedJournal
         }
 
         var bytes = files[random.Below(files.Length)].Content.AsSpan();
-        if (hitsLastRecord && _writes.Count > 0 && _log.TailFirst <= _log.Last)
-        {
-            var (content, format, lastAt, end) = FindEnd();
-            format.WriteEnd(content.AsSpan(end), _log.Last);
-            bytes = content.AsSpan(lastAt..end);
-        }
-
-        var hadWrites = _writes.Count > 0;
+        var lastWrite = _log.Last;
+        var count = _writes.Count;
         bytes[random.Below(bytes.Length)] ^= (byte)(1 << random.Below(8));
         _flippedBits++;
         _disk.Persist();
         try
         {
             _writes = Read();
-            return _log.Last < Extent.LastWrite || (hadWrites && _writes.Count == 0);
+            return _log.Last == lastWrite && _writes.Count == count
+                ? false
+                : throw new ViolationException("damage unnoticed", $"{_log.Last} of {lastWrite} writes are left");
         }
         catch (JournalCorruptException)
         {
@@ -213,26 +206,25 @@ internal sealed class SimulatedJournal
     /// <summary>Leaves what a power failure leaves of a write of which only the first bytes reached the disk.</summary>
     private void TearNextWrite()
     {
-        var (content, format, _, end) = FindEnd();
+        var (content, format, end) = FindEnd();
         format.Write(content.AsSpan(end), _log.Last + 1, [1]);
         content[end + SegmentFormat.HeaderBytes] = 0;
         _disk.Persist();
         _writes = Read();
     }
 
-    /// <summary>Returns the newest file, the offset of its last record and the offset after that record.</summary>
-    private (byte[] Content, SegmentFormat Format, int LastAt, int End) FindEnd()
+    /// <summary>Returns the newest file and the offset after its last record.</summary>
+    private (byte[] Content, SegmentFormat Format, int End) FindEnd()
     {
         var (name, content) = _disk.Contents.Last(file => file.Name.EndsWith(".log", StringComparison.Ordinal));
         var reader = new SegmentReader(_disk.Open(name), _log.TailFirst);
-        var lastAt = reader.Position;
         var end = reader.Position;
         for (var number = _log.TailFirst; reader.TryRead(number); number++)
         {
-            (lastAt, end) = (end, reader.Position);
+            end = reader.Position;
         }
 
-        return (content, reader.Format, (int)lastAt, (int)end);
+        return (content, reader.Format, (int)end);
     }
 
     /// <summary>Forges a mark or a record with a number that a later use of the file may reach.</summary>

@@ -7,7 +7,7 @@ namespace PaxosStore.Simulator;
 /// A minimal state machine for protocol-only runs. Stores each client's last request with its slot, and a hash chain
 /// over all applied values.
 /// </summary>
-internal sealed class StateMachine(int clients, int snapshotEvery, Defects defects) : INodeState
+internal sealed class StateMachine(int clients, Extras extras, Defects defects) : INodeState
 {
     private const int SessionBytes = sizeof(int) + sizeof(long);
 
@@ -54,7 +54,7 @@ internal sealed class StateMachine(int clients, int snapshotEvery, Defects defec
         }
     }
 
-    public bool WantsSnapshot(int slots) => slots >= snapshotEvery;
+    public bool WantsSnapshot(int slots) => slots >= extras.SnapshotEvery;
 
     private void Begin(ChosenValue chosen)
     {
@@ -95,18 +95,20 @@ internal sealed class StateMachine(int clients, int snapshotEvery, Defects defec
         return () => saved;
     }
 
+    public byte[] CreateOld(long origin) => new StateMachine(clients, extras, defects) { Applied = origin }.Saved();
+
     public void Install(byte[] saved) => Load(saved);
 
     public INodeState Read(byte[] saved)
     {
-        var state = new StateMachine(clients, snapshotEvery, defects);
+        var state = new StateMachine(clients, extras, defects);
         state.Load(saved);
         return state;
     }
 
     private byte[] Saved()
     {
-        var bytes = new byte[16 + (_sessions.Length * SessionBytes)];
+        var bytes = new byte[16 + (_sessions.Length * SessionBytes) + extras.SnapshotPadding];
         BinaryPrimitives.WriteInt64LittleEndian(bytes, Applied);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(8), Chain);
         for (var i = 0; i < _sessions.Length && !defects.SnapshotWithoutSessions; i++)

@@ -64,11 +64,14 @@ internal sealed record Defects
     /// <summary>The base record, which replaces all records before it, lacks the promise.</summary>
     public bool BaseWithoutPromise { get; init; }
 
-    // Identity.
+    // Membership.
 
-    /// <summary>A node does not report that it has lost journal records.</summary>
-    public bool HidesLoss { get; init; }
+    /// <summary>A node drops the messages of members that it has not heard of.</summary>
+    public bool IgnoresUnknownMembers { get; init; }
 
-    /// <summary>Gets the bug injected into the answers to a node with an empty directory.</summary>
-    public JoinDefect Join { get; init; }
+    /// <summary>Gets whether only the end of the run may reveal a change that was called done too early.</summary>
+    public bool HidesUntilOutage { get; init; }
+
+    /// <summary>Members let a node enter as the member at its address, whatever its directory.</summary>
+    public bool EntersByAddress { get; init; }
 }

@@ -167,17 +167,6 @@ internal sealed partial record Mutant
         public override bool ReportsAll(Slot held, Slot cut) => true;
     }
 
-    private sealed class LearnsNothing : SafetyRules
-    {
-        public override bool LostVotesAreDecided(Slot chosen, Slot lastElsewhere) => true;
-    }
-
-    private sealed class MajorityVouches : SafetyRules
-    {
-        public override bool HasEnoughWelcomes(int welcomes, int others, bool hasLostRecords, bool isFounder) =>
-            base.HasEnoughWelcomes(welcomes, others, false, isFounder);
-    }
-
     private sealed class GovernsAtOnce : SafetyRules
     {
         public override Slot GovernsFrom(Slot slot, Configuration next) => slot.Next;
@@ -204,12 +193,12 @@ internal sealed partial record Mutant
 
     private sealed class TwoChanges : SafetyRules
     {
-        public override bool MayReconfigure(bool isNext, bool newestGoverns, bool ownChosen) => isNext && ownChosen;
+        public override bool MayReconfigure(bool isNext, bool isLastDone, bool ownChosen) => isNext && ownChosen;
     }
 
     private sealed class ChangesFirst : SafetyRules
     {
-        public override bool MayReconfigure(bool isNext, bool newestGoverns, bool ownChosen) => isNext && newestGoverns;
+        public override bool MayReconfigure(bool isNext, bool isLastDone, bool ownChosen) => isNext && isLastDone;
     }
 
     private sealed class AnyChange : SafetyRules
@@ -240,31 +229,5 @@ internal sealed partial record Mutant
     private sealed class LeavesAtOnce : SafetyRules
     {
         public override bool MayLeave(bool dismissedByQuorum) => true;
-    }
-
-    private sealed class UnadmittedVotes : SafetyRules
-    {
-        public override bool MayVote(bool admitted) => true;
-    }
-
-    private sealed class OneVouches : SafetyRules
-    {
-        public override bool HasEnoughWelcomes(int welcomes, int others, bool hasLostRecords, bool isFounder) =>
-            welcomes > 0 || others == 0;
-    }
-
-    private sealed class OtherIncarnation : SafetyRules
-    {
-        public override bool IsSameIncarnation(ulong known, ulong own) => true;
-    }
-
-    private sealed class StrangersVouch : SafetyRules
-    {
-        public override bool MayVouch(bool isNewcomer, bool isFounder, bool hasLostRecords) => true;
-    }
-
-    private sealed class OldWelcome : SafetyRules
-    {
-        public override bool IsAnswer(ulong nonce, ulong answered) => true;
     }
 }

@@ -80,47 +80,10 @@ internal sealed partial record Mutant
                 new CountsTwoBallots()
             ),
             CreateRuleMutant(
-                "lost-votes-count-on",
-                27,
-                "a node that lost its votes is admitted while others still count them",
-                new VoidsNothing()
-            ),
-            CreateRuleMutant(
-                "unreadable-tail-dropped",
-                48,
-                "an unreadable last record counts as never acknowledged",
-                new DropsTail()
-            ),
-            CreateRuleMutant("doubtful-promise-counts", 48, "replies in doubt count like any other", new DoubtCounts()),
-            CreateRuleMutant(
-                "damaged-quorum-decides",
-                48,
-                "all voters decide although a quorum of them is damaged",
-                new DamagedQuorumDecides()
-            ),
-            new(
-                "doubt-never-counts",
-                48,
-                "nodes in doubt never decide, even all together",
-                new Defects { Rules = new DoubtNeverCounts() }
-            ),
-            new(
-                "damaged-nodes-wait",
-                48,
-                "two damaged nodes wait for each other",
-                new Defects { Rules = new DamagedIsSilent() }
-            ),
-            CreateRuleMutant(
                 "old-image-trusted",
                 27,
                 "a node ignores that peers remember a later journal",
                 new TrustsOldImage()
-            ),
-            CreateRuleMutant(
-                "admitted-before-chosen-recorded",
-                27,
-                "a repaired node records its admission before what it has learned",
-                new AdmitsFirst()
             ),
         ];
 
@@ -163,47 +126,9 @@ internal sealed partial record Mutant
             own.Slot == leaders.Slot;
     }
 
-    private sealed class VoidsNothing : SafetyRules
-    {
-        public override Ballot FencingBallot(Ballot newest) => Ballot.None;
-    }
-
-    private sealed class DropsTail : SafetyRules
-    {
-        public override bool DoubtsUnreadableTail => false;
-    }
-
-    private sealed class DoubtCounts : SafetyRules
-    {
-        public override bool IsDecisive(int voters, int inDoubt, int damaged, Configuration configuration) =>
-            IsQuorum(voters, configuration);
-    }
-
-    private sealed class DamagedQuorumDecides : SafetyRules
-    {
-        public override bool IsDecisive(int voters, int inDoubt, int damaged, Configuration configuration) =>
-            base.IsDecisive(voters, inDoubt, 0, configuration);
-    }
-
-    private sealed class DoubtNeverCounts : SafetyRules
-    {
-        public override bool IsDecisive(int voters, int inDoubt, int damaged, Configuration configuration) =>
-            IsQuorum(voters - inDoubt, configuration);
-    }
-
-    private sealed class DamagedIsSilent : SafetyRules
-    {
-        public override bool AnswersWhileDamaged => false;
-    }
-
     private sealed class TrustsOldImage : SafetyRules
     {
         public override bool HasGoneBack(bool peerRemembersMore) => false;
-    }
-
-    private sealed class AdmitsFirst : SafetyRules
-    {
-        public override bool RecordsChosenBeforeAdmission => false;
     }
 
     private sealed class CutsVotes : SafetyRules

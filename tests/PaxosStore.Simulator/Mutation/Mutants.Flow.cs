@@ -11,6 +11,7 @@ internal enum FlowDefect
     ElectionHasDeadline,
     NeverHandsOver,
     FalseAlarmSkipsProbe,
+    PiecesWaitForTick,
 }
 
 /// <summary>Mutants of flow control and elections.</summary>
@@ -44,6 +45,11 @@ internal sealed partial record Mutant
                 "alarm-skips-probe",
                 "a closed connection deposes a living leader",
                 FlowDefect.FalseAlarmSkipsProbe
+            ),
+            CreateFlowMutant(
+                "pieces-wait-for-tick",
+                "a snapshot travels at one piece per heartbeat interval",
+                FlowDefect.PiecesWaitForTick
             ),
         ];
 

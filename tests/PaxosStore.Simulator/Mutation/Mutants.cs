@@ -149,24 +149,6 @@ internal sealed partial record Mutant(string Name, int Source, string What, Defe
             "a snapshot is loaded without a check of its digest",
             new Defects { TakesDamagedSnapshot = true, SafetyOnly = true }
         ),
-        new(
-            "hides-loss",
-            27,
-            "a node that lost records does not say so",
-            new Defects { HidesLoss = true, SafetyOnly = true }
-        ),
-        CreateRuleMutant(
-            "forgetful-learns-nothing",
-            27,
-            "a forgetful node votes before it has learned what others voted for",
-            new LearnsNothing()
-        ),
-        CreateRuleMutant(
-            "majority-vouches-for-forgetful",
-            27,
-            "a forgetful node asks a majority only",
-            new MajorityVouches()
-        ),
         CreateRuleMutant("promise-before-durable", 28, "a promise is sent before it is on disk", new PromiseEarly()),
         CreateRuleMutant("cuts-votes", 28, "votes after the base are deleted with what was before it", new CutsVotes()),
         new(
@@ -216,7 +198,7 @@ internal sealed partial record Mutant(string Name, int Source, string What, Defe
         CreateRuleMutant(
             "two-changes-at-once",
             35,
-            "a change is made before the one before it governs",
+            "a change is made before the one before it is done",
             new TwoChanges()
         ),
         CreateRuleMutant(
@@ -256,21 +238,6 @@ internal sealed partial record Mutant(string Name, int Source, string What, Defe
             "a removed node stops as soon as it knows",
             new Defects { Rules = new LeavesAtOnce() }
         ),
-        CreateRuleMutant("unadmitted-votes", 38, "a node takes part before it is admitted", new UnadmittedVotes()),
-        CreateRuleMutant("one-vouches", 38, "one vouching member is enough", new OneVouches()),
-        CreateRuleMutant(
-            "accepts-other-incarnation",
-            38,
-            "another incarnation counts as the same node",
-            new OtherIncarnation()
-        ),
-        CreateRuleMutant("strangers-vouch", 38, "a node vouches for a voter that it never met", new StrangersVouch()),
-        CreateRuleMutant(
-            "old-welcome-counts",
-            4,
-            "a forgetful node accepts an answer to an earlier introduction",
-            new OldWelcome()
-        ),
         new(
             "journal-lost-at-restart",
             38,
@@ -294,7 +261,7 @@ internal sealed partial record Mutant(string Name, int Source, string What, Defe
         ),
         .. OfDriver,
         .. OfFlowControl,
-        .. OfJoining,
+        .. OfMembers,
         .. OfWholeStore,
     ];
 

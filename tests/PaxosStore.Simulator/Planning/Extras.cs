@@ -54,16 +54,14 @@ internal sealed record Extras
 
     public required int PieceBytes { get; init; }
 
-    public required TimeSpan SnapshotPause { get; init; }
+    /// <summary>Gets the number of bytes that make the snapshots of a protocol-only run larger.</summary>
+    public int SnapshotPadding { get; init; }
+
+    /// <summary>Gets the slot at which the run begins: 0 in a new cluster, and beyond 2^32 in an old one.</summary>
+    public long Origin { get; init; }
 
     /// <summary>Gets whether storage faults happen.</summary>
     public required bool Storage { get; init; }
-
-    /// <summary>
-    /// Gets whether one journal is damaged repeatedly, while long delays deliver responses to requests from before the
-    /// damage.
-    /// </summary>
-    public required bool Relapses { get; init; }
 
     /// <summary>
     /// Gets whether the run has five voters, one with a fast clock, and isolates each leader together with one
@@ -71,8 +69,8 @@ internal sealed record Extras
     /// </summary>
     public required bool Corners { get; init; }
 
-    /// <summary>Gets whether the founding members start with empty journals and must be admitted first.</summary>
-    public required bool Fresh { get; init; }
+    /// <summary>Gets whether the hosts start with empty disks, and must found their cluster first.</summary>
+    public bool Fresh { get; init; }
 
     /// <summary>Gets the latency of each node's disk, as a multiple of the plan's.</summary>
     public required double[] DiskFactors { get; init; }
@@ -93,7 +91,7 @@ internal sealed record Extras
     /// Gets whether the core (the nodes that must make progress) is selected at the end of the run instead of in the
     /// plan.
     /// </summary>
-    public bool CoreIsFound => Churn != Churn.None || Storage || Fresh;
+    public bool CoreIsFound => Churn != Churn.None || Storage;
 
     public static Extras Draw(SplitMix r, int nodes, bool corners)
     {
@@ -110,11 +108,9 @@ internal sealed record Extras
             Rivals = r.Below(3) == 0,
             SnapshotEvery = r.Below(churn == Churn.None ? 2 : 4) == 0 ? 0 : Plan.Pick(r, 2, 5, 10, 20, 40),
             PieceBytes = Plan.Pick(r, 16, 40, 1_000),
-            SnapshotPause = TimeSpan.FromMicroseconds(Plan.Pick(r, 0, 1_000, 5_000)),
             Storage = r.Below(4) == 0,
-            Relapses = r.Below(4) == 0,
             Corners = corners,
-            Fresh = r.Below(8) == 0,
+            Origin = DrawOrigin(r),
             DiskFactors = [.. Enumerable.Range(0, nodes + spares).Select(_ => mixed ? Plan.Pick(r, 0.3, 1, 1, 3) : 1)],
             Delays =
             [
@@ -137,10 +133,13 @@ internal sealed record Extras
         };
     }
 
+    /// <summary>A quarter of the runs are old. Some of those cross a multiple of 2^31.</summary>
+    public static long DrawOrigin(SplitMix r) => r.Below(4) == 0 ? ((3L + r.Below(4)) << 31) - r.Below(200) : 0;
+
     public override string ToString() =>
         $"members: {Churn} every {Pace} us, alpha {Alpha}, {Spares} "
         + $"spares{(Rivals ? ", rivals" : "")}{(Fresh ? ", all new" : "")}; snapshots: every {SnapshotEvery} "
-        + $"slots, pieces of {PieceBytes} B, pause {SnapshotPause.TotalMicroseconds} us; speeds: disks "
+        + $"slots, pieces of {PieceBytes} B, from slot {Origin}; speeds: disks "
         + $"{string.Join(' ', DiskFactors)}, networks {string.Join(' ', Delays)}, clocks "
         + $"{string.Join(' ', Rates)}, bandwidths {(Bandwidths is null ? "unlimited" : string.Join(' ', Bandwidths))}";
 }

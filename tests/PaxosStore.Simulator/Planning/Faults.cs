@@ -56,7 +56,7 @@ internal enum FaultKind
     /// </summary>
     SnapshotDamage,
 
-    /// <summary>The node loses its disks. It starts again under its ID, except in a run with hosts.</summary>
+    /// <summary>The node loses its disks. In a run with hosts, its host starts again with an empty directory.</summary>
     Wipe,
 
     /// <summary>Messages with values are dropped, others arrive, as on a path that drops large packets.</summary>
@@ -71,9 +71,6 @@ internal enum FaultKind
     /// <summary>All nodes lose power, and the nodes in the mask <see cref="Fault.Arg"/> tear a write.</summary>
     TornWrites,
 
-    /// <summary>The process crashes and finds its last record damaged, and the mark after it lost.</summary>
-    LastRecordDamage,
-
     /// <summary>Somebody takes an image of the node's journal.</summary>
     DiskCopy,
 
@@ -83,8 +80,8 @@ internal enum FaultKind
     /// <summary>A host and the next one lose their disks at the same time.</summary>
     WipeTwo,
 
-    /// <summary>A further host starts with an empty disk and the name of this one.</summary>
-    StartTwin,
+    /// <summary>The node that comes <see cref="Fault.Arg"/> places after the leader crashes.</summary>
+    CrashFollower,
 }
 
 /// <summary>One fault of a plan. Times are microseconds of virtual time.</summary>
@@ -321,71 +318,28 @@ internal static class Faults
         }
     }
 
-    /// <summary>Damages one node's journal repeatedly.</summary>
-    public static IEnumerable<Fault> DrawBadDiskFaults(SplitMix r, int nodes, long end)
+    /// <summary>Damages journals and snapshots, wipes disks, tears writes and puts old copies back.</summary>
+    public static IEnumerable<Fault> DrawStorageFaults(SplitMix r, int nodes, long end)
     {
-        var node = r.Below(nodes);
-        for (var at = ElectionTimeout * 2; at < end; at += ElectionTimeout + r.Below(3 * (int)ElectionTimeout))
+        for (var count = 1 + r.Below(4); count > 0; count--)
         {
-            yield return new Fault(at, FaultKind.JournalDamage, node, -1, r.Below(10_000), r.Below(1_000));
-        }
-    }
-
-    /// <summary>
-    /// Takes the newest writes from journals, in ways that a node cannot tell from an ordinary restart by itself, or
-    /// damages two journals at once.
-    /// </summary>
-    public static IEnumerable<Fault> DrawLostWriteFaults(SplitMix r, int nodes, long end)
-    {
-        var at = (2 * ElectionTimeout) + r.Below((int)(end - (2 * ElectionTimeout)));
-        var node = r.Below(nodes);
-        var other = (node + 1 + r.Below(Math.Max(1, nodes - 1))) % nodes;
-        var downFor = r.Below((int)ElectionTimeout);
-        switch (r.Below(4))
-        {
-            case 0:
-                var torn = r.Below(2) == 0 ? (1 << nodes) - 1 : r.Below(1 << nodes);
-                yield return new Fault(at, FaultKind.TornWrites, 0, -1, downFor, torn);
-                if (r.Below(2) == 0)
-                {
-                    yield return new Fault(at + 1, FaultKind.LastRecordDamage, node, -1, downFor, 0);
-                }
-
-                break;
-            case 1:
-                // Only the leader and one follower have the last value, and the leader stays away after the damage.
-                var missed = r.Below((int)ElectionTimeout / 2);
-                yield return new Fault(at - missed, FaultKind.Isolate, other, -1, missed + 1, 0);
-                yield return new Fault(at, FaultKind.Crash, -1, -1, 4 * ElectionTimeout, 0);
-                yield return new Fault(at + 1, FaultKind.LastRecordDamage, node, -1, downFor, 0);
-                break;
-            case 2:
-                yield return new Fault(at, FaultKind.JournalDamage, node, -1, downFor, 0);
-                yield return new Fault(at + r.Below(10_000), FaultKind.JournalDamage, other, -1, downFor, 0);
-                break;
-            default:
-                yield return new Fault((at + (2 * ElectionTimeout)) / 2, FaultKind.DiskCopy, node, -1, 0, 0);
-                yield return new Fault((at + end) / 2, FaultKind.OldImage, node, -1, downFor, 0);
-                break;
-        }
-    }
-
-    /// <summary>Damages journals and snapshots, and wipes disks.</summary>
-    public static IEnumerable<Fault> DrawStorageFaults(SplitMix r, int nodes, long end, bool wipes)
-    {
-        var count = 1 + r.Below(4);
-        for (var i = 0; i < count; i++)
-        {
-            var kind = (FaultKind)((int)FaultKind.JournalDamage + r.Below(wipes ? 3 : 2));
-            var node = r.Below(4) == 0 ? -1 : r.Below(nodes);
-            yield return new Fault(
-                r.Below((int)end),
-                kind,
-                node,
-                -1,
-                r.Below(2 * (int)ElectionTimeout),
-                r.Below(1_000)
+            var kind = Plan.Pick(
+                r,
+                FaultKind.JournalDamage,
+                FaultKind.SnapshotDamage,
+                FaultKind.Wipe,
+                FaultKind.TornWrites,
+                FaultKind.OldImage
             );
+            long at = r.Below((int)end);
+            var node = r.Below(4) == 0 && kind != FaultKind.OldImage ? -1 : r.Below(nodes);
+            if (kind == FaultKind.OldImage)
+            {
+                yield return new Fault(at, FaultKind.DiskCopy, node, -1, 0, 0);
+                at = (at + end) / 2;
+            }
+
+            yield return new Fault(at, kind, node, -1, r.Below(2 * (int)ElectionTimeout), r.Below(1_000));
         }
     }
 }

@@ -3,7 +3,7 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// Generates runs without an operator, in which hosts lose their disks and start again with their usual flags.
+/// Generates runs without an operator, in which disks are lost or damaged, and the hosts start again with their usual flags.
 /// </summary>
 internal static class HealingPlans
 {
@@ -15,7 +15,7 @@ internal static class HealingPlans
     private const int ElectionTimeout = (int)Plan.ElectionTimeout;
 
     public static bool Includes(ulong seed) =>
-        seed >= First || (seed is >= FirstMixed and < RarePlans.First && Plan.Mix(seed, 80) % 32 == 0);
+        seed >= First || (seed is >= FirstMixed and < RarePlans.First && Plan.Mix(seed, 80) % 16 == 0);
 
     public static Plan From(Plan usual)
     {
@@ -23,7 +23,8 @@ internal static class HealingPlans
         var founders = Plan.Pick(r, 3, 3, 3, 3, 5, 1);
         var hosts = Math.Max(founders, 3);
         var end = (25L + r.Below(15)) * ElectionTimeout;
-        var faults = DrawWipes(r, hosts, end).Concat(Faults.DrawAdditionalFaults(r, hosts, 0, end));
+        var faults = DrawWipes(r, hosts, end).Concat(Faults.DrawStorageFaults(r, hosts, end)).Concat(Faults.DrawAdditionalFaults(r, hosts, 0, end));
+        var isFresh = r.Below(3) == 0;
         return usual with
         {
             Voters = founders,
@@ -37,18 +38,14 @@ internal static class HealingPlans
                 Alpha = Plan.Pick(r, 1, 4, 16),
                 Spares = Extras.MaxNodes - founders,
                 SnapshotEvery = Plan.Pick(r, 0, 5, 20),
-                Fresh = r.Below(3) == 0,
+                Fresh = isFresh,
+                Origin = isFresh ? 0 : Extras.DrawOrigin(r),
             },
         };
     }
 
     private static IEnumerable<Fault> DrawWipes(SplitMix r, int hosts, long end)
     {
-        if (r.Below(3) == 0)
-        {
-            yield return new Fault(r.Below(10 * ElectionTimeout), FaultKind.StartTwin, r.Below(hosts), -1, 0, 0);
-        }
-
         var host = r.Below(hosts);
         for (long at = r.Below(6 * ElectionTimeout); at < end; at += r.Below(14 * ElectionTimeout))
         {

@@ -19,6 +19,9 @@ internal enum Load
 
     /// <summary>The leader's disk stops for the rest of the run.</summary>
     LeaderStalls,
+
+    /// <summary>A follower returns and needs a snapshot just as the other one dies.</summary>
+    CatchUp,
 }
 
 /// <summary>Generates runs with large values on lossless links, where a transfer may outlast any timeout.</summary>
@@ -36,11 +39,11 @@ internal static class LoadPlans
     public static Plan From(Plan usual)
     {
         var r = new SplitMix(Plan.Mix(usual.Seed, 71));
-        var load = (Load)(1 + r.Below(4));
-        var voters = Plan.Pick(r, 3, 3, 5);
+        var load = (Load)(1 + r.Below(5));
+        var voters = load == Load.CatchUp ? 3 : Plan.Pick(r, 3, 3, 5);
         var transferTime = load is Load.Steady or Load.LeaderDies
             ? ElectionTimeout * Plan.Pick(r, 1, 4, 12) / 4
-            : ElectionTimeout / 20;
+            : ElectionTimeout / (load == Load.CatchUp ? 40 : 20);
         var end = FaultAt + (20 * ElectionTimeout) + (30 * transferTime);
         var bandwidth = ValueBytes * 1_000_000L / transferTime;
         return usual with
@@ -52,8 +55,8 @@ internal static class LoadPlans
             Drop = 0,
             Duplicate = 0,
             Tail = 0,
-            DelayMean = Plan.Pick(r, 500, 2_000),
-            DiskMean = Plan.Pick(r, 300, 2_000),
+            DelayMean = load == Load.CatchUp ? 500 : Plan.Pick(r, 500, 2_000),
+            DiskMean = load == Load.CatchUp ? 300 : Plan.Pick(r, 300, 2_000),
             ReadShare = 0.2,
             CommandBytes = ValueBytes,
             Core = (1 << voters) - 1,
@@ -66,10 +69,14 @@ internal static class LoadPlans
                 MaxBatchBytes = ValueBytes,
                 MessageBytes = ValueBytes,
                 PipelineBytes = 4 * ValueBytes,
+                LogMemoryBytes = 8 * ValueBytes,
             },
             Extras = RarePlans.CreateQuietExtras(voters) with
             {
                 Bandwidths = [.. Enumerable.Repeat(bandwidth, voters)],
+                SnapshotEvery = load == Load.CatchUp ? 30 : 0,
+                SnapshotPadding = 60 * ValueBytes,
+                PieceBytes = ValueBytes,
             },
             Faults = [.. DrawFaults(r, load, voters, transferTime, end)],
         };
@@ -98,6 +105,11 @@ internal static class LoadPlans
                 }
 
                 yield return new Fault(FaultAt + stall - 1, FaultKind.Crash, -1, -1, end, 0);
+                break;
+            case Load.CatchUp:
+                var downFor = 6 * ElectionTimeout;
+                yield return new Fault(FaultAt, FaultKind.CrashFollower, -1, -1, downFor, 1);
+                yield return new Fault(FaultAt + downFor + Plan.Heartbeat, FaultKind.CrashFollower, -1, -1, end, 2);
                 break;
             case Load.LeaderStalls:
                 yield return new Fault(FaultAt, FaultKind.DiskStall, -1, -1, end - FaultAt, 0);

@@ -104,21 +104,9 @@ internal sealed record Plan
             plan = plan with { Faults = [.. Simulator.Faults.DrawCornerCaseFaults(r, end)] };
         }
 
-        if (extras is { Storage: true, Relapses: true })
-        {
-            plan.Faults.AddRange(Simulator.Faults.DrawBadDiskFaults(r, plan.FirstNodes, end));
-            plan = plan with { Tail = 0.2, TailMean = 3 * ElectionTimeout };
-        }
-        else if (extras.Storage)
-        {
-            plan.Faults.AddRange(
-                Simulator.Faults.DrawStorageFaults(r, plan.FirstNodes + extras.Spares, end, wipes: true)
-            );
-        }
-
         if (extras.Storage)
         {
-            plan.Faults.AddRange(Simulator.Faults.DrawLostWriteFaults(r, plan.Voters, end));
+            plan.Faults.AddRange(Simulator.Faults.DrawStorageFaults(r, plan.FirstNodes + extras.Spares, end));
         }
 
         if (extras.Longer > 0 || extras.Storage)
@@ -132,7 +120,6 @@ internal sealed record Plan
             Extras = extras with { Bandwidths = BandwidthsOf(seed, plan.FirstNodes + extras.Spares) },
             Options = plan.Options with
             {
-                SnapshotPause = extras.SnapshotPause,
                 BacklogBytes = BacklogOf(seed),
                 LogMemoryBytes = LogMemoryOf(seed),
                 PipelineBytes = WindowOf(seed),
@@ -216,9 +203,6 @@ internal sealed record Plan
         {
             HeartbeatInterval = TimeSpan.FromMicroseconds(Heartbeat),
             ElectionTimeout = TimeSpan.FromMicroseconds(ElectionTimeout),
-
-            // Shorter than the default, because simulated nodes have no reconnect delay.
-            BootstrapListenTime = TimeSpan.FromMicroseconds(3 * Heartbeat),
             PipelineWindow = Pick(r, 1, 2, 4, 8, 64),
             EagerSlots = Pick(r, 1, 2, 2, 64),
             MessageBytes = Pick(r, 1 << 20, 200, 200, 400),

@@ -15,33 +15,64 @@ internal static class RarePlans
     {
         var plan = Plan.DrawWithFaults(seed % First);
         var r = new SplitMix(Plan.Mix(seed, 8));
-        if (seed % 3 == 0)
+        return (seed % 3) switch
         {
-            return DrawLateReplies(plan with { Seed = seed }, r);
-        }
+            0 => DrawLateReplies(plan with { Seed = seed }, r),
+            1 => DrawChangeWithLaggards(plan with { Seed = seed }, r),
+            _ => DrawStaleStamps(plan with { Seed = seed }, r),
+        };
+    }
 
-        var forgets = r.Below(2) == 0;
-        var voters = forgets ? 5 : 3;
-        var end = 16L * ElectionTimeout;
+    /// <summary>
+    /// Keeps a minority of the voters down while the operator changes the members. The run ends soon after they return,
+    /// so the final outage meets them before they have caught up.
+    /// </summary>
+    private static Plan DrawChangeWithLaggards(Plan plan, SplitMix r)
+    {
+        var churn = Plan.Pick(r, Churn.Shrink, Churn.Replace);
+        var voters = churn == Churn.Shrink ? 5 : 3;
+        var downFor = (3L + r.Below(6)) * ElectionTimeout;
+        var laggards = Enumerable.Range(r.Below(voters), voters / 2);
         return plan with
         {
-            Seed = seed,
             Voters = voters,
             NonVoting = 0,
-            FaultsEnd = end,
+            FaultsEnd = downFor + r.Below(4 * ElectionTimeout),
+            Drop = 0,
+            Tail = 0,
+            ThinkMean = Plan.Pick(r, 3_000, 300_000),
+            Extras = CreateQuietExtras(Extras.MaxNodes) with
+            {
+                Churn = churn,
+                Alpha = Plan.Pick(r, 1, 4),
+                Spares = Extras.MaxNodes - voters,
+                SnapshotEvery = Plan.Pick(r, 0, 10),
+                PieceBytes = 4,
+                Origin = Extras.DrawOrigin(r),
+            },
+            Faults = [.. laggards.Select(node => new Fault(0, FaultKind.Crash, node % voters, -1, downFor, 0))],
+        };
+    }
+
+    private static Plan DrawStaleStamps(Plan plan, SplitMix r)
+    {
+        return plan with
+        {
+            Voters = 3,
+            NonVoting = 0,
+            FaultsEnd = 16L * ElectionTimeout,
             Drop = 0,
             Duplicate = 0,
             Tail = 0,
-            Core = (1 << voters) - 1,
-            Extras = CreateQuietExtras(voters) with { Storage = forgets },
-            Faults = [.. forgets ? DrawLostPeerRecordFaults(r) : DrawStaleStampFaults(r)],
+            Core = 0b111,
+            Extras = CreateQuietExtras(3),
+            Faults = [.. DrawStaleStampFaults(r)],
         };
     }
 
     /// <summary>Delays and duplicates replies, so that they arrive after the node has asked again.</summary>
     private static Plan DrawLateReplies(Plan plan, SplitMix r)
     {
-        var repairs = r.Below(2) == 0;
         return plan with
         {
             Voters = 3,
@@ -54,21 +85,9 @@ internal static class RarePlans
             Clients = 4,
             ReadShare = 0.7,
             Core = 0b111,
-            Extras = CreateQuietExtras(3) with { Storage = repairs, Relapses = repairs },
-            Faults = [.. repairs ? DrawSecondRepairFaults(r) : DrawReelectionFaults(r)],
+            Extras = CreateQuietExtras(3),
+            Faults = [.. DrawReelectionFaults(r)],
         };
-    }
-
-    /// <summary>
-    /// Damages a journal twice. Before the second time, one peer falls behind, and then the other peer is silent.
-    /// </summary>
-    private static IEnumerable<Fault> DrawSecondRepairFaults(SplitMix r)
-    {
-        var second = (5L + r.Below(3)) * ElectionTimeout;
-        yield return new Fault(2L * ElectionTimeout, FaultKind.JournalDamage, 0, -1, 1_000, 1);
-        yield return new Fault(second - (2L * ElectionTimeout), FaultKind.Deafen, 1, -1, 2L * ElectionTimeout, 0);
-        yield return new Fault(second, FaultKind.JournalDamage, 0, -1, 1_000, 1);
-        yield return new Fault(second, FaultKind.Pause, 2, -1, 10L * ElectionTimeout, 0);
     }
 
     /// <summary>
@@ -86,32 +105,6 @@ internal static class RarePlans
         {
             yield return new Fault(isolated + (5L * ElectionTimeout), FaultKind.Drift, node, -1, 0, 1_000);
         }
-    }
-
-    /// <summary>
-    /// Makes two founding members lose their records of peer incarnations. A third then loses its disk, while a member
-    /// that still has its record is isolated.
-    /// </summary>
-    private static IEnumerable<Fault> DrawLostPeerRecordFaults(SplitMix r)
-    {
-        int[] order = [0, 1, 2, 3, 4];
-        for (var i = order.Length - 1; i > 0; i--)
-        {
-            var j = r.Below(i + 1);
-            (order[i], order[j]) = (order[j], order[i]);
-        }
-
-        yield return new Fault(ElectionTimeout, FaultKind.JournalDamage, order[0], -1, 1_000, 1);
-        yield return new Fault(4L * ElectionTimeout, FaultKind.JournalDamage, order[1], -1, 1_000, 1);
-        yield return new Fault(8L * ElectionTimeout, FaultKind.Isolate, order[2], -1, 6L * ElectionTimeout, 0);
-        yield return new Fault(
-            (8L * ElectionTimeout) + r.Below(ElectionTimeout),
-            FaultKind.Wipe,
-            order[3],
-            -1,
-            1_000,
-            1
-        );
     }
 
     /// <summary>
@@ -147,11 +140,8 @@ internal static class RarePlans
             Rivals = false,
             SnapshotEvery = 0,
             PieceBytes = 1_000,
-            SnapshotPause = TimeSpan.Zero,
             Storage = false,
-            Relapses = false,
             Corners = false,
-            Fresh = false,
             DiskFactors = [.. Enumerable.Repeat(1.0, nodes)],
             Delays = new long[nodes],
             Rates = [.. Enumerable.Repeat(1.0, nodes)],

@@ -33,6 +33,9 @@ internal interface INodeState
     /// </summary>
     Func<byte[]> Save();
 
+    /// <summary>Returns the snapshot of an old cluster without data, whose counters stand at a number.</summary>
+    byte[] CreateOld(long origin);
+
     /// <summary>Loads a snapshot into a state that has applied nothing yet.</summary>
     void Load(byte[] saved);
 

@@ -1,6 +1,6 @@
 namespace PaxosStore.Consensus.Tests;
 
-public class SlotLogTests
+public class SlotMapTests
 {
     /// <summary>
     /// Compares the log with a dictionary: random votes at random distances, truncated at random places.
@@ -16,7 +16,7 @@ public class SlotLogTests
 
     private static void Compare(SplitMix random)
     {
-        var log = new SlotLog();
+        var log = new SlotMap<(Ballot, Value)>();
         var model = new SortedDictionary<long, (Ballot, Value)>();
         var cut = 0L;
         for (var step = 0; step < 60; step++)
@@ -26,7 +26,7 @@ public class SlotLogTests
                 var slot = cut + 1 + random.Below(12);
                 var ballot = new Ballot(step, new NodeId(1));
                 var value = new Value(new Ballot(step, default), TimeSpan.Zero, 0, []);
-                log.Set(new Slot(slot), ballot, value);
+                log.Set(new Slot(slot), (ballot, value));
                 model[slot] = (ballot, value);
             }
             else
@@ -43,13 +43,19 @@ public class SlotLogTests
 
             Assert.Equal(new Slot(cut + 1), log.First);
             Assert.Equal(new Slot(model.Count == 0 ? cut : model.Keys.Max()), log.Last);
+            foreach (var last in new[] { cut + 3, long.MaxValue })
+            {
+                var range = log.GetRange(new Slot(cut + 2), new Slot(last)).Select(entry => entry.Slot.Number);
+                Assert.Equal(model.Keys.Where(slot => slot >= cut + 2 && slot <= last), range);
+            }
+
             for (var slot = Math.Max(0, cut - 2); slot <= cut + 16; slot++)
             {
-                var there = log.TryGet(new Slot(slot), out var ballot, out var value);
+                var there = log.TryGet(new Slot(slot), out var vote);
                 Assert.Equal(model.ContainsKey(slot), there);
                 if (there)
                 {
-                    Assert.Equal(model[slot], (ballot, value));
+                    Assert.Equal(model[slot], vote);
                 }
             }
         }

@@ -1,0 +1,79 @@
+namespace PaxosStore.Consensus.Tests;
+
+public class JournalPositionsTests
+{
+    private readonly ReplicaCluster _cluster = new(3);
+
+    private (NodeId From, Outgoing Message)[] Reports =>
+        [.. _cluster.Sent.Where(sent => sent.Message.Message is JournalReport or JournalReceipt)];
+
+    [Fact]
+    public void A_member_with_an_old_image_of_its_journal_forms_no_quorum_with_a_peer_that_can_tell()
+    {
+        _cluster.Write("before the image");
+        _cluster.Write("after the image");
+        _cluster.Stop(3);
+        _cluster.Write("acknowledged");
+        _cluster.Stop(1, 2);
+        _cluster[2].LoseWritesFrom("after the image");
+
+        _cluster.Start(2, 3);
+        Assert.Equal(StopReason.Outdated, _cluster[2].Stop);
+        Assert.Null(_cluster.Leader);
+
+        _cluster.Start(1);
+        Assert.Contains("acknowledged", _cluster[3].Applied);
+    }
+
+    [Fact]
+    public void Late_reports_and_receipts_raise_no_alarm_after_restarts()
+    {
+        foreach (var command in new[] { "first", "second" })
+        {
+            _cluster.Write(command);
+            _cluster.Stop(2);
+            _cluster.Start(2);
+        }
+
+        _cluster.Resend(Reports);
+
+        Assert.All([1, 2, 3], id => Assert.Equal(StopReason.None, _cluster[id].Stop));
+    }
+
+    [Theory]
+    [InlineData(2, StopReason.Outdated)]
+    [InlineData(9, StopReason.None)]
+    public void A_receipt_for_a_former_member_at_the_same_address_shows_no_loss(ulong member, StopReason expected)
+    {
+        _cluster.Stop(1, 2, 3);
+        _cluster.Start(2);
+
+        Tell(new JournalReceipt(new NodeId(member), Run: 77, Position: 1_000));
+
+        Assert.Equal(expected, _cluster[2].Stop);
+    }
+
+    [Fact]
+    public void A_copy_that_reports_a_later_position_does_not_stop_the_running_original()
+    {
+        _cluster.Write("confirmed by the peers");
+
+        Tell(new JournalReceipt(ReplicaCluster.Id(2), Run: 77, Position: 1_000));
+
+        Assert.Equal(StopReason.None, _cluster[2].Stop);
+    }
+
+    [Fact]
+    public void An_idle_cluster_stops_reporting_and_writing()
+    {
+        _cluster.Write("only");
+        var before = (Reports.Length, _cluster[1].Journal.Count, _cluster[2].Journal.Count);
+
+        _cluster.Run();
+
+        Assert.Equal(before, (Reports.Length, _cluster[1].Journal.Count, _cluster[2].Journal.Count));
+    }
+
+    private void Tell(JournalReceipt receipt) =>
+        _cluster.Resend([(ReplicaCluster.Id(1), new Outgoing(ReplicaCluster.Id(2), Role.Acceptor, receipt))]);
+}

@@ -1,0 +1,214 @@
+using System.Text;
+
+namespace PaxosStore.Consensus.Tests;
+
+/// <summary>Replicas with instant disks and links. Each operation runs until the cluster is at rest.</summary>
+internal sealed class ReplicaCluster
+{
+    private readonly PaxosOptions _options;
+    private readonly Dictionary<int, Node> _nodes = [];
+    private readonly Queue<(NodeId From, Outgoing Message)> _messages = new();
+    private Instant _now;
+    private ulong _runs;
+    private long _requests;
+
+    /// <summary>Starts the voters 1 to <paramref name="size"/>.</summary>
+    public ReplicaCluster(int size, PaxosOptions? options = null)
+    {
+        _options = options ?? new PaxosOptions();
+        int[] founders = [.. Enumerable.Range(1, size)];
+        foreach (var id in founders)
+        {
+            _nodes[id] = new Node(LogBase.Initial(new Configuration(founders.Select(Id))));
+        }
+
+        Start(founders);
+    }
+
+    /// <summary>Gets or sets which messages between nodes get lost.</summary>
+    public Func<Outgoing, bool> Drops { get; set; } = _ => false;
+
+    /// <summary>Gets every message that was sent.</summary>
+    public List<(NodeId From, Outgoing Message)> Sent { get; } = [];
+
+    public int? Leader =>
+        _nodes.Keys.Cast<int?>().FirstOrDefault(id => this[id!.Value].Replica?.Proposer.Phase == ProposerPhase.Leading);
+
+    /// <summary>Gets the newest configuration that the leader has applied.</summary>
+    public Configuration Members => Leading.Learner.ActiveConfigurations[^1].Configuration;
+
+    /// <summary>Gets whether the leader calls the change to <see cref="Members"/> done.</summary>
+    public bool IsChangeDone => Leading.Acceptor.DoneVersion == Members.Version;
+
+    public Replica Leading => this[Leader!.Value].Replica!;
+
+    public Node this[int id] => _nodes[id];
+
+    public static NodeId Id(int id) => new((ulong)id);
+
+    public void Start(params int[] ids)
+    {
+        foreach (var id in ids)
+        {
+            var node = this[id];
+            var start = new ReplicaStart(Id(id), node.Start)
+            {
+                Journal = [.. node.Journal],
+                JoinedAt = node.Start.Configurations[^1].Configuration.Version,
+                Run = ++_runs,
+                Seed = _runs,
+            };
+            node.Applied.Clear();
+            node.Replica = new Replica(start, _options);
+            Perform(id, node.Replica.Begin());
+            foreach (var output in node.Replica.BeginLearner(_now))
+            {
+                Perform(id, output);
+            }
+        }
+
+        Run();
+    }
+
+    public void Stop(params int[] ids)
+    {
+        Array.ForEach(ids, id => this[id].Replica = null);
+        Run();
+    }
+
+    public void Lead(int id)
+    {
+        Request(new HandOver(Id(id)));
+        Assert.Equal(id, Leader);
+    }
+
+    /// <summary>Proposes a command, and returns whether the leader has applied it.</summary>
+    public bool TryWrite(string command)
+    {
+        Request(new Propose(++_requests, [Encoding.UTF8.GetBytes(command)]));
+        return this[Leader!.Value].Applied.Contains(command);
+    }
+
+    public void Write(string command) => Assert.True(TryWrite(command));
+
+    /// <summary>Adds and starts a member, which the leader then promotes.</summary>
+    public void Add(int id)
+    {
+        Assert.Null(Change([.. Members.Members, new Member(Id(id), MemberKind.Candidate)]));
+        _nodes[id] = new Node(new LogBase(Slot.Zero, default, Leading.Learner.ActiveConfigurations));
+        Start(id);
+        Assert.True(Members.IsVoter(Id(id)));
+    }
+
+    /// <summary>Removes a member. Returns the leader's objection, if any.</summary>
+    public Rejection? Remove(int id) => Change(Members.Members.Where(member => member.Id != Id(id)));
+
+    public void Resend(IEnumerable<(NodeId From, Outgoing Message)> messages)
+    {
+        foreach (var message in messages)
+        {
+            _messages.Enqueue(message);
+        }
+
+        Run();
+    }
+
+    /// <summary>Lets twenty election timeouts pass.</summary>
+    public void Run()
+    {
+        for (var end = _now.Elapsed + (20 * _options.ElectionTimeout); _now.Elapsed < end; )
+        {
+            _now = _now with { Elapsed = _now.Elapsed + (_options.HeartbeatInterval / 2) };
+            foreach (var (id, node) in _nodes)
+            {
+                foreach (var role in (Role[])[Role.Proposer, Role.Acceptor, Role.Learner])
+                {
+                    Perform(id, node.Replica?.Tick(role, _now));
+                }
+
+                Deliver();
+            }
+        }
+    }
+
+    private Rejection? Change(IEnumerable<Member> members)
+    {
+        var number = ++_requests;
+        Request(new Reconfigure(number, Members.With(members, (ulong)number)));
+        var rejections = Sent.Select(sent => sent.Message.Message).OfType<ReconfigureRejected>();
+        return rejections.FirstOrDefault(rejection => rejection.Number == number)?.Reason;
+    }
+
+    private void Request(Message request) =>
+        Resend([(Id(Leader!.Value), new Outgoing(Id(Leader.Value), Role.Proposer, request))]);
+
+    private void Deliver()
+    {
+        while (_messages.TryDequeue(out var next))
+        {
+            var (to, role, message) = next.Message;
+            if (role != Role.Facade && (to == next.From || !Drops(next.Message)))
+            {
+                var replica = _nodes.GetValueOrDefault((int)to.Value)?.Replica;
+                Perform((int)to.Value, replica?.Step(role, next.From, message, _now));
+            }
+        }
+    }
+
+    private void Perform(int id, ReplicaOutput? output)
+    {
+        if (output is null)
+        {
+            return;
+        }
+
+        var node = this[id];
+        node.Applied.AddRange(output.ValuesToApply.SelectMany(chosen => Node.Commands(chosen.Value)));
+        foreach (var message in output.MessagesToSend)
+        {
+            _messages.Enqueue((Id(id), message));
+            Sent.Add((Id(id), message));
+        }
+
+        if (output.EntriesToServe is { } read)
+        {
+            node.Journal.Where(w => w.Number >= read.FirstWrite && w.Number <= read.LastWrite).ToList().ForEach(read.Add);
+            _messages.Enqueue((Id(id), read.Complete()!.Value));
+        }
+
+        if (output.Stop != StopReason.None)
+        {
+            node.Stop = output.Stop;
+            node.Replica = null;
+        }
+        else if (!output.RecordsToWrite.IsEmpty)
+        {
+            node.Journal.Add(new JournalWrite(node.Journal.Count + 1, output.RecordsToWrite));
+            Perform(id, node.Replica!.OnWritten());
+        }
+    }
+
+    internal sealed class Node(LogBase start)
+    {
+        public LogBase Start => start;
+
+        public List<JournalWrite> Journal { get; } = [];
+
+        public Replica? Replica { get; set; }
+
+        public StopReason Stop { get; set; }
+
+        public List<string> Applied { get; } = [];
+
+        public static IEnumerable<string> Commands(Value value) =>
+            value.Commands.Select(command => Encoding.UTF8.GetString(command.Span));
+
+        public void LoseWritesFrom(string command)
+        {
+            var first = Journal.FindIndex(write =>
+                write.Records.OfType<AcceptRecord>().Any(vote => Commands(vote.Value).Contains(command))
+            );
+            Journal.RemoveRange(first, Journal.Count - first);
+        }
+    }
+}
