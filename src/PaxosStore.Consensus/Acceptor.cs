@@ -495,7 +495,9 @@ public sealed partial class Acceptor
 
     // A node that has just entered knows configurations whose slots it does not hold yet.
     private bool HasLeft(NodeId node, Fetch m) =>
-        m.Count == 0 && Slot.Min(m.From, _log.Chosen.Next) >= _log.GoverningFrom && !Configurations.Nodes().Contains(node);
+        m.Count == 0
+        && Slot.Min(m.From, _log.Chosen.Next) >= _log.GoverningFrom
+        && !Configurations.Nodes().Contains(node);
 
     /// <summary>
     /// Resends consecutive votes of one ballot to the local learner, which drops votes beyond its window.

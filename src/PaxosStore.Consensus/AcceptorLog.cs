@@ -71,7 +71,9 @@ internal sealed class AcceptorLog
 
     /// <summary>Returns the votes after a slot, in ascending order.</summary>
     public IEnumerable<AcceptedEntry> GetVotesAfter(Slot slot) =>
-        _votes.GetRange(slot.Next, Last).Select(vote => new AcceptedEntry(vote.Slot, vote.Entry.Ballot, vote.Entry.Value));
+        _votes
+            .GetRange(slot.Next, Last)
+            .Select(vote => new AcceptedEntry(vote.Slot, vote.Entry.Ballot, vote.Entry.Value));
 
     public bool IsChosen(Slot slot, Ballot held) => slot <= Chosen || held == Decided;
 

@@ -89,7 +89,9 @@ public enum StopReason
     /// <summary>The node keeps running.</summary>
     None,
 
-    /// <summary>A peer remembers a later position of the journal, so the node may have lost promises and votes.</summary>
+    /// <summary>
+    /// A peer remembers a later position of the journal, so the node may have lost promises and votes.
+    /// </summary>
     Outdated,
 
     /// <summary>The node was removed from the cluster.</summary>

@@ -67,9 +67,7 @@ internal sealed class JournalPositions(NodeId self, ulong run)
     {
         // A process that started behind the stored position must not replace the evidence by writing past it.
         var known = _peers.GetValueOrDefault(from);
-        var isNewer =
-            known is null
-            || (known.Run == m.Run ? m.Current > known.Position : m.Start >= known.Position);
+        var isNewer = known is null || (known.Run == m.Run ? m.Current > known.Position : m.Start >= known.Position);
         if (isNewer)
         {
             _peers[from] = new PeerPositionRecord(from, m.Run, m.Current);

@@ -262,7 +262,9 @@ public sealed class Learner
         _effects.SendTo(_configurations.LatestConfiguration.Voters, Role.Acceptor, poll);
     }
 
-    /// <summary>Polls the voters after a long idle period, in case the cluster has stopped sending to this node.</summary>
+    /// <summary>
+    /// Polls the voters after a long idle period, in case the cluster has stopped sending to this node.
+    /// </summary>
     private void PollPeers(TimeSpan now)
     {
         _polledAt = now;

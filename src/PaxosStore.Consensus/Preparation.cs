@@ -33,9 +33,7 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
         && HasPromised(self)
         && rules
             .ToPrepare(_activeConfigurations)
-            .All(g =>
-                rules.IsQuorum(rules.CountVoters(g.Configuration.SetOf(_promised), _messages), g.Configuration)
-            );
+            .All(g => rules.IsQuorum(rules.CountVoters(g.Configuration.SetOf(_promised), _messages), g.Configuration));
 
     /// <summary>
     /// Whether this node votes in every configuration that governs the suffix. Valid once there is a quorum.
@@ -74,11 +72,7 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
     public bool Confirm(NodeId from)
     {
         _confirmed.Add(from);
-        if (
-            !_activeConfigurations.All(g =>
-                rules.IsQuorum(g.Configuration.SetOf(_confirmed).Count, g.Configuration)
-            )
-        )
+        if (!_activeConfigurations.All(g => rules.IsQuorum(g.Configuration.SetOf(_confirmed).Count, g.Configuration)))
         {
             return false;
         }

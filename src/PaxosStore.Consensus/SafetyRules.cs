@@ -145,7 +145,8 @@ internal class SafetyRules
     /// One change at a time: a leader proposes a successor only when the last change is done and an entry of its own
     /// ballot is chosen.
     /// </summary>
-    public virtual bool MayReconfigure(bool isNext, bool isLastDone, bool ownChosen) => isNext && isLastDone && ownChosen;
+    public virtual bool MayReconfigure(bool isNext, bool isLastDone, bool ownChosen) =>
+        isNext && isLastDone && ownChosen;
 
     /// <summary>
     /// A change is done when a quorum of the new voters holds all earlier slots. A voter may vote without holding them,

@@ -2,9 +2,9 @@ namespace PaxosStore.Consensus;
 
 /// <summary>
 /// Fetches a snapshot. A window of requests keeps the link busy while the host stores one piece at a time, in order. If
-/// a piece is lost or the peer falls silent, the transfer moves to the next peer. It resumes if that peer's snapshot has
-/// the same base and digest, and restarts otherwise. The time that a peer gets to read a piece doubles with each move,
-/// so that slow disks can serve too.
+/// a piece is lost or the peer falls silent, the transfer moves to the next peer. It resumes if that peer's snapshot
+/// has the same base and digest, and restarts otherwise. The time that a peer gets to read a piece doubles with each
+/// move, so that slow disks can serve too.
 /// </summary>
 internal sealed class SnapshotFetch(PaxosOptions options)
 {

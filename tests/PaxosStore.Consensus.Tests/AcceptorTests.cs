@@ -170,7 +170,9 @@ public class AcceptorTests
     public void The_local_proposer_gets_a_promise_larger_than_the_window_at_once()
     {
         var value = Sized(new PaxosOptions().MaxBatchBytes);
-        var acceptor = Recovered([.. Enumerable.Range(1, 64).Select(i => new AcceptRecord(new Slot(i), Leader, value))]);
+        var acceptor = Recovered([
+            .. Enumerable.Range(1, 64).Select(i => new AcceptRecord(new Slot(i), Leader, value)),
+        ]);
 
         var effects = acceptor.Step(Self, new Prepare(new Ballot(9, Self), Slot.End), Now);
 
@@ -257,7 +259,10 @@ public class AcceptorTests
     {
         var far = new Slot(3_000_000_000);
         var journal = new JournalWrite(1, [Vote(1), new AcceptRecord(far, Leader, V(2))]);
-        var replica = new Replica(new ReplicaStart(Self, LogBase.Initial(Three)) { Journal = [journal] }, new PaxosOptions());
+        var replica = new Replica(
+            new ReplicaStart(Self, LogBase.Initial(Three)) { Journal = [journal] },
+            new PaxosOptions()
+        );
 
         var promise = Assert.Single(Promises(replica.Acceptor));
 

@@ -127,7 +127,12 @@ public class MembershipTests
         ReturnWithoutCatchingUp(size, missed, new PaxosOptions(), laggards);
 
     /// <summary>Lets voters miss some writes. They return and vote, but their requests for those writes fail.</summary>
-    private static ReplicaCluster ReturnWithoutCatchingUp(int size, int missed, PaxosOptions options, params int[] laggards)
+    private static ReplicaCluster ReturnWithoutCatchingUp(
+        int size,
+        int missed,
+        PaxosOptions options,
+        params int[] laggards
+    )
     {
         var cluster = new ReplicaCluster(size, options);
         cluster.Lead(1);

@@ -172,7 +172,9 @@ internal sealed class ReplicaCluster
 
         if (output.EntriesToServe is { } read)
         {
-            node.Journal.Where(w => w.Number >= read.FirstWrite && w.Number <= read.LastWrite).ToList().ForEach(read.Add);
+            node.Journal.Where(w => w.Number >= read.FirstWrite && w.Number <= read.LastWrite)
+                .ToList()
+                .ForEach(read.Add);
             _messages.Enqueue((Id(id), read.Complete()!.Value));
         }
 

@@ -34,11 +34,7 @@ internal sealed partial class Script
     {
         var joinBase = new LogBase(Slot.Zero, default, sourceNode.Replica.Learner.ActiveConfigurations);
         Start(
-            _nodes[IdOf(name).Value] = new Node(
-                IdOf(name),
-                joinBase,
-                joinBase.Configurations[^1].Configuration.Version
-            )
+            _nodes[IdOf(name).Value] = new Node(IdOf(name), joinBase, joinBase.Configurations[^1].Configuration.Version)
         );
     }
 
@@ -110,7 +106,8 @@ internal sealed partial class Script
             Accept m => $"Accept {m.Ballot} {m.First} {string.Join(' ', m.Values.Select(Text))} chosen {m.Chosen}",
             Accepted m => $"Accepted {m.Ballot} {m.First}{(m.Count > 1 ? $"..{m.First + (m.Count - 1)}" : "")}",
             AcceptRejected m => $"AcceptRejected {m.Ballot} promised {m.Promised}",
-            Confirm m => $"Confirm {m.Ballot} number {m.Number} chosen {m.Chosen}" + (m.DoneVersion > 0 ? $" done v{m.DoneVersion}" : ""),
+            Confirm m => $"Confirm {m.Ballot} number {m.Number} chosen {m.Chosen}"
+                + (m.DoneVersion > 0 ? $" done v{m.DoneVersion}" : ""),
             Confirmed m => $"Confirmed {m.Ballot} number {m.Number} durable {m.DurableChosen}",
             ConfirmRejected m => $"ConfirmRejected {m.Ballot} promised {m.Promised}",
             ChosenUpTo m => $"ChosenUpTo {m.Ballot} {m.Chosen}",

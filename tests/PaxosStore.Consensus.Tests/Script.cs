@@ -17,10 +17,7 @@ internal sealed partial class Script
     private readonly StringBuilder _out = new();
     private readonly List<(NodeId From, Outgoing Message)> _waiting = [];
     private readonly SortedDictionary<ulong, Node> _nodes = [];
-    private PaxosOptions _options = new()
-    {
-        AnnounceDelay = TimeSpan.Zero,
-    };
+    private PaxosOptions _options = new() { AnnounceDelay = TimeSpan.Zero };
     private int _alpha = Configuration.DefaultAlpha;
     private TimeSpan _now;
     private long _number;
@@ -295,7 +292,8 @@ internal sealed partial class Script
 
         public NodeId Id { get; } = id;
         public bool Up { get; private set; }
-        public List<JournalWrite> Journal { get; } = [new JournalWrite(1, [new BaseRecord(first, Ballot.None, Slot.Zero)])];
+        public List<JournalWrite> Journal { get; } =
+        [new JournalWrite(1, [new BaseRecord(first, Ballot.None, Slot.Zero)])];
         public long Written { get; set; } = 1;
         public LogBase? Snapshot { get; set; }
         public Replica Replica { get; private set; } = null!;

@@ -174,7 +174,10 @@ public class SnapshotFetchTests
 
     private SnapshotRequest[] TakeRequests(NodeId peer)
     {
-        SnapshotRequest[] requests = [.. _effects.ImmediateMessages.Where(o => o.To == peer).Select(o => o.Message).OfType<SnapshotRequest>()];
+        SnapshotRequest[] requests =
+        [
+            .. _effects.ImmediateMessages.Where(o => o.To == peer).Select(o => o.Message).OfType<SnapshotRequest>(),
+        ];
         _effects.Clear();
         return requests;
     }

@@ -168,10 +168,7 @@ public class ValueTests
             );
 
         Assert.Equal(Record(), Record());
-        foreach (
-            var other in (BaseRecord?[])
-                [Record(through: 9), Record(promised: 9), Record(chosen: 9), null]
-        )
+        foreach (var other in (BaseRecord?[])[Record(through: 9), Record(promised: 9), Record(chosen: 9), null])
         {
             Assert.NotEqual(Record(), other);
         }

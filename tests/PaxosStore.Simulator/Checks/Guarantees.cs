@@ -3,8 +3,8 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// Derives from docs/guarantees.md when data must survive and the cluster must serve. It knows only the directories that
-/// faults have destroyed, the member lists in the log, and which change the cluster has called done.
+/// Derives from docs/guarantees.md when data must survive and the cluster must serve. It knows only the directories
+/// that faults have destroyed, the member lists in the log, and which change the cluster has called done.
 /// </summary>
 internal sealed class Guarantees(ProtocolChecker log)
 {
@@ -15,7 +15,8 @@ internal sealed class Guarantees(ProtocolChecker log)
     /// that somebody has requested. A lost candidate counts as a voter, because its promotion may have begun.
     /// </summary>
     public IEnumerable<Member[]> VoterSets =>
-        log.SinceDone.Concat(log.Pending)
+        log
+            .SinceDone.Concat(log.Pending)
             .Select(c => c.Members.Where(m => m.Kind == MemberKind.Voter || IsLostCandidate(m)).ToArray());
 
     /// <summary>Gets whether the data must survive, and the cluster must serve once the intact voters run.</summary>

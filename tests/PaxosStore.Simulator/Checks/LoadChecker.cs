@@ -63,7 +63,9 @@ internal sealed class LoadChecker(Plan plan)
         }
     }
 
-    /// <summary>Checks the memory of a follower's votes that are not chosen: its limit, and a window beyond it.</summary>
+    /// <summary>
+    /// Checks the memory of a follower's votes that are not chosen: its limit, and a window beyond it.
+    /// </summary>
     public void OnVoted(int node, long unchosenBytes)
     {
         if (unchosenBytes > plan.Options.LogMemoryBytes + (2 * plan.Options.PipelineBytes))

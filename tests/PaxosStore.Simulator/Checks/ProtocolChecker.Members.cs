@@ -25,7 +25,10 @@ internal sealed partial class ProtocolChecker
     /// Gets the number of membership changes in the log that took effect, and the number that were stale.
     /// </summary>
     public (long Effective, long Void) Changes =>
-        (_changes.Count, _slots.Take((int)(_watermark - _origin)).Count(s => s.Chosen!.Next is not null) - _changes.Count);
+        (
+            _changes.Count,
+            _slots.Take((int)(_watermark - _origin)).Count(s => s.Chosen!.Next is not null) - _changes.Count
+        );
 
     /// <summary>Gets the highest configuration version whose change the cluster has called done.</summary>
     public long DoneVersion { get; private set; }
@@ -47,7 +50,9 @@ internal sealed partial class ProtocolChecker
     public bool WasMember(NodeId node, long version) =>
         _governing.Any(g => g.Configuration.Version <= version && g.Configuration.Find(node) is not null);
 
-    /// <summary>Returns whether a change keeps α and the directories, moves at most one vote, and demotes nobody.</summary>
+    /// <summary>
+    /// Returns whether a change keeps α and the directories, moves at most one vote, and demotes nobody.
+    /// </summary>
     public static bool IsSafeChange(Configuration before, Configuration next) =>
         next.Alpha == before.Alpha
         && BitOperations.PopCount(GetVoterMask(before) ^ GetVoterMask(next)) <= 1
@@ -106,7 +111,9 @@ internal sealed partial class ProtocolChecker
     public void OnStopped(int node, StopReason reason, long since)
     {
         var self = new NodeId((ulong)node + 1);
-        var removal = _governing.Select(g => g.Configuration).FirstOrDefault(c => c.Version >= since && c.Find(self) is null);
+        var removal = _governing
+            .Select(g => g.Configuration)
+            .FirstOrDefault(c => c.Version >= since && c.Find(self) is null);
         var hasReason = reason == StopReason.Removed ? removal is not null : _nodes[node].IsLost;
         Check(hasReason, "stopped without need", $"n{node + 1}: {reason}");
         if (reason == StopReason.Removed)

@@ -98,10 +98,7 @@ internal sealed partial class Simulation
                 Counters.ClockFaults++;
                 node.WallOffset += fault.Arg;
                 break;
-            case FaultKind.JournalDamage
-            or FaultKind.SnapshotDamage
-            or FaultKind.Wipe
-            or FaultKind.OldImage:
+            case FaultKind.JournalDamage or FaultKind.SnapshotDamage or FaultKind.Wipe or FaultKind.OldImage:
                 InjectStorageFault(node, fault);
                 break;
             case FaultKind.DiskCopy when node.Up && _checker[node.Index].DurablePromise > Ballot.None:

@@ -27,7 +27,8 @@ internal sealed partial class Simulation
 
     private bool HasHosts => _plan.Hosts > 0;
 
-    private IEnumerable<SimNode> UnusedNodes => _nodes.Where(n => n.Identity is null && !_checker.WasMember(n.Id, long.MaxValue));
+    private IEnumerable<SimNode> UnusedNodes =>
+        _nodes.Where(n => n.Identity is null && !_checker.WasMember(n.Id, long.MaxValue));
 
     private int PlaceOf(int node) => HasHosts && _hostOf.TryGetValue(node, out var host) ? host.Index : node;
 
@@ -78,7 +79,9 @@ internal sealed partial class Simulation
         Administer(host);
     }
 
-    /// <summary>Gives the hosts that are no founders their votes: it adds one in advance, and promotes the other.</summary>
+    /// <summary>
+    /// Gives the hosts that are no founders their votes: it adds one in advance, and promotes the other.
+    /// </summary>
     private void Administer(Host host)
     {
         var newest = _checker.Newest;
@@ -172,7 +175,9 @@ internal sealed partial class Simulation
         }
     }
 
-    /// <summary>A second founding is allowed only if every directory that has entered the first cluster is lost.</summary>
+    /// <summary>
+    /// A second founding is allowed only if every directory that has entered the first cluster is lost.
+    /// </summary>
     private void Found(Host host, JoinStep.Found founding)
     {
         if (_nodes.Any(n => n.Identity is not null && !n.Retired) || _checker.Chosen > 0)
@@ -283,7 +288,9 @@ internal sealed partial class Simulation
         Configuration NameDirectory()
         {
             var newest = governing[^1].Configuration;
-            var members = newest.Members.Select(m => m.Address == request.PeerUrl ? m with { Directory = request.Directory } : m);
+            var members = newest.Members.Select(m =>
+                m.Address == request.PeerUrl ? m with { Directory = request.Directory } : m
+            );
             return new Configuration(newest.Version, newest.Alpha, members, newest.Change);
         }
     }
@@ -328,7 +335,9 @@ internal sealed partial class Simulation
                 return true;
             case FaultKind.JournalDamage or FaultKind.SnapshotDamage or FaultKind.OldImage:
                 // Only an empty directory founds a cluster, so the first founder must not be damaged while it is alone.
-                return host.Member is null || !HasSpareNode || _nodes.Count(n => n is { Identity: not null, Retired: false }) < 2;
+                return host.Member is null
+                    || !HasSpareNode
+                    || _nodes.Count(n => n is { Identity: not null, Retired: false }) < 2;
             default:
                 return fault.Kind is FaultKind.Wipe or FaultKind.WipeTwo;
         }
@@ -339,9 +348,10 @@ internal sealed partial class Simulation
     /// <summary>A sole founder that is wiped and cut off can't know of its cluster, so its disk is spared.</summary>
     private bool MayWipe(Host host)
     {
-        var isTolerated = _clusterId == 0
-            ? 2 * _wipedBeforeFounding.Append(host).Distinct().Count() < _plan.Voters
-            : MayLose(host.Directory);
+        var isTolerated =
+            _clusterId == 0
+                ? 2 * _wipedBeforeFounding.Append(host).Distinct().Count() < _plan.Voters
+                : MayLose(host.Directory);
         return isTolerated && HasSpareNode && !(_plan.Voters == 1 && host.Index == 0);
     }
 
@@ -392,5 +402,7 @@ internal sealed partial class Simulation
     private bool AreHostsHealed() =>
         _checker.DoneVersion == _checker.Newest.Version
         && _checker.Newest.Members.Length == _plan.Hosts
-        && _hosts.All(host => host.Member is { Up: true, HasOldImage: false } member && _checker.Newest.IsVoter(member.Id));
+        && _hosts.All(host =>
+            host.Member is { Up: true, HasOldImage: false } member && _checker.Newest.IsVoter(member.Id)
+        );
 }

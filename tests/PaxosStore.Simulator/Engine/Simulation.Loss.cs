@@ -60,7 +60,11 @@ internal sealed partial class Simulation
             return;
         }
 
-        SetAside(node, new JournalContents { Damage = "a bit has flipped", Salvaged = [.. node.Journal.Salvage()] }, downFor);
+        SetAside(
+            node,
+            new JournalContents { Damage = "a bit has flipped", Salvaged = [.. node.Journal.Salvage()] },
+            downFor
+        );
     }
 
     private void DamageSnapshots(SimNode node, bool all, long downFor)
@@ -79,14 +83,19 @@ internal sealed partial class Simulation
         }
     }
 
-    /// <summary>Checks that the start does not resume from a directory that has lost data, and retires its node.</summary>
+    /// <summary>
+    /// Checks that the start does not resume from a directory that has lost data, and retires its node.
+    /// </summary>
     private void SetAside(SimNode node, JournalContents journal, long downFor, JoiningDirectory? joining = null)
     {
         var snapshot = node.Snapshots.All.FirstOrDefault(s => s.Intact)?.Base;
         var outcome = node.Decide(journal, snapshot, joining);
 
         // A journal that is damaged in its first write has never voted, and simply begins again.
-        if (outcome is StartPlan { Joining: not { Founding: null } } && _checker[node.Index].DurablePromise > Ballot.None)
+        if (
+            outcome is StartPlan { Joining: not { Founding: null } }
+            && _checker[node.Index].DurablePromise > Ballot.None
+        )
         {
             throw new ViolationException("damage unnoticed", $"n{node.Index + 1} starts with {outcome}");
         }
@@ -104,7 +113,10 @@ internal sealed partial class Simulation
     /// </summary>
     private void RestoreImage(SimNode node)
     {
-        var records = _nodes.Where(peer => !peer.Retired).SelectMany(peer => peer.Journal.Writes).SelectMany(w => w.Records);
+        var records = _nodes
+            .Where(peer => !peer.Retired)
+            .SelectMany(peer => peer.Journal.Writes)
+            .SelectMany(w => w.Records);
         var undone = node.Journal.ImagePosition + MinWritesUndone;
         if (!records.Any(r => r is PeerPositionRecord peer && peer.Node == node.Id && peer.Position > undone))
         {
@@ -131,7 +143,10 @@ internal sealed partial class Simulation
         }
 
         node.HasHeardOfOldImage =
-            HasStarted(node, role) && receipt.Member == node.Id && receipt.Run != node.Run && receipt.Position > node.StartPosition;
+            HasStarted(node, role)
+            && receipt.Member == node.Id
+            && receipt.Run != node.Run
+            && receipt.Position > node.StartPosition;
         return false;
     }
 

@@ -9,7 +9,9 @@ internal sealed partial class Simulation
 {
     private readonly HashSet<int> _expected = [];
 
-    /// <summary>Starts a member of the first configuration. In an old cluster it has a snapshot, as after a restore.</summary>
+    /// <summary>
+    /// Starts a member of the first configuration. In an old cluster it has a snapshot, as after a restore.
+    /// </summary>
     private void StartFoundingMember(SimNode node)
     {
         var origin = new Slot(_plan.Extras.Origin);

@@ -47,7 +47,12 @@ internal sealed partial class Simulation
         _network = new Network(plan, Counters);
         var founders = Enumerable
             .Range(0, plan.FirstNodes)
-            .Select(i => Operator.CreateMember(new NodeId((ulong)i + 1), i < plan.Voters ? MemberKind.Voter : MemberKind.NonVoting))
+            .Select(i =>
+                Operator.CreateMember(
+                    new NodeId((ulong)i + 1),
+                    i < plan.Voters ? MemberKind.Voter : MemberKind.NonVoting
+                )
+            )
             .Select((member, i) => HasHosts ? member with { Address = Host.AddressOf(i) } : member);
         _initialConfiguration = new Configuration(0, plan.Extras.Alpha, founders);
         _nodes = [.. Enumerable.Range(0, plan.Nodes).Select(i => new SimNode(i, plan, defects))];
@@ -279,7 +284,10 @@ internal sealed partial class Simulation
             var output = node.Replica.Step(role, from, message, node.Instant(_now));
             if (GC.GetAllocatedBytesForCurrentThread() - allocated > MaxBytesPerStep)
             {
-                throw new ViolationException("memory grows with the slot", $"n{node.Index + 1} at {Trace.Describe(message)}");
+                throw new ViolationException(
+                    "memory grows with the slot",
+                    $"n{node.Index + 1} at {Trace.Describe(message)}"
+                );
             }
 
             Perform(node, role, output);

@@ -17,7 +17,12 @@ internal sealed partial record Mutant
                 "done-when-chosen",
                 5,
                 "voters are removed while the remaining ones lack earlier writes",
-                new Defects { Rules = new DoneWhenChosen(), HidesUntilOutage = true, SafetyOnly = true }
+                new Defects
+                {
+                    Rules = new DoneWhenChosen(),
+                    HidesUntilOutage = true,
+                    SafetyOnly = true,
+                }
             ),
             new(
                 "done-until-restart",

@@ -3,7 +3,8 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// Generates runs without an operator, in which disks are lost or damaged, and the hosts start again with their usual flags.
+/// Generates runs without an operator, in which disks are lost or damaged, and the hosts start again with their usual
+/// flags.
 /// </summary>
 internal static class HealingPlans
 {
@@ -23,7 +24,9 @@ internal static class HealingPlans
         var founders = Plan.Pick(r, 3, 3, 3, 3, 5, 1);
         var hosts = Math.Max(founders, 3);
         var end = (25L + r.Below(15)) * ElectionTimeout;
-        var faults = DrawWipes(r, hosts, end).Concat(Faults.DrawStorageFaults(r, hosts, end)).Concat(Faults.DrawAdditionalFaults(r, hosts, 0, end));
+        var faults = DrawWipes(r, hosts, end)
+            .Concat(Faults.DrawStorageFaults(r, hosts, end))
+            .Concat(Faults.DrawAdditionalFaults(r, hosts, 0, end));
         var isFresh = r.Below(3) == 0;
         return usual with
         {
