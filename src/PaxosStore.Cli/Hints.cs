@@ -31,6 +31,8 @@ internal static class Hints
             "in sync with leader",
             "make sure that the member is running, and wait until 'paxosctl status' shows that it has caught up"
         ),
+        ("remaining voters have caught up", "'paxosctl doctor' shows which members are behind"),
+        ("membership change is not done", "'paxosctl doctor' shows which members are behind"),
         ("cannot promote a read replica", "remove it, and add it again without --replica and with an empty directory"),
         ("not capable", "upgrade all members, and start them without --max-feature-level"),
         ("can only promote a learner member", "the member is already a voting member; see 'paxosctl member list'"),

@@ -95,6 +95,11 @@ public sealed class Configuration : IEquatable<Configuration>
     /// <summary>Gets the ID of the request that created this configuration.</summary>
     public ulong Change { get; }
 
+    /// <summary>
+    /// Gets who requested this configuration; empty for a leader's own promotion. This library does not interpret it.
+    /// </summary>
+    public string Author { get; init; } = "";
+
     /// <summary>Gets the voters followed by the other members, each group ordered by ID.</summary>
     public ImmutableArray<Member> Members { get; }
 
@@ -125,7 +130,8 @@ public sealed class Configuration : IEquatable<Configuration>
     }
 
     /// <summary>Returns the next version with the given members.</summary>
-    public Configuration With(IEnumerable<Member> members, ulong change) => new(Version + 1, Alpha, members, change);
+    public Configuration With(IEnumerable<Member> members, ulong change, string author = "") =>
+        new(Version + 1, Alpha, members, change) { Author = author };
 
     /// <summary>Returns the next version, with the kind of <paramref name="node"/> changed.</summary>
     public Configuration With(NodeId node, MemberKind kind, ulong change = 0) =>
@@ -137,6 +143,7 @@ public sealed class Configuration : IEquatable<Configuration>
         && Version == other.Version
         && Alpha == other.Alpha
         && Change == other.Change
+        && Author == other.Author
         && Members.AsSpan().SequenceEqual(other.Members.AsSpan());
 
     /// <inheritdoc/>

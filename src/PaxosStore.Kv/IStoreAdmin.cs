@@ -6,8 +6,15 @@ namespace PaxosStore.Kv;
 /// Administers the cluster of an <see cref="IKvStore"/>: membership, leadership, disk space and backups. Any node
 /// accepts these requests and forwards them to the leader if necessary. All methods are thread-safe and non-blocking.
 /// </summary>
+/// <remarks>
+/// A membership change returns when it is done: a majority of the new voters then holds all earlier writes. After
+/// <see cref="KvErrorCode.ChangeNotDone"/> it is chosen, but still needs the former voters.
+/// </remarks>
 public interface IStoreAdmin
 {
+    /// <summary>Gets the latest membership changes that this process has read from the log, oldest first.</summary>
+    IReadOnlyList<MemberChange> MemberChanges { get; }
+
     /// <summary>
     /// Adds a non-voting member. It is promoted automatically when it has caught up, unless
     /// <paramref name="nonVoting"/> is true.
@@ -17,32 +24,33 @@ public interface IStoreAdmin
     /// Whether the member stays non-voting until <see cref="PromoteMemberAsync"/> is called.
     /// </param>
     /// <param name="cancellationToken">Cancels the wait, which leaves the outcome unknown.</param>
+    /// <param name="author">Who asks for the change, or null for this member.</param>
     /// <returns>The new member, with its assigned ID.</returns>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.PeerUrlExists"/>, <see cref="KvErrorCode.TooManyNonVoting"/>,
     /// <see cref="KvErrorCode.UnhealthyCluster"/>, or any error of <see cref="IKvStore.ExecuteAsync"/>.
     /// </exception>
-    ValueTask<MemberInfo> AddMemberAsync(string peerUrl, bool nonVoting, CancellationToken cancellationToken);
+    ValueTask<MemberInfo> AddMemberAsync(string peerUrl, bool nonVoting, CancellationToken cancellationToken, Author? author = null);
 
     /// <summary>Adds a read replica: a member that serves all requests and never votes.</summary>
     /// <returns>The new member, with its assigned ID.</returns>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.PeerUrlExists"/>, or any error of <see cref="IKvStore.ExecuteAsync"/>.
     /// </exception>
-    ValueTask<MemberInfo> AddReplicaAsync(string peerUrl, CancellationToken cancellationToken);
+    ValueTask<MemberInfo> AddReplicaAsync(string peerUrl, CancellationToken cancellationToken, Author? author = null);
 
     /// <summary>Removes a member, which then shuts down. If it is the leader, it transfers leadership first.</summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.MemberNotFound"/>, <see cref="KvErrorCode.UnhealthyCluster"/> (too few started voters
-    /// would be left), …
+    /// would be left), <see cref="KvErrorCode.VotersNotCaughtUp"/>, …
     /// </exception>
-    ValueTask RemoveMemberAsync(ulong id, CancellationToken cancellationToken);
+    ValueTask RemoveMemberAsync(ulong id, CancellationToken cancellationToken, Author? author = null);
 
     /// <summary>Changes the peer URL of a member.</summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.MemberNotFound"/>, <see cref="KvErrorCode.PeerUrlExists"/>, …
     /// </exception>
-    ValueTask UpdateMemberAsync(ulong id, string peerUrl, CancellationToken cancellationToken);
+    ValueTask UpdateMemberAsync(ulong id, string peerUrl, CancellationToken cancellationToken, Author? author = null);
 
     /// <summary>Promotes a non-voting member to a voting member.</summary>
     /// <exception cref="KvException">
@@ -50,7 +58,7 @@ public interface IStoreAdmin
     /// <see cref="KvErrorCode.MemberIsReplica"/>,
     /// <see cref="KvErrorCode.NonVotingNotReady"/> (it has not caught up with the leader's log), …
     /// </exception>
-    ValueTask PromoteMemberAsync(ulong id, CancellationToken cancellationToken);
+    ValueTask PromoteMemberAsync(ulong id, CancellationToken cancellationToken, Author? author = null);
 
     /// <summary>Transfers leadership to another voting member, and waits for the transfer to complete.</summary>
     /// <exception cref="KvException">
@@ -68,6 +76,22 @@ public interface IStoreAdmin
     /// </summary>
     IStoreBackup OpenBackup();
 }
+
+/// <summary>A change of the member list, as the log records it.</summary>
+/// <param name="Version">The version of the member list after the change.</param>
+/// <param name="UnixMs">The leader's wall clock at the change.</param>
+/// <param name="Author">An administrator, the member that has joined, or the leader that has promoted it.</param>
+/// <param name="Operation">One of add, claim, promote, replace, update and remove.</param>
+/// <param name="Member">The ID of the member; for a replacement, the new one.</param>
+/// <param name="PeerUrl">The peer URL of that member.</param>
+public sealed record MemberChange(
+    long Version,
+    long UnixMs,
+    Author Author,
+    string Operation,
+    ulong Member,
+    string PeerUrl
+);
 
 /// <summary>A backup that is being read. It pins the history that it covers until it is disposed.</summary>
 public interface IStoreBackup : IDisposable

@@ -166,6 +166,17 @@ internal static partial class Log
     )]
     public static partial void AuthSwitchedOff(this ILogger log);
 
+    [LoggerMessage(42, LogLevel.Warning, "'paxosctl auth-off' waits for a majority: {Obstacle}")]
+    public static partial void AuthOffWaits(this ILogger log, string obstacle);
+
+    [LoggerMessage(
+        43,
+        LogLevel.Warning,
+        "the request of 'paxosctl auth-off' has ended, and authentication is enabled: if nobody can sign in, run it "
+            + "again on a majority of the voters"
+    )]
+    public static partial void AuthOffEnded(this ILogger log);
+
     [LoggerMessage(
         60,
         LogLevel.Information,
@@ -193,6 +204,22 @@ internal static partial class Log
 
     [LoggerMessage(65, LogLevel.Warning, "a handshake on the peer port failed from={Caller}: {Reason}")]
     public static partial void HandshakeFailed(this ILogger log, string caller, string reason);
+
+    [LoggerMessage(
+        183,
+        LogLevel.Error,
+        "two processes claim to be the member at {PeerUrl}; refusing the one that calls from {Caller}, because the "
+            + "other answers at that URL: stop it, since it runs with a copy of the member's directory or options"
+    )]
+    public static partial void TwinRefused(this ILogger log, string peerUrl, string caller);
+
+    [LoggerMessage(
+        184,
+        LogLevel.Warning,
+        "a process at {SenderUrl} claims to be member={Member}, whose peer URL is {PeerUrl}: stop it if it runs on a "
+            + "copy of the member's directory, or run 'paxosctl member update' if the member has moved"
+    )]
+    public static partial void OtherAddress(this ILogger log, string senderUrl, string member, string peerUrl);
 
     [LoggerMessage(66, LogLevel.Warning, "a connection to the peer port could not be accepted: {Reason}")]
     public static partial void NotAccepted(this ILogger log, string reason);

@@ -21,6 +21,8 @@ internal sealed class NodeProgress(KvView initial)
 
     public Actors.ApplyWatchdog Watchdog { get; } = new();
 
+    public Joining.MemberChanges MemberChanges { get; } = new();
+
     public KvView View => Volatile.Read(ref _applied).View;
 
     /// <summary>The applied state, and the elapsed time at which the node applied its last slot.</summary>

@@ -105,6 +105,9 @@ public sealed record NodeSettings
     /// <summary>Whether nodes without a journal may replace or add a member by themselves.</summary>
     public bool AutoJoin { get; init; } = true;
 
+    /// <inheritdoc cref="Joining.JoinAttempt.ListenTime"/>
+    internal TimeSpan ListenTime { get; init; } = Joining.JoinAttempt.DefaultListenTime;
+
     /// <summary>Whether the peer URLs in <see cref="InitialCluster"/> override those in the member list.</summary>
     public bool MembersMoved { get; init; }
 

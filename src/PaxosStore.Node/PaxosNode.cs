@@ -5,9 +5,7 @@ using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Formats;
 using PaxosStore.Kv;
-using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Kv.Users;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Facade;
 using PaxosStore.Node.Hosting;
@@ -86,6 +84,11 @@ public sealed class PaxosNode : IAsyncDisposable
 
     /// <summary>Completes, with the reason, when the node must stop.</summary>
     public Task<string> Failed => _failed.Task;
+
+    /// <summary>
+    /// Whether the node has failed because its directory is outdated. A new start replaces the member.
+    /// </summary>
+    public bool IsOutdated => _context.IsOutdated;
 
     private bool IsLeader => _progress.Leader == _context.Self.Value;
 
@@ -234,22 +237,16 @@ public sealed class PaxosNode : IAsyncDisposable
         }
     }
 
-    /// <summary>
-    /// Disables authentication if <c>paxosctl auth-off</c> left its marker file in the data directory. Write access to
-    /// the directory is sufficient authorization.
-    /// </summary>
-    private async Task SwitchAuthOffAsync()
+    /// <summary>Takes over the request that <c>paxosctl auth-off</c> has left in the data directory, if any.</summary>
+    private Task BeginAuthOff()
     {
         if (!_directory.Has(DataDirectory.AuthOffFileName))
         {
-            return;
+            return Task.CompletedTask;
         }
 
-        await _store
-            .ExecuteAsync(new AuthSwitchCommand(Enable: false) { Caller = Caller.Node }, _stopping.Token)
-            .ConfigureAwait(false);
         _directory.DeleteMarkerFiles(DataDirectory.AuthOffFileName);
-        _log.AuthSwitchedOff();
+        return new AuthOffRequest(_context, _store, _log).RunAsync(_stopping.Token);
     }
 
     /// <summary>Waits until the node is ready, then runs background maintenance until it stops.</summary>
@@ -258,7 +255,12 @@ public sealed class PaxosNode : IAsyncDisposable
         var housekeeper = new Housekeeper(_context, _store, _progress, _directory, _log);
         try
         {
-            await BecomeReadyAsync(housekeeper);
+            await SynchronizeAsync(housekeeper);
+
+            // If this member completes the majority, authentication is off by the time that it is ready.
+            var authOff = BeginAuthOff();
+            await Task.WhenAny(authOff, Task.Delay(AuthOffRequest.ReportAge, _stopping.Token));
+            _ready.SetResult();
             await housekeeper.RunAsync(_stopping.Token);
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
@@ -271,21 +273,20 @@ public sealed class PaxosNode : IAsyncDisposable
         }
     }
 
-    private async Task BecomeReadyAsync(Housekeeper housekeeper)
+    private async Task SynchronizeAsync(Housekeeper housekeeper)
     {
-        while (!_ready.Task.IsCompleted)
+        while (true)
         {
             try
             {
                 await housekeeper.SynchronizeAsync(_stopping.Token);
-                await SwitchAuthOffAsync();
                 if (_settings.MembersMoved)
                 {
                     await _admin.RecordOwnAddressAsync(_stopping.Token);
                     _log.MoveRecorded();
                 }
 
-                _ready.SetResult();
+                return;
             }
             catch (KvException)
             {

@@ -15,7 +15,7 @@ internal static class RawAttack
     public static byte[] Preface { get; } = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8.ToArray();
 
     /// <summary>The first bytes that a member sends to another.</summary>
-    public static byte[] PeerPreface { get; } = "PaxosStore/1"u8.ToArray();
+    public static byte[] PeerPreface { get; } = "PaxosStore/1attacker"u8.ToArray();
 
     /// <summary>Sends random bytes after an optional valid prefix.</summary>
     public static async Task GarbageAsync(int port, Random random, int connections, byte[] prefix)

@@ -27,6 +27,7 @@ public class ClusterReportTests
 
         Assert.Equal(Severity.Warning, report.Verdict.Severity);
         Assert.Equal("2 of 3 voting members work. No further member may fail.", report.Tolerance);
+        Assert.Contains(report.Problems(), problem => problem.Title == "member n4 waits for its promotion");
     }
 
     [Fact]

@@ -18,14 +18,14 @@ public sealed class NodeSettingsTests
     }
 
     [Fact]
-    public void All_members_derive_the_same_cluster_and_member_ids()
+    public void All_founders_derive_the_same_founding_digest_and_member_ids()
     {
         var a = Read(Member("a", 1));
         var b = Read(Member("b", 2));
-        Assert.Equal(a.ClusterId, b.ClusterId);
+        Assert.Equal(a.Founding, b.Founding);
         Assert.NotEqual(a.MemberId, b.MemberId);
         Assert.Equal(b.MemberId, a.MemberIdOf(b.AdvertisePeerUrl));
-        Assert.NotEqual(a.ClusterId, Read(Member("a", 1) + "\ninitial-cluster-token = other").ClusterId);
+        Assert.NotEqual(a.Founding, Read(Member("a", 1) + "\ninitial-cluster-token = other").Founding);
         Assert.InRange(a.MemberId, 1UL, (ulong)long.MaxValue);
     }
 

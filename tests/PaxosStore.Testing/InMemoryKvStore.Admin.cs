@@ -33,6 +33,9 @@ public sealed partial class InMemoryKvStore
     /// <summary>Gets the number of defragmentations.</summary>
     public int Defragmentations { get; private set; }
 
+    /// <summary>Gets or sets the changes that this store reports. It has no log to read them from.</summary>
+    public IReadOnlyList<MemberChange> MemberChanges { get; set; } = [];
+
     /// <summary>If set, provides the backup instead of the node.</summary>
     public Func<IStoreBackup>? Backup { get; set; }
 
@@ -40,7 +43,8 @@ public sealed partial class InMemoryKvStore
     public async ValueTask<MemberInfo> AddMemberAsync(
         string peerUrl,
         bool nonVoting,
-        CancellationToken cancellationToken
+        CancellationToken cancellationToken,
+        Author? author = null
     )
     {
         await PassGateAsync(cancellationToken);
@@ -59,7 +63,7 @@ public sealed partial class InMemoryKvStore
     }
 
     /// <inheritdoc/>
-    public async ValueTask<MemberInfo> AddReplicaAsync(string peerUrl, CancellationToken cancellationToken)
+    public async ValueTask<MemberInfo> AddReplicaAsync(string peerUrl, CancellationToken cancellationToken, Author? author = null)
     {
         await PassGateAsync(cancellationToken);
         lock (_gate)
@@ -72,7 +76,7 @@ public sealed partial class InMemoryKvStore
     }
 
     /// <inheritdoc/>
-    public async ValueTask RemoveMemberAsync(ulong id, CancellationToken cancellationToken)
+    public async ValueTask RemoveMemberAsync(ulong id, CancellationToken cancellationToken, Author? author = null)
     {
         await PassGateAsync(cancellationToken);
         lock (_gate)
@@ -87,7 +91,7 @@ public sealed partial class InMemoryKvStore
     }
 
     /// <inheritdoc/>
-    public async ValueTask UpdateMemberAsync(ulong id, string peerUrl, CancellationToken cancellationToken)
+    public async ValueTask UpdateMemberAsync(ulong id, string peerUrl, CancellationToken cancellationToken, Author? author = null)
     {
         await PassGateAsync(cancellationToken);
         lock (_gate)
@@ -103,7 +107,7 @@ public sealed partial class InMemoryKvStore
     }
 
     /// <inheritdoc/>
-    public async ValueTask PromoteMemberAsync(ulong id, CancellationToken cancellationToken)
+    public async ValueTask PromoteMemberAsync(ulong id, CancellationToken cancellationToken, Author? author = null)
     {
         await PassGateAsync(cancellationToken);
         lock (_gate)

@@ -10,12 +10,12 @@ internal static class AuthOffCommand
     internal static CtlCommand Create() =>
         CtlCommand.Offline(
             "auth-off",
-            "Disable authentication at the next start, to reset a lost root password.",
+            "Ask to disable authentication at the next start, to reset a lost root password.",
             Run,
             [.. NodeDirectory.Options],
-            "Stop one member, run this command as root on its host, and restart it. When the cluster has a quorum, "
-                + "authentication is disabled on all members. Users and roles are preserved. Then set a new password "
-                + "and enable authentication again."
+            "Stop a voter, run this command as root on its host, and start it again. Authentication is disabled once "
+                + "a majority of the voters has started that way within 10 minutes. Users and roles are preserved. "
+                + "Then set a new password and enable authentication again."
         );
 
     private static Task<int> Run(Session session)
@@ -26,8 +26,9 @@ internal static class AuthOffCommand
         session.Output.Result(
             $"""
             {directory.Path} is marked. Now {directory.HowToStart}.
-            Once the cluster has a quorum, authentication is disabled on all members, and anyone who can connect
-            has full access. Set a new password and enable authentication again immediately:
+            This changes nothing until a majority of the voters (2 of 3, 3 of 5) has started with such a mark within
+            10 minutes. The member's log names the voters that are missing. Then authentication is disabled, and anyone
+            who can connect has full access. Set a new password and enable authentication again immediately:
 
               paxosctl user passwd root
               paxosctl auth enable

@@ -38,9 +38,9 @@ internal static class MemberCommands
                 "Add a member that has not started yet.",
                 AddAsync,
                 [PeerUrl, Learner, Replica],
-                "A member with 'join' adds itself as a voter, and needs no command. Otherwise add the member first, "
-                    + "then start it. It is promoted automatically once it has caught up; with --learner it waits for "
-                    + "'member promote', and with --replica it never votes."
+                "Add the member first, then start it. It is promoted automatically once it has caught up; with "
+                    + "--learner it waits for 'member promote', and with --replica it never votes. A member with "
+                    + "'join' that nobody has added adds itself as with --learner."
             ),
             ReplaceCommand.Create(),
             CtlCommand.Online("promote", "Promote a non-voting member to a voting member.", PromoteAsync, [Member]),

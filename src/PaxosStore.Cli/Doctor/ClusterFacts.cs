@@ -130,6 +130,8 @@ internal sealed record MemberFacts(
         {
             IsVoter = Entry is { IsVoting: true },
             IsPending = Entry is { Name: "" },
+            AwaitsPromotion = Entry is { IsVoting: false, IsReplica: false },
+            LacksVote = this["paxosstore_lacks_vote"] == 1,
             Failure = Failure,
             LacksLeader = !HasLeader,
             AppliedSlot = Metrics?.AppliedSlot,

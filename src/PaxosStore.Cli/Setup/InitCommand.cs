@@ -148,9 +148,10 @@ internal static class InitCommand
         var last =
             layout.Join.Count > 0
                 ? """
-                    A new member adds itself, and votes once it has caught up:
+                    A new member adds itself without a vote. Unless 'paxosctl member add' came first, promote it once
+                    it has caught up:
 
-                      paxosctl member list
+                      paxosctl member promote NAME
                     """
                 : $"""
                     Then enable authentication, unless a migration brings its own users, and check the cluster:

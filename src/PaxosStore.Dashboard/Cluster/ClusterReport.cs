@@ -87,6 +87,7 @@ public sealed record ClusterReport(StoreStatus Status, IReadOnlyList<AlarmInfo> 
             IsVoter = !member.IsNonVoting,
             IsPending = member is { Name: "", IsNonVoting: true },
             Failure = member.IsUnreachable ? "no reply on its peer port" : null,
+            AwaitsPromotion = member is { IsNonVoting: true, IsReplica: false },
             IsDiskFull = member.IsDiskFull,
             LacksVote = member.Id == Status.MemberId && Status.LacksVote,
             StuckSlot = member.Id == Status.MemberId ? Status.StuckSlot : null,

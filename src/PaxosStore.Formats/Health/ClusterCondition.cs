@@ -61,7 +61,10 @@ public sealed record MemberCondition(string Name)
     /// <summary>Gets whether a full disk keeps the member from voting.</summary>
     public bool IsDiskFull { get; init; }
 
-    /// <summary>Gets whether the member still recovers its journal from the others.</summary>
+    /// <summary>Gets whether the member has no vote, although it is no read replica.</summary>
+    public bool AwaitsPromotion { get; init; }
+
+    /// <summary>Gets whether the member waits for a place in the cluster, or for its promotion to be done.</summary>
     public bool LacksVote { get; init; }
 
     /// <summary>Gets the last slot that the member has applied, if it is known.</summary>

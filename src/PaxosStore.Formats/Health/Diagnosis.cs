@@ -79,7 +79,7 @@ public static class Diagnosis
             return null;
         }
 
-        // A member that still recovers its journal can't become a new cluster.
+        // A member that waits for a place can't become a new cluster.
         var best = cluster
             .Members.Where(member => member is { Failure: null, LacksVote: false, AppliedSlot: > 0 })
             .MaxBy(member => member.AppliedSlot);
@@ -155,7 +155,15 @@ public static class Diagnosis
             { LacksVote: true } => new Problem(
                 Topic.Quorum,
                 $"member {member.Name} cannot vote yet",
-                "It is recovering from the other members. Start all of them, and stop none until it has finished."
+                "It waits for a place in the cluster, or for its promotion to be done; its log says for what. Stop no "
+                    + "other member until it votes."
+            ),
+            { AwaitsPromotion: true } when cluster.HasQuorum => new Problem(
+                Topic.Quorum,
+                $"member {member.Name} waits for its promotion",
+                "A replacement, or a member from 'member add' without --learner, gets its vote once it has caught up. "
+                    + "Promote any other, or remove it.",
+                $"paxosctl member promote {member.Name}"
             ),
 
             // Without a quorum no member has a leader, and that is a problem of its own.

@@ -42,6 +42,7 @@ internal sealed class LearnerActor : UntypedActor
     private readonly SnapshotTrigger _snapshotTrigger;
     private readonly ICancelable _watchdogTimer;
     private ImmutableArray<EffectiveConfiguration> _activeConfigurations;
+    private Configuration _appliedConfiguration;
     private bool _needsSnapshot;
     private long? _receivingSlot;
     private bool _mayServe;
@@ -68,7 +69,8 @@ internal sealed class LearnerActor : UntypedActor
         _snapshots = snapshots;
         _parent = parent;
         _log = log;
-        var headStart = SnapshotTrigger.GetHeadStart(Learner.ActiveConfigurations[^1].Configuration, node.Self);
+        _appliedConfiguration = Learner.ActiveConfigurations[^1].Configuration;
+        var headStart = SnapshotTrigger.GetHeadStart(_appliedConfiguration, node.Self);
         _snapshotTrigger = new SnapshotTrigger(node.Settings.SnapshotCount, snapshotBytes, headStart: headStart);
         _checksums = new ChecksumLedger(node.Self, node.Settings.HeartbeatInterval);
         _checksums.Record(Learner.LastDeliveredSlot, Learner.Base.Hash, state.View.Checksum);
@@ -217,12 +219,25 @@ internal sealed class LearnerActor : UntypedActor
         _progress.RecordApplied(view, _node.Elapsed);
         _snapshotTrigger.OnApplied(value.Size, view.Work - workBefore);
         _facade.Tell(new AppliedBatch(view, commands), ActorRefs.NoSender);
+        if (adoptedConfiguration is not null)
+        {
+            RecordChange(adoptedConfiguration, value, view);
+        }
+
         if (value.Next is { } configuration)
         {
             _facade.Tell(new ConfigurationDecided(configuration, adoptedConfiguration is null), ActorRefs.NoSender);
         }
 
         _checksums.Record(slot, hash, view.Checksum);
+    }
+
+    private void RecordChange(Configuration next, Value value, KvView view)
+    {
+        _progress.MemberChanges.Add(_appliedConfiguration, next, value, member =>
+            view.Members.GetValueOrDefault(member.Value)?.Name
+        );
+        _appliedConfiguration = next;
     }
 
     /// <summary>
@@ -272,6 +287,11 @@ internal sealed class LearnerActor : UntypedActor
         {
             RequireSupportedLevel(received.State.View);
             _state.Install(received.State);
+            if (received.Base.Configurations[^1].Configuration is var last && last.Version > _appliedConfiguration.Version)
+            {
+                _appliedConfiguration = last;
+            }
+
             _checksums.Record(received.Base.Through, received.Base.Hash, _state.View.Checksum);
             _progress.RecordApplied(_state.View, _node.Elapsed);
             _snapshotTrigger.OnSnapshotFinished(received.Bytes);

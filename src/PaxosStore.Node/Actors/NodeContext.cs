@@ -102,7 +102,7 @@ internal sealed class NodeContext
         set => Volatile.Write(ref _mayVote, value);
     }
 
-    /// <summary>The highest configuration version whose change is known to be done; see <see cref="Confirm"/>.</summary>
+    /// <summary>The highest configuration version that is known to be done; see <see cref="Confirm"/>.</summary>
     public long DoneVersion => Volatile.Read(ref _doneVersion);
 
     /// <summary>The sequence number of the last durable journal write, or 0 if none is known yet.</summary>
@@ -114,6 +114,20 @@ internal sealed class NodeContext
 
     /// <summary>Whether a planned stop has begun. Losing the leader is then no reason for a warning.</summary>
     public bool IsStopping
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
+    /// <summary>Whether the directory is marked as outdated, so that the next start replaces the member.</summary>
+    public bool IsOutdated
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
+    /// <inheritdoc cref="MemberReport.RequestsAuthOff"/>
+    public bool RequestsAuthOff
     {
         get => Volatile.Read(ref field);
         set => Volatile.Write(ref field, value);
@@ -233,8 +247,8 @@ internal sealed class NodeContext
     public void Forward(object message, Role role) => _local[(int)role]?.Tell(message, ActorRefs.NoSender);
 
     /// <summary>
-    /// Returns whether a message comes from this cluster, and remembers how to answer an unknown sender. A node that has
-    /// missed a membership change may need that sender for a quorum.
+    /// Returns whether a message comes from this cluster, and remembers how to answer an unknown sender. A node that
+    /// has missed a membership change may need that sender for a quorum.
     /// </summary>
     public bool Accepts(PeerMessage message)
     {
@@ -243,9 +257,18 @@ internal sealed class NodeContext
             return false;
         }
 
-        if (message.SenderUrl.Length > 0 && message.From != Self && !IsMember(message.From))
+        if (message.SenderUrl.Length == 0 || message.From == Self)
+        {
+            return true;
+        }
+
+        if (!IsMember(message.From))
         {
             AddRoute(message.From, message.SenderUrl);
+        }
+        else if (Newest.Find(message.From) is { } member && Moved.AddressOf(member) != message.SenderUrl)
+        {
+            Links?.OnOtherAddress(member, message.SenderUrl);
         }
 
         return true;

@@ -5,9 +5,9 @@ internal static class NodeFailures
 {
     public static NodeFailure Outdated(NodeContext node) =>
         new(
-            $"{node.Settings.DataDirectory} is older than another member remembers, as after a restore of a disk image, "
-                + $"so member {node.Self} ('{node.Settings.Name}') must not vote again. At its next start the member "
-                + "sets the data aside and replaces itself"
+            $"{node.Settings.DataDirectory} is older than another member remembers, as after a restore of a disk "
+                + $"image, so member {node.Self} ('{node.Settings.Name}') must not vote again. The server now starts "
+                + "it again; an application must do so itself. It then replaces itself and sets the data aside"
         );
 
     public static NodeFailure Removed(NodeContext node) =>

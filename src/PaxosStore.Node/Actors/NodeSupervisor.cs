@@ -121,6 +121,7 @@ internal sealed class NodeSupervisor : UntypedActor
     private NodeFailure MarkOutdated()
     {
         _services.Directory.WriteJoining(new JoiningDirectory(NodeIdentity.CreateRandomId(), IsOutdated: true));
+        _node.IsOutdated = true;
         return NodeFailures.Outdated(_node);
     }
 

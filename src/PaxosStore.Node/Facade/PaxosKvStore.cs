@@ -118,7 +118,7 @@ internal sealed class PaxosKvStore : IKvStore
         BackupStatus? backups = _node.Settings.Backups is { } schedule
             ? new BackupStatus(schedule.Interval, _node.Elapsed - backupAt)
             : null;
-        return new MemberReport(AppliedView.AppliedSlot, GetStorageBytes(), backups) { Load = _load };
+        return new MemberReport(AppliedView.AppliedSlot, GetStorageBytes(), backups) { Load = _load, RequestsAuthOff = _node.RequestsAuthOff };
     }
 
     /// <inheritdoc/>

@@ -15,13 +15,15 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
     private static readonly TimeSpan CatchUpTimeout = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan SnapshotTimeout = TimeSpan.FromSeconds(3);
 
-    public ValueTask<MemberInfo> AddMemberAsync(string peerUrl, bool nonVoting, CancellationToken cancellationToken) =>
-        AddAsync(peerUrl, nonVoting ? MemberKind.NonVoting : MemberKind.Candidate, cancellationToken);
+    public IReadOnlyList<MemberChange> MemberChanges => progress.MemberChanges.Latest;
 
-    public ValueTask<MemberInfo> AddReplicaAsync(string peerUrl, CancellationToken cancellationToken) =>
-        AddAsync(peerUrl, MemberKind.ReadReplica, cancellationToken);
+    public ValueTask<MemberInfo> AddMemberAsync(string peerUrl, bool nonVoting, CancellationToken cancellationToken, Author? author = null) =>
+        AddAsync(peerUrl, nonVoting ? MemberKind.NonVoting : MemberKind.Candidate, author, cancellationToken);
 
-    private async ValueTask<MemberInfo> AddAsync(string peerUrl, MemberKind kind, CancellationToken cancellationToken)
+    public ValueTask<MemberInfo> AddReplicaAsync(string peerUrl, CancellationToken cancellationToken, Author? author = null) =>
+        AddAsync(peerUrl, MemberKind.ReadReplica, author, cancellationToken);
+
+    private async ValueTask<MemberInfo> AddAsync(string peerUrl, MemberKind kind, Author? author, CancellationToken cancellationToken)
     {
         var address = Address(peerUrl);
 
@@ -51,6 +53,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
                     attempts.Add(added.Id);
                     return [.. current.Members, added];
                 },
+                author,
                 cancellationToken
             )
             .ConfigureAwait(false);
@@ -60,7 +63,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
         };
     }
 
-    public ValueTask RemoveMemberAsync(ulong id, CancellationToken cancellationToken) =>
+    public ValueTask RemoveMemberAsync(ulong id, CancellationToken cancellationToken, Author? author = null) =>
         ChangeAsync(
             (current, isRetry) =>
             {
@@ -77,10 +80,11 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
 
                 return current.Members.Where(m => m.Id != member.Id);
             },
+            author,
             cancellationToken
         );
 
-    public ValueTask UpdateMemberAsync(ulong id, string peerUrl, CancellationToken cancellationToken)
+    public ValueTask UpdateMemberAsync(ulong id, string peerUrl, CancellationToken cancellationToken, Author? author = null)
     {
         var address = Address(peerUrl);
         return ChangeAsync(
@@ -90,6 +94,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
                 RequireFree(current, address, except: member.Id);
                 return current.Members.Select(m => m.Id == member.Id ? m with { Address = address } : m);
             },
+            author,
             cancellationToken
         );
     }
@@ -105,11 +110,12 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
                 current.Find(node.Self) is { } self && self.Address != address
                     ? current.Members.Select(m => m == self ? m with { Address = address } : m)
                     : null,
+            author: null,
             cancellationToken
         );
     }
 
-    public ValueTask PromoteMemberAsync(ulong id, CancellationToken cancellationToken) =>
+    public ValueTask PromoteMemberAsync(ulong id, CancellationToken cancellationToken, Author? author = null) =>
         ChangeAsync(
             (current, isRetry) =>
             {
@@ -131,6 +137,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
 
                 return current.Members.Select(m => m.Id == member.Id ? m with { Kind = MemberKind.Voter } : m);
             },
+            author,
             cancellationToken
         );
 
@@ -189,13 +196,16 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
     /// Returns the new members, or null if no change is needed. Its second argument is true on a retry, when an earlier
     /// attempt may already have succeeded.
     /// </param>
+    /// <param name="author">Who asks for the change, or null for this member.</param>
     /// <param name="cancellationToken">Ends the wait; the change may still happen.</param>
     private async ValueTask ChangeAsync(
         Func<Configuration, bool, IEnumerable<Member>?> change,
+        Author? author,
         CancellationToken cancellationToken
     )
     {
         var deadline = node.Elapsed + node.Settings.RequestTimeout;
+        var signature = Joining.MemberChanges.Encode(author ?? new Author(ChangeSource.Member, node.Settings.Name));
 
         // The leader's first refusal may be out of date: only later heartbeat replies show that a member is alive
         // and has caught up.
@@ -211,7 +221,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
                 return;
             }
 
-            var next = current.With(members, NodeIdentity.CreateRandomId());
+            var next = current.With(members, NodeIdentity.CreateRandomId(), signature);
             switch (await store.ChangeAsync(next, cancellationToken).ConfigureAwait(false))
             {
                 case ChangeOutcome.Applied:

@@ -35,6 +35,8 @@ internal sealed class JoinAttempt
     // A member that lags may not know this node yet, so only a lasting refusal counts.
     private const int RefusalTimeInElections = 5;
 
+    public static readonly TimeSpan DefaultListenTime = TimeSpan.FromSeconds(1);
+
     private readonly JoinRequest _request;
     private readonly PaxosOptions _options;
     private readonly ImmutableHashSet<string> _configured;
@@ -75,7 +77,7 @@ internal sealed class JoinAttempt
     /// Gets how long a founder listens for members that were added to its former cluster. The time must exceed their
     /// reconnect interval plus the time between two of their calls.
     /// </summary>
-    public TimeSpan ListenTime { get; init; } = TimeSpan.FromSeconds(1);
+    public TimeSpan ListenTime { get; init; } = DefaultListenTime;
 
     /// <summary>Gets whether the directory holds a backup. The node then only founds, and ignores callers.</summary>
     public bool Restores { get; init; }

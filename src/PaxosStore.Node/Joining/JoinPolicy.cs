@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Node.Joining;
 
@@ -86,7 +87,8 @@ internal sealed record JoinPolicy
             _ => previous with { Id = newId },
         };
         var members = Newest.Members.Where(m => m != previous).Append(member with { Directory = request.Directory });
-        return new JoinChange(Newest.With(members, change: newId.Value), previous);
+        var author = MemberChanges.Encode(new Author(ChangeSource.Member, request.Name));
+        return new JoinChange(Newest.With(members, change: newId.Value, author), previous);
     }
 
     private (JoinVerdict Verdict, string Reason) Judge(JoinRequest request)

@@ -5,7 +5,7 @@ using PaxosStore.Node.Actors;
 
 namespace PaxosStore.Node.Joining;
 
-/// <summary>Answers nodes without a place in the cluster for a running member. <see cref="JoinPolicy"/> decides.</summary>
+/// <summary>Answers nodes without a place for a running member. <see cref="JoinPolicy"/> decides.</summary>
 internal sealed class JoinResponder(NodeContext node, NodeProgress progress, ILogger log)
 {
     // Members report every second; see PeerPings.

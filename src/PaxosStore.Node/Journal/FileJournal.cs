@@ -22,9 +22,13 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         null!
     );
 
+    private static readonly TimeSpan MarkDelay = TimeSpan.FromMilliseconds(100);
+
     private readonly DataDirectory _directory = Context.System.Settings.Setup.Get<FileJournalSetup>().Value.Directory;
     private readonly int _fileBytes = (int)config.GetByteSize("file-size")!;
     private SegmentLog? _log;
+    private ITimer? _idleTimer;
+    private IOException? _flushError;
 
     public override Task<long> ReadHighestSequenceNrAsync(
         string persistenceId,
@@ -37,6 +41,7 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
             (_, _) => { },
             _fileBytes
         );
+        _idleTimer!.Change(MarkDelay, Timeout.InfiniteTimeSpan);
         return Task.FromResult(_log.Last);
     }
 
@@ -66,6 +71,11 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         CancellationToken cancellationToken
     )
     {
+        if (_flushError is not null)
+        {
+            throw _flushError;
+        }
+
         foreach (var write in messages)
         {
             foreach (var @event in (IImmutableList<IPersistentRepresentation>)write.Payload)
@@ -74,7 +84,36 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
             }
         }
 
+        _idleTimer!.Change(MarkDelay, Timeout.InfiniteTimeSpan);
         return NoneRejected;
+    }
+
+    protected override void PreStart()
+    {
+        base.PreStart();
+        var self = Self;
+        var never = Timeout.InfiniteTimeSpan;
+        _idleTimer = TimeProvider.System.CreateTimer(_ => self.Tell(new Idle(), ActorRefs.NoSender), null, never, never);
+    }
+
+    protected override bool ReceivePluginInternal(object message)
+    {
+        if (message is not Idle)
+        {
+            return false;
+        }
+
+        try
+        {
+            _log?.FlushMark();
+        }
+        catch (IOException e)
+        {
+            // No vote depends on the mark. The next write reports the error, which stops the member.
+            _flushError = e;
+        }
+
+        return true;
     }
 
     protected override Task DeleteMessagesToAsync(
@@ -97,6 +136,7 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
 
     protected override void PostStop()
     {
+        _idleTimer?.Dispose();
         _log?.Dispose();
         base.PostStop();
     }
@@ -128,4 +168,7 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
             }
         );
     }
+
+    /// <summary>The journal has had no write for a while.</summary>
+    private sealed record Idle;
 }

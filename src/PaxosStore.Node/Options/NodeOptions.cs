@@ -121,8 +121,8 @@ public static class NodeOptions
     public static readonly ConfigOption<(string Name, Uri Url)[]> InitialCluster = Members(
         Cluster,
         "initial-cluster",
-        "Names and peer URLs of all members, including this one. Use the same value on every member. A "
-            + "majority must be running: 3 members tolerate one failure, and 5 tolerate two."
+        "Names and peer URLs of all members, including this one. Use the same value on every member. All "
+            + "must start once. Then a majority must be running: 3 members tolerate one failure, and 5 tolerate two."
     ) with
     {
         DerivedDefault = "this member only",
@@ -153,7 +153,8 @@ public static class NodeOptions
         "join",
         "URLS",
         "Peer URL of a member of a running cluster, or several. A member with an empty directory adds itself to that "
-            + "cluster, and needs no --initial-cluster. The member ignores this option once it has a journal.",
+            + "cluster, and needs no --initial-cluster. It votes only after 'paxosctl member add' or 'member "
+            + "promote'. The member ignores this option once it has a journal.",
         listens: false
     ) with
     {
@@ -163,8 +164,9 @@ public static class NodeOptions
     internal static readonly ConfigOption<bool> AutoJoin = Switch(
         Cluster,
         "auto-join",
-        "Let a member with an empty directory replace the silent member of its name, or add itself with --join. With "
-            + "false, only 'paxosctl member' changes the members. Use the same value on every member."
+        "Let a member with an empty or damaged directory replace the silent member of its name and peer URL, or add "
+            + "itself without a vote with --join. With false, only 'paxosctl member' changes the members. Use the "
+            + "same value on every member."
     );
 
     internal static readonly ConfigOption<bool> MembersMoved = Switch(

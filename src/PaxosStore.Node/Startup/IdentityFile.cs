@@ -9,7 +9,7 @@ namespace PaxosStore.Node.Startup;
 
 /// <summary>
 /// Encodes the files <c>identity</c> and <c>joining</c> as <c>key=value</c> lines. The last line holds the CRC-32C of
-/// the others. Future formats must keep that line, so that this version can distinguish a newer file from a damaged one.
+/// the others. Future formats must keep that line, so that this version can tell a newer file from a damaged one.
 /// </summary>
 internal static class IdentityFile
 {

@@ -113,6 +113,7 @@ internal sealed class NodeStart
         var peers = Settings.InitialCluster.Values.Concat(Settings.JoinUrls).Select(NodeSettings.FormatUrl);
         return new JoinAttempt(request, peers.Concat(plan.FormerPeers), Settings.Paxos)
         {
+            ListenTime = Settings.ListenTime,
             Restores = plan.Backup is not null,
         };
     }

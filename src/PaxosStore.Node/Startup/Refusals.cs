@@ -15,8 +15,8 @@ internal static class Refusals
     public static StartRefusal RestoreWhileJoining(StartFlags flags) =>
         new(
             $"{flags.Directory} holds a backup, so this member would restore a cluster of its own instead of joining "
-                + "one. To restore, list all members in --initial-cluster, and remove --join and --initial-cluster-state. "
-                + "To join, empty the directory"
+                + "one. To restore, list all members in --initial-cluster, and remove --join and "
+                + "--initial-cluster-state. To join, empty the directory"
         );
 
     public static StartRefusal FeatureLevel(StartFlags flags, DirectoryIdentity identity) =>
@@ -54,9 +54,9 @@ internal static class Refusals
 
     public static StartRefusal JournalMissing(DirectoryIdentity identity) =>
         new(
-            $"member {identity.Node.Self} ('{identity.Name}') has voted before, but the database of --storage-connection "
-                + "does not contain the member's journal, so the member must not vote again. Check that option, and "
-                + $"restore the journal if you can. {ReplaceOrRestore}"
+            $"member {identity.Node.Self} ('{identity.Name}') has voted before, but the database of "
+                + "--storage-connection does not contain the member's journal, so the member must not vote again. "
+                + $"Check that option, and restore the journal if you can. {ReplaceOrRestore}"
         );
 
     public static StartRefusal ForeignJournal(StartFlags flags, DirectoryIdentity identity, NodeIdentity owner) =>

@@ -253,7 +253,7 @@ internal static class StartDecision
         return isTruncated ? $"the last file of its journal has {bytes} of {extent.SegmentBytes} bytes" : null;
     }
 
-    /// <summary>Plans the start of a directory that no configuration names. It keeps the ID that it has stored.</summary>
+    /// <summary>Plans the start of a directory that no configuration names. It keeps its stored ID.</summary>
     private static StartPlan Join(ulong? founding, DiskFacts disk, StartFlags flags)
     {
         var founder = flags.Founder;

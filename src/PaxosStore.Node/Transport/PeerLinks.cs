@@ -3,8 +3,8 @@ using Akka.Actor;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
+using PaxosStore.Formats;
 using PaxosStore.Node.Actors;
-using PaxosStore.Node.Options;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Transport;
@@ -25,15 +25,16 @@ internal sealed class PeerLinks(NodeContext node, ILogger log)
 
     private readonly ConcurrentDictionary<(string? Host, int? Port), Link> _links = new();
     private readonly ConcurrentDictionary<string, bool> _callers = new();
+    private readonly LogThrottle _logThrottle = new(TimeProvider.System);
 
     /// <summary>The peer URLs of the first nodes that have connected to this one.</summary>
     public IEnumerable<string> Callers => _callers.Keys;
 
     public void AddCaller(string peerUrl)
     {
-        if (_callers.Count < MaxCallers && OptionValue.ParseUrl(peerUrl) is { } url)
+        if (_callers.Count < MaxCallers)
         {
-            _callers[NodeSettings.FormatUrl(url)] = true;
+            _callers[peerUrl] = true;
         }
     }
 
@@ -82,6 +83,15 @@ internal sealed class PeerLinks(NodeContext node, ILogger log)
 
     /// <summary>Reports a peer that has closed its connection and accepts no new one.</summary>
     public void OnPeerDown(Address peer) => node.OnPeerDown(peer);
+
+    /// <summary>Reports a process that speaks as a member from another address. It gets no answers.</summary>
+    public void OnOtherAddress(Member member, string senderUrl)
+    {
+        if (_logThrottle.ShouldLog(senderUrl))
+        {
+            log.OtherAddress(senderUrl, member.Id.ToString(), member.Address);
+        }
+    }
 
     private static Role GetReceiver(Message message) =>
         message switch

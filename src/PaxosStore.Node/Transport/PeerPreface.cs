@@ -1,3 +1,5 @@
+using System.Buffers.Binary;
+
 namespace PaxosStore.Node.Transport;
 
 /// <summary>
@@ -9,27 +11,33 @@ internal static class PeerPreface
     private static readonly byte[] Association = "PaxosStore/1"u8.ToArray();
     private static readonly byte[] LivenessCheck = "PaxosStore/?"u8.ToArray();
 
-    public static ValueTask WriteAsync(Stream stream, CancellationToken cancellationToken) =>
-        stream.WriteAsync(Association, cancellationToken);
+    /// <summary>Asks for an association.</summary>
+    /// <param name="stream">The connection.</param>
+    /// <param name="process">A random number that identifies the calling process.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public static ValueTask WriteAsync(Stream stream, ulong process, CancellationToken cancellationToken) =>
+        stream.WriteAsync((byte[])[.. Association, .. Encode(process)], cancellationToken);
 
-    /// <summary>Waits for an answer of the member itself. A proxy in front of it may accept any connection.</summary>
+    /// <summary>Returns the process that answers. A proxy in front of a member may accept any connection.</summary>
     /// <exception cref="IOException">The connection ended without an answer.</exception>
-    public static async Task CheckLivenessAsync(Stream stream, CancellationToken cancellationToken)
+    public static async Task<ulong> CheckLivenessAsync(Stream stream, CancellationToken cancellationToken)
     {
         await stream.WriteAsync(LivenessCheck, cancellationToken).ConfigureAwait(false);
-        await stream.ReadExactlyAsync(new byte[1], cancellationToken).ConfigureAwait(false);
+        var process = new byte[sizeof(ulong)];
+        await stream.ReadExactlyAsync(process, cancellationToken).ConfigureAwait(false);
+        return BinaryPrimitives.ReadUInt64LittleEndian(process);
     }
 
-    /// <summary>Returns true if the caller wants an association. Answers a liveness check and returns false.</summary>
+    /// <summary>Returns the process that wants an association. Answers a liveness check and returns null.</summary>
     /// <exception cref="IOException">The caller sent something else.</exception>
-    public static bool Read(Stream stream)
+    public static ulong? Read(Stream stream, ulong ownProcess)
     {
         var received = new byte[Association.Length];
         stream.ReadExactly(received);
         if (received.AsSpan().SequenceEqual(LivenessCheck))
         {
-            stream.WriteByte(1);
-            return false;
+            stream.Write(Encode(ownProcess));
+            return null;
         }
 
         if (!received.AsSpan().SequenceEqual(Association))
@@ -37,6 +45,14 @@ internal static class PeerPreface
             throw new IOException("this port is for members only; applications connect to a client URL");
         }
 
-        return true;
+        stream.ReadExactly(received, 0, sizeof(ulong));
+        return BinaryPrimitives.ReadUInt64LittleEndian(received);
+    }
+
+    private static byte[] Encode(ulong process)
+    {
+        var bytes = new byte[sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes, process);
+        return bytes;
     }
 }

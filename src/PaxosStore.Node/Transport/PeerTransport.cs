@@ -8,6 +8,7 @@ using Akka.Remote.Transport;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Formats;
 using PaxosStore.Node.Hosting;
+using PaxosStore.Node.Options;
 using PaxosStore.Node.Tls;
 
 namespace PaxosStore.Node.Transport;
@@ -20,6 +21,9 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(5);
 
+    // The caller waits meanwhile, and gives up after MaxWait.
+    private static readonly TimeSpan MaxTwinCheck = TimeSpan.FromSeconds(2);
+
     private readonly PeerTls? _tls;
     private readonly PeerLinks? _links;
     private readonly ILogger _log;
@@ -27,6 +31,8 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
     private readonly CancellationTokenSource _closing = new();
     private readonly Lock _gate = new();
     private readonly HashSet<PeerConnection> _connections = [];
+    private readonly Dictionary<PeerConnection, Caller> _callers = [];
+    private readonly ulong _process = NodeIdentity.CreateRandomId();
     private readonly PendingHandshakes _handshakes = new();
     private Socket? _listener;
 
@@ -71,7 +77,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
             limit.CancelAfter(MaxWait);
             var stream = await ConnectAsync(socket, remoteAddress, limit.Token).ConfigureAwait(false);
-            await PeerPreface.WriteAsync(stream, limit.Token).ConfigureAwait(false);
+            await PeerPreface.WriteAsync(stream, _process, limit.Token).ConfigureAwait(false);
             var connection = Open(socket, stream, remoteAddress, OnOutboundClosed);
             connection.AcceptsFirstMessage = handshake => TryAttach(connection, handshake);
             return connection;
@@ -140,21 +146,30 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
     /// <summary>Reports a peer that refuses a new connection. A living peer answers after a reset by a proxy.</summary>
     private async Task ReportIfDownAsync(Address peer)
     {
+        if (await CheckLivenessAsync(peer, MaxWait).ConfigureAwait(false) is { IsDown: true })
+        {
+            _links?.OnPeerDown(peer);
+        }
+    }
+
+    /// <summary>Asks which process answers at an address. A silent peer is not known to be down.</summary>
+    private async Task<(ulong? Process, bool IsDown)> CheckLivenessAsync(Address peer, TimeSpan maxWait)
+    {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
-        limit.CancelAfter(MaxWait);
+        limit.CancelAfter(maxWait);
         try
         {
             using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
             await using var stream = await ConnectAsync(socket, peer, limit.Token).ConfigureAwait(false);
-            await PeerPreface.CheckLivenessAsync(stream, limit.Token).ConfigureAwait(false);
+            return (await PeerPreface.CheckLivenessAsync(stream, limit.Token).ConfigureAwait(false), false);
         }
         catch (Exception e) when (e is SocketException or IOException or AuthenticationException)
         {
-            _links?.OnPeerDown(peer);
+            return (null, true);
         }
         catch (OperationCanceledException)
         {
-            // The election timeout has already dealt with a peer that is silent.
+            return (null, false);
         }
     }
 
@@ -180,14 +195,56 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         return false;
     }
 
-    private bool NoteCaller(byte[] handshake)
+    /// <summary>
+    /// Refuses a caller if another process is connected under its peer URL and answers there. Akka.Remote keeps one
+    /// connection for each address, so the two would keep closing each other's. Runs on the connection's own thread.
+    /// </summary>
+    private bool AcceptCaller(PeerConnection connection, ulong process, byte[] handshake)
     {
-        if (AkkaHandshake.ReadOrigin(handshake) is { } origin)
+        if (
+            AkkaHandshake.ReadOrigin(handshake) is not { } origin
+            || OptionValue.ParseUrl($"{(_tls is null ? "http" : "https")}://{origin.Host}:{origin.Port}") is not { } url
+        )
         {
-            _links?.AddCaller($"{(_tls is null ? "http" : "https")}://{origin.Host}:{origin.Port}");
+            return true;
         }
 
+        var caller = new Caller(NodeSettings.FormatUrl(url), process);
+        if (FindRival(caller) is { } rival && (rival.Refused == process || AnswersAt(url, rival.Process)))
+        {
+            rival.Refused = process;
+            if (_logThrottle.ShouldLog($"twin {caller.PeerUrl}"))
+            {
+                _log.TwinRefused(caller.PeerUrl, connection.RemoteAddress.Host);
+            }
+
+            return false;
+        }
+
+        lock (_gate)
+        {
+            if (_connections.Contains(connection))
+            {
+                _callers[connection] = caller;
+            }
+        }
+
+        _links?.AddCaller(caller.PeerUrl);
         return true;
+    }
+
+    private Caller? FindRival(Caller caller)
+    {
+        lock (_gate)
+        {
+            return _callers.Values.FirstOrDefault(c => c.PeerUrl == caller.PeerUrl && c.Process != caller.Process);
+        }
+    }
+
+    private bool AnswersAt(Uri url, ulong process)
+    {
+        var address = new Address(SchemeIdentifier, System.Name, url.Host, url.Port);
+        return CheckLivenessAsync(address, MaxTwinCheck).GetAwaiter().GetResult().Process == process;
     }
 
     private async Task AcceptAsync(Socket listener, Task<IAssociationEventListener> listening)
@@ -244,11 +301,13 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         try
         {
             Stream secured;
+            ulong? process;
             using (limit.Token.Register(socket.Dispose))
             {
                 var stream = new NetworkStream(socket, ownsSocket: true);
                 secured = _tls is null ? stream : _tls.SecureInbound(stream, caller.ToString());
-                if (!PeerPreface.Read(secured))
+                process = PeerPreface.Read(secured, _process);
+                if (process is null)
                 {
                     secured.Dispose();
                     return;
@@ -257,7 +316,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
 
             var remote = new Address(SchemeIdentifier, System.Name, caller.Address.ToString(), caller.Port);
             var connection = Open(socket, secured, remote, RemoveConnection);
-            connection.AcceptsFirstMessage = NoteCaller;
+            connection.AcceptsFirstMessage = handshake => AcceptCaller(connection, process.Value, handshake);
             associations.Notify(new InboundAssociation(connection));
         }
         catch (EndOfStreamException) when (!limit.IsCancellationRequested)
@@ -309,6 +368,14 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         lock (_gate)
         {
             _connections.Remove(connection);
+            _callers.Remove(connection);
         }
+    }
+
+    /// <summary>The process behind an inbound connection.</summary>
+    private sealed record Caller(string PeerUrl, ulong Process)
+    {
+        /// <summary>The last twin that was refused. It calls often, and needs no further check.</summary>
+        public ulong Refused { get; set; }
     }
 }

@@ -11,7 +11,7 @@ namespace PaxosStore.Node.Wire;
 /// <param name="Message">The message.</param>
 internal sealed record PeerMessage(ulong ClusterId, NodeId From, Message Message)
 {
-    /// <summary>The sender's peer URL, so that a member that has not heard of it can answer. Empty if omitted.</summary>
+    /// <summary>The sender's peer URL, for a member that has not heard of it. Empty if omitted.</summary>
     public string SenderUrl { get; init; } = "";
 
     /// <summary>The encoded message, kept after the first use because the message may go to several nodes.</summary>
@@ -37,7 +37,7 @@ internal sealed record StateChecksum(Slot Slot, UInt128 Checksum, bool WantsRepl
 /// <param name="Report">What status displays show about the sender.</param>
 internal sealed record MemberStatus(bool IsDiskFull, MemberReport Report) : Message;
 
-/// <summary>A member's progress, storage and backups, for status displays only.</summary>
+/// <summary>A member's progress, storage and backups. Quorums never use them.</summary>
 /// <param name="AppliedSlot">The highest applied slot.</param>
 /// <param name="StorageBytes">The size of the journal and the snapshots.</param>
 /// <param name="Backups">Null if the member has no schedule.</param>
@@ -45,4 +45,7 @@ internal sealed record MemberReport(long AppliedSlot, long StorageBytes, BackupS
 {
     /// <inheritdoc cref="MemberInfo.Load"/>
     public ByteString Load { get; init; } = ByteString.Empty;
+
+    /// <summary>Whether the member's directory asks to disable authentication.</summary>
+    public bool RequestsAuthOff { get; init; }
 }

@@ -454,6 +454,7 @@ internal static class WireCodec
             Version = c.Version,
             Alpha = c.Alpha,
             Change = c.Change,
+            Author = c.Author,
         };
         wire.Members.AddRange(c.Members.Select(ToWire));
         return wire;
@@ -493,7 +494,7 @@ internal static class WireCodec
                 c.Alpha,
                 c.Members.Select(FromWire),
                 c.Change
-            );
+            ) { Author = c.Author };
         }
         catch (ArgumentException e)
         {
@@ -567,6 +568,7 @@ internal static class WireCodec
             AppliedSlot = report.AppliedSlot,
             StorageBytes = report.StorageBytes,
             Load = report.Load,
+            RequestsAuthOff = report.RequestsAuthOff,
         };
         if (report.Backups is { } backups)
         {
@@ -587,6 +589,6 @@ internal static class WireCodec
         BackupStatus? backups = w.HasBackupIntervalTicks
             ? new BackupStatus(new TimeSpan(w.BackupIntervalTicks), age)
             : null;
-        return new MemberReport(w.AppliedSlot, w.StorageBytes, backups) { Load = w.Load };
+        return new MemberReport(w.AppliedSlot, w.StorageBytes, backups) { Load = w.Load, RequestsAuthOff = w.RequestsAuthOff };
     }
 }

@@ -28,6 +28,9 @@ internal static class Lifecycle
     /// <summary>The options are invalid.</summary>
     internal const int Usage = 2;
 
+    // No exit code: the member starts again in this process.
+    private const int Restart = -1;
+
     // Supervisors kill a process that does not stop in time after SIGTERM.
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(4.5);
     private static readonly TimeSpan FirstReportDelay = TimeSpan.FromSeconds(5);
@@ -69,7 +72,13 @@ internal static class Lifecycle
             return Usage;
         }
 
-        return await RunAsync(options);
+        int code;
+        do
+        {
+            code = await RunAsync(options);
+        } while (code == Restart);
+
+        return code;
     }
 
     /// <summary>Returns the output of <c>--version</c>. When launched as etcd, the etcd version comes first.</summary>
@@ -142,7 +151,8 @@ internal static class Lifecycle
         }
 
         var code = await ServeAsync(app, options, manager, logger);
-        return await StopAsync(app, manager, logger, code);
+        code = await StopAsync(app, manager, logger, code);
+        return code == Restart && signals.HasArrived ? Success : code;
     }
 
     /// <summary>Returns the message of an expected startup failure, or null for any other exception.</summary>
@@ -179,7 +189,7 @@ internal static class Lifecycle
         }
 
         logger.NodeFailed(await node.Failed);
-        return Failure;
+        return node.IsOutdated ? Restart : Failure;
     }
 
     private static async Task WaitReadyAsync(
@@ -271,7 +281,11 @@ internal static class Lifecycle
     {
         var watch = Stopwatch.StartNew();
         logger.Stopping();
-        manager.Stopping();
+        if (code != Restart)
+        {
+            manager.Stopping();
+        }
+
         try
         {
             // Transfer leadership while the APIs are still open, so that clients see only a short delay.

@@ -13,6 +13,7 @@ internal sealed class StopSignals : IDisposable
 
     private readonly IHostApplicationLifetime _lifetime;
     private readonly PosixSignalRegistration[] _registrations;
+    private volatile bool _hasArrived;
 
     /// <summary>Handles the signals until this instance is disposed.</summary>
     internal StopSignals(IHostApplicationLifetime lifetime)
@@ -21,12 +22,16 @@ internal sealed class StopSignals : IDisposable
         _registrations = [.. Signals.Select(signal => PosixSignalRegistration.Create(signal, Stop))];
     }
 
+    /// <summary>Gets whether a signal has arrived.</summary>
+    internal bool HasArrived => _hasArrived;
+
     public void Dispose() => Array.ForEach(_registrations, registration => registration.Dispose());
 
     private void Stop(PosixSignalContext context)
     {
         // A second signal ends a process that hangs before the host has started.
         context.Cancel |= !_lifetime.ApplicationStopping.IsCancellationRequested;
+        _hasArrived = true;
         _lifetime.StopApplication();
     }
 }

@@ -8,6 +8,7 @@ using Microsoft.Extensions.Options;
 using Microsoft.Extensions.Time.Testing;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.ZooKeeper;
+using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
@@ -120,7 +121,7 @@ public sealed class RequestMonitorTests : IDisposable, IAuditSink
     [Fact]
     public async Task A_stalled_audit_log_loses_refusals_first_and_changes_last()
     {
-        using var writer = new AuditWriter(_store, _audit, this, _time);
+        using var writer = new AuditWriter(_store, _store, _audit, this, _time);
         writer.WriteNext();
 
         for (var i = 0; i < AuditLog.MaxQueuedLines; i++)
@@ -137,9 +138,30 @@ public sealed class RequestMonitorTests : IDisposable, IAuditSink
     }
 
     [Fact]
+    public void A_membership_change_has_one_line_unless_it_precedes_the_start()
+    {
+        using var writer = new AuditWriter(_store, _store, _audit, this, _time);
+        var change = new MemberChange(2, _time.GetUtcNow().ToUnixTimeMilliseconds(), Alice, "add", 0xAB, "http://a:1");
+        _store.MemberChanges = [change with { Version = 1, UnixMs = change.UnixMs - 1 }, change];
+
+        writer.WriteNext();
+        writer.WriteNext();
+
+        Assert.EndsWith(
+            """
+            "event":"member","user":"alice","address":"10.0.0.1","via":"etcd","operation":"add","member":"ab",
+            """ + """
+            "peer_url":"http://a:1","version":2}
+            """,
+            Assert.Single(_lines),
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact]
     public async Task Lines_that_a_full_disk_or_a_compaction_takes_are_counted()
     {
-        using var writer = new AuditWriter(_store, _audit, this, _time);
+        using var writer = new AuditWriter(_store, _store, _audit, this, _time);
         writer.WriteNext();
 
         _isDiskFull = true;
@@ -160,7 +182,7 @@ public sealed class RequestMonitorTests : IDisposable, IAuditSink
     [Fact]
     public async Task A_write_that_its_own_compaction_overtakes_still_names_its_client()
     {
-        using var writer = new AuditWriter(_store, _audit, this, _time);
+        using var writer = new AuditWriter(_store, _store, _audit, this, _time);
         writer.WriteNext();
         _audit.RecordWrite(Alice, await PutAsync());
         writer.WriteNext();

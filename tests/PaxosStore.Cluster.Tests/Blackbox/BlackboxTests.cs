@@ -52,7 +52,7 @@ public class BlackboxTests(ITestOutputHelper output)
     }
 
     [SkippableFact]
-    public async Task Each_member_in_turn_loses_its_directory_and_replaces_itself()
+    public async Task Each_member_of_an_old_cluster_in_turn_loses_its_directory_and_replaces_itself()
     {
         Skip.If(Target.UnderTest.IsEtcd, "etcd needs an operator");
         var plan = new RunPlan
@@ -60,6 +60,7 @@ public class BlackboxTests(ITestOutputHelper output)
             Seed = 1,
             Nodes = 3,
             Flags = ["--snapshot-count", "500"],
+            IsOld = true,
             Before = 2,
             After = 1,
 

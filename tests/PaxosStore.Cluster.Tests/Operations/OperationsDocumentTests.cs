@@ -100,7 +100,10 @@ public class OperationsDocumentTests
     {
         await runner.FollowAsync("upgrade", N1);
         await runner.FollowAsync("nospace");
+        await runner.FollowAsync("auth-off", N1);
+        await runner.ShellAsync("paxosctl auth status | grep 'is enabled'");
         await runner.FollowAsync("auth-off", N2);
+        await runner.FollowAsync("auth-reset", N2);
         await AssertFailsAsync(runner, "paxosctl --user root:first-secret get first", "invalid user ID or password");
     }
 

@@ -2,24 +2,22 @@ using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
 using PaxosStore.Testing.Load;
 using PaxosStore.Testing.Processes;
-using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Storage;
 
 /// <summary>
-/// Verifies that a node with damaged data either recovers from its peers, or refuses to start and logs
-/// recovery instructions. It must never serve wrong data or vote without its earlier promises.
+/// Verifies that a node with damaged or outdated data heals by itself. It must never serve wrong data or vote without
+/// its earlier promises.
 /// </summary>
 [Trait("Suite", "Long")]
-public class DamagedDataTests(ITestOutputHelper output)
+public class DamagedDataTests
 {
     private const string Journal = "journal";
-    private const string Snapshots = "snapshots";
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(3);
 
     [SkippableFact]
-    public async Task A_node_with_damaged_data_recovers_or_logs_recovery_instructions()
+    public async Task A_node_with_a_damaged_journal_or_an_old_copy_of_its_directory_replaces_itself()
     {
         Skip.If(Target.UnderTest.IsEtcd, "etcd uses different data files");
         var recorder = new HistoryRecorder();
@@ -27,16 +25,39 @@ public class DamagedDataTests(ITestOutputHelper output)
         await cluster.RunAsync(async () =>
         {
             var membership = new Membership(cluster);
+            var victim = cluster.Nodes[0];
+            var copy = $"{victim.DataDirectory}.copy";
             await using (var load = new LoadGenerator(cluster, recorder, seed: 41, clients: 4))
             {
-                await load.WaitAcknowledgedAsync(2_000, Timeout);
-                foreach (var file in (string[])[Journal, Snapshots])
+                await load.WaitAcknowledgedAsync(1_000, Timeout);
+                await ReplaceAsync(() => DataFiles.FlipBits(DataFiles.Newest(victim.DataDirectory, Journal), count: 8));
+                Assert.Contains("is damaged", victim.LogSinceStart, StringComparison.Ordinal);
+
+                // The peers store the position of a journal about half a second late.
+                await victim.StopAsync(Timeout);
+                Programs.Run("cp", "-a", victim.DataDirectory, copy).EnsureSuccess();
+                await cluster.StartAllAsync();
+                await Task.WhenAll(load.WaitAcknowledgedAsync(500, Timeout), Task.Delay(TimeSpan.FromSeconds(3)));
+                await ReplaceAsync(() =>
                 {
-                    await DamageAsync(cluster, membership, file, load);
-                }
+                    Directory.Delete(victim.DataDirectory, recursive: true);
+                    Directory.Move(copy, victim.DataDirectory);
+                });
+                Assert.Contains("older than another member remembers", victim.LogSinceStart, StringComparison.Ordinal);
+                await load.WaitAcknowledgedAsync(100, Timeout);
             }
 
-            HistoryAssert.IsConsistent(recorder, await cluster.DumpAsync(), minAcknowledged: 2_100);
+            Assert.Equal(2, Directory.GetDirectories(victim.DataDirectory, "member.damaged-*").Length);
+            HistoryAssert.IsConsistent(recorder, await cluster.DumpAsync(), minAcknowledged: 1_600);
+
+            async Task ReplaceAsync(Action damage)
+            {
+                var old = await membership.MemberAsync(victim);
+                victim.Kill();
+                damage();
+                victim.Start();
+                await membership.WaitReplacedAsync(victim, old.ID);
+            }
         });
     }
 
@@ -61,16 +82,10 @@ public class DamagedDataTests(ITestOutputHelper output)
             // The two survivors have lost the last writes. They must not serve as if these had never been acknowledged.
             other.Start();
             absent.Start();
+            await Poll.UntilAsync("the damage is found", () =>
+                other.LogSinceStart.Contains("asks the others to replace it", StringComparison.Ordinal)
+            );
             await ReadFromSurvivorsAsync(cluster, recorder, leader);
-            var outcome = other.IsRunning ? "stays up" : "ended: " + GetLastError(other);
-            Measurements.Report(output, $"damaged journal where only the dead leader has the rest: {outcome}");
-            cluster.Nodes[leader].Start();
-            await cluster.WaitServingAsync(leader, Timeout);
-            if (!other.IsRunning)
-            {
-                cluster.Retire(other);
-            }
-
             await cluster.StartAllAsync();
             HistoryAssert.IsConsistent(recorder, await cluster.DumpAsync(), minAcknowledged: 40);
         });
@@ -104,55 +119,4 @@ public class DamagedDataTests(ITestOutputHelper output)
             await Task.WhenAll([.. reads, Task.Delay(500)]);
         }
     }
-
-    private async Task DamageAsync(TestCluster cluster, Membership membership, string file, LoadGenerator load)
-    {
-        var victim = cluster.Nodes[0];
-        victim.Kill();
-        DataFiles.FlipBits(DataFiles.Newest(victim.DataDirectory, file), count: 8);
-        await load.WaitAcknowledgedAsync(100, Timeout);
-        victim.Start();
-        if (await BecomesReadyAsync(cluster, victim))
-        {
-            Measurements.Report(output, $"8 flipped bits in {file}: repaired");
-        }
-        else
-        {
-            Measurements.Report(output, $"8 flipped bits in {file}: refused: {GetLastError(victim)}");
-            await ReplaceAsync(membership, victim);
-        }
-
-        await load.WaitAcknowledgedAsync(100, Timeout);
-    }
-
-    private static async Task<bool> BecomesReadyAsync(TestCluster cluster, NodeProcess node)
-    {
-        try
-        {
-            await node.WaitReadyAsync(Timeout);
-            await cluster.WaitServingAsync(node, Timeout);
-            return true;
-        }
-        catch (Exception e) when (e is InvalidOperationException or TimeoutException && !node.IsRunning)
-        {
-            return false;
-        }
-    }
-
-    /// <summary>Replaces a node that refuses to start, following the instructions in its error message.</summary>
-    private static async Task ReplaceAsync(Membership membership, NodeProcess victim)
-    {
-        Assert.Contains("it replaces itself", victim.LogSinceStart, StringComparison.Ordinal);
-        var old = await membership.MemberAsync(victim);
-        Directory.Delete(victim.DataDirectory, recursive: true);
-        victim.Start();
-        await membership.WaitReplacedAsync(victim, old.ID);
-    }
-
-    private static string GetLastError(NodeProcess node) =>
-        node.LogSinceStart.Split('\n')
-            .LastOrDefault(l =>
-                l.Contains(" CRT ", StringComparison.Ordinal) || l.Contains(" ERR ", StringComparison.Ordinal)
-            )
-        ?? "(no error line)";
 }

@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
 using PaxosStore.Testing.Load;
@@ -43,6 +44,35 @@ public class DiskFaultTests
             }
 
             HistoryAssert.IsConsistent(recorder, await cluster.DumpAsync(), minAcknowledged: 600);
+        });
+    }
+
+    /// <summary>The mark behind the last record tells later damage from a torn write.</summary>
+    [SkippableFact]
+    public async Task An_idle_journal_flushes_its_mark()
+    {
+        Skip.If(Target.UnderTest.IsEtcd, "etcd has no such mark");
+        Programs.Require("strace");
+        await using var cluster = await TestCluster.StartAsync("idle-mark", size: 1);
+        await cluster.RunAsync(async () =>
+        {
+            var trace = cluster.Nodes[0].LogFile + ".strace";
+            using var strace = Strace.Inject(cluster.Nodes[0], $"{Strace.Flushes}:delay_enter=1", trace);
+            await Poll.UntilAsync("strace shows a write", async () =>
+            {
+                await cluster.Clients[0].Kv.PutAsync(new() { Key = ByteString.CopyFromUtf8("k") });
+                return Calls().Any(call => call.Contains("pwrite", StringComparison.Ordinal));
+            });
+
+            // Each record ends with an unflushed write of the mark.
+            await Poll.UntilAsync("the last call is a flush", () =>
+                Calls().Last().Contains("sync", StringComparison.Ordinal)
+            );
+
+            IEnumerable<string> Calls() =>
+                (File.Exists(trace) ? File.ReadAllLines(trace) : []).Where(call =>
+                    call.Contains("pwrite", StringComparison.Ordinal) || call.Contains("sync", StringComparison.Ordinal)
+                );
         });
     }
 }

@@ -2,9 +2,7 @@ using Akka.Actor;
 using Akka.TestKit;
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
-using PaxosStore.Kv;
 using PaxosStore.Node.Actors;
-using PaxosStore.Node.Facade;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Wire;
@@ -127,7 +125,6 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         var recovered = Replica(replayed.Writes).Acceptor;
         Assert.Equal(new Ballot(9, Ballot.Node), recovered.Promised);
         Assert.Equal(new Slot(1), recovered.Last);
-        Assert.True(recovered.IsAdmitted);
     }
 
     [Theory]
@@ -157,55 +154,27 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     }
 
     [Fact]
-    public void Messages_from_other_clusters_and_unknown_nodes_are_dropped()
+    public void Messages_from_other_clusters_are_dropped()
     {
         var acceptor = Start();
-        var prepare = new Prepare(Ballot, Slot.Zero);
-        acceptor.Tell(new PeerMessage(_node.ClusterId + 1, _node.Self, prepare));
-        acceptor.Tell(
-            new PeerMessage(_node.ClusterId, new NodeId(99), new Installed(InitialBase with { Through = new Slot(9) }))
-        );
+        acceptor.Tell(new PeerMessage(_node.ClusterId + 1, _node.Self, new Prepare(Ballot, Slot.Zero)));
         acceptor.Tell(TestNode.MessageToSelf(_node, new Prepare(new Ballot(3, Ballot.Node), Slot.Zero)));
-        var promise = Message<Promise>(_proposer);
-        Assert.Equal((3, Slot.Zero), (promise.Ballot.Round, promise.Chosen));
+        Assert.Equal(3, Message<Promise>(_proposer).Ballot.Round);
     }
 
-    /// <summary>
-    /// The process does not stop immediately. A client served in the meantime would see an empty store.
-    /// </summary>
+    /// <summary>The process does not stop immediately, and must not vote in the meantime.</summary>
     [Fact]
-    public void A_node_that_detects_its_data_loss_stops_participating()
+    public void A_node_that_learns_that_its_journal_is_outdated_stops_participating()
     {
         var acceptor = Start();
-        acceptor.Tell(new PeerMessage(_node.ClusterId, new NodeId(99), new Probe(1)));
-        Assert.Contains("has voted before", _parent.ExpectMsg<NodeFailure>().Reason, StringComparison.Ordinal);
+        var receipt = new JournalReceipt(_node.Self, Run: 7, Position: 1_000);
+        acceptor.Tell(new PeerMessage(_node.ClusterId, new NodeId(99), receipt));
+        _parent.ExpectMsg<JournalOutdated>();
         acceptor.Tell(Accept(1));
         acceptor.Tell(new Identify(1), _parent);
         _parent.ExpectMsg<ActorIdentity>();
         Assert.False(_learner.HasMessages);
         Assert.Equal(_written, _journal.StartedWrites.Count);
-    }
-
-    /// <summary>
-    /// The check <c>vote</c> of <c>/readyz</c> warns operators not to stop another member before this one votes.
-    /// </summary>
-    [Fact]
-    public void A_node_does_not_vote_until_its_admission_is_durable()
-    {
-        var state = new KvStateMachine();
-        var store = new PaxosKvStore(_node, state, new NodeProgress(state.View), () => 0);
-        var acceptor = Create();
-        _node.Register(Role.Acceptor, acceptor);
-        var disk = new TaskCompletionSource();
-        _journal.Gate = disk.Task;
-        acceptor.Tell(new StartAcceptor(Replica([])));
-        acceptor.Tell(TestNode.MessageToSelf(_node, new Confirm(Ballot, 7, Slot.Zero)));
-        Message<LeaderSeen>(_proposer);
-        Assert.True(store.Status.LacksVote);
-
-        using var ticks = _node.StartTicks();
-        disk.SetResult();
-        AwaitAssert(() => Assert.False(store.Status.LacksVote));
     }
 
     /// <summary>While this node's disk is full, the remaining majority continues and keeps sending it values.</summary>
@@ -260,16 +229,13 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         Assert.Equal(sent, _journal.Events.Sum(e => ((JournalBatch)e.Payload).Records.OfType<AcceptRecord>().Count()));
     }
 
-    /// <summary>Starts an acceptor with an empty journal and waits until it may vote.</summary>
+    /// <summary>Starts an acceptor with an empty journal and waits for its first write.</summary>
     private IActorRef Start()
     {
         var acceptor = Create();
-        _replica = Replica([], isSoleFounder: true);
+        _replica = Replica([]);
         acceptor.Tell(new StartAcceptor(_replica));
         _parent.ExpectMsg<AcceptorStarted>();
-        AwaitAssert(() =>
-            Assert.Contains(_journal.Events, e => ((JournalBatch)e.Payload).Records.Contains(new AdmittedRecord()))
-        );
         Assert.Equal(_node.Identity.ToRecord("solo"), _journal.StartedWrites[0].Records[0]);
         _written = _journal.Events.Count;
         return acceptor;
@@ -277,15 +243,8 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
 
     private LogBase InitialBase => LogBase.Initial(NodeIdentity.FirstConfiguration(_node.Settings));
 
-    private Replica Replica(IReadOnlyList<JournalWrite> journal, bool isSoleFounder = false) =>
-        new(
-            new ReplicaStart(_node.Self, InitialBase, _node.Identity.Incarnation)
-            {
-                Journal = journal,
-                IsSoleFounder = isSoleFounder,
-            },
-            _node.Settings.Paxos
-        );
+    private Replica Replica(IReadOnlyList<JournalWrite> journal) =>
+        new(new ReplicaStart(_node.Self, InitialBase) { Journal = journal }, _node.Settings.Paxos);
 
     private IActorRef Create()
     {

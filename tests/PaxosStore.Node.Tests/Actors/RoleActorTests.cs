@@ -200,14 +200,14 @@ public sealed class RoleActorTests : LongTimeoutTestKit
 
     private void StoreBatch(JournalBatch batch) =>
         JournalControl.Current.Store(
-            new Akka.Persistence.Persistent(batch, 1, $"acceptor-{_node.Self}", null, false, null, "w", 0)
+            new Akka.Persistence.Persistent(batch, 1, _node.Identity.PersistenceId, null, false, null, "w", 0)
         );
 
     private static Replica Replica(NodeContext node, params JournalRecord[] journal)
     {
         var beginning = LogBase.Initial(NodeIdentity.FirstConfiguration(node.Settings));
         return new Replica(
-            new ReplicaStart(node.Self, beginning, node.Identity.Incarnation)
+            new ReplicaStart(node.Self, beginning)
             {
                 Journal = [new JournalWrite(1, [.. journal])],
             },

@@ -26,7 +26,7 @@ public sealed class ChangeTrackerTests
         var sent = Assert.IsType<Reconfigure>(Assert.Single(_changes.Outbox).Message);
         Assert.Equal(77UL, sent.Next.Change);
         _changes.OnDecided(new ConfigurationDecided(change.Next, IsSuperseded: false));
-        Assert.Equal(ChangeOutcome.Done, await change.Completion.Task);
+        Assert.Equal(ChangeOutcome.Applied, await change.Completion.Task);
     }
 
     [Fact]
@@ -117,7 +117,7 @@ public sealed class ChangeTrackerTests
         _changes.Step(new ReconfigureRejected(change.Number, Rejection.NotNext));
         Assert.False(change.Completion.Task.IsCompleted);
         _changes.OnDecided(new ConfigurationDecided(change.Next, IsSuperseded: false));
-        Assert.Equal(ChangeOutcome.Done, await change.Completion.Task);
+        Assert.Equal(ChangeOutcome.Applied, await change.Completion.Task);
     }
 
     [Fact]
@@ -155,7 +155,7 @@ public sealed class ChangeTrackerTests
         var done = Add(77);
         var superseded = Add(78);
         _changes.Tick(Seconds(1), done.Next);
-        Assert.Equal(ChangeOutcome.Done, await done.Completion.Task.WaitAsync(Seconds(5)));
+        Assert.Equal(ChangeOutcome.Applied, await done.Completion.Task.WaitAsync(Seconds(5)));
         Assert.Equal(ChangeOutcome.Superseded, await superseded.Completion.Task.WaitAsync(Seconds(5)));
     }
 

@@ -13,11 +13,14 @@ public sealed class JoinTests
     private static readonly NodeId NewId = new(99);
     private static readonly TimeSpan MinSilence = TimeSpan.FromSeconds(3);
 
-    private static readonly JoinRequest Founder = new("token", "c", "url-c", Run: 1)
+    private static readonly JoinRequest Founder = new("token", "c", "url-c", Directory: 0xC1, Run: 1)
     {
-        Founds = ClusterId,
+        Founding = 5,
         AllowsChange = true,
     };
+
+    // The founder with the least peer URL.
+    private static readonly JoinRequest First = Founder with { Name = "a", PeerUrl = "url-a", Directory = 0xA1 };
 
     // The running peers by name.
     private readonly Dictionary<string, Func<JoinRequest, JoinAnswer>> _peers = [];
@@ -25,63 +28,64 @@ public sealed class JoinTests
     private TimeSpan _now;
 
     [Fact]
-    public void Empty_founders_found_a_cluster_after_they_have_listened()
+    public void The_first_founder_founds_a_cluster_of_all_directories_after_it_has_listened()
     {
-        RunEmpty("a", "b");
+        RunEmpty("b", "c");
 
-        Assert.IsType<JoinStep.Found>(Run(Attempt(Founder)));
-        Assert.InRange(_now, Options.BootstrapListenTime, 2 * Options.BootstrapListenTime);
+        var found = Assert.IsType<JoinStep.Found>(Run(Attempt(First, "b", "c")));
+
+        Assert.Equal([0xA1UL, 'b', 'c'], found.Directories.OrderBy(entry => entry.Key).Select(entry => entry.Value));
+        Assert.InRange(_now, JoinAttempt.DefaultListenTime, 2 * JoinAttempt.DefaultListenTime);
     }
 
     [Fact]
-    public void Two_of_three_empty_founders_wait_for_the_third()
+    public void Another_founder_founds_nothing_and_enters_when_its_directory_is_named()
     {
-        RunEmpty("b");
+        RunEmpty("a", "b");
         var attempt = Attempt(Founder);
+        Assert.IsType<JoinStep.Ask>(Run(attempt));
+
+        var two = Voters("a", "b");
+        RunMembers(two.With([.. two.Members, new(Id("c"), MemberKind.Voter, "url-c", Founder.Directory)], 0), "a");
+
+        Assert.Equal(Id("c"), Assert.IsType<JoinStep.Enter>(Run(attempt)).Member);
+        Assert.Empty(_changes);
+    }
+
+    [Fact]
+    public void Four_of_five_empty_founders_wait_for_the_fifth()
+    {
+        RunEmpty("b", "c", "d");
+        var attempt = Attempt(First, "b", "c", "d", "e");
 
         Assert.IsType<JoinStep.Ask>(Run(attempt));
-        Assert.Contains("no answer yet from url-a", attempt.Describe(_now), StringComparison.Ordinal);
+        Assert.Contains("no answer yet from url-e", attempt.Describe(_now), StringComparison.Ordinal);
     }
 
     [Theory]
     [InlineData(null)]
-    [InlineData(ClusterId + 1)]
-    public void An_empty_node_that_does_not_found_the_same_cluster_does_not_count(ulong? founds)
+    [InlineData(6UL)]
+    public void An_empty_node_that_does_not_found_the_same_cluster_does_not_count(ulong? founding)
     {
-        RunEmpty("a");
-        _peers["b"] = Attempt(Founder with { Name = "b", PeerUrl = "url-b", Founds = founds }).Answer;
+        RunEmpty("c");
+        var other = Attempt(Founder with { Name = "b", PeerUrl = "url-b", Founding = founding });
+        _peers["b"] = request => other.Answer(request, _now);
 
-        Assert.IsType<JoinStep.Ask>(Run(Attempt(Founder)));
+        Assert.IsType<JoinStep.Ask>(Run(Attempt(First, "b", "c")));
     }
 
     [Fact]
     public void A_survivor_prevents_a_new_cluster_even_after_it_has_failed()
     {
         RunMembers(Voters("a", "b", "c", "d", "e"), "e", policy => policy with { Leader = null });
-        var attempt = Attempt(Founder, "a", "b", "d", "e");
+        var attempt = Attempt(First, "b", "c", "d", "e");
         Run(attempt);
         Assert.Contains("paxosctl recover", attempt.Describe(_now), StringComparison.Ordinal);
 
         _peers.Clear();
-        RunEmpty("a", "b", "d");
+        RunEmpty("b", "c", "d");
 
         Assert.IsType<JoinStep.Ask>(Run(attempt));
-    }
-
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public void A_late_founder_keeps_its_identity_if_the_members_can_vouch_for_it(bool canVouch)
-    {
-        RunMembers(Voters("a", "b", "c", "d", "e"), "abde", policy =>
-            policy with
-            {
-                Journal = policy.Journal with { Met = [], VouchesForFounders = canVouch },
-            }
-        );
-
-        Assert.Equal(canVouch, Run(Attempt(Founder, "a", "b", "d", "e")) is JoinStep.Found);
-        Assert.Equal(canVouch, _changes.Count == 0);
     }
 
     [Theory]
@@ -95,40 +99,11 @@ public sealed class JoinTests
         Assert.IsType<JoinStep.Ask>(Run(attempt));
         var next = Assert.Single(_changes.Select(change => change.Next).Distinct());
         Assert.Equal([Id("a"), Id("b"), NewId], next.Nodes.ToArray());
-        Assert.Equal(new Member(NewId, expected, "url-c"), next.Find(NewId));
+        Assert.Equal(new Member(NewId, expected, "url-c", Founder.Directory), next.Find(NewId));
 
         RunMembers(next, "ab");
 
         Assert.Equal(NewId, Assert.IsType<JoinStep.Enter>(Run(attempt)).Member);
-    }
-
-    [Fact]
-    public void A_later_member_that_still_replays_the_first_configuration_vouches_for_no_founder()
-    {
-        RunEmpty("b");
-        RunMembers(Voters("a", "b", "c"), "a", policy =>
-            policy with
-            {
-                Self = NewId,
-                Journal = policy.Journal with { Met = [] },
-            }
-        );
-
-        Assert.IsType<JoinStep.Ask>(Run(Attempt(Founder)));
-    }
-
-    [Fact]
-    public void A_late_founder_that_has_asked_to_be_replaced_no_longer_founds()
-    {
-        RunMembers(Voters("a", "b", "c"), "ab", policy => policy with { Journal = policy.Journal with { Met = [] } });
-        var attempt = Attempt(Founder);
-        attempt.AddPeer("url-x", _now);
-        Run(attempt);
-        Assert.NotEmpty(_changes);
-
-        RunEmpty("x");
-
-        Assert.IsType<JoinStep.Ask>(Run(attempt));
     }
 
     [Fact]
@@ -142,29 +117,27 @@ public sealed class JoinTests
     }
 
     [Theory]
-    [InlineData("url-c", 2, false)]
-    [InlineData("url-c", 3, true)]
-    [InlineData("url-x", 29, false)]
-    [InlineData("url-x", 30, true)]
-    public void A_member_that_any_other_has_heard_recently_stays(string url, int silentSeconds, bool isReplaced)
+    [InlineData(2, false)]
+    [InlineData(3, true)]
+    public void A_member_that_any_other_has_heard_recently_stays(int silentSeconds, bool isReplaced)
     {
         var members = Voters("a", "b", "c", "d", "e");
         RunMembers(members, "abd");
         RunMembers(members, "e", policy => policy with { SilenceOf = _ => TimeSpan.FromSeconds(silentSeconds) });
 
-        Run(Attempt(Founder with { PeerUrl = url }));
+        Run(Attempt(Founder));
 
         Assert.Equal(isReplaced, _changes.Count > 0);
     }
 
     [Fact]
-    public void A_member_that_only_its_twin_can_reach_refuses_the_twin()
+    public void A_node_at_another_address_replaces_nobody()
     {
         RunMembers(Voters("a", "b", "c"), "abc");
 
         var step = Run(Attempt(Founder with { PeerUrl = "url-x" }));
 
-        Assert.Contains("is running at url-c", Assert.IsType<JoinStep.GiveUp>(step).Reason, StringComparison.Ordinal);
+        Assert.Contains("has the peer URL url-c", Assert.IsType<JoinStep.GiveUp>(step).Reason, StringComparison.Ordinal);
         Assert.Empty(_changes);
     }
 
@@ -180,39 +153,38 @@ public sealed class JoinTests
     [Fact]
     public void Answers_to_an_earlier_process_do_not_count()
     {
-        var attempt = Attempt(Founder);
-        RunEmpty("a", "b");
-        foreach (var answer in _peers.Values)
+        var attempt = Attempt(First, "b", "c");
+        RunEmpty("b", "c");
+        foreach (var (name, answer) in _peers.ToList())
         {
-            attempt.OnAnswer(answer(Founder with { Run = 2 }), _now);
+            _peers[name] = request => answer(request with { Run = 2 });
         }
-
-        _peers.Clear();
 
         Assert.IsType<JoinStep.Ask>(Run(attempt));
     }
 
+    /// <summary>An administrator has added the member, so the peer port needs no certificate for it.</summary>
     [Fact]
-    public void A_new_member_that_one_voter_has_met_is_replaced_and_not_taken_over()
+    public void A_node_claims_the_place_that_was_added_for_it()
     {
         var two = Voters("a", "b");
-        var members = two.With([.. two.Members, new Member(new NodeId(50), MemberKind.Candidate, "url-c")], 1);
-        RunMembers(members, "a");
-        RunMembers(members, "b", policy => policy with { Journal = policy.Journal with { Met = [new NodeId(50)] } });
+        var added = new Member(new NodeId(50), MemberKind.Candidate, "url-c");
+        RunMembers(two.With([.. two.Members, added], 1), "ab", policy => policy with { DistrustsPeers = true });
 
-        Assert.IsType<JoinStep.Ask>(Run(Attempt(Founder)));
-        Assert.Equal(new NodeId(50), _changes[0].Replaced?.Id);
+        Run(Attempt(Founder));
+
+        Assert.Equal(added with { Directory = Founder.Directory }, _changes[0].Next.Find(added.Id));
     }
 
     [Fact]
-    public void A_new_node_adds_itself_through_one_member()
+    public void A_new_node_adds_itself_without_a_vote_through_one_member()
     {
         RunMembers(Voters("a", "b", "d"), "abd");
 
-        Run(Attempt(Founder with { Founds = null, WantsToBeAdded = true }, "d"));
+        Run(Attempt(Founder with { Founding = null, WantsToBeAdded = true }, "d"));
 
-        Assert.Null(_changes[0].Replaced);
-        Assert.Equal(new Member(NewId, MemberKind.Candidate, "url-c"), _changes[0].Next.Find(NewId));
+        Assert.Null(_changes[0].Previous);
+        Assert.Equal(new Member(NewId, MemberKind.NonVoting, "url-c", Founder.Directory), _changes[0].Next.Find(NewId));
     }
 
     [Theory]
@@ -222,16 +194,25 @@ public sealed class JoinTests
     [InlineData("off here", "paxosctl member replace c url-c")]
     [InlineData("off there", "paxosctl member replace c url-c")]
     [InlineData("new, off there", "--auto-join is off, so add it first")]
+    [InlineData("new, users", "the peer port requires no certificate")]
+    [InlineData("new, too many", "--max-learners allows no further member")]
     public void A_node_without_a_place_stops_with_advice(string mistake, string advice)
     {
         var isOff = mistake.EndsWith("off there", StringComparison.Ordinal);
-        RunMembers(Voters("a", "b", "c"), "ab", policy => policy with { AllowsChange = !isOff });
+        RunMembers(Voters("a", "b", "c"), "ab", policy =>
+            policy with
+            {
+                AllowsChange = !isOff,
+                DistrustsPeers = mistake == "new, users",
+                MaxNonVoting = mistake == "new, too many" ? 0 : 1,
+            }
+        );
         var request = mistake switch
         {
             "token" => Founder with { Token = "other" },
             "name" => Founder with { Name = "x" },
             "stranger" => Founder with { Name = "x", PeerUrl = "url-x" },
-            "new, off there" => Founder with { Name = "x", PeerUrl = "url-x", WantsToBeAdded = true },
+            "new, off there" or "new, users" or "new, too many" => Founder with { Name = "x", PeerUrl = "url-x", WantsToBeAdded = true },
             "off here" => Founder with { AllowsChange = false },
             _ => Founder,
         };
@@ -253,6 +234,17 @@ public sealed class JoinTests
     }
 
     [Fact]
+    public void A_sole_founder_ignores_a_place_in_a_cluster_with_another_token()
+    {
+        var two = Voters("a", "b");
+        RunMembers(two.With([.. two.Members, new Member(NewId, MemberKind.Candidate, "url-c")], 1), "ab");
+        var attempt = new JoinAttempt(Founder with { Token = "other" }, [], Options);
+        attempt.AddPeer("url-a", _now);
+
+        Assert.IsType<JoinStep.Found>(Run(attempt));
+    }
+
+    [Fact]
     public void A_sole_founder_that_is_removed_while_it_waits_founds_no_cluster()
     {
         RunMembers(Voters("a", "b", "c"), "ab", policy => policy with { Leader = null });
@@ -268,7 +260,7 @@ public sealed class JoinTests
     private static NodeId Id(string name) => new((ulong)(name[0] - 'a' + 1));
 
     private static Configuration Voters(params string[] names) =>
-        new(0, Configuration.DefaultAlpha, names.Select(name => new Member(Id(name), MemberKind.Voter, $"url-{name}")));
+        new(0, Configuration.DefaultAlpha, names.Select(name => new Member(Id(name), MemberKind.Voter, $"url-{name}", Directory: 1)));
 
     private static JoinAttempt Attempt(JoinRequest request, params string[] peers) =>
         new(request, (peers.Length > 0 ? peers : ["a", "b"]).Select(name => $"url-{name}"), Options);
@@ -285,7 +277,9 @@ public sealed class JoinTests
             PeerUrl = $"url-{name}",
             Token = "token",
             AllowsChange = true,
-            Journal = new JournalFacts(LogBase.Initial(members).Configurations, known, VouchesForFounders: true),
+            DistrustsPeers = false,
+            MaxNonVoting = 1,
+            Governing = LogBase.Initial(members).Configurations,
             Leader = Id("a"),
             NameOf = id => known.Contains(id) ? $"{(char)('a' + id.Value - 1)}" : null,
             SilenceOf = _ => TimeSpan.FromHours(1),
@@ -297,7 +291,8 @@ public sealed class JoinTests
     {
         foreach (var name in names)
         {
-            _peers[name] = Attempt(Founder with { Name = name, PeerUrl = $"url-{name}" }).Answer;
+            var attempt = Attempt(Founder with { Name = name, PeerUrl = $"url-{name}", Directory = name[0] });
+            _peers[name] = request => attempt.Answer(request, _now);
         }
     }
 

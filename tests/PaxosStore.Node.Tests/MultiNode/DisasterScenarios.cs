@@ -154,110 +154,28 @@ public sealed class DisasterScenarios
     }
 
     [Fact]
-    public async Task A_member_with_a_damaged_journal_repairs_itself()
+    public async Task A_member_with_a_damaged_journal_replaces_itself_while_another_is_down()
     {
-        await using var fleet = await Fleet.FormAsync("", Three);
-        await fleet.FillAsync("a", "k", 60);
-        await fleet.EventuallyAsync("c has applied the write", () => fleet.Local("c", "k59") == "59");
-        var id = fleet["c"].Store.Status.MemberId;
-        await fleet.StopAsync("c");
-        Damage(fleet, "c", "k20");
-
-        fleet.Start("c", Three);
-        await fleet.ReadyAsync("c");
-        Assert.Equal(id, fleet["c"].Store.Status.MemberId);
-        Assert.Contains(fleet.LogOf("c"), l => l.Contains("was set aside", StringComparison.Ordinal));
-        Assert.NotEmpty(Directory.GetDirectories(fleet.DirectoryOf("c"), "journal.damaged-*"));
-        await fleet.EqualDigestsAsync();
-
-        // c is ready before it votes. Once it votes, another member may stop.
-        await fleet.EventuallyAsync("c votes", () => !fleet["c"].Store.Status.LacksVote);
-        await fleet.StopAsync("b");
-        await fleet.PutAsync("a", "after", "1");
-        await fleet.EventuallyAsync("c has applied all writes", () =>
-            fleet.Local("c", "after") == "1" && fleet.Local("c", "k59") == "59"
-        );
-
-        // The vote survives another restart.
-        await fleet.StopAsync("c");
-        fleet.Start("c", Three);
-        await fleet.ReadyAsync("c");
-        await fleet.PutAsync("c", "again", "2");
-    }
-
-    /// <summary>The repair also needs a response from members that joined after the damaged member.</summary>
-    [Fact]
-    public async Task A_member_with_a_damaged_journal_repairs_itself_after_a_membership_change()
-    {
-        await using var fleet = await Fleet.FormAsync("", "a", "b");
-        await fleet.FillAsync("a", "k", 60);
-        await fleet.JoinAsync("c", "a");
-        await fleet.ReadyAsync("c");
-        await fleet.EventuallyAsync("all vote", () =>
-            fleet.Nodes.All(n => n.Store.Status.Members.Count(m => !m.IsNonVoting) == 3)
-        );
-        // The old configuration (a and b) decides the first alpha slots after the change, and needs both members.
-        await fleet.FillAsync("a", "later", Configuration.DefaultAlpha);
-        await fleet.StopAsync("b");
-        Damage(fleet, "b", "k20");
-
-        fleet.Start("b", ["a", "b"]);
-        await fleet.ReadyAsync("b");
-        Assert.Contains(fleet.LogOf("b"), l => l.Contains("was set aside", StringComparison.Ordinal));
-        await fleet.EventuallyAsync("b votes", () => !fleet["b"].Store.Status.LacksVote);
-        await fleet.StopAsync("c");
-        await fleet.PutAsync("a", "after", "1");
-        await fleet.EventuallyAsync("b has applied all writes", () =>
-            fleet.Local("b", "after") == "1" && fleet.Local("b", "k59") == "59"
-        );
-    }
-
-    /// <summary>The new journal starts with the founders' IDs, which no running member has.</summary>
-    [Fact]
-    public async Task A_member_with_a_damaged_journal_repairs_itself_after_all_others_were_replaced()
-    {
-        await using var fleet = await Fleet.FormAsync("", Three);
+        string[] five = ["a", "b", "c", "d", "e"];
+        await using var fleet = await Fleet.FormAsync("", five);
         await fleet.FillAsync("c", "k", 60);
-        foreach (var name in Three[..2])
-        {
-            await fleet.StopAsync(name);
-            fleet.Wipe(name);
-            fleet.Start(name, Three);
-            await fleet.ReadyAsync(name);
-            await fleet.EventuallyAsync($"{name} votes", () =>
-                fleet[name].Store.Status is { LacksVote: false } status
-                && status.Members.Count(m => !m.IsNonVoting) == 3
-            );
-            await fleet.FillAsync("c", name, Configuration.DefaultAlpha);
-        }
-
+        var id = fleet["c"].Store.Status.MemberId;
+        await fleet.StopAsync("e");
         await fleet.StopAsync("c");
         Damage(fleet, "c", "k20");
 
-        fleet.Start("c", Three);
-        await fleet.ReadyAsync("c");
-        await fleet.LogsAsync("c", "was set aside");
-        await fleet.EventuallyAsync("c votes", () => !fleet["c"].Store.Status.LacksVote);
-        await fleet.StopAsync("a");
+        fleet.Start("c", five);
+
+        await fleet.VotesAsync("c", voters: 5);
+        Assert.NotEqual(id, fleet["c"].Store.Status.MemberId);
+        Assert.NotEmpty(DiskDamage.Segments(Path.Combine(fleet.DirectoryOf("c"), "member.damaged-1")));
+
+        // The quorum needs the new vote, also after a restart.
+        await fleet.StopAsync("b");
+        await fleet.StopAsync("c");
+        fleet.Start("c", five);
         await fleet.PutAsync("c", "after", "1");
         Assert.Equal("20", fleet.Local("c", "k20"));
-    }
-
-    [Fact]
-    public async Task A_member_with_a_missing_journal_segment_repairs_itself()
-    {
-        await using var fleet = await Fleet.FormAsync("", Three);
-        await fleet.FillAsync("a", "k", 100);
-        await fleet.EventuallyAsync("c has applied the write", () => fleet.Local("c", "k99") == "99");
-        await fleet.StopAsync("c");
-        var files = Directory.GetFiles(fleet.JournalOf("c"), "*.log").Order(StringComparer.Ordinal).ToArray();
-        Assert.True(files.Length > 2);
-        File.Delete(files[1]);
-
-        fleet.Start("c", Three);
-        await fleet.ReadyAsync("c");
-        Assert.Contains(fleet.LogOf("c"), l => l.Contains("was set aside", StringComparison.Ordinal));
-        await fleet.EqualDigestsAsync();
     }
 
     [Fact]
@@ -286,23 +204,6 @@ public sealed class DisasterScenarios
         for (var i = 0; i < count; i++)
         {
             Assert.Equal($"{i}", fleet.Local("a", $"k{i}"));
-        }
-    }
-
-    [Fact]
-    public async Task A_member_without_a_valid_snapshot_fetches_one_from_a_peer()
-    {
-        await using var fleet = await Fleet.FormAsync(FrequentSnapshots, Three);
-        var count = await fleet.FillUntilTruncatedAsync("a");
-        await fleet.StopAsync("c");
-        DamageSnapshots(fleet, "c", newestOnly: false);
-        fleet.Start("c", Three);
-        await fleet.ReadyAsync("c");
-        Assert.Contains(fleet.LogOf("c"), l => l.StartsWith("caught up from a snapshot", StringComparison.Ordinal));
-        await fleet.EqualDigestsAsync();
-        for (var i = 0; i < count; i++)
-        {
-            Assert.Equal($"{i}", fleet.Local("c", $"k{i}"));
         }
     }
 

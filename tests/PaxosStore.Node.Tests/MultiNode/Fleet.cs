@@ -126,6 +126,17 @@ internal sealed class Fleet : IAsyncDisposable
         }
     }
 
+    /// <summary>Waits until the node votes, and all of that many members are voters.</summary>
+    public async Task VotesAsync(string name, int voters)
+    {
+        await ReadyAsync(name);
+        await EventuallyAsync($"{name} is one of {voters} voters", () =>
+            this[name].Store.Status is { IsNonVoting: false, LacksVote: false } status
+            && status.Members.Count == voters
+            && status.Members.All(member => !member.IsNonVoting)
+        );
+    }
+
     /// <summary>Waits until the node stops, and returns the reason.</summary>
     public Task<string> FailureAsync(string name) => this[name].Failed.WaitAsync(MaxWait, End);
 
@@ -158,7 +169,7 @@ internal sealed class Fleet : IAsyncDisposable
     public static NodeSettings ListenUntilCalled(NodeSettings settings) =>
         settings with
         {
-            Paxos = settings.Paxos with { BootstrapListenTime = TimeSpan.FromMinutes(2) },
+            ListenTime = TimeSpan.FromMinutes(2),
         };
 
     /// <summary>Evaluates a condition. Returns false if it reads from a node that is still starting.</summary>

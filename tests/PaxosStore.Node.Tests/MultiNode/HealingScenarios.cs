@@ -1,3 +1,4 @@
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Tests.Startup;
 
 namespace PaxosStore.Node.Tests.MultiNode;
@@ -7,6 +8,7 @@ namespace PaxosStore.Node.Tests.MultiNode;
 public sealed class HealingScenarios
 {
     private static readonly string[] Three = ["a", "b", "c"];
+    private static readonly Author Root = new(ChangeSource.Etcd, "the root", "10.0.0.1");
 
     [Fact]
     public async Task A_member_that_lost_its_directory_replaces_itself_unless_that_is_switched_off()
@@ -21,7 +23,7 @@ public sealed class HealingScenarios
 
         fleet.Start("c", Three);
 
-        await VotesAsync(fleet, "c", voters: 3);
+        await fleet.VotesAsync("c", voters: 3);
         Assert.NotEqual(old, fleet["c"].Store.Status.MemberId);
         await fleet.StopAsync("a");
         await fleet.PutAsync("c", "after", "1");
@@ -64,34 +66,79 @@ public sealed class HealingScenarios
         Assert.Throws<NodeStartupException>(() => StartAsC("copy", new Uri(fleet.PeerUrl("a"))));
         StartAsC("twin");
 
-        Assert.Contains("member 'c' is running", await fleet.FailureAsync("twin"), StringComparison.Ordinal);
+        Assert.Contains("member 'c' has the peer URL", await fleet.FailureAsync("twin"), StringComparison.Ordinal);
         Assert.Contains(fleet["a"].Store.Status.Members, member => member.Id == fleet["c"].Store.Status.MemberId);
+
+        fleet.Start("copy", ["a", "b", "copy"], existing: true, settings => settings with { Name = "c" });
+        await fleet.LogsAsync("a", $"a process at {fleet.PeerUrl("copy")} claims to be member");
+        await fleet.StopAsync("b");
+        await fleet.PutAsync("c", "k", "v");
 
         void StartAsC(string node, params Uri[] join) =>
             fleet.Start(node, ["a", "b", node], adjust: settings => settings with { Name = "c", JoinUrls = join });
     }
 
+    /// <summary>A restore of a whole Kubernetes namespace under another name starts such a copy.</summary>
+    [Fact]
+    public async Task A_copy_that_calls_under_the_peer_URL_of_a_running_member_is_named_and_refused()
+    {
+        await using var fleet = await Fleet.FormAsync("", "a", "b");
+        await fleet.StopAsync("b");
+        DiskDamage.Copy(fleet.DirectoryOf("b"), fleet.DirectoryOf("copy"));
+        fleet.Start("b", ["a", "b"]);
+        await fleet.PutAsync("b", "k", "v");
+        var earlierLines = fleet.LogOf("b").Count;
+        var original = new Uri(fleet.PeerUrl("b"));
+
+        fleet.Start("copy", ["a", "copy"], adjust: s => s with { Name = "b", AdvertisePeerUrl = original });
+
+        await fleet.LogsAsync("a", $"two processes claim to be the member at {fleet.PeerUrl("b")}");
+        await fleet.FillAsync("b", "k", 100);
+        Assert.DoesNotContain(fleet.LogOf("b").Skip(earlierLines), line => line.Contains("lost the connection", StringComparison.Ordinal));
+        Assert.False(fleet["copy"].Ready.IsCompleted);
+    }
+
+    [Fact]
+    public async Task A_short_lived_member_that_adds_itself_gets_no_vote()
+    {
+        await using var fleet = await Fleet.FormAsync("", "a");
+        Join(fleet, "pod-1");
+        await fleet.ReadyAsync("pod-1");
+        await fleet.PutAsync("pod-1", "k", "v");
+        await fleet.StopAsync("pod-1");
+
+        Join(fleet, "pod-2");
+
+        Assert.Contains("--max-learners", await fleet.FailureAsync("pod-2"), StringComparison.Ordinal);
+        await fleet.PutAsync("a", "k", "w");
+        var change = Assert.Single(fleet["a"].Admin.MemberChanges);
+        Assert.Equal(("add", new Author(ChangeSource.Member, "pod-1")), (change.Operation, change.Author));
+    }
+
     /// <summary>The founder's flags name no other member, so it must learn of them from their calls.</summary>
     [Fact]
-    public async Task Members_add_themselves_and_then_heal_their_sole_founder()
+    public async Task Members_that_were_promoted_heal_their_sole_founder()
     {
         await using var fleet = await Fleet.FormAsync("", "a");
         await fleet.PutAsync("a", "k", "v");
         foreach (var name in Three[1..])
         {
-            fleet.Start(name, [name], adjust: settings => settings with { JoinUrls = [new Uri(fleet.PeerUrl("a"))] });
+            Join(fleet, name);
+            await fleet.ReadyAsync(name);
+            await fleet["a"].Admin.PromoteMemberAsync(fleet[name].Store.Status.MemberId, fleet.End, Root);
         }
 
-        await VotesAsync(fleet, "b", voters: 3);
-        await VotesAsync(fleet, "c", voters: 3);
-
-        // The last promotion takes effect a number of slots later.
-        await fleet.FillAsync("a", "later", Consensus.Configuration.DefaultAlpha);
         await WipeAsync(fleet, "a");
         fleet.Start("a", ["a"], adjust: Fleet.ListenUntilCalled);
 
-        await VotesAsync(fleet, "a", voters: 3);
+        await fleet.VotesAsync("a", voters: 3);
         Assert.Equal("v", fleet.Local("a", "k"));
+        await fleet.EqualDigestsAsync();
+        var changes = fleet["b"].Admin.MemberChanges.TakeLast(4).ToList();
+        Assert.Equal(["add", "promote", "replace", "promote"], changes.Select(change => change.Operation));
+        Assert.Equal(Root, changes[1].Author);
+        Assert.Equal(new Author(ChangeSource.Member, "a"), changes[2].Author);
+        Assert.Contains(changes[3].Author.User, Three[1..]);
     }
 
     /// <summary>Two members swap their addresses, and the third is no founder, so only the log names it.</summary>
@@ -100,7 +147,7 @@ public sealed class HealingScenarios
     {
         await using var fleet = await Fleet.FormAsync("", "a", "b");
         await fleet.JoinAsync("c", via: "a");
-        await VotesAsync(fleet, "c", voters: 3);
+        await fleet.VotesAsync("c", voters: 3);
         await fleet.PutAsync("c", "k", "v");
         await fleet.EqualDigestsAsync();
         await Task.WhenAll(Three.Select(fleet.StopAsync));
@@ -135,6 +182,9 @@ public sealed class HealingScenarios
         Assert.Equal("v", fleet.Local("b", "k"));
     }
 
+    private static void Join(Fleet fleet, string name) =>
+        fleet.Start(name, [name], adjust: settings => settings with { JoinUrls = [new Uri(fleet.PeerUrl("a"))] });
+
     /// <summary>Returns the ID of the member.</summary>
     private static async Task<ulong> WipeAsync(Fleet fleet, string name)
     {
@@ -142,15 +192,5 @@ public sealed class HealingScenarios
         await fleet.StopAsync(name);
         fleet.Wipe(name);
         return id;
-    }
-
-    private static async Task VotesAsync(Fleet fleet, string name, int voters)
-    {
-        await fleet.ReadyAsync(name);
-        await fleet.EventuallyAsync($"{name} is one of {voters} voters", () =>
-            fleet[name].Store.Status is { IsNonVoting: false, LacksVote: false } status
-            && status.Members.Count == voters
-            && status.Members.All(member => !member.IsNonVoting)
-        );
     }
 }

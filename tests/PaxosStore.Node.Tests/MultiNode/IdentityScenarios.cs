@@ -6,17 +6,19 @@ namespace PaxosStore.Node.Tests.MultiNode;
 public sealed class IdentityScenarios
 {
     [Fact]
-    public async Task A_cluster_that_is_founded_again_has_another_incarnation()
+    public async Task A_cluster_that_is_founded_again_has_another_ID_and_incarnation()
     {
         await using var fleet = await Fleet.FormAsync("", "a");
         await fleet.PutAsync("a", "k", "v");
         var first = fleet["a"].Store.View.Cluster.Incarnation;
+        var id = fleet["a"].Store.Status.ClusterId;
         await fleet.StopAsync("a");
         fleet.Wipe("a");
 
         fleet.Start("a", ["a"]);
         await fleet.PutAsync("a", "k", "v");
 
+        Assert.NotEqual(id, fleet["a"].Store.Status.ClusterId);
         Assert.NotEqual(first, fleet["a"].Store.View.Cluster.Incarnation);
     }
 
@@ -56,57 +58,28 @@ public sealed class IdentityScenarios
     }
 
     [Fact]
-    public async Task A_sole_founder_that_already_serves_stops_when_its_former_cluster_returns()
+    public async Task A_member_add_in_another_cluster_does_not_stop_a_new_sole_founder()
     {
-        await using var fleet = await Fleet.FormAsync("", "a");
-        await fleet.PutAsync("a", "k", "v");
-        await RecoverAsync(fleet, "a");
-        await fleet.JoinAsync("b", via: "a");
-        await fleet.EventuallyAsync("b votes", () =>
-            fleet["b"].Store.Status is { IsNonVoting: false, LacksVote: false }
-        );
+        await using var other = await Fleet.FormAsync("", "a");
+        await using var single = new Fleet("initial-cluster-token = single");
+        await other["a"].Admin.AddMemberAsync(single.PeerUrl("s"), nonVoting: false, other.End);
 
-        // Only a voter stops the founder. These votes record in the journal of b that its promotion is chosen.
-        await fleet.FillAsync("a", "key", 5);
-        await fleet.StopAsync("b");
-        await fleet.StopAsync("a");
-        fleet.Wipe("a");
-        fleet.Start("a", ["a"]);
-        await fleet.PutAsync("a", "k", "in the wrong store");
+        single.Start("s", ["s"]);
 
-        fleet.Start("b", ["a", "b"]);
-
-        Assert.Contains("does not found a new cluster", await fleet.FailureAsync("a"), StringComparison.Ordinal);
-        Assert.False(fleet["b"].Failed.IsCompleted);
-    }
-
-    /// <summary>A cluster that has a leader sends neither a probe nor a prepare.</summary>
-    [Fact]
-    public async Task A_sole_founder_stops_when_a_working_cluster_lists_it_as_a_voter()
-    {
-        await using var fleet = await Fleet.FormAsync("", "a", "b", "c");
-        var leader = await fleet.LeaderAsync();
-        var lost = leader == "a" ? "b" : "a";
-        var id = fleet[lost].Store.Status.MemberId;
-        await fleet.StopAsync(lost);
-        await using var single = await Fleet.FormAsync("", "s");
         await single.PutAsync("s", "k", "v");
-
-        await fleet[leader].Admin.UpdateMemberAsync(id, single.PeerUrl("s"), fleet.End);
-
-        Assert.Contains("does not found a new cluster", await single.FailureAsync("s"), StringComparison.Ordinal);
+        await single.LogsAsync("s", "of another cluster");
+        Assert.NotEqual(other["a"].Store.Status.ClusterId, single["s"].Store.Status.ClusterId);
+        await other.PutAsync("a", "k", "v");
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task A_member_add_in_another_cluster_does_not_stop_a_single_member(bool nonVoting)
+    [Fact]
+    public async Task A_member_add_in_another_cluster_does_not_stop_a_single_member()
     {
         await using var single = await Fleet.FormAsync("", "s");
         await single.PutAsync("s", "k", "v");
         await using var other = await Fleet.FormAsync("", "a", "b");
 
-        await other["a"].Admin.AddMemberAsync(single.PeerUrl("s"), nonVoting, other.End);
+        await other["a"].Admin.AddMemberAsync(single.PeerUrl("s"), nonVoting: false, other.End);
 
         await single.LogsAsync("s", "of another cluster");
         await other.FillAsync("a", "key", 20);

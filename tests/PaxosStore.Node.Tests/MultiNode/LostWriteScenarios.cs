@@ -13,21 +13,17 @@ public sealed class LostWriteScenarios
     private static readonly string[] Three = ["a", "b", "c"];
 
     [Fact]
-    public async Task A_member_with_a_damaged_last_record_waits_for_the_member_that_has_the_write()
+    public async Task A_torn_write_and_a_lost_disk_leave_a_majority_that_serves()
     {
         await using var fleet = await Fleet.FormAsync("", Three);
-        await fleet.StopAsync("c");
         await fleet.PutAsync("a", "precious", "1");
-        await fleet.StopAsync("a");
-        await fleet.StopAsync("b");
-        DamageAsLastRecord(fleet.DirectoryOf("b"), "precious");
+        await Task.WhenAll(Three.Select(fleet.StopAsync));
+        TearNextWrite(fleet.DirectoryOf("b"));
+        fleet.Wipe("c");
 
-        fleet.Start("b", Three);
-        fleet.Start("c", Three);
+        Array.ForEach(Three, name => fleet.Start(name, Three));
+
         await fleet.LogsAsync("b", Unreadable);
-        Assert.True(fleet["b"].Store.Status.LacksVote);
-
-        fleet.Start("a", Three);
         await AllVoteAndHoldAsync(fleet, "precious");
     }
 
@@ -55,7 +51,7 @@ public sealed class LostWriteScenarios
     }
 
     [Fact]
-    public async Task A_member_that_starts_from_an_old_copy_of_its_directory_is_repaired()
+    public async Task A_member_that_starts_from_an_old_copy_of_its_directory_replaces_itself()
     {
         await using var fleet = await Fleet.FormAsync("", Three);
         var directory = fleet.DirectoryOf("b");
@@ -67,15 +63,19 @@ public sealed class LostWriteScenarios
         await fleet.ReadyAsync("b");
         await fleet.PutAsync("b", "precious", "1");
         await fleet.EventuallyAsync("a remembers the position of b", () => Remembers(fleet, "a", "b", copied + 1));
-        Assert.DoesNotContain(fleet.LogOf("b"), line => line.Contains("the journal", StringComparison.Ordinal));
+        var old = fleet["b"].Store.Status.MemberId;
         await fleet.StopAsync("b");
         fleet.Wipe("b");
         Directory.Move($"{directory}.copy", directory);
 
         fleet.Start("b", Three);
 
-        await fleet.LogsAsync("b", "the journal is older than another member remembers");
+        Assert.Contains("older than another member remembers", await fleet.FailureAsync("b"), StringComparison.Ordinal);
+        Assert.True(fleet["b"].IsOutdated);
+        await fleet.StopAsync("b");
+        fleet.Start("b", Three);
         await AllVoteAndHoldAsync(fleet, "precious");
+        Assert.NotEqual(old, fleet["b"].Store.Status.MemberId);
     }
 
     private static bool Remembers(Fleet fleet, string name, string peer, long write)
@@ -86,7 +86,7 @@ public sealed class LostWriteScenarios
             .Salvage(new SegmentDirectory(fleet.JournalOf(name), FileAccess.Read))
             .SelectMany(bytes => JournalCodec.Decode(bytes.Span).Records)
             .OfType<Consensus.PeerPositionRecord>()
-            .Any(record => record.Node.Value == id && record.Position.Write >= write);
+            .Any(record => record.Node.Value == id && record.Position >= write);
     }
 
     private static async Task AllVoteAndHoldAsync(Fleet fleet, string key)
@@ -94,32 +94,16 @@ public sealed class LostWriteScenarios
         foreach (var node in fleet.Nodes)
         {
             var name = fleet.NameOf(node);
-            await fleet.ReadyAsync(name);
-            await fleet.EventuallyAsync($"{name} votes and holds the write", () =>
-                !node.Store.Status.LacksVote && fleet.Local(name, key) == "1"
-            );
+            await fleet.VotesAsync(name, fleet.Nodes.Count());
+            Assert.Equal("1", fleet.Local(name, key));
         }
-    }
-
-    /// <summary>Flips a bit of the vote for a key, and loses its mark as a power failure may.</summary>
-    private static void DamageAsLastRecord(string directory, string key)
-    {
-        var file = DiskDamage.Segments(directory)[^1];
-        var bytes = File.ReadAllBytes(file);
-        var at = bytes.AsSpan().IndexOf(Encoding.UTF8.GetBytes(key));
-        bytes[at] ^= 1;
-        bytes.AsSpan(FindRecordAfter(bytes, at)).Clear();
-        File.WriteAllBytes(file, bytes);
-
-        // Only a clean stop records the end of the journal.
-        DiskDamage.SetIdentityField(directory, "last-write", 1);
     }
 
     private static void TearNextWrite(string directory)
     {
         var file = DiskDamage.Segments(directory)[^1];
         var bytes = File.ReadAllBytes(file);
-        var end = FindRecordAfter(bytes, bytes.Length);
+        var end = FindEnd(bytes);
         var (_, last, salt) = SegmentFormat.Header(bytes.AsSpan(end));
         var record = new byte[1_024];
         new SegmentFormat(salt).Write(record, last + 1, Encoding.UTF8.GetBytes(new string('x', 900)));
@@ -127,11 +111,11 @@ public sealed class LostWriteScenarios
         File.WriteAllBytes(file, bytes);
     }
 
-    /// <summary>Returns the offset of the first record after an offset, or of the end of the log.</summary>
-    private static int FindRecordAfter(byte[] file, int offset)
+    /// <summary>Returns the offset of the end of the log.</summary>
+    private static int FindEnd(byte[] file)
     {
         var at = SegmentFormat.BlockBytes;
-        while (at <= offset && SegmentFormat.Header(file.AsSpan(at)).Length is > 0 and var length)
+        while (SegmentFormat.Header(file.AsSpan(at)).Length is > 0 and var length)
         {
             at += SegmentFormat.GetSize(length);
         }

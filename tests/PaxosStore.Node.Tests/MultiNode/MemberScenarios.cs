@@ -1,6 +1,8 @@
 using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Users;
 
 namespace PaxosStore.Node.Tests.MultiNode;
 
@@ -92,20 +94,87 @@ public sealed class MemberScenarios
             fleet.EventuallyAsync($"{writes} writes", () => fleet.Local("a", $"w{writes}") == $"{writes}");
     }
 
+    /// <summary>The new member votes for a slot that is billions beyond the end of its log.</summary>
     [Fact]
-    public async Task A_new_member_catches_up_from_a_snapshot_after_log_truncation()
+    public async Task A_new_member_of_an_old_cluster_catches_up_from_a_snapshot_while_the_leader_moves()
     {
-        await using var fleet = await Fleet.FormAsync(FrequentSnapshots, "a", "b");
+        string[] founders = ["a", "b"];
+        await using var fleet = new Fleet(FrequentSnapshots);
+        OldBackup.RestoreInto(founders.Select(fleet.DirectoryOf));
+        Array.ForEach(founders, name => fleet.Start(name, founders));
+        await Task.WhenAll(founders.Select(fleet.ReadyAsync));
         var count = await fleet.FillUntilTruncatedAsync("a");
+        var leader = await fleet.LeaderAsync();
+
         await fleet.JoinAsync("c", "a");
-        await fleet.ReadyAsync("c");
-        await WaitForVotersAsync(fleet, "c", 3);
+        await fleet.LogsAsync("c", "this is the new member");
+        await fleet[leader].HandOverAsync();
+
+        await fleet.VotesAsync("c", voters: 3);
         Assert.Contains(fleet.LogOf("c"), l => l.StartsWith("caught up from a snapshot", StringComparison.Ordinal));
         await fleet.PutAsync("c", "last", "1");
         await fleet.EqualDigestsAsync();
+        Assert.True(fleet["c"].Store.View.AppliedSlot > OldBackup.Age);
         for (var i = 0; i < count; i++)
         {
             Assert.Equal($"{i}", fleet.Local("c", $"k{i}"));
+        }
+    }
+
+    [Fact]
+    public async Task A_voter_forms_a_quorum_with_a_member_that_it_has_never_heard_of()
+    {
+        await using var fleet = await Fleet.FormAsync("", Three);
+        await fleet.StopAsync("c");
+        await fleet.JoinAsync("d", "b");
+        await fleet.VotesAsync("d", voters: 4);
+        await fleet["b"].Admin.RemoveMemberAsync(Id(fleet, "a"), fleet.End);
+        await fleet.PutAsync("d", "k", "v");
+        await fleet.StopAsync("a");
+        await fleet.StopAsync("b");
+
+        fleet.Start("c", Three);
+
+        await fleet.PutAsync("c", "after", "1");
+        Assert.Equal("v", fleet.Local("c", "k"));
+    }
+
+    [Fact]
+    public async Task Auth_off_needs_a_majority_and_does_not_outlive_a_restart()
+    {
+        await using var fleet = await Fleet.FormAsync("", Three);
+        KvCommand[] commands =
+        [
+            new UserAddCommand("root", default),
+            new RoleAddCommand("root"),
+            new UserRoleCommand("root", "root", Grant: true),
+            new AuthSwitchCommand(Enable: true),
+        ];
+        foreach (var command in commands)
+        {
+            await fleet["a"].Store.ExecuteAsync(command, fleet.End);
+        }
+
+        await RestartAsync("a", asks: true);
+        await fleet.LogsAsync("a", "run it on 1 more of the voters b, c");
+        await RestartAsync("a", asks: false);
+        await RestartAsync("b", asks: true);
+        Assert.True(fleet["b"].Store.View.Auth.Enabled);
+
+        await RestartAsync("c", asks: true);
+
+        await fleet.EventuallyAsync("authentication is off", () => !fleet["a"].Store.View.Auth.Enabled);
+
+        async Task RestartAsync(string name, bool asks)
+        {
+            await fleet.StopAsync(name);
+            if (asks)
+            {
+                await File.WriteAllTextAsync(Path.Combine(fleet.DirectoryOf(name), "auth-off.json"), "{}", fleet.End);
+            }
+
+            fleet.Start(name, Three);
+            await fleet.ReadyAsync(name);
         }
     }
 

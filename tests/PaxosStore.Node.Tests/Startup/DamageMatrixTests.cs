@@ -23,11 +23,9 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
 
     private static readonly string[] Steps =
     [
-        "identity written",
-        "journal moved",
-        "segment created",
-        "first write",
         "waiting for peers",
+        "journal moved",
+        "identity moved",
     ];
 
     private static readonly Dictionary<string, Func<string, string[]>> Targets = new()
@@ -53,6 +51,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
         (1, "lock", "missing"),
         (3, "last segment", "missing"),
         (3, "every snapshot", "cut"),
+        (3, "identity", "flipped"),
     ];
 
     public static IEnumerable<object[]> FileCases =>
@@ -80,9 +79,9 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
         where Profile.IsFull || testCase.Outcome != Serves || (size, testCase.Flag) == (1, "initial cluster")
         select new object[] { size, testCase.Flag, testCase.Outcome };
 
-    public static IEnumerable<object[]> RepairSteps =>
+    public static IEnumerable<object[]> ReplacementSteps =>
         from step in Steps
-        where Profile.IsFull || step == "identity written"
+        where Profile.IsFull || step == "identity moved"
         select new object[] { step };
 
     [Theory]
@@ -153,51 +152,33 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
             });
     }
 
-    /// <summary>
-    /// Starts a repair without peers, then resets the files to simulate a crash after the given step.
-    /// </summary>
+    /// <summary>Starts a damaged member without peers, then moves its files as a crash after the step would.</summary>
     [Theory]
-    [MemberData(nameof(RepairSteps))]
-    public async Task A_repair_resumes_after_a_crash(string step)
+    [MemberData(nameof(ReplacementSteps))]
+    public async Task A_replacement_resumes_after_a_crash(string step)
     {
         await using var fleet = clusters.Copy(3);
         var directory = fleet.DirectoryOf(Victim);
-        var journal = fleet.JournalOf(Victim);
-        await BeginRepairAsync(fleet);
-        if (step != "waiting for peers")
+        await BeginReplacementAsync(fleet);
+        var aside = Directory.CreateDirectory(Path.Combine(directory, "member.damaged-1")).FullName;
+        string[] moved = step switch
         {
-            foreach (var key in new[] { "last-write", "segment", "segment-bytes" })
-            {
-                DiskDamage.SetIdentityField(directory, key, 0);
-            }
-        }
-
-        if (step == "segment created")
-        {
-            Damage(DiskDamage.Segments(directory)[0], "zeroed");
-        }
-
-        if (step is "journal moved" or "identity written")
-        {
-            Directory.Delete(journal, recursive: true);
-        }
-
-        if (step == "identity written")
-        {
-            Directory.Move($"{journal}.damaged-1", journal);
-        }
+            "journal moved" => ["journal"],
+            "identity moved" => ["journal", "snapshots", "identity"],
+            _ => [],
+        };
+        Array.ForEach(moved, name => Directory.Move(Path.Combine(directory, name), Path.Combine(aside, name)));
 
         await AssertOutcomeAsync(fleet, 3, Serves);
-        Assert.NotEmpty(Directory.GetFiles($"{journal}.damaged-1"));
     }
 
     [Fact]
-    public async Task A_member_under_repair_cannot_recover_as_a_new_cluster()
+    public async Task A_damaged_member_that_waits_for_its_peers_cannot_recover_as_a_new_cluster()
     {
         await using var fleet = clusters.Copy(3);
-        await BeginRepairAsync(fleet);
+        await BeginReplacementAsync(fleet);
         await File.WriteAllTextAsync(Path.Combine(fleet.DirectoryOf(Victim), "recover.json"), "{}");
-        await AssertOutcomeAsync(fleet, 3, "its repair is not complete");
+        await AssertOutcomeAsync(fleet, 3, "because it is damaged");
     }
 
     private static string OutcomeOf(int size, string target, string fault) =>
@@ -206,8 +187,8 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
             ("spare" or "lock" or "older snapshot", _) => Serves,
             (_, "newer") => Upgrade,
             ("newest snapshot", _) => Serves,
-            ("identity", not "foreign") => "paxosctl recover",
-            (not "every snapshot", "foreign") or ("every segment", "missing") => size == 1 ? Restore : Replace,
+            ("identity", not "foreign") => size == 1 ? "paxosctl recover" : Serves,
+            (not "every snapshot", "foreign") => size == 1 ? Restore : Replace,
             _ => size == 1 ? Restore : Serves,
         };
 
@@ -250,15 +231,15 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
         return copies;
     }
 
-    private static async Task BeginRepairAsync(Fleet fleet)
+    private static async Task BeginReplacementAsync(Fleet fleet)
     {
         var directory = fleet.DirectoryOf(Victim);
         DiskDamage.Flip(DiskDamage.Segments(directory)[1]);
+        var before = DiskDamage.Segments(directory).Select(DiskDamage.Hash).ToList();
         fleet.Start(Victim, StoppedClusters.Names(3));
-        await fleet.EventuallyAsync("the new journal has begun", () =>
-            File.ReadAllLines(Path.Combine(directory, "identity")).Contains("segment=1")
-        );
+        await fleet.LogsAsync(Victim, "asks the others to replace it");
         await fleet.StopAsync(Victim);
+        Assert.Equal(before, DiskDamage.Segments(directory).Select(DiskDamage.Hash));
     }
 
     private static async Task AssertOutcomeAsync(
@@ -293,7 +274,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
                 Assert.Equal(StoppedClusters.Value(i), fleet.Local(Victim, $"k{i}"));
             }
 
-            await fleet.EventuallyAsync("the member votes", () => !node.Store.Status.LacksVote);
+            await fleet.EventuallyAsync("the member votes", () => node.Store.Status is { LacksVote: false, IsNonVoting: false });
 
             // Enough for a snapshot and the clean-up after it.
             for (var end = written + 45; written < end; written++)

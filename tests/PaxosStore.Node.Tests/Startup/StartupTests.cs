@@ -1,6 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
 using PaxosStore.Kv;
+using PaxosStore.Node.Journal;
+using PaxosStore.Node.Startup;
 using PaxosStore.Node.Tests.MultiNode;
 
 namespace PaxosStore.Node.Tests.Startup;
@@ -33,15 +35,16 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     [Fact]
     public async Task A_member_that_never_received_data_cannot_recover_as_a_new_cluster()
     {
-        // b vouches for a, but does not found the cluster with it.
-        _fleet.Start("a", ["a", "b"]);
-        _fleet.Start("b", ["a", "b"], adjust: Fleet.ListenUntilCalled);
-        var identity = Path.Combine(Home, "identity");
-        await _fleet.EventuallyAsync("the journal is recorded", () =>
-            File.Exists(identity) && File.ReadAllLines(identity).Contains("segment=1")
-        );
-        await RequestRecoveryAsync();
-        await RefusedAsync("never received the cluster's data");
+        await StartAsync();
+        await _fleet.StopAsync("a");
+        var disk = new DiskFacts { Identity = IdentityFile.Decode(File.ReadAllText(Path.Combine(Home, "identity"))) };
+        var journal = JournalContents.ReadFiles(_fleet.JournalOf("a"));
+        var identity = disk.Identity! with { Extent = new JournalExtent { LastWrite = 1 } };
+        disk = disk with { Identity = identity, Journal = journal with { Writes = [journal.Writes[0]] }, RecoverRequested = true };
+
+        var refusal = Assert.IsType<StartRefusal>(StartDecision.Decide(disk, new StartFlags("data", identity, 1)));
+
+        Assert.Contains("never received the cluster's data", refusal.Reason, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -54,6 +54,7 @@ internal static class Samples
                     .Concat(LaterRecords)
                     .Select(r => (r.Item1, (object)new JournalBatch([r.Item2])))
             )
+            .Append(("Probe+SenderUrl", new PeerMessage(0xAB, new NodeId(0xCD), new Probe(4)) { SenderUrl = "a" }))
             .Append(("JournalBatch", new JournalBatch([.. FirstRecords])))
             .Concat(Joining);
 
@@ -72,18 +73,9 @@ internal static class Samples
     private static IEnumerable<(string Name, JournalRecord Record)> LaterRecords =>
         [
             ("AcceptRecord+Next", new AcceptRecord(new Slot(9), Ballot, Change)),
-            ("IdentityRecord+Incarnation", new IdentityRecord(0xAB, 0xCD, "node-1", 0xEF, true)),
-            (
-                "BaseRecord",
-                new BaseRecord(Base, Promised, new Slot(9), [new PeerIncarnationRecord(new NodeId(0x3344), 0x99)])
-            ),
-            ("BaseRecord of a node that joined", new BaseRecord(Base, Promised, new Slot(9), [], JoinedAt: 7)),
-            ("PeerIncarnationRecord", new PeerIncarnationRecord(new NodeId(0x3344), 0x99)),
-            ("PeerIncarnationRecord of a changed cluster", new PeerIncarnationRecord(new NodeId(0x3344), 0x99, 7)),
-            ("AdmittedRecord", new AdmittedRecord()),
-            ("AdmittedRecord after a repair", new AdmittedRecord(2, HasLostRecords: true)),
-            ("LossRecord", new LossRecord(JournalLoss.Certain, 2, HasLostRecords: true)),
-            ("PeerPositionRecord", new PeerPositionRecord(new NodeId(0x33), 4, new JournalPosition(2, 9))),
+            ("IdentityRecord+Directory", new IdentityRecord(0xAB, 0xCD, "node-1", 0xEF, 0x12)),
+            ("BaseRecord", new BaseRecord(Base, Promised, new Slot(9))),
+            ("PeerPositionRecord", new PeerPositionRecord(new NodeId(0x33), 4, 9)),
         ];
 
     private static IEnumerable<Message> Messages =>
@@ -149,20 +141,15 @@ internal static class Samples
             ("SnapshotRequest", new SnapshotRequest(new Slot(7), new Slot(8), 2)),
             ("SnapshotPiece", new SnapshotPiece(Base, 3, 2, new byte[] { 0xAA, 0xBB }, new byte[] { 1, 2, 3 })),
             ("SnapshotGone", new SnapshotGone(new Slot(8))),
-            ("Hello", new Hello(0xEF, true)),
-            ("Hello+Generation", new Hello(0xEF, true, Generation: 2)),
+            ("Confirm+Done", new Confirm(Ballot, 12, new Slot(8), DoneVersion: 4)),
+            ("Confirmed+Durable", new Confirmed(Ballot, 12, new Slot(8), new Slot(7))),
+            ("JournalReport", new JournalReport(4, 7, 9)),
+            ("JournalReceipt", new JournalReceipt(new NodeId(0x33), 4, 9)),
             (
-                "Welcome+Damaged",
-                new Welcome(0xEF, Promised, new Slot(9), 0, IsDamaged: true, Generation: 2, SenderIncarnation: 0x12)
+                "Reconfigure+Directory+Author",
+                new Reconfigure(6, Configuration.With([new Member(Ballot.Node, MemberKind.Voter, "a", 0xEF)], 1, "me"))
             ),
-            ("Promise in doubt", new Promise(Ballot, new Slot(8), new Slot(9), Slot.End, [], [], JournalLoss.Possible)),
-            ("Accepted in doubt", new Accepted(Ballot, new Slot(9), 1, JournalLoss.Possible)),
-            ("Confirmed in doubt", new Confirmed(Ballot, 12, new Slot(8), JournalLoss.Certain, new Slot(9))),
-            ("JournalReport", new JournalReport(4, new JournalPosition(2, 7), new JournalPosition(2, 9))),
-            ("JournalReceipt", new JournalReceipt(new NodeId(0x33), 4, new JournalPosition(2, 9))),
-            ("Hello+Void", new Hello(0xEF, true, Void: Ballot)),
-            ("Welcome", new Welcome(0xEF, Promised, new Slot(9), Configuration: 0)),
-            ("Welcome of a changed cluster", new Welcome(0xEF, Promised, new Slot(9), Configuration: 3, Nonce: 4)),
+            ("MemberStatus+AuthOff", new MemberStatus(false, new MemberReport(5, 6, null) { RequestsAuthOff = true })),
             ("NotMember", new NotMember(4)),
             ("TakeOver", new TakeOver(Ballot)),
             ("Reconfigure", new Reconfigure(6, Configuration)),
@@ -178,13 +165,14 @@ internal static class Samples
 
     private static IEnumerable<(string, object)> Joining =>
         [
-            ("JoinRequest", new JoinRequest("token", "b", "http://b:2", 0xEF)),
+            ("JoinRequest", new JoinRequest("token", "b", "http://b:2", Directory: 0x12, Run: 0xEF)),
             (
                 "JoinRequest+Agreed",
-                new JoinRequest("", "", "", 0)
+                new JoinRequest("", "", "", 0, 0)
                 {
                     SentAt = new TimeSpan(5),
-                    Founds = 0xAB,
+                    Founding = 0xAB,
+                    FoundingRound = 2,
                     AllowsChange = true,
                     WantsToBeAdded = true,
                     AgreedVersion = 0,
@@ -192,14 +180,14 @@ internal static class Samples
             ),
             (
                 "JoinAnswer",
-                new JoinAnswer(0, default, "", JoinVerdict.Vacant, "")
+                new JoinAnswer(0, default, "", JoinVerdict.Named, "")
                 {
                     Cluster = new ClusterOutline(0xAB, new NodeId(0x3344), Base),
                 }
             ),
             (
                 "JoinAnswer+Empty",
-                new JoinAnswer(0xEF, new TimeSpan(5), "a", JoinVerdict.Empty, "no") { Vouches = true }
+                new JoinAnswer(0xEF, new TimeSpan(5), "a", JoinVerdict.Empty, "no") { FounderDirectory = 0x12 }
             ),
         ];
 }

@@ -91,10 +91,20 @@ public sealed class BlackboxRun
         var watching = Task.CompletedTask;
         try
         {
+            if (_plan.IsOld)
+            {
+                OldBackup.RestoreInto(cluster.Nodes.Select(node => node.DataDirectory));
+            }
+
             await cluster.StartAllAsync();
 
             // The clients of both APIs compete for the same keys.
             await cluster.Clients[0].ShareAllKeysAsync();
+            if (_plan.IsOld)
+            {
+                await BeginOldLogAsync(cluster.Clients[0]);
+            }
+
             if (_plan.Has("auth"))
             {
                 await AdminFaults.AddRootAsync(cluster);
@@ -140,6 +150,17 @@ public sealed class BlackboxRun
 
         _findings.AddRange(context.Violations.Select(v => $"node: {v}"));
         return recording;
+    }
+
+    private async Task BeginOldLogAsync(NodeClient client)
+    {
+        var status = await client.Maintenance.StatusAsync(new Etcdserverpb.StatusRequest());
+        if (status.RaftAppliedIndex < OldBackup.Age || status.Header.Revision < OldBackup.Age)
+        {
+            throw new InvalidOperationException($"the restored cluster is not old: {status}");
+        }
+
+        _logRecorder.BeginAfter(status.Header.Revision);
     }
 
     /// <summary>
@@ -238,7 +259,7 @@ public sealed class BlackboxRun
     private async Task CompactAsync(TestCluster cluster, CancellationToken stop)
     {
         var random = new Random(_plan.Seed);
-        var last = 1L;
+        var last = _logRecorder.First - 1;
         while (_plan.CompactEvery > 0 && !stop.IsCancellationRequested)
         {
             await Task.WhenAny(Task.Delay(_plan.CompactEvery, stop));

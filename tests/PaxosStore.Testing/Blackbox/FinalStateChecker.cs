@@ -70,7 +70,7 @@ internal sealed class FinalStateChecker(
         var dumps = new List<(string, LogDump)> { ("the log recorder", log) };
         foreach (var node in includeNodeLogs ? context.Cluster.Clients : [])
         {
-            dumps.Add((node.Name, await node.DumpAsync(Timeout, logRecorder.LastChange)));
+            dumps.Add((node.Name, await node.DumpAsync(Timeout, logRecorder.LastChange, logRecorder.First)));
         }
 
         return dumps;

@@ -16,6 +16,9 @@ internal sealed class LogRecorder
     private long _contiguous = 1;
     private long _lastChange;
 
+    /// <summary>Gets the first revision of the run.</summary>
+    public long First { get; private set; } = 2;
+
     /// <summary>Gets the last recorded revision that changed a key, or 0.</summary>
     public long LastChange => Interlocked.Read(ref _lastChange);
 
@@ -78,6 +81,16 @@ internal sealed class LogRecorder
         }
     }
 
+    /// <summary>Begins the record after the revision of a store without keys. No watcher may run yet.</summary>
+    public void BeginAfter(long revision)
+    {
+        lock (_gate)
+        {
+            _contiguous = revision;
+            First = revision + 1;
+        }
+    }
+
     /// <summary>Records a request for a compaction.</summary>
     public void Compact(long revision)
     {
@@ -101,7 +114,7 @@ internal sealed class LogRecorder
     {
         lock (_gate)
         {
-            return new LogDump([.. _revisions.OrderBy(r => r.Key).SelectMany(r => r.Value)], 2, _contiguous)
+            return new LogDump([.. _revisions.OrderBy(r => r.Key).SelectMany(r => r.Value)], First, _contiguous)
             {
                 Compactions = [.. _compactions],
             };

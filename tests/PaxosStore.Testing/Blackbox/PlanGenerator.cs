@@ -40,13 +40,6 @@ internal static class PlanGenerator
         var faulty = 4 + random.NextDouble() * 8;
         var count = random.Next(1, 5);
         var faults = Enumerable.Range(0, count).Select(_ => DrawFault(random, faulty)).OrderBy(f => f.At).ToArray();
-
-        // A disk fault can leave a member in doubt. Its repair needs all voters, and so a wiped one too.
-        if (faults.Any(IsDiskFault))
-        {
-            faults = [.. faults.Where(fault => fault.Kind != "wipe")];
-        }
-
         return new RunPlan
         {
             Seed = seed,
@@ -64,6 +57,7 @@ internal static class PlanGenerator
 
             // Disk faults aim at the system calls of the file journal.
             UsesSql = random.Next(4) == 0 && !faults.Any(IsDiskFault),
+            IsOld = random.Next(3) == 0,
         };
     }
 

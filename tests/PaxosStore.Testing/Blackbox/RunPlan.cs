@@ -40,6 +40,9 @@ public sealed record RunPlan
     /// <summary>Gets whether each node keeps its journal in a SQLite database.</summary>
     public bool UsesSql { get; init; }
 
+    /// <summary>Gets whether the cluster starts from an <see cref="OldBackup"/>.</summary>
+    public bool IsOld { get; init; }
+
     /// <summary>Gets the duration, in seconds, of the load before the faults.</summary>
     public double Before { get; init; } = 5;
 

@@ -52,7 +52,7 @@ internal sealed class WatchClient
     private readonly CancellationToken _stop;
     private readonly int _id;
     private readonly List<Subscription> _subscriptions = [];
-    private long _nextRevision = 2;
+    private long _nextRevision;
     private long _eventCount;
     private long _coveredRevision;
     private volatile bool _finishing;
@@ -68,6 +68,7 @@ internal sealed class WatchClient
     {
         _cluster = cluster;
         _logRecorder = logRecorder;
+        _nextRevision = logRecorder.First;
         _options = options;
         _id = id;
         _stop = stop;
@@ -138,7 +139,7 @@ internal sealed class WatchClient
         return _nextRevision = _random.Next(3) switch
         {
             0 => 0,
-            1 => Math.Max(2, known - _random.Next(300)),
+            1 => Math.Max(_logRecorder.First, known - _random.Next(300)),
             _ => known + _random.Next(1, 100),
         };
     }

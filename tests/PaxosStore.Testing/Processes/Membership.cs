@@ -77,10 +77,13 @@ internal sealed class Membership(TestCluster cluster)
     }
 
     /// <summary>Waits until a node that has lost its directory votes under another ID than its old one.</summary>
-    public Task WaitReplacedAsync(NodeProcess node, ulong oldId) =>
-        RetryUntilAsync($"see {node} replace itself", node, async _ =>
-            await MemberAsync(node) is { IsLearner: false, Name.Length: > 0 } member && member.ID != oldId
+    public async Task WaitReplacedAsync(NodeProcess node, ulong oldId)
+    {
+        await RetryUntilAsync($"see {node} replace itself", node, async _ =>
+            await MemberAsync(node) is { Name.Length: > 0 } member && member.ID != oldId
         );
+        await WaitVoterAsync(node);
+    }
 
     /// <summary>Returns the node's entry in the list of members.</summary>
     public async Task<Member> MemberAsync(NodeProcess node) =>
@@ -156,8 +159,15 @@ internal sealed class Membership(TestCluster cluster)
             return true;
         });
 
-    private Task WaitVoterAsync(NodeProcess node) =>
-        RetryUntilAsync($"see {node} vote", node, async _ => !(await MemberAsync(node)).IsLearner);
+    /// <summary>The list shows a promotion once it is chosen. The node is ready only when that change is done.</summary>
+    private async Task WaitVoterAsync(NodeProcess node)
+    {
+        await RetryUntilAsync($"see {node} vote", node, async _ => !(await MemberAsync(node)).IsLearner);
+        if (!cluster.Target.IsEtcd)
+        {
+            await Poll.UntilAsync($"the promotion of {node} is done", () => cluster.IsReadyAsync(node), Timeout);
+        }
+    }
 
     /// <summary>
     /// Retries on each member in turn until the attempt succeeds. Members reject a change while another change is

@@ -105,13 +105,13 @@ internal sealed class NodeClient : IDisposable
     /// Returns the whole log, from a watch on all keys from the first revision up to <paramref name="upTo"/>, which
     /// must have changed a key. The default is the current revision.
     /// </summary>
-    public async Task<LogDump> DumpAsync(TimeSpan limit, long? upTo = null)
+    public async Task<LogDump> DumpAsync(TimeSpan limit, long? upTo = null, long first = 2)
     {
         var last = upTo ?? await ReadRevisionAsync(limit);
         var changes = new List<KeyChange>();
-        if (last < 2)
+        if (last < first)
         {
-            return new LogDump(changes, 2, last);
+            return new LogDump(changes, first, last);
         }
 
         using var call = Watch.Watch(deadline: Within(limit));
@@ -122,7 +122,7 @@ internal sealed class NodeClient : IDisposable
                 {
                     Key = ByteString.CopyFrom(FromFirstKey),
                     RangeEnd = ByteString.CopyFrom(FromFirstKey),
-                    StartRevision = 1,
+                    StartRevision = first,
                 },
             }
         );
@@ -134,7 +134,7 @@ internal sealed class NodeClient : IDisposable
             )
             {
                 throw new InvalidOperationException(
-                    $"{Name} ended the watch from revision 1: {call.ResponseStream.Current}"
+                    $"{Name} ended the watch from revision {first}: {call.ResponseStream.Current}"
                 );
             }
 
@@ -145,7 +145,7 @@ internal sealed class NodeClient : IDisposable
             }
         }
 
-        return new LogDump(changes, 2, last);
+        return new LogDump(changes, first, last);
     }
 
     private static Metadata WithToken(Metadata metadata, string? token)

@@ -159,6 +159,22 @@ internal sealed class TestCluster : IAsyncDisposable
         }
     }
 
+    /// <summary>Returns whether the node answers and passes <c>/readyz</c>.</summary>
+    public async Task<bool> IsReadyAsync(NodeProcess node)
+    {
+        using var handler = new SocketsHttpHandler { UseProxy = false, SslOptions = _plan.Tls };
+        using var http = new HttpClient(handler) { Timeout = TimeSpan.FromSeconds(5) };
+        try
+        {
+            using var reply = await http.GetAsync(new Uri($"{node.ClientUrl}/readyz"));
+            return reply.IsSuccessStatusCode;
+        }
+        catch (Exception e) when (e is HttpRequestException or TaskCanceledException)
+        {
+            return false;
+        }
+    }
+
     /// <summary>
     /// Returns the index of the node whose status names itself as the leader. If two nodes do, the higher ballot wins.
     /// </summary>

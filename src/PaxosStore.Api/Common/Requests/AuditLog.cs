@@ -5,6 +5,7 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Threading.Channels;
 using PaxosStore.Formats;
+using PaxosStore.Kv;
 using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Keys;
@@ -63,6 +64,15 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
             }
 
             json.WriteEndArray();
+        });
+
+    public static string Format(MemberChange change) =>
+        Format("member", Units.Time(change.UnixMs), change.Author, json =>
+        {
+            json.WriteString("operation", change.Operation);
+            json.WriteString("member", $"{change.Member:x}");
+            json.WriteString("peer_url", change.PeerUrl);
+            json.WriteNumber("version", change.Version);
         });
 
     /// <summary>Formats the notice that the history no longer holds some revisions.</summary>
@@ -135,7 +145,7 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
         }
     }
 
-    /// <summary>Records a change of users, members or the store as a whole.</summary>
+    /// <summary>Records a change of users, the leader or the store as a whole.</summary>
     public void RecordAdministration(Author client, string operation, string subject, bool isCertain) =>
         Enqueue("admin", client, json =>
         {

@@ -10,7 +10,7 @@ namespace PaxosStore.Api.Common;
 /// Writes the audit log on a thread of its own, so that a slow disk delays no request. Like a watcher, it reads the
 /// changes of the whole cluster from the history. They need no queue, and are lost only if a compaction overtakes it.
 /// </summary>
-internal sealed class AuditWriter(IKvStore store, AuditLog log, IAuditSink sink, TimeProvider time) : BackgroundService
+internal sealed class AuditWriter(IKvStore store, IStoreAdmin admin, AuditLog log, IAuditSink sink, TimeProvider time) : BackgroundService
 {
     private const int MaxNames = 20;
     private const int LinesPerTurn = 256;
@@ -20,11 +20,13 @@ internal sealed class AuditWriter(IKvStore store, AuditLog log, IAuditSink sink,
     private long? _writtenThrough;
     private long _lostThrough;
     private ulong _restoreId;
+    private long _membersVersion;
 
     /// <summary>Writes some of the waiting lines, and returns whether more may be waiting.</summary>
     internal bool WriteNext()
     {
         var lines = store.HasState ? ReadChanges() : [];
+        lines.AddRange(TakeMemberChanges());
         lines.AddRange(log.TakeLostWrites(_writtenThrough ?? 0, _lostThrough));
         for (var i = 0; i < LinesPerTurn && log.Queue.TryRead(out var line); i++)
         {
@@ -60,6 +62,19 @@ internal sealed class AuditWriter(IKvStore store, AuditLog log, IAuditSink sink,
             }
 
             isStopping = stopping.WaitHandle.WaitOne(Pause);
+        }
+    }
+
+    /// <summary>Skips the changes from before this process started, which the journal's replay shows again.</summary>
+    private IEnumerable<string> TakeMemberChanges()
+    {
+        foreach (var change in admin.MemberChanges.Where(change => change.Version > _membersVersion))
+        {
+            _membersVersion = change.Version;
+            if (change.UnixMs >= _startedAtUnixMs)
+            {
+                yield return AuditLog.Format(change);
+            }
         }
     }
 

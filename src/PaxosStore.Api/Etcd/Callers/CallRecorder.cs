@@ -60,9 +60,9 @@ internal static class CallRecorder
         // After a timeout the change may still take effect.
         var mayHaveHappened =
             error?.StatusCode is null or StatusCode.Unavailable or StatusCode.Cancelled or StatusCode.DeadlineExceeded;
-        if (store.IsAdmitted && mayHaveHappened && DescribeMemberChange(request) is var (operation, subject))
+        if (store.IsAdmitted && mayHaveHappened && request is MoveLeaderRequest move)
         {
-            store.Monitor.Audit.RecordAdministration(store.Client, operation, subject, isCertain: error is null);
+            store.Monitor.Audit.RecordAdministration(store.Client, "move-leader", $"{move.TargetID:x}", error is null);
         }
     }
 
@@ -141,15 +141,4 @@ internal static class CallRecorder
             return null;
         }
     }
-
-    private static (string Operation, string Subject)? DescribeMemberChange(IMessage? request) =>
-        request switch
-        {
-            MemberAddRequest add => ("member add", add.PeerURLs.FirstOrDefault("")),
-            MemberRemoveRequest remove => ("member remove", $"{remove.ID:x}"),
-            MemberUpdateRequest update => ("member update", $"{update.ID:x} {update.PeerURLs.FirstOrDefault()}"),
-            MemberPromoteRequest promote => ("member promote", $"{promote.ID:x}"),
-            MoveLeaderRequest move => ("move-leader", $"{move.TargetID:x}"),
-            _ => null,
-        };
 }

@@ -34,6 +34,11 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions o
             status.LeaderId == status.MemberId
         );
         Flag("etcd_server_is_learner", "Whether this member is a non-voting member.", status => status.IsNonVoting);
+        Flag(
+            "paxosstore_lacks_vote",
+            "Whether this member waits for a place in the cluster, or for its promotion to be done.",
+            status => status.LacksVote
+        );
         Flag("paxosstore_disk_full", "Whether a full disk stops writes.", status =>
             status is { DiskProblem: not null, IsDatabaseDown: false }
         );

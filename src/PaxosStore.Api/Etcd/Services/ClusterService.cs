@@ -1,5 +1,6 @@
 using Etcdserverpb;
 using Grpc.Core;
+using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv;
 
@@ -27,8 +28,8 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
     {
         var url = PeerUrls.GetSingle(request.PeerURLs);
         var added = request.IsReplica
-            ? await admin.AddReplicaAsync(url, context.CancellationToken)
-            : await admin.AddMemberAsync(url, request.IsLearner, context.CancellationToken);
+            ? await admin.AddReplicaAsync(url, context.CancellationToken, context.Store().Client)
+            : await admin.AddMemberAsync(url, request.IsLearner, context.CancellationToken, context.Store().Client);
         var status = store.Status;
         var reply = new MemberAddResponse { Header = CreateHeader(status), Member = ToWire(added) };
 
@@ -43,7 +44,7 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
         ServerCallContext context
     )
     {
-        await admin.RemoveMemberAsync(request.ID, context.CancellationToken);
+        await admin.RemoveMemberAsync(request.ID, context.CancellationToken, context.Store().Client);
         var status = store.Status;
         var reply = new MemberRemoveResponse { Header = CreateHeader(status) };
         reply.Members.AddRange(status.Members.Where(m => m.Id != request.ID).Select(ToWire));
@@ -57,7 +58,7 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
     )
     {
         var url = PeerUrls.GetSingle(request.PeerURLs);
-        await admin.UpdateMemberAsync(request.ID, url, context.CancellationToken);
+        await admin.UpdateMemberAsync(request.ID, url, context.CancellationToken, context.Store().Client);
         var status = store.Status;
         var reply = new MemberUpdateResponse { Header = CreateHeader(status) };
         reply.Members.AddRange(
@@ -72,7 +73,7 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
         ServerCallContext context
     )
     {
-        await admin.PromoteMemberAsync(request.ID, context.CancellationToken);
+        await admin.PromoteMemberAsync(request.ID, context.CancellationToken, context.Store().Client);
         var status = store.Status;
         var reply = new MemberPromoteResponse { Header = CreateHeader(status) };
         reply.Members.AddRange(

@@ -74,7 +74,7 @@ internal static class NodeFaults
 
                 var from = HistoryRecorder.Now;
                 node.Kill();
-                Directory.Delete(node.DataDirectory, recursive: true);
+                Empty(node.DataDirectory);
                 await FaultContext.WaitAsync(fault, heal);
                 context.Release([node]);
                 await membership.WaitReplacedAsync(node, old.ID);
@@ -165,6 +165,13 @@ internal static class NodeFaults
             "FAKETIME_DONT_RESET=1",
             "NO_FAKE_STAT=1",
         ];
+    }
+
+    /// <summary>Keeps the directory itself, which may be a mount point.</summary>
+    private static void Empty(string directory)
+    {
+        Array.ForEach(Directory.GetFiles(directory), File.Delete);
+        Array.ForEach(Directory.GetDirectories(directory), inner => Directory.Delete(inner, recursive: true));
     }
 
     private static void Set(NodeProcess node, int seconds) =>

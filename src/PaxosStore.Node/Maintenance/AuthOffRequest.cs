@@ -1,0 +1,85 @@
+using Microsoft.Extensions.Logging;
+using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Users;
+using PaxosStore.Node.Actors;
+
+namespace PaxosStore.Node.Maintenance;
+
+/// <summary>
+/// Disables authentication once a majority of the voters asks for it. Whoever can write to those directories could
+/// replace the data anyway. A request lives only in memory and only briefly, so that it can't add up with a later one.
+/// </summary>
+internal sealed class AuthOffRequest(NodeContext node, IKvStore store, ILogger log)
+{
+    /// <summary>The time in which the requests of the other members arrive; see <see cref="PeerPings"/>.</summary>
+    public static readonly TimeSpan ReportAge = TimeSpan.FromSeconds(3);
+
+    private static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(10);
+
+    private string? _reported;
+
+    /// <summary>Runs until the users or their switch change, or until the request expires.</summary>
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        var revision = store.View.Auth.Revision;
+        var end = node.Elapsed + Lifetime;
+        node.RequestsAuthOff = true;
+        while (store.View.Auth is { Enabled: true } auth && auth.Revision == revision && node.Elapsed < end)
+        {
+            await TrySwitchAsync(stopping).ConfigureAwait(false);
+            await Task.Delay(node.Settings.HeartbeatInterval, stopping).ConfigureAwait(false);
+        }
+
+        node.RequestsAuthOff = false;
+        if (store.View.Auth.Enabled)
+        {
+            log.AuthOffEnded();
+        }
+        else
+        {
+            log.AuthSwitchedOff();
+        }
+    }
+
+    private async Task TrySwitchAsync(CancellationToken stopping)
+    {
+        var members = node.Newest;
+        var missing = members.Voters.Where(voter => !Requests(voter)).ToList();
+        var needed = members.QuorumSize - (members.Voters.Length - missing.Count);
+        if (needed > 0)
+        {
+            var names = missing.Select(voter => store.View.Members.GetValueOrDefault(voter.Value)?.Name ?? $"{voter}");
+            Report($"run it on {needed} more of the voters {string.Join(", ", names.Order(StringComparer.Ordinal))}");
+            return;
+        }
+
+        try
+        {
+            var command = new AuthSwitchCommand(Enable: false) { Caller = Caller.Node };
+            await store.ExecuteAsync(command, stopping).ConfigureAwait(false);
+        }
+        catch (KvException e)
+        {
+            Report(e.Message);
+        }
+    }
+
+    private bool Requests(NodeId voter) =>
+        voter == node.Self
+        || (
+            node.Elapsed - node.Health.GetReportTime(voter) <= ReportAge
+            && node.Health.GetReport(voter, node.Elapsed) is { RequestsAuthOff: true }
+        );
+
+    private void Report(string obstacle)
+    {
+        if (obstacle != _reported)
+        {
+            _reported = obstacle;
+            log.AuthOffWaits(obstacle);
+        }
+    }
+}
