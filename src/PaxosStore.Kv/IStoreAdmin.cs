@@ -30,7 +30,12 @@ public interface IStoreAdmin
     /// <see cref="KvErrorCode.PeerUrlExists"/>, <see cref="KvErrorCode.TooManyNonVoting"/>,
     /// <see cref="KvErrorCode.UnhealthyCluster"/>, or any error of <see cref="IKvStore.ExecuteAsync"/>.
     /// </exception>
-    ValueTask<MemberInfo> AddMemberAsync(string peerUrl, bool nonVoting, CancellationToken cancellationToken, Author? author = null);
+    ValueTask<MemberInfo> AddMemberAsync(
+        string peerUrl,
+        bool nonVoting,
+        CancellationToken cancellationToken,
+        Author? author = null
+    );
 
     /// <summary>Adds a read replica: a member that serves all requests and never votes.</summary>
     /// <returns>The new member, with its assigned ID.</returns>

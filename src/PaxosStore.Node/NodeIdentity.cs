@@ -14,8 +14,7 @@ internal sealed record NodeIdentity(ulong ClusterId, NodeId Self, ulong Director
     /// <summary>The journal's name in a database, which members may share.</summary>
     public string PersistenceId => $"acceptor-{JournalId:x}";
 
-    public IdentityRecord ToRecord(string name) =>
-        new(ClusterId, Self.Value, name, DirectoryId, JournalId);
+    public IdentityRecord ToRecord(string name) => new(ClusterId, Self.Value, name, DirectoryId, JournalId);
 
     /// <summary>Reads the identity from a journal.</summary>
     public static NodeIdentity From(IdentityRecord record) =>

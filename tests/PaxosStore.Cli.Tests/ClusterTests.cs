@@ -2,6 +2,7 @@ using System.Text.Json;
 using Etcdserverpb;
 using Google.Protobuf;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Cli.Tests;
@@ -104,6 +105,16 @@ public sealed class ClusterTests : IAsyncLifetime
             Ctl.Failure,
             "one is not a read replica"
         );
+    }
+
+    [Theory]
+    [InlineData(KvErrorCode.VotersNotCaughtUp, "have caught up, try again when they have: 'paxosctl doctor'")]
+    [InlineData(KvErrorCode.ChangeNotDone, "keep all members running: 'paxosctl doctor'")]
+    public async Task A_change_that_waits_for_lagging_voters_says_so(KvErrorCode error, string advice)
+    {
+        _api.Store.Fault = new KvException(error);
+
+        (await Run.Async(_api, "member", "add", "http://127.0.0.1:2390")).AssertFailure(Ctl.Failure, advice);
     }
 
     [Fact]

@@ -63,7 +63,11 @@ public sealed partial class InMemoryKvStore
     }
 
     /// <inheritdoc/>
-    public async ValueTask<MemberInfo> AddReplicaAsync(string peerUrl, CancellationToken cancellationToken, Author? author = null)
+    public async ValueTask<MemberInfo> AddReplicaAsync(
+        string peerUrl,
+        CancellationToken cancellationToken,
+        Author? author = null
+    )
     {
         await PassGateAsync(cancellationToken);
         lock (_gate)
@@ -91,7 +95,12 @@ public sealed partial class InMemoryKvStore
     }
 
     /// <inheritdoc/>
-    public async ValueTask UpdateMemberAsync(ulong id, string peerUrl, CancellationToken cancellationToken, Author? author = null)
+    public async ValueTask UpdateMemberAsync(
+        ulong id,
+        string peerUrl,
+        CancellationToken cancellationToken,
+        Author? author = null
+    )
     {
         await PassGateAsync(cancellationToken);
         lock (_gate)

@@ -155,7 +155,12 @@ internal sealed class AcceptorActor : UntypedPersistentActor
     private void PublishDoneVersion()
     {
         _node.RecordDone(_replica!.Acceptor.DoneVersion);
-        if (!_node.MayVote && _node.Newest is var newest && newest.IsVoter(_node.Self) && newest.Version <= _node.DoneVersion)
+        if (
+            !_node.MayVote
+            && _node.Newest is var newest
+            && newest.IsVoter(_node.Self)
+            && newest.Version <= _node.DoneVersion
+        )
         {
             _node.MayVote = true;
             _log.Votes();

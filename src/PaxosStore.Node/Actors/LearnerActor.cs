@@ -287,7 +287,10 @@ internal sealed class LearnerActor : UntypedActor
         {
             RequireSupportedLevel(received.State.View);
             _state.Install(received.State);
-            if (received.Base.Configurations[^1].Configuration is var last && last.Version > _appliedConfiguration.Version)
+            if (
+                received.Base.Configurations[^1].Configuration is var last
+                && last.Version > _appliedConfiguration.Version
+            )
             {
                 _appliedConfiguration = last;
             }

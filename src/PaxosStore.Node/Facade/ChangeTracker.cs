@@ -85,7 +85,10 @@ internal sealed class ChangeTracker(TimeSpan requestTimeout, TimeSpan repeatAfte
         {
             // The rejection of a retry is inconclusive, because an earlier attempt may already be in this or another
             // leader's log. Wait for the applied configuration.
-            case Rejection.NotNext or Rejection.NotCaughtUp or Rejection.TooFewAlive or Rejection.TooFewCaughtUp when change.Attempts > 1:
+            case Rejection.NotNext
+            or Rejection.NotCaughtUp
+            or Rejection.TooFewAlive
+            or Rejection.TooFewCaughtUp when change.Attempts > 1:
                 break;
             case Rejection.NotNext:
                 Complete(change, ChangeOutcome.Superseded);

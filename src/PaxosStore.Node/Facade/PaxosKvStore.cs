@@ -118,7 +118,11 @@ internal sealed class PaxosKvStore : IKvStore
         BackupStatus? backups = _node.Settings.Backups is { } schedule
             ? new BackupStatus(schedule.Interval, _node.Elapsed - backupAt)
             : null;
-        return new MemberReport(AppliedView.AppliedSlot, GetStorageBytes(), backups) { Load = _load, RequestsAuthOff = _node.RequestsAuthOff };
+        return new MemberReport(AppliedView.AppliedSlot, GetStorageBytes(), backups)
+        {
+            Load = _load,
+            RequestsAuthOff = _node.RequestsAuthOff,
+        };
     }
 
     /// <inheritdoc/>
@@ -206,7 +210,7 @@ internal sealed class PaxosKvStore : IKvStore
 
     public IKvWatcher Watch(WatchSpec spec) => State.Watches.Open(spec);
 
-    /// <summary>Returns a recent size, because many requests read the status and a new size lists directories.</summary>
+    /// <summary>Returns a recent size, because many requests read the status and a new one lists directories.</summary>
     private long GetStorageBytes()
     {
         var now = _node.Elapsed;

@@ -17,13 +17,25 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
 
     public IReadOnlyList<MemberChange> MemberChanges => progress.MemberChanges.Latest;
 
-    public ValueTask<MemberInfo> AddMemberAsync(string peerUrl, bool nonVoting, CancellationToken cancellationToken, Author? author = null) =>
-        AddAsync(peerUrl, nonVoting ? MemberKind.NonVoting : MemberKind.Candidate, author, cancellationToken);
+    public ValueTask<MemberInfo> AddMemberAsync(
+        string peerUrl,
+        bool nonVoting,
+        CancellationToken cancellationToken,
+        Author? author = null
+    ) => AddAsync(peerUrl, nonVoting ? MemberKind.NonVoting : MemberKind.Candidate, author, cancellationToken);
 
-    public ValueTask<MemberInfo> AddReplicaAsync(string peerUrl, CancellationToken cancellationToken, Author? author = null) =>
-        AddAsync(peerUrl, MemberKind.ReadReplica, author, cancellationToken);
+    public ValueTask<MemberInfo> AddReplicaAsync(
+        string peerUrl,
+        CancellationToken cancellationToken,
+        Author? author = null
+    ) => AddAsync(peerUrl, MemberKind.ReadReplica, author, cancellationToken);
 
-    private async ValueTask<MemberInfo> AddAsync(string peerUrl, MemberKind kind, Author? author, CancellationToken cancellationToken)
+    private async ValueTask<MemberInfo> AddAsync(
+        string peerUrl,
+        MemberKind kind,
+        Author? author,
+        CancellationToken cancellationToken
+    )
     {
         var address = Address(peerUrl);
 
@@ -84,7 +96,12 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
             cancellationToken
         );
 
-    public ValueTask UpdateMemberAsync(ulong id, string peerUrl, CancellationToken cancellationToken, Author? author = null)
+    public ValueTask UpdateMemberAsync(
+        ulong id,
+        string peerUrl,
+        CancellationToken cancellationToken,
+        Author? author = null
+    )
     {
         var address = Address(peerUrl);
         return ChangeAsync(

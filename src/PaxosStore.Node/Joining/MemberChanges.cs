@@ -37,7 +37,14 @@ internal sealed class MemberChanges
         var leader = value.Ballot.Node;
         var author = Decode(next.Author) ?? new Author(ChangeSource.Member, nameOf(leader) ?? $"{leader}");
         var operation = Describe(before, after);
-        var change = new MemberChange(next.Version, value.WallClock, author, operation, member.Id.Value, member.Address);
+        var change = new MemberChange(
+            next.Version,
+            value.WallClock,
+            author,
+            operation,
+            member.Id.Value,
+            member.Address
+        );
         _latest = (_latest.Count < MaxChanges ? _latest : _latest.RemoveAt(0)).Add(change);
     }
 

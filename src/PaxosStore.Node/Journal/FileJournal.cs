@@ -93,7 +93,12 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         base.PreStart();
         var self = Self;
         var never = Timeout.InfiniteTimeSpan;
-        _idleTimer = TimeProvider.System.CreateTimer(_ => self.Tell(new Idle(), ActorRefs.NoSender), null, never, never);
+        _idleTimer = TimeProvider.System.CreateTimer(
+            _ => self.Tell(new Idle(), ActorRefs.NoSender),
+            null,
+            never,
+            never
+        );
     }
 
     protected override bool ReceivePluginInternal(object message)

@@ -101,12 +101,7 @@ internal static class IdentityFile
 
     private static DirectoryIdentity FromFields(Dictionary<string, string> fields)
     {
-        var node = new NodeIdentity(
-            Id("cluster"),
-            new NodeId(Id("member")),
-            Id("directory"),
-            Id("journal")
-        );
+        var node = new NodeIdentity(Id("cluster"), new NodeId(Id("member")), Id("directory"), Id("journal"));
         var start = WireCodec.FromWire(WireLogBase.Parser.ParseFrom(ByteString.FromBase64(fields["start"])));
         var peers = Pairs(fields["initial-cluster"], ',')
             .ToDictionary(peer => Uri.UnescapeDataString(peer.Key), peer => new Uri(peer.Value));

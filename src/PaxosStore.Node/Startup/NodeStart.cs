@@ -13,11 +13,7 @@ namespace PaxosStore.Node.Startup;
 /// <param name="Replica">The roles, built from the journal and the snapshot.</param>
 /// <param name="State">The initial state machine, or null if there is no snapshot.</param>
 /// <param name="Snapshots">Snapshots on disk, newest first.</param>
-internal sealed record StartupState(
-    Replica Replica,
-    KvStateMachine? State,
-    IReadOnlyList<SnapshotManifest> Snapshots
-);
+internal sealed record StartupState(Replica Replica, KvStateMachine? State, IReadOnlyList<SnapshotManifest> Snapshots);
 
 /// <summary>
 /// Executes a <see cref="StartPlan"/>. Writing the identity file commits the plan. If the node crashes before that
@@ -153,10 +149,9 @@ internal sealed class NodeStart
                 .WriteAsync(Files, newState.PinView(), plan.Identity.Start, cancellation)
                 .ConfigureAwait(false);
             snapshots = new SnapshotSurvey(newState, [manifest]);
-            var what =
-                plan.Backup is not null
-                    ? "starting a new cluster from a backup"
-                    : "recovered as a new single-member cluster";
+            var what = plan.Backup is not null
+                ? "starting a new cluster from a backup"
+                : "recovered as a new single-member cluster";
             _log.NewCluster(
                 $"{what}: id={plan.Identity.Node.ClusterId:x} slot={manifest.Slot} revision={newState.View.Revision}"
             );
@@ -165,7 +160,12 @@ internal sealed class NodeStart
         cancellation.ThrowIfCancellationRequested();
         _directory.WriteIdentity(plan.Identity);
         SetAsideUnused(plan, survey.Facts, snapshots);
-        _directory.DeleteMarkerFiles(DataDirectory.RestoreName, DataDirectory.BackupName, DataDirectory.RecoverName, DataDirectory.JoiningName);
+        _directory.DeleteMarkerFiles(
+            DataDirectory.RestoreName,
+            DataDirectory.BackupName,
+            DataDirectory.RecoverName,
+            DataDirectory.JoiningName
+        );
 
         node.SetIdentity(plan.Identity.Node);
         var start = plan.ToReplicaStart(snapshots.LatestSnapshot?.Base) with

@@ -259,7 +259,8 @@ internal static class StartDecision
         var founder = flags.Founder;
         var stored = disk.Joining;
         var isCurrent = stored?.Founding == founding && stored?.DirectoryId != disk.Identity?.Node.DirectoryId;
-        var joining = isCurrent && stored is not null ? stored : new JoiningDirectory(founder.Node.DirectoryId, founding);
+        var joining =
+            isCurrent && stored is not null ? stored : new JoiningDirectory(founder.Node.DirectoryId, founding);
 
         // A founder that loses its directory finds its old journal in a database by the ID that follows from the flags.
         var journalId = disk.Journal.Exists || disk.WasUsed ? flags.RandomId : founder.Node.JournalId;

@@ -23,7 +23,7 @@ internal sealed record SnapshotManifest(
     /// <summary>The last slot applied to the state in the snapshot.</summary>
     public long Slot => Base.Through.Number;
 
-    /// <summary>The incarnation of the directory that the file was written in.</summary>
+    /// <summary>The ID of the directory that the file was written in.</summary>
     public ulong Owner { get; init; }
 
     /// <summary>Number of pieces.</summary>

@@ -15,7 +15,12 @@ internal static class WireCodec
 {
     public static WirePeerMessage ToWire(PeerMessage m)
     {
-        var wire = new WirePeerMessage { Cluster = m.ClusterId, From = m.From.Value, SenderUrl = m.SenderUrl };
+        var wire = new WirePeerMessage
+        {
+            Cluster = m.ClusterId,
+            From = m.From.Value,
+            SenderUrl = m.SenderUrl,
+        };
         switch (m.Message)
         {
             case Prepare b:
@@ -200,7 +205,8 @@ internal static class WireCodec
     /// <exception cref="InvalidDataException">
     /// The message has no body, or one that this version does not know.
     /// </exception>
-    public static PeerMessage FromWire(WirePeerMessage wire) => new(wire.Cluster, new NodeId(wire.From), Body(wire)) { SenderUrl = wire.SenderUrl };
+    public static PeerMessage FromWire(WirePeerMessage wire) =>
+        new(wire.Cluster, new NodeId(wire.From), Body(wire)) { SenderUrl = wire.SenderUrl };
 
     private static Message Body(WirePeerMessage w) =>
         w.BodyCase switch
@@ -489,12 +495,7 @@ internal static class WireCodec
 
         try
         {
-            return new Configuration(
-                c.Version,
-                c.Alpha,
-                c.Members.Select(FromWire),
-                c.Change
-            ) { Author = c.Author };
+            return new Configuration(c.Version, c.Alpha, c.Members.Select(FromWire), c.Change) { Author = c.Author };
         }
         catch (ArgumentException e)
         {
@@ -589,6 +590,10 @@ internal static class WireCodec
         BackupStatus? backups = w.HasBackupIntervalTicks
             ? new BackupStatus(new TimeSpan(w.BackupIntervalTicks), age)
             : null;
-        return new MemberReport(w.AppliedSlot, w.StorageBytes, backups) { Load = w.Load, RequestsAuthOff = w.RequestsAuthOff };
+        return new MemberReport(w.AppliedSlot, w.StorageBytes, backups)
+        {
+            Load = w.Load,
+            RequestsAuthOff = w.RequestsAuthOff,
+        };
     }
 }

@@ -150,9 +150,10 @@ public sealed class RequestMonitorTests : IDisposable, IAuditSink
         Assert.EndsWith(
             """
             "event":"member","user":"alice","address":"10.0.0.1","via":"etcd","operation":"add","member":"ab",
-            """ + """
-            "peer_url":"http://a:1","version":2}
-            """,
+            """
+                + """
+                "peer_url":"http://a:1","version":2}
+                """,
             Assert.Single(_lines),
             StringComparison.Ordinal
         );

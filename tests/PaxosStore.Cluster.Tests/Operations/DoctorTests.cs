@@ -84,6 +84,11 @@ public sealed class DoctorTests : IDisposable
 
             cluster.Nodes[1].Kill();
             await ExpectAmongAsync(new Problem("quorum", "the cluster has no quorum", "paxosctl recover"));
+
+            // Without a quorum, an empty directory gets no place.
+            Directory.Delete(cluster.Nodes[1].DataDirectory, recursive: true);
+            cluster.Nodes[1].Start();
+            await ExpectAmongAsync(new Problem("quorum", "n2 cannot vote yet", "waits for a place"));
         });
     }
 

@@ -207,10 +207,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     {
         var beginning = LogBase.Initial(NodeIdentity.FirstConfiguration(node.Settings));
         return new Replica(
-            new ReplicaStart(node.Self, beginning)
-            {
-                Journal = [new JournalWrite(1, [.. journal])],
-            },
+            new ReplicaStart(node.Self, beginning) { Journal = [new JournalWrite(1, [.. journal])] },
             node.Settings.Paxos
         );
     }

@@ -137,7 +137,11 @@ public sealed class JoinTests
 
         var step = Run(Attempt(Founder with { PeerUrl = "url-x" }));
 
-        Assert.Contains("has the peer URL url-c", Assert.IsType<JoinStep.GiveUp>(step).Reason, StringComparison.Ordinal);
+        Assert.Contains(
+            "has the peer URL url-c",
+            Assert.IsType<JoinStep.GiveUp>(step).Reason,
+            StringComparison.Ordinal
+        );
         Assert.Empty(_changes);
     }
 
@@ -212,7 +216,12 @@ public sealed class JoinTests
             "token" => Founder with { Token = "other" },
             "name" => Founder with { Name = "x" },
             "stranger" => Founder with { Name = "x", PeerUrl = "url-x" },
-            "new, off there" or "new, users" or "new, too many" => Founder with { Name = "x", PeerUrl = "url-x", WantsToBeAdded = true },
+            "new, off there" or "new, users" or "new, too many" => Founder with
+            {
+                Name = "x",
+                PeerUrl = "url-x",
+                WantsToBeAdded = true,
+            },
             "off here" => Founder with { AllowsChange = false },
             _ => Founder,
         };
@@ -260,7 +269,11 @@ public sealed class JoinTests
     private static NodeId Id(string name) => new((ulong)(name[0] - 'a' + 1));
 
     private static Configuration Voters(params string[] names) =>
-        new(0, Configuration.DefaultAlpha, names.Select(name => new Member(Id(name), MemberKind.Voter, $"url-{name}", Directory: 1)));
+        new(
+            0,
+            Configuration.DefaultAlpha,
+            names.Select(name => new Member(Id(name), MemberKind.Voter, $"url-{name}", Directory: 1))
+        );
 
     private static JoinAttempt Attempt(JoinRequest request, params string[] peers) =>
         new(request, (peers.Length > 0 ? peers : ["a", "b"]).Select(name => $"url-{name}"), Options);

@@ -94,7 +94,9 @@ public sealed class HealingScenarios
 
         await fleet.LogsAsync("a", $"two processes claim to be the member at {fleet.PeerUrl("b")}");
         await fleet.FillAsync("b", "k", 100);
-        Assert.DoesNotContain(fleet.LogOf("b").Skip(earlierLines), line => line.Contains("lost the connection", StringComparison.Ordinal));
+        Assert.DoesNotContain(fleet.LogOf("b").Skip(earlierLines), line =>
+            line.Contains("lost the connection", StringComparison.Ordinal)
+        );
         Assert.False(fleet["copy"].Ready.IsCompleted);
     }
 

@@ -21,12 +21,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
     private static readonly int[] Sizes = [1, 3];
     private static readonly string[] Faults = ["missing", "empty", "zeroed", "cut", "flipped", "newer", "foreign"];
 
-    private static readonly string[] Steps =
-    [
-        "waiting for peers",
-        "journal moved",
-        "identity moved",
-    ];
+    private static readonly string[] Steps = ["waiting for peers", "journal moved", "identity moved"];
 
     private static readonly Dictionary<string, Func<string, string[]>> Targets = new()
     {
@@ -274,7 +269,9 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
                 Assert.Equal(StoppedClusters.Value(i), fleet.Local(Victim, $"k{i}"));
             }
 
-            await fleet.EventuallyAsync("the member votes", () => node.Store.Status is { LacksVote: false, IsNonVoting: false });
+            await fleet.EventuallyAsync("the member votes", () =>
+                node.Store.Status is { LacksVote: false, IsNonVoting: false }
+            );
 
             // Enough for a snapshot and the clean-up after it.
             for (var end = written + 45; written < end; written++)

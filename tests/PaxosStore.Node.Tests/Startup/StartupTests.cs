@@ -40,7 +40,12 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         var disk = new DiskFacts { Identity = IdentityFile.Decode(File.ReadAllText(Path.Combine(Home, "identity"))) };
         var journal = JournalContents.ReadFiles(_fleet.JournalOf("a"));
         var identity = disk.Identity! with { Extent = new JournalExtent { LastWrite = 1 } };
-        disk = disk with { Identity = identity, Journal = journal with { Writes = [journal.Writes[0]] }, RecoverRequested = true };
+        disk = disk with
+        {
+            Identity = identity,
+            Journal = journal with { Writes = [journal.Writes[0]] },
+            RecoverRequested = true,
+        };
 
         var refusal = Assert.IsType<StartRefusal>(StartDecision.Decide(disk, new StartFlags("data", identity, 1)));
 

@@ -159,7 +159,7 @@ internal sealed class Membership(TestCluster cluster)
             return true;
         });
 
-    /// <summary>The list shows a promotion once it is chosen. The node is ready only when that change is done.</summary>
+    /// <summary>The list shows a promotion once it is chosen. The node is ready only when it is done.</summary>
     private async Task WaitVoterAsync(NodeProcess node)
     {
         await RetryUntilAsync($"see {node} vote", node, async _ => !(await MemberAsync(node)).IsLearner);

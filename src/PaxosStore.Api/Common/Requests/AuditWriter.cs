@@ -10,7 +10,8 @@ namespace PaxosStore.Api.Common;
 /// Writes the audit log on a thread of its own, so that a slow disk delays no request. Like a watcher, it reads the
 /// changes of the whole cluster from the history. They need no queue, and are lost only if a compaction overtakes it.
 /// </summary>
-internal sealed class AuditWriter(IKvStore store, IStoreAdmin admin, AuditLog log, IAuditSink sink, TimeProvider time) : BackgroundService
+internal sealed class AuditWriter(IKvStore store, IStoreAdmin admin, AuditLog log, IAuditSink sink, TimeProvider time)
+    : BackgroundService
 {
     private const int MaxNames = 20;
     private const int LinesPerTurn = 256;
