@@ -287,14 +287,7 @@ internal sealed class LearnerActor : UntypedActor
         {
             RequireSupportedLevel(received.State.View);
             _state.Install(received.State);
-            if (
-                received.Base.Configurations[^1].Configuration is var last
-                && last.Version > _appliedConfiguration.Version
-            )
-            {
-                _appliedConfiguration = last;
-            }
-
+            _appliedConfiguration = received.Base.Configurations[^1].Configuration;
             _checksums.Record(received.Base.Through, received.Base.Hash, _state.View.Checksum);
             _progress.RecordApplied(_state.View, _node.Elapsed);
             _snapshotTrigger.OnSnapshotFinished(received.Bytes);
