@@ -37,6 +37,7 @@ public sealed class PaxosNode : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource<string> _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _released = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Task _housekeeping;
     private readonly Task _backups;
     private readonly ActorSystem _system;
@@ -89,6 +90,9 @@ public sealed class PaxosNode : IAsyncDisposable
     /// Whether the node has failed because its directory is outdated. A new start replaces the member.
     /// </summary>
     public bool IsOutdated => _context.IsOutdated;
+
+    /// <summary>Completes when a disposed node has released its directory and its peer port.</summary>
+    public Task Released => Task.WhenAll(_released.Task, _system.WhenTerminated);
 
     private bool IsLeader => _progress.Leader == _context.Self.Value;
 
@@ -166,6 +170,7 @@ public sealed class PaxosNode : IAsyncDisposable
         RecordJournalEnd();
         _directory.Dispose();
         _stopping.Dispose();
+        _released.SetResult();
     }
 
     private void StartActors(ActorSystem system, NodeStart startup)

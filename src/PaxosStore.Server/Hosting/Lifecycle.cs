@@ -152,7 +152,16 @@ internal static class Lifecycle
 
         var code = await ServeAsync(app, options, manager, logger);
         code = await StopAsync(app, manager, logger, code);
-        return code == Restart && signals.HasArrived ? Success : code;
+        if (code != Restart)
+        {
+            return code;
+        }
+
+        // The stop may have timed out, and the next start needs the directory.
+        var node = app.Services.GetRequiredService<PaxosNode>();
+        await node.DisposeAsync();
+        await node.Released;
+        return signals.HasArrived ? Success : Restart;
     }
 
     /// <summary>Returns the message of an expected startup failure, or null for any other exception.</summary>
