@@ -1,15 +1,16 @@
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Fetches a snapshot. A window of requests keeps the link busy while the host stores one piece at a time, in order. If
-/// a piece is lost or the peer falls silent, the transfer moves to the next peer. It resumes if that peer's snapshot
-/// has the same base and digest, and restarts otherwise. The time that a peer gets to read a piece doubles with each
-/// move, so that slow disks can serve too.
+/// Fetches a snapshot. A window of requests keeps the link busy while the host stores one piece at a time, in order.
+/// Peers take their snapshots at different slots, so lost pieces are first requested again from the same peer. If that
+/// brings no progress, the transfer moves to the next peer, and resumes only if that one has the same snapshot. The time
+/// that a peer gets to read a piece doubles with each move, so that slow disks can serve too.
 /// </summary>
 internal sealed class SnapshotFetch(PaxosOptions options)
 {
     private const int MaxTimeoutFactor = 16;
     private const int MaxWindowPieces = 16;
+    private const int MaxRetries = 2;
 
     // Invariant: both hold only indexes in the window, which begins at _next.
     private readonly HashSet<int> _requested = [];
@@ -20,6 +21,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     private SnapshotPiece? _first;
     private int _window = 1;
     private int _next;
+    private int _retriesLeft;
     private PendingReply? _request;
     private TimeSpan _maxWait = options.ElectionTimeout;
 
@@ -67,6 +69,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
         }
 
         _received[piece.Index] = piece;
+        _retriesLeft = MaxRetries;
         Advance(now, effects);
     }
 
@@ -98,7 +101,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
 
     public void OnPong(NodeId from, Pong m, TimeSpan now) => _request?.OnPong(from, m, now);
 
-    /// <summary>Watches the open requests. Returns true if they have failed.</summary>
+    /// <summary>Watches the open requests. Returns true if the transfer needs another peer.</summary>
     public bool Tick(TimeSpan now, Effects effects)
     {
         if (_request is null || _storing is not null)
@@ -112,9 +115,16 @@ internal sealed class SnapshotFetch(PaxosOptions options)
             return false;
         }
 
+        _requested.Clear();
+        if (_retriesLeft > 0)
+        {
+            _retriesLeft--;
+            Advance(now, effects);
+            return false;
+        }
+
         // Keep the pieces, so that a peer with the same snapshot can resume the transfer.
         IsInProgress = false;
-        _requested.Clear();
         _request = null;
         _maxWait = Min(_maxWait * 2, options.ElectionTimeout * MaxTimeoutFactor);
         return true;
@@ -152,6 +162,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
         _first = null;
         _window = 1;
         _next = 0;
+        _retriesLeft = 0;
         _request = null;
     }
 

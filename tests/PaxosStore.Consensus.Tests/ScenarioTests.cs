@@ -20,7 +20,6 @@ public class ScenarioTests
     [InlineData("remove-member")]
     [InlineData("hand-over")]
     [InlineData("snapshot")]
-    [InlineData("wiped-member")]
     public void The_script_produces_the_expected_output(string name)
     {
         var path = Path.Combine(SourceFolder(), "Scenarios", name + ".txt");

@@ -77,16 +77,29 @@ public class SnapshotFetchTests
     }
 
     [Fact]
+    public void A_link_that_loses_every_window_once_does_not_restart_the_transfer()
+    {
+        Receive(Piece(0));
+        for (var index = 1; index < Count; index++)
+        {
+            Store();
+            TakeIndexes();
+            Assert.False(_fetch.Tick(Ms(1200), _effects));
+            Assert.Contains(index, TakeIndexes());
+            Assert.Equal(index, Receive(Piece(index)));
+        }
+    }
+
+    [Fact]
     public void A_transfer_resumes_from_the_next_peer_with_the_missing_pieces()
     {
         Receive(Piece(0));
         Store();
         Receive(Piece(2));
-        Assert.False(_fetch.Tick(Ms(1199), _effects));
-        Assert.True(_fetch.Tick(Ms(1200), _effects));
+        Assert.Equal([false, false, false, true], new[] { 1199, 1200, 2400, 3600 }.Select(ms => _fetch.Tick(Ms(ms), _effects)));
         Assert.False(_fetch.IsInProgress);
 
-        _fetch.Begin(Other, Above, Ms(1210), _effects);
+        _fetch.Begin(Other, Above, Ms(3610), _effects);
 
         Assert.Equal([1, 3], TakeRequests(Other).Select(request => request.Index));
         Assert.Equal(1, Receive(Piece(1), Other));

@@ -13,7 +13,7 @@ internal sealed record StartAcceptor(Replica Replica);
 /// <summary>The node must stop; the reason is a message for the operator.</summary>
 internal sealed record NodeFailure(string Reason);
 
-/// <summary>A peer has shown that the journal went back in time.</summary>
+/// <summary>A peer has shown that the journal went back in time, or belongs to a member that was replaced.</summary>
 internal sealed record JournalOutdated;
 
 /// <summary>

@@ -163,7 +163,7 @@ internal sealed class LearnerActor : UntypedActor
         {
             // A quorum has released this member, so the change is done. The delay lets its caller get that answer.
             _node.RecordDone(_node.Newest.Version);
-            StopLater(NodeFailures.Removed(_node));
+            StopLater(HasSuccessor() ? new JournalOutdated() : NodeFailures.Removed(_node));
         }
 
         if (output.PieceToServe is { } serve)
@@ -344,7 +344,14 @@ internal sealed class LearnerActor : UntypedActor
         }
     }
 
-    private void StopLater(NodeFailure failure) =>
+    /// <summary>Returns whether another directory has replaced this one, which has now returned to its address.</summary>
+    private bool HasSuccessor()
+    {
+        var address = NodeSettings.FormatUrl(_node.Settings.AdvertisePeerUrl);
+        return _node.Newest.Members.Any(member => member.Address == address && member.Directory is not null);
+    }
+
+    private void StopLater(object failure) =>
         Context.System.Scheduler.ScheduleTellOnce(_node.Settings.ElectionTimeout, _parent, failure, Self);
 }
 

@@ -21,8 +21,11 @@ internal sealed class NodeContext
 
     private sealed record Members(
         ImmutableArray<EffectiveConfiguration> Governing,
-        ImmutableDictionary<NodeId, IActorRef[]> Routes
+        ImmutableDictionary<NodeId, Route> Routes
     );
+
+    /// <summary>The roles of a peer, at the address that a configuration of that version lists.</summary>
+    private sealed record Route(IActorRef[] Roles, long Version);
 
     private readonly TimeProvider _time;
     private readonly long _start;
@@ -51,7 +54,7 @@ internal sealed class NodeContext
         [
             new EffectiveConfiguration(Slot.Zero.Next, NodeIdentity.FirstConfiguration(settings)),
         ];
-        _members = new Members(first, ImmutableDictionary<NodeId, IActorRef[]>.Empty);
+        _members = new Members(first, ImmutableDictionary<NodeId, Route>.Empty);
     }
 
     public NodeSettings Settings { get; }
@@ -234,7 +237,7 @@ internal sealed class NodeContext
     /// <summary>Tells the proposer that the process at an address seems to have ended.</summary>
     public void OnPeerDown(Address address)
     {
-        foreach (var (peer, roles) in Volatile.Read(ref _members).Routes)
+        foreach (var (peer, (roles, _)) in Volatile.Read(ref _members).Routes)
         {
             if (roles[0].Path.Address is var route && (route.Host, route.Port) == (address.Host, address.Port))
             {
@@ -247,8 +250,8 @@ internal sealed class NodeContext
     public void Forward(object message, Role role) => _local[(int)role]?.Tell(message, ActorRefs.NoSender);
 
     /// <summary>
-    /// Returns whether a message comes from this cluster, and remembers how to answer an unknown sender. A node that
-    /// has missed a membership change may need that sender for a quorum.
+    /// Returns whether a message comes from this cluster, and remembers how to answer a sender that is unknown or has
+    /// moved. A node that has missed a membership change may need that sender for a quorum.
     /// </summary>
     public bool Accepts(PeerMessage message)
     {
@@ -262,11 +265,8 @@ internal sealed class NodeContext
             return true;
         }
 
-        if (!IsMember(message.From))
-        {
-            AddRoute(message.From, message.SenderUrl);
-        }
-        else if (Newest.Find(message.From) is { } member && Moved.AddressOf(member) != message.SenderUrl)
+        AddRoute(message.From, message.SenderUrl, message.SenderVersion);
+        if (message.SenderVersion <= Newest.Version && Newest.Find(message.From) is { } member && Moved.AddressOf(member) != message.SenderUrl)
         {
             Links?.OnOtherAddress(member, message.SenderUrl);
         }
@@ -277,14 +277,15 @@ internal sealed class NodeContext
     /// <summary>Returns whether a governing configuration lists a node.</summary>
     public bool IsMember(NodeId node) => Governing.Nodes().Contains(node);
 
-    private void AddRoute(NodeId peer, string peerUrl)
+    private void AddRoute(NodeId peer, string peerUrl, long version)
     {
         lock (_gate)
         {
             var routes = _members.Routes;
-            if (!routes.ContainsKey(peer) && routes.Count < MaxRoutes && OptionValue.ParseUrl(peerUrl) is { } url)
+            var isNewer = routes.TryGetValue(peer, out var known) ? version > known.Version : routes.Count < MaxRoutes;
+            if (isNewer && OptionValue.ParseUrl(peerUrl) is { } url)
             {
-                Volatile.Write(ref _members, _members with { Routes = routes.Add(peer, [.. RolesAt(url)]) });
+                Volatile.Write(ref _members, _members with { Routes = routes.SetItem(peer, CreateRoute(url, version)) });
             }
         }
     }
@@ -314,8 +315,17 @@ internal sealed class NodeContext
         }
     }
 
-    private PeerMessage Wrap(Message message) =>
-        new(ClusterId, Self, message) { SenderUrl = PeerMessage.NeedsSenderUrl(message) ? _peerUrl : "" };
+    private PeerMessage Wrap(Message message)
+    {
+        if (!PeerMessage.NeedsSenderUrl(message))
+        {
+            return new PeerMessage(ClusterId, Self, message);
+        }
+
+        var newest = Newest;
+        var version = newest.Find(Self)?.Address == _peerUrl ? newest.Version : 0;
+        return new PeerMessage(ClusterId, Self, message) { SenderUrl = _peerUrl, SenderVersion = version };
+    }
 
     private IActorRef? Target(Outgoing message)
     {
@@ -324,26 +334,32 @@ internal sealed class NodeContext
             return _local[(int)message.Role];
         }
 
-        return Volatile.Read(ref _members).Routes.TryGetValue(message.To, out var roles)
-            ? roles[(int)message.Role]
+        return Volatile.Read(ref _members).Routes.TryGetValue(message.To, out var route)
+            ? route.Roles[(int)message.Role]
             : null;
     }
 
-    private ImmutableDictionary<NodeId, IActorRef[]> AddRoutes(ImmutableArray<EffectiveConfiguration> configurations)
+    /// <summary>A new member may load a snapshot with former addresses, which must not replace the current ones.</summary>
+    private ImmutableDictionary<NodeId, Route> AddRoutes(ImmutableArray<EffectiveConfiguration> configurations)
     {
         var routes = _members.Routes;
-        foreach (var member in configurations.SelectMany(g => g.Configuration.Members))
+        foreach (var (_, configuration) in configurations)
         {
-            if (member.Id != Self && Uri.TryCreate(Moved.AddressOf(member), UriKind.Absolute, out var url))
+            foreach (var member in configuration.Members.Where(member => member.Id != Self))
             {
-                routes = routes.SetItem(member.Id, [.. RolesAt(url)]);
+                var isOutdated = routes.GetValueOrDefault(member.Id)?.Version > configuration.Version;
+                if (!isOutdated && Uri.TryCreate(Moved.AddressOf(member), UriKind.Absolute, out var url))
+                {
+                    routes = routes.SetItem(member.Id, CreateRoute(url, configuration.Version));
+                }
             }
         }
 
         return routes;
     }
 
-    private IEnumerable<IActorRef> RolesAt(Uri url) => Enum.GetValues<Role>().Select(role => RoleAt(url, role));
+    private Route CreateRoute(Uri url, long version) =>
+        new([.. Enum.GetValues<Role>().Select(role => RoleAt(url, role))], version);
 
     private ActorPath Root(Uri url) =>
         new RootActorPath(new Address(_provider!.DefaultAddress.Protocol, AkkaNames.SystemName, url.Host, url.Port))

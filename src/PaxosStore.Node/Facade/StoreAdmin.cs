@@ -75,26 +75,30 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
         };
     }
 
-    public ValueTask RemoveMemberAsync(ulong id, CancellationToken cancellationToken, Author? author = null) =>
-        ChangeAsync(
-            (current, isRetry) =>
+    public ValueTask RemoveMemberAsync(ulong id, CancellationToken cancellationToken, Author? author = null)
+    {
+        Member? removed = null;
+        return ChangeAsync(
+            (current, _) =>
             {
-                if (isRetry && current.Find(new NodeId(id)) is null)
+                // The member is not gone if it has replaced itself meanwhile.
+                if (removed is not null && !current.Members.Any(m => m.Id == removed.Id || m.Address == removed.Address))
                 {
                     return null;
                 }
 
-                var member = Find(current, id);
-                if (current.Voters is [var last] && last == member.Id)
+                removed = Find(current, id);
+                if (current.Voters is [var last] && last == removed.Id)
                 {
                     throw new KvException(KvErrorCode.UnhealthyCluster);
                 }
 
-                return current.Members.Where(m => m.Id != member.Id);
+                return current.Members.Where(m => m.Id != removed.Id);
             },
             author,
             cancellationToken
         );
+    }
 
     public ValueTask UpdateMemberAsync(
         ulong id,

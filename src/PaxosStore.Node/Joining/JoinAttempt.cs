@@ -44,7 +44,7 @@ internal sealed class JoinAttempt
     // The latest answer of each peer, or null before its first.
     private readonly SortedDictionary<string, JoinAnswer?> _answers = new(StringComparer.Ordinal);
 
-    // The clusters that have a place for this node or a member among the configured peers.
+    // The clusters that this node may belong to; see IsRelated.
     private readonly HashSet<ulong> _clusters = [];
     private TimeSpan? _startedAt;
     private TimeSpan _lastPeerAddedAt;
@@ -139,7 +139,7 @@ internal sealed class JoinAttempt
             return;
         }
 
-        if (answer.Verdict != JoinVerdict.NotMember || _configured.Contains(answer.PeerUrl))
+        if (IsRelated(answer, cluster.Newest))
         {
             _clusters.Add(cluster.Id);
             foreach (var member in cluster.Newest.Members)
@@ -180,6 +180,20 @@ internal sealed class JoinAttempt
         string[] missing = silent.Any() ? [$"no answer yet from {string.Join(", ", silent)}"] : [];
         return string.Join("; ", missing.Concat(reasons.Distinct()));
     }
+
+    /// <summary>
+    /// Returns whether this node may belong to the cluster of an answer. A caller's place that no directory has claimed
+    /// may be a typing error, so it counts only for a node that knows no other peer.
+    /// </summary>
+    private bool IsRelated(JoinAnswer answer, Configuration members) =>
+        _configured.Contains(answer.PeerUrl)
+        || (
+            answer.Verdict != JoinVerdict.NotMember
+            && members.Members.Any(member =>
+                _configured.Contains(member.Address)
+                || (member.Address == _request.PeerUrl && (member.Directory is not null || _configured.IsEmpty))
+            )
+        );
 
     private string Explain(JoinRequest other)
     {
@@ -234,16 +248,28 @@ internal sealed class JoinAttempt
         // A peer that has just become known gets time to object: it may hear the member that this node would replace.
         _refusedSince = null;
         return HasConsent(answers) && now - _lastPeerAddedAt >= _options.ElectionTimeout
-            ? Ask(now, answers[0].Cluster!.Newest.Version)
+            ? RequestChange(answers[0].Cluster!, now)
             : Ask(now);
     }
 
-    /// <summary>Returns the recent answers of the members that know the newest configuration.</summary>
+    /// <summary>The version identifies a configuration only within its cluster, so no other cluster gets it.</summary>
+    private JoinStep.Ask RequestChange(ClusterOutline cluster, TimeSpan now) =>
+        new(
+            _request with { SentAt = now, AgreedVersion = cluster.Newest.Version },
+            [.. _answers.Where(peer => peer.Value?.Cluster?.Id == cluster.Id).Select(peer => peer.Key)]
+        );
+
+    /// <summary>
+    /// Returns the recent answers of the members that know the newest configuration. Survivors of a former cluster may
+    /// answer too, so the cluster of the configured peers comes first, and then one that has a leader.
+    /// </summary>
     private List<JoinAnswer> GetCurrentAnswers(TimeSpan now) =>
         Answers
             .Where(a => a.Cluster is not null && IsRecent(a, now))
-            .GroupBy(a => (a.Cluster!.Newest.Version, a.Cluster.Id))
-            .MaxBy(group => group.Key)
+            .GroupBy(a => a.Cluster!.Id)
+            .MaxBy(cluster => (cluster.Any(a => _configured.Contains(a.PeerUrl)), cluster.Any(a => a.Verdict != JoinVerdict.Undecided), cluster.Key))
+            ?.GroupBy(a => a.Cluster!.Newest.Version)
+            .MaxBy(version => version.Key)
             ?.ToList()
         ?? [];
 
@@ -262,6 +288,6 @@ internal sealed class JoinAttempt
         return consenting >= members.QuorumSize && !answers.Exists(a => a.Verdict == JoinVerdict.Occupied);
     }
 
-    private JoinStep.Ask Ask(TimeSpan now, long? agreedVersion = null) =>
-        new(_request with { SentAt = now, FoundingRound = _round, AgreedVersion = agreedVersion }, [.. _answers.Keys]);
+    private JoinStep.Ask Ask(TimeSpan now) =>
+        new(_request with { SentAt = now, FoundingRound = _round }, [.. _answers.Keys]);
 }

@@ -280,9 +280,13 @@ internal static class StartDecision
         StartFlags flags
     )
     {
-        var self = log.Members.Find(former.Node.Self);
-        var peers = log.Members.Members.Where(member => member != self).ToList();
-        if (!flags.JoinsByUrl && !peers.Exists(peer => peer.Kind == MemberKind.Voter))
+        var members = log.LatestSeen;
+        var self = members.Find(former.Node.Self);
+        var peers = members.Members.Where(member => member != self).ToList();
+
+        // A start that was interrupted while it moved the data aside has its place already, and its peers will call.
+        var wasInterrupted = disk is { Joining.Founding: null, Journal.Exists: false, HasSnapshotFiles: false };
+        if (!flags.JoinsByUrl && !wasInterrupted && !peers.Exists(peer => peer.Kind == MemberKind.Voter))
         {
             return null;
         }

@@ -14,6 +14,9 @@ internal sealed record PeerMessage(ulong ClusterId, NodeId From, Message Message
     /// <summary>The sender's peer URL, for a member that has not heard of it. Empty if omitted.</summary>
     public string SenderUrl { get; init; } = "";
 
+    /// <summary>The version of the sender's newest configuration if that lists the URL, and 0 otherwise.</summary>
+    public long SenderVersion { get; init; }
+
     /// <summary>The encoded message, kept after the first use because the message may go to several nodes.</summary>
     internal byte[]? Encoded { get; set; }
 

@@ -266,6 +266,34 @@ public sealed class JoinTests
         Assert.IsType<JoinStep.GiveUp>(Run(attempt));
     }
 
+    [Fact]
+    public void A_place_that_another_cluster_has_added_by_mistake_keeps_no_founder_from_its_own()
+    {
+        var other = Voters("d", "e");
+        other = other.With([.. other.Members, new Member(NewId, MemberKind.Candidate, "url-a")], 1);
+        RunMembers(other, "de", policy => policy with { ClusterId = 8, Leader = Id("d") });
+        RunEmpty("b", "c");
+        var attempt = Attempt(First, "b", "c");
+        attempt.AddPeer("url-d", _now);
+
+        Assert.IsType<JoinStep.Found>(Run(attempt));
+        Assert.Empty(_changes);
+    }
+
+    [Fact]
+    public void A_survivor_of_a_former_cluster_does_not_delay_a_replacement()
+    {
+        var former = new Configuration(7, Configuration.DefaultAlpha, Voters("a", "b", "c", "d").Members);
+        RunMembers(former, "d", policy => policy with { ClusterId = 8, Leader = null });
+        RunMembers(Voters("a", "b", "c"), "ab");
+        var attempt = Attempt(Founder);
+        attempt.AddPeer("url-d", _now);
+
+        Run(attempt);
+
+        Assert.Equal(Id("c"), _changes[0].Previous?.Id);
+    }
+
     private static NodeId Id(string name) => new((ulong)(name[0] - 'a' + 1));
 
     private static Configuration Voters(params string[] names) =>

@@ -143,6 +143,60 @@ public sealed class HealingScenarios
         Assert.Contains(changes[3].Author.User, Three[1..]);
     }
 
+    [Fact]
+    public async Task A_member_joins_through_a_snapshot_that_lists_former_addresses()
+    {
+        await using var fleet = await Fleet.FormAsync("snapshot-count = 200", "a");
+        await fleet.FillUntilTruncatedAsync("a");
+        await fleet.StopAsync("a");
+        fleet.Move("a");
+        fleet.Start("a", ["a"], adjust: settings => settings with { MembersMoved = true });
+        await fleet.ReadyAsync("a");
+
+        await fleet.JoinAsync("b", via: "a");
+
+        await fleet.VotesAsync("b", voters: 2);
+    }
+
+    [Fact]
+    public async Task A_voter_forms_a_quorum_with_a_member_that_moved_while_it_was_down()
+    {
+        await using var fleet = await Fleet.FormAsync("", Three);
+        await fleet.StopAsync("c");
+        await fleet.StopAsync("b");
+        fleet.Move("b");
+        await fleet.StopAsync("a");
+        Array.ForEach(["a", "b"], name => fleet.Start(name, Three, adjust: s => s with { MembersMoved = true }));
+        await fleet.ReadyAsync("b");
+        await fleet.PutAsync("b", "k", "v");
+        await fleet.StopAsync("a");
+
+        fleet.Start("c", Three);
+
+        await fleet.ReadyAsync("c");
+        Assert.Equal("v", fleet.Local("c", "k"));
+    }
+
+    [Fact]
+    public async Task A_directory_that_returns_after_it_was_replaced_is_outdated()
+    {
+        await using var fleet = await Fleet.FormAsync("", Three);
+        await fleet.StopAsync("c");
+        var volume = fleet.DirectoryOf("c") + ".unmounted";
+        Directory.Move(fleet.DirectoryOf("c"), volume);
+        fleet.Start("c", Three);
+        await fleet.VotesAsync("c", voters: 3);
+        await WipeAsync(fleet, "c");
+        Directory.Move(volume, fleet.DirectoryOf("c"));
+
+        fleet.Start("c", Three);
+        Assert.Contains("replaces itself", await fleet.FailureAsync("c"), StringComparison.Ordinal);
+        await fleet.StopAsync("c");
+        fleet.Start("c", Three);
+
+        await fleet.VotesAsync("c", voters: 3);
+    }
+
     /// <summary>Two members swap their addresses, and the third is no founder, so only the log names it.</summary>
     [Fact]
     public async Task Members_that_all_have_new_addresses_meet_again()

@@ -78,6 +78,13 @@ internal sealed partial class ProtocolChecker
                 continue;
             }
 
+            // Otherwise a host could replace itself again and again.
+            var earlier = _governing.SelectMany(g => g.Configuration.Members);
+            Check(
+                !next.Members.Any(m => m.Directory is not null && earlier.Any(e => e.Directory == m.Directory && e.Id != m.Id)),
+                "directory named twice",
+                $"{next}"
+            );
             _changes[_watermark.Number] = next;
             _governing.Add(new EffectiveConfiguration(_watermark + next.Alpha, next));
         }

@@ -9,17 +9,17 @@ internal sealed partial class ProtocolChecker
     private readonly Dictionary<ulong, Configuration> _requestedChanges = [];
     private readonly Dictionary<Ballot, Slot> _ownFirst = [];
 
-    /// <summary>
-    /// Configurations that may still become the newest: requested or proposed, with a higher version.
-    /// </summary>
-    public IEnumerable<Configuration> Pending =>
+    /// <summary>Gets the configurations that a leader has proposed, and that may still become the newest.</summary>
+    public IEnumerable<Configuration> Proposed =>
         _slots
             .Skip((int)(_watermark - _origin))
             .SelectMany(s => s.Proposals)
             .Select(p => p.Value.Next)
             .OfType<Configuration>()
-            .Concat(_requestedChanges.Values)
             .Where(c => c.Version > Newest.Version);
+
+    /// <summary>Gets the configurations that somebody has requested, and that may still become the newest.</summary>
+    public IEnumerable<Configuration> Requested => _requestedChanges.Values.Where(c => c.Version > Newest.Version);
 
     /// <summary>
     /// Gets the number of membership changes in the log that took effect, and the number that were stale.
@@ -42,6 +42,9 @@ internal sealed partial class ProtocolChecker
 
     /// <summary>Notes a change that an operator requests.</summary>
     public void OnChangeRequested(Configuration next) => _requestedChanges[next.Change] = next;
+
+    /// <summary>Returns whether a node has ever been the only voter.</summary>
+    public bool WasSoleVoter(NodeId node) => _governing.Any(g => g.Configuration.Voters.SequenceEqual([node]));
 
     /// <summary>Returns whether a node has been a voter since the cluster was founded.</summary>
     public bool WasAlwaysVoter(NodeId node) => _governing.All(g => g.Configuration.IsVoter(node));
@@ -92,6 +95,12 @@ internal sealed partial class ProtocolChecker
             $"{next} at {slot} under {m.Ballot}"
         );
         OnCalledDone(next.Version - 1);
+        var answered = GetNodeMask(n => n.MinLag.ContainsKey(m.Ballot)) | (1UL << ((int)m.Ballot.Node.Value - 1));
+        Check(
+            BitOperations.PopCount(answered & GetVoterMask(next)) >= next.QuorumSize,
+            "change leaves no quorum",
+            $"too few voters of {next} have answered {m.Ballot}"
+        );
         foreach (var voter in next.Voters.Where(v => !before.Configuration!.IsVoter(v)))
         {
             var hasAnswered = _nodes[(int)voter.Value - 1].MinLag.TryGetValue(m.Ballot, out var behind);

@@ -50,6 +50,7 @@ internal sealed partial class Simulation
         }
 
         _healed = true;
+        KeepOnlyMajorityOfHosts();
         _network.StopFaults();
         _operator?.Stop();
         foreach (var node in _nodes.Where(n => n.Identity is not null))
@@ -80,7 +81,7 @@ internal sealed partial class Simulation
         var r = new SplitMix(Plan.Mix(_plan.Seed, 9));
         var order = _nodes.Select(_ => r.Next()).ToArray();
         var takesAll = r.Below(3) == 0;
-        var members = _checker.SinceDone.Concat(_checker.Pending).SelectMany(c => c.Members);
+        var members = _checker.SinceDone.Concat(_checker.Proposed).SelectMany(c => c.Members);
         var core = Mask(members.Where(m => m.Kind == MemberKind.Candidate && !_guarantees.IsLost(m)));
         foreach (var voters in _guarantees.VoterSets)
         {
@@ -162,6 +163,7 @@ internal sealed partial class Simulation
             return;
         }
 
+        KeepOnlyMajorityOfHosts();
         var began = _now;
         _workload.BeginProbe(ProbeHome());
         RunWhileApplying((_plan.Rest == Frozen.Slow ? 60 : 20) * Plan.ElectionTimeout, () => _workload.ProbeDone);

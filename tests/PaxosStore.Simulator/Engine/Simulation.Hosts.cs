@@ -138,13 +138,11 @@ internal sealed partial class Simulation
         var isFounder = host.Index < _plan.Voters;
         var request = new JoinRequest("token", host.Name, host.Address, host.Directory, ++_runs)
         {
-            Founding = isFounder && !host.HasDamagedData ? Founding : null,
+            Founding = isFounder && host.FormerPeers is null ? Founding : null,
             AllowsChange = true,
             WantsToBeAdded = !isFounder && JoinsByItself(host),
         };
-
-        // A sole founder whose data is damaged finds the later members in that data.
-        var peers = _hosts.Take(host.HasDamagedData ? _plan.Hosts : _plan.Voters).Select(peer => peer.Address);
+        var peers = _hosts.Take(_plan.Voters).Select(peer => peer.Address).Concat(host.FormerPeers ?? []);
         return new JoinAttempt(request, peers, _plan.Options) { ListenTime = 3 * _plan.Options.HeartbeatInterval };
     }
 
@@ -364,19 +362,47 @@ internal sealed partial class Simulation
         }
 
         _wipedBeforeFounding.Add(host);
-        ReplaceDirectory(host, downFor, isDamaged: false);
+        ReplaceDirectory(host, downFor, formerPeers: null);
     }
 
-    private void ReplaceDirectory(Host host, long downFor, bool isDamaged)
+    private void ReplaceDirectory(Host host, long downFor, IReadOnlyList<string>? formerPeers)
     {
         _guarantees.OnLost(host.Directory);
         host.Member = null;
         host.Directory = ++_lastDirectory;
-        host.HasDamagedData = isDamaged;
+        host.FormerPeers = formerPeers;
         StopAttempt(host, downFor);
     }
 
     // Liveness.
+
+    /// <summary>
+    /// Sometimes stops the voters that the guarantees don't need for good, and restarts the others. The founders must
+    /// all have entered, and an old image must be noticed first.
+    /// </summary>
+    private void KeepOnlyMajorityOfHosts()
+    {
+        var isFormed = HasHosts && _checker.Newest.Members.Length == _plan.Hosts && _checker.Chosen > 0;
+        if (!isFormed || !_guarantees.Hold || _nodes.Any(n => n is { HasOldImage: true, Retired: false }) || _faultRandom.Below(2) == 0)
+        {
+            return;
+        }
+
+        var core = DrawCore();
+        foreach (var node in _hosts.Select(host => host.Member).OfType<SimNode>().Where(n => !n.Retired))
+        {
+            if ((core & Bit(node.Id)) == 0 && _checker.Newest.IsVoter(node.Id))
+            {
+                _core &= ~Bit(node.Id);
+                Retire(node);
+            }
+            else if (node.Up)
+            {
+                Die(node);
+                Start(node);
+            }
+        }
+    }
 
     /// <summary>Checks that each host gets a voter again. Returns false if the run has no node left for one.</summary>
     private bool CheckHostsHeal()
@@ -402,7 +428,6 @@ internal sealed partial class Simulation
     private bool AreHostsHealed() =>
         _checker.DoneVersion == _checker.Newest.Version
         && _checker.Newest.Members.Length == _plan.Hosts
-        && _hosts.All(host =>
-            host.Member is { Up: true, HasOldImage: false } member && _checker.Newest.IsVoter(member.Id)
+        && _hosts.All(host => host.Member is { HasOldImage: false } member && (member.Up || member.Retired) && _checker.Newest.IsVoter(member.Id)
         );
 }

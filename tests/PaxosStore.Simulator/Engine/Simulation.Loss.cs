@@ -100,10 +100,17 @@ internal sealed partial class Simulation
             throw new ViolationException("damage unnoticed", $"n{node.Index + 1} starts with {outcome}");
         }
 
+        if (outcome is StartRefusal && !_checker.WasSoleVoter(node.Id))
+        {
+            throw new ViolationException("start refused", $"n{node.Index + 1}: {outcome}");
+        }
+
         Retire(node);
         if (HasHosts)
         {
-            ReplaceDirectory(_hostOf[node.Index], downFor, isDamaged: true);
+            // After a refusal the operator gives the member --join.
+            var peers = (outcome as StartPlan)?.FormerPeers ?? [.. _hosts.Select(host => host.Address)];
+            ReplaceDirectory(_hostOf[node.Index], downFor, peers);
         }
     }
 

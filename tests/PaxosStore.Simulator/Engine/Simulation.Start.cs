@@ -114,7 +114,7 @@ internal sealed partial class Simulation
     /// </summary>
     private void Join(SimNode node)
     {
-        if (node.Identity is not null || _checker.Pending.Append(_checker.Newest).All(c => c.Find(node.Id) is null))
+        if (node.Identity is not null || _checker.Proposed.Append(_checker.Newest).All(c => c.Find(node.Id) is null))
         {
             return;
         }

@@ -250,7 +250,9 @@ internal sealed partial class Simulation
         }
 
         var message = e.Message!;
-        if (IsHeldBack(node, e.Role, message) || !Accepts(node, e.From, message))
+
+        // The operator's last requests get lost, so that only the changes that have begun need a majority.
+        if ((_healed && !HasHosts && message is Reconfigure) || IsHeldBack(node, e.Role, message) || !Accepts(node, e.From, message))
         {
             return;
         }

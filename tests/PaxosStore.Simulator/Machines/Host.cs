@@ -19,8 +19,8 @@ internal sealed class Host(int index)
     /// <summary>Gets or sets the ID of the directory on the disk.</summary>
     public ulong Directory { get; set; }
 
-    /// <summary>Gets or sets whether the disk holds damaged data, so that the host founds no cluster.</summary>
-    public bool HasDamagedData { get; set; }
+    /// <summary>Gets or sets the peers that damaged data on the disk lists, or null if the disk holds none.</summary>
+    public IReadOnlyList<string>? FormerPeers { get; set; }
 
     /// <summary>Gets or sets the attempt of the process that runs on the empty disk, if one runs.</summary>
     public JoinAttempt? Attempt { get; set; }
