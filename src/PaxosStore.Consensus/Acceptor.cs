@@ -155,17 +155,12 @@ public sealed partial class Acceptor
             _ => false,
         };
 
-    /// <summary>Advances the timers, and reports the journal's position to the other voters.</summary>
+    /// <summary>Advances the timers, and reports the journal's position to the voters.</summary>
     public Effects Tick(TimeSpan now)
     {
         _effects.Clear();
         Positions.Tick(_effects);
-        var voters = Configurations.Voters();
-        if (_promisedBallot > Ballot.None && voters.Contains(_self))
-        {
-            Positions.Report(voters, now, _options.HeartbeatInterval / 2, _effects);
-        }
-
+        Positions.Report(Configurations.Voters(), now, _options.HeartbeatInterval / 2, _effects);
         return _effects;
     }
 

@@ -45,7 +45,10 @@ internal sealed class JournalPositions(NodeId self, ulong run)
         }
     }
 
-    /// <summary>Reports to the voters that have not confirmed the current position, once per interval.</summary>
+    /// <summary>
+    /// Reports to the voters that have not confirmed the current position, once per interval. A node without a vote
+    /// reports only its start, because an old copy may not know that it has got one.
+    /// </summary>
     public void Report(ImmutableArray<NodeId> voters, TimeSpan now, TimeSpan interval, Effects effects)
     {
         if (now < _nextReportAt)
@@ -54,11 +57,12 @@ internal sealed class JournalPositions(NodeId self, ulong run)
         }
 
         _nextReportAt = now + interval;
+        var position = voters.Contains(self) ? _lastWrite : _start;
         foreach (var voter in voters)
         {
-            if (voter != self && _lastWrite > _receipts.GetValueOrDefault(voter))
+            if (voter != self && position > _receipts.GetValueOrDefault(voter, -1))
             {
-                effects.Send(voter, Role.Acceptor, new JournalReport(run, _start, _lastWrite));
+                effects.Send(voter, Role.Acceptor, new JournalReport(run, _start, position));
             }
         }
     }

@@ -12,12 +12,12 @@ internal sealed class PendingReply(PaxosOptions options, NodeId peer, TimeSpan d
     private readonly TimeSpan _dueAt = dueAt;
     private TimeSpan _pingAt = dueAt;
     private TimeSpan _heardAt = dueAt;
-    private bool _isLost;
 
-    public NodeId Peer => peer;
+    /// <summary>Gets whether the peer is alive, and its reply will not come.</summary>
+    public bool IsLost { get; private set; }
 
     /// <summary>Returns whether the reply is lost, or the peer has been silent for an election timeout.</summary>
-    public bool HasFailed(TimeSpan now) => _isLost || now - _heardAt >= options.ElectionTimeout;
+    public bool HasFailed(TimeSpan now) => IsLost || now - _heardAt >= options.ElectionTimeout;
 
     public void Tick(TimeSpan now, Effects effects)
     {
@@ -36,7 +36,7 @@ internal sealed class PendingReply(PaxosOptions options, NodeId peer, TimeSpan d
         if (from == peer && m.SentAt >= _dueAt)
         {
             _heardAt = now;
-            _isLost |= m.IsOrdered;
+            IsLost |= m.IsOrdered;
         }
     }
 }

@@ -3,8 +3,8 @@ namespace PaxosStore.Consensus;
 /// <summary>
 /// Fetches a snapshot. A window of requests keeps the link busy while the host stores one piece at a time, in order.
 /// Peers take their snapshots at different slots, so lost pieces are first requested again from the same peer. If that
-/// brings no progress, the transfer moves to the next peer, and resumes only if that one has the same snapshot. The time
-/// that a peer gets to read a piece doubles with each move, so that slow disks can serve too.
+/// brings no progress or the peer is silent, the transfer moves to the next peer, and resumes only if that one has the
+/// same snapshot. The time that a peer gets to read a piece doubles with each move, so that slow disks can serve too.
 /// </summary>
 internal sealed class SnapshotFetch(PaxosOptions options)
 {
@@ -116,7 +116,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
         }
 
         _requested.Clear();
-        if (_retriesLeft > 0)
+        if (_request.IsLost && _retriesLeft > 0)
         {
             _retriesLeft--;
             Advance(now, effects);

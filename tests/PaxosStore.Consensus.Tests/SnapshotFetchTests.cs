@@ -84,7 +84,8 @@ public class SnapshotFetchTests
         {
             Store();
             TakeIndexes();
-            Assert.False(_fetch.Tick(Ms(1200), _effects));
+            _fetch.OnPong(Peer, new Pong(Ms(600), Role.Learner), Ms(600));
+            Assert.False(_fetch.Tick(Ms(700), _effects));
             Assert.Contains(index, TakeIndexes());
             Assert.Equal(index, Receive(Piece(index)));
         }
@@ -96,10 +97,11 @@ public class SnapshotFetchTests
         Receive(Piece(0));
         Store();
         Receive(Piece(2));
-        Assert.Equal([false, false, false, true], new[] { 1199, 1200, 2400, 3600 }.Select(ms => _fetch.Tick(Ms(ms), _effects)));
+        Assert.False(_fetch.Tick(Ms(1199), _effects));
+        Assert.True(_fetch.Tick(Ms(1200), _effects));
         Assert.False(_fetch.IsInProgress);
 
-        _fetch.Begin(Other, Above, Ms(3610), _effects);
+        _fetch.Begin(Other, Above, Ms(1210), _effects);
 
         Assert.Equal([1, 3], TakeRequests(Other).Select(request => request.Index));
         Assert.Equal(1, Receive(Piece(1), Other));

@@ -344,7 +344,9 @@ internal sealed class LearnerActor : UntypedActor
         }
     }
 
-    /// <summary>Returns whether another directory has replaced this one, which has now returned to its address.</summary>
+    /// <summary>
+    /// Returns whether another directory has replaced this one, which has now returned to its address.
+    /// </summary>
     private bool HasSuccessor()
     {
         var address = NodeSettings.FormatUrl(_node.Settings.AdvertisePeerUrl);

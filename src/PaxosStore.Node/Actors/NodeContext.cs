@@ -266,7 +266,11 @@ internal sealed class NodeContext
         }
 
         AddRoute(message.From, message.SenderUrl, message.SenderVersion);
-        if (message.SenderVersion <= Newest.Version && Newest.Find(message.From) is { } member && Moved.AddressOf(member) != message.SenderUrl)
+        if (
+            message.SenderVersion <= Newest.Version
+            && Newest.Find(message.From) is { } member
+            && Moved.AddressOf(member) != message.SenderUrl
+        )
         {
             Links?.OnOtherAddress(member, message.SenderUrl);
         }
@@ -285,7 +289,13 @@ internal sealed class NodeContext
             var isNewer = routes.TryGetValue(peer, out var known) ? version > known.Version : routes.Count < MaxRoutes;
             if (isNewer && OptionValue.ParseUrl(peerUrl) is { } url)
             {
-                Volatile.Write(ref _members, _members with { Routes = routes.SetItem(peer, CreateRoute(url, version)) });
+                Volatile.Write(
+                    ref _members,
+                    _members with
+                    {
+                        Routes = routes.SetItem(peer, CreateRoute(url, version)),
+                    }
+                );
             }
         }
     }
@@ -339,7 +349,9 @@ internal sealed class NodeContext
             : null;
     }
 
-    /// <summary>A new member may load a snapshot with former addresses, which must not replace the current ones.</summary>
+    /// <summary>
+    /// A new member may load a snapshot with former addresses, which must not replace the current ones.
+    /// </summary>
     private ImmutableDictionary<NodeId, Route> AddRoutes(ImmutableArray<EffectiveConfiguration> configurations)
     {
         var routes = _members.Routes;

@@ -82,7 +82,10 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
             (current, _) =>
             {
                 // The member is not gone if it has replaced itself meanwhile.
-                if (removed is not null && !current.Members.Any(m => m.Id == removed.Id || m.Address == removed.Address))
+                if (
+                    removed is not null
+                    && !current.Members.Any(m => m.Id == removed.Id || m.Address == removed.Address)
+                )
                 {
                     return null;
                 }

@@ -255,7 +255,11 @@ internal sealed class JoinAttempt
     /// <summary>The version identifies a configuration only within its cluster, so no other cluster gets it.</summary>
     private JoinStep.Ask RequestChange(ClusterOutline cluster, TimeSpan now) =>
         new(
-            _request with { SentAt = now, AgreedVersion = cluster.Newest.Version },
+            _request with
+            {
+                SentAt = now,
+                AgreedVersion = cluster.Newest.Version,
+            },
             [.. _answers.Where(peer => peer.Value?.Cluster?.Id == cluster.Id).Select(peer => peer.Key)]
         );
 
@@ -267,7 +271,13 @@ internal sealed class JoinAttempt
         Answers
             .Where(a => a.Cluster is not null && IsRecent(a, now))
             .GroupBy(a => a.Cluster!.Id)
-            .MaxBy(cluster => (cluster.Any(a => _configured.Contains(a.PeerUrl)), cluster.Any(a => a.Verdict != JoinVerdict.Undecided), cluster.Key))
+            .MaxBy(cluster =>
+                (
+                    cluster.Any(a => _configured.Contains(a.PeerUrl)),
+                    cluster.Any(a => a.Verdict != JoinVerdict.Undecided),
+                    cluster.Key
+                )
+            )
             ?.GroupBy(a => a.Cluster!.Newest.Version)
             .MaxBy(version => version.Key)
             ?.ToList()

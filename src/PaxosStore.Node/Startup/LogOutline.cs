@@ -60,7 +60,11 @@ internal sealed class LogOutline
 
     /// <summary>The configuration with the highest version, even if it is not known to be chosen.</summary>
     public Configuration LatestSeen =>
-        _values.Values.Select(value => value.Next).OfType<Configuration>().Prepend(Members).MaxBy(next => next.Version)!;
+        _values
+            .Values.Select(value => value.Next)
+            .OfType<Configuration>()
+            .Prepend(Members)
+            .MaxBy(next => next.Version)!;
 
     /// <summary>Whether the node has seen a membership change, chosen or not.</summary>
     public bool MembersMayHaveChanged { get; }

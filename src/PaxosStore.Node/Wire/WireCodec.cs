@@ -15,7 +15,13 @@ internal static class WireCodec
 {
     public static WirePeerMessage ToWire(PeerMessage m)
     {
-        var wire = new WirePeerMessage { Cluster = m.ClusterId, From = m.From.Value, SenderUrl = m.SenderUrl, SenderVersion = m.SenderVersion };
+        var wire = new WirePeerMessage
+        {
+            Cluster = m.ClusterId,
+            From = m.From.Value,
+            SenderUrl = m.SenderUrl,
+            SenderVersion = m.SenderVersion,
+        };
         switch (m.Message)
         {
             case Prepare b:
@@ -200,7 +206,12 @@ internal static class WireCodec
     /// <exception cref="InvalidDataException">
     /// The message has no body, or one that this version does not know.
     /// </exception>
-    public static PeerMessage FromWire(WirePeerMessage wire) => new(wire.Cluster, new NodeId(wire.From), Body(wire)) { SenderUrl = wire.SenderUrl, SenderVersion = wire.SenderVersion };
+    public static PeerMessage FromWire(WirePeerMessage wire) =>
+        new(wire.Cluster, new NodeId(wire.From), Body(wire))
+        {
+            SenderUrl = wire.SenderUrl,
+            SenderVersion = wire.SenderVersion,
+        };
 
     private static Message Body(WirePeerMessage w) =>
         w.BodyCase switch

@@ -37,5 +37,9 @@ internal sealed class Guarantees(ProtocolChecker log)
 
     /// <summary>A lost candidate counts as a voter, because the leader may promote it on its last answer.</summary>
     private Member[] GetVoters(Configuration configuration) =>
-        [.. configuration.Members.Where(m => m.Kind == MemberKind.Voter || (m.Kind == MemberKind.Candidate && IsLost(m)))];
+        [
+            .. configuration.Members.Where(m =>
+                m.Kind == MemberKind.Voter || (m.Kind == MemberKind.Candidate && IsLost(m))
+            ),
+        ];
 }

@@ -81,7 +81,9 @@ internal sealed partial class ProtocolChecker
             // Otherwise a host could replace itself again and again.
             var earlier = _governing.SelectMany(g => g.Configuration.Members);
             Check(
-                !next.Members.Any(m => m.Directory is not null && earlier.Any(e => e.Directory == m.Directory && e.Id != m.Id)),
+                !next.Members.Any(m =>
+                    m.Directory is not null && earlier.Any(e => e.Directory == m.Directory && e.Id != m.Id)
+                ),
                 "directory named twice",
                 $"{next}"
             );

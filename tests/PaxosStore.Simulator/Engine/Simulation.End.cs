@@ -61,7 +61,7 @@ internal sealed partial class Simulation
             {
                 Repair(node);
             }
-            else
+            else if (!HasHosts)
             {
                 Freeze(node);
             }

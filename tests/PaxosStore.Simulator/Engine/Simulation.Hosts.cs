@@ -383,7 +383,12 @@ internal sealed partial class Simulation
     private void KeepOnlyMajorityOfHosts()
     {
         var isFormed = HasHosts && _checker.Newest.Members.Length == _plan.Hosts && _checker.Chosen > 0;
-        if (!isFormed || !_guarantees.Hold || _nodes.Any(n => n is { HasOldImage: true, Retired: false }) || _faultRandom.Below(2) == 0)
+        if (
+            !isFormed
+            || !_guarantees.Hold
+            || _nodes.Any(n => n is { HasOldImage: true, Retired: false })
+            || _faultRandom.Below(2) == 0
+        )
         {
             return;
         }
@@ -428,6 +433,9 @@ internal sealed partial class Simulation
     private bool AreHostsHealed() =>
         _checker.DoneVersion == _checker.Newest.Version
         && _checker.Newest.Members.Length == _plan.Hosts
-        && _hosts.All(host => host.Member is { HasOldImage: false } member && (member.Up || member.Retired) && _checker.Newest.IsVoter(member.Id)
+        && _hosts.All(host =>
+            host.Member is { HasOldImage: false } member
+            && (member.Up || member.Retired)
+            && _checker.Newest.IsVoter(member.Id)
         );
 }

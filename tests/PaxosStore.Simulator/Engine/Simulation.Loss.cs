@@ -137,7 +137,7 @@ internal sealed partial class Simulation
     }
 
     /// <summary>Returns whether to drop a message because its receiver has not heard of its old image.</summary>
-    private bool IsHeldBack(SimNode node, Role role, Message message)
+    private bool IsHeldBack(SimNode node, int from, Role role, Message message)
     {
         if (!node.HasOldImage || node.HasHeardOfOldImage || role == Role.Facade)
         {
@@ -149,11 +149,17 @@ internal sealed partial class Simulation
             return role == Role.Acceptor ? message is not (Learned or Installed) : message is not Configured;
         }
 
-        node.HasHeardOfOldImage =
-            HasStarted(node, role)
-            && receipt.Member == node.Id
-            && receipt.Run != node.Run
-            && receipt.Position > node.StartPosition;
+        if (!HasStarted(node, role) || receipt.Member != node.Id)
+        {
+            return false;
+        }
+
+        if (receipt.Run == node.Run)
+        {
+            node.ConfirmedBy.Add(from);
+        }
+
+        node.HasHeardOfOldImage = !node.ConfirmedBy.Contains(from) && receipt.Position > node.StartPosition;
         return false;
     }
 

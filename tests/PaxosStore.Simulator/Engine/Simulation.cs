@@ -252,7 +252,11 @@ internal sealed partial class Simulation
         var message = e.Message!;
 
         // The operator's last requests get lost, so that only the changes that have begun need a majority.
-        if ((_healed && !HasHosts && message is Reconfigure) || IsHeldBack(node, e.Role, message) || !Accepts(node, e.From, message))
+        if (
+            (_healed && !HasHosts && message is Reconfigure)
+            || IsHeldBack(node, e.From, e.Role, message)
+            || !Accepts(node, e.From, message)
+        )
         {
             return;
         }

@@ -306,6 +306,10 @@ internal sealed class Clients : IWorkload
             {
                 FinishRead(client, node);
             }
+            else if (usesThisProcess)
+            {
+                client.SentTo = null;
+            }
         }
     }
 

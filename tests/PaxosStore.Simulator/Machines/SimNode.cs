@@ -67,6 +67,9 @@ internal sealed class SimNode
     /// <summary>Gets or sets whether this process has received a receipt that reveals the old image.</summary>
     public bool HasHeardOfOldImage { get; set; }
 
+    /// <summary>Gets the peers that have confirmed the position of this process, and so can't tell any more.</summary>
+    public HashSet<int> ConfirmedBy { get; } = [];
+
     /// <summary>Gets the position of the journal when this process started.</summary>
     public long StartPosition { get; private set; }
 
@@ -195,6 +198,7 @@ internal sealed class SimNode
         AddRoutes(Acceptor.Configurations);
         AddRoutes(Learner.ActiveConfigurations);
         HasHeardOfOldImage = false;
+        ConfirmedBy.Clear();
         StartPosition = Journal.LastWrite;
     }
 
