@@ -28,6 +28,9 @@ public static class CommandCodec
     // This reserved tag introduces the origin, which precedes the caller.
     private const byte From = 99;
 
+    // Room for the numbers and the origin of a usual command.
+    private const int EnvelopeBytes = 128;
+
     /// <summary>Encodes a command for the log.</summary>
     /// <param name="clientId">Client session.</param>
     /// <param name="requestNumber">The unique request number within the session, starting at 1.</param>
@@ -36,7 +39,10 @@ public static class CommandCodec
     /// <exception cref="ArgumentException">The nesting is too deep, or a string is not valid Unicode.</exception>
     public static byte[] Encode(ulong clientId, long requestNumber, long acknowledgedBelow, KvCommand command)
     {
-        var writer = ByteCodec.Start(command.AddedBytes());
+        // Measuring first keeps a large value from being copied each time the buffer grows.
+        var counter = new ByteWriter(16, onlyCounts: true);
+        Write(counter, command);
+        var writer = ByteCodec.Start(EnvelopeBytes + counter.Count);
         writer.Fixed64(clientId).Signed(requestNumber).Signed(acknowledgedBelow);
         command.Origin?.Write(writer.Byte(From));
         Write(writer, command);

@@ -22,8 +22,8 @@ public sealed record NumberedWriteCommand(long ClientId, long Number, long Ackno
 
     private WriteCommand Inner => new(Op) { Caller = Caller };
 
-    /// <inheritdoc/>
-    public override long AddedBytes() => Inner.AddedBytes();
+    /// <summary>The inner command passes the quota, and the results have a limit of their own.</summary>
+    internal override QuotaRule QuotaRule => QuotaRule.Exempt;
 
     /// <inheritdoc/>
     public override bool WritesRawRecords() => Inner.WritesRawRecords();

@@ -13,8 +13,8 @@ public sealed record SequenceCommand(ImmutableArray<KvCommand> Commands) : KvCom
 {
     internal const byte Tag = 21;
 
-    /// <inheritdoc/>
-    public override long AddedBytes() => Commands.Sum(command => command.AddedBytes());
+    /// <summary>Each inner command passes the quota.</summary>
+    internal override QuotaRule QuotaRule => QuotaRule.Exempt;
 
     /// <inheritdoc/>
     public override bool WritesRawRecords() => Commands.Any(command => command.WritesRawRecords());

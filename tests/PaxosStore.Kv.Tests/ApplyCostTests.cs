@@ -159,17 +159,6 @@ public partial class ApplyCostTests
     }
 
     [Fact]
-    public void A_session_declares_its_bindings()
-    {
-        _machine.Run(ManyChecks(200, "s"));
-        var before = _machine.View.DataBytes;
-
-        Assert.IsType<SessionResult>(_machine.Run(BoundSession(200)));
-
-        Assert.InRange(_machine.View.DataBytes - before, 1, BoundSession(200).AddedBytes());
-    }
-
-    [Fact]
     public void A_transaction_copies_a_bounded_amount_of_stored_values()
     {
         var puts = Many(20, i => new PutOp(Bytes.Of($"k{i}"), new byte[1 << 20]));
@@ -205,15 +194,6 @@ public partial class ApplyCostTests
             Catalog.LastChange(CatalogTopic.AllHealth)
         );
         Assert.Equal(_machine.View.Revision, marked);
-    }
-
-    [Fact]
-    public void A_registration_declares_its_real_size()
-    {
-        var command = Registration(new string('s', 50_000));
-        _machine.Run(command);
-
-        Assert.InRange(command.AddedBytes(), _machine.View.DataBytes, 2 * _machine.View.DataBytes);
     }
 
     [Fact]

@@ -3,13 +3,13 @@ using PaxosStore.Kv.Mvcc;
 
 namespace PaxosStore.Kv.Tests;
 
-/// <summary>A value retains at most 1.5 times its length in memory.</summary>
+/// <summary>A value retains at most a sixteenth more than its length in memory.</summary>
 public sealed class KeyVersionTests
 {
     [Theory]
     [InlineData(1000, 1000)]
-    [InlineData(1000, 1400)]
-    [InlineData(1000, 1600)]
+    [InlineData(1000, 1060)]
+    [InlineData(1000, 1070)]
     [InlineData(8, 70)]
     [InlineData(0, 64)]
     [InlineData(10, 1_000_000)]
@@ -21,7 +21,7 @@ public sealed class KeyVersionTests
         var own = KeyVersion.Own(part);
         Assert.Equal(part, own, (a, b) => a.Span.SequenceEqual(b.Span));
         Assert.True(MemoryMarshal.TryGetArray(own, out var within));
-        Assert.True(within.Array!.Length <= length * 3 / 2, $"{within.Array.Length} bytes are held for {length}");
-        Assert.Equal(command <= length * 3 / 2, ReferenceEquals(bytes, within.Array));
+        Assert.True(within.Array!.Length <= length * 17 / 16, $"{within.Array.Length} bytes are held for {length}");
+        Assert.Equal(command <= length * 17 / 16, ReferenceEquals(bytes, within.Array));
     }
 }

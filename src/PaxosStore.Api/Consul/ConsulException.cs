@@ -35,7 +35,7 @@ internal sealed class ConsulException(int status, string message) : Exception(me
             KvErrorCode.NoLeader or KvErrorCode.NotReady or KvErrorCode.Timeout or KvErrorCode.LeaderChanged =>
                 ServerError("No cluster leader"),
             KvErrorCode.RequestTooLarge => TooLarge("Request is too large: split it"),
-            KvErrorCode.TooCostly => TooLarge("Request reads too many records: split it"),
+            KvErrorCode.TooCostly => TooLarge("Request reads or writes too many records: split it"),
             KvErrorCode.ReplyTooLarge => TooLarge(error.Message),
             KvErrorCode.NoSpace => ServerError("The store is full: delete data or raise --quota-backend-bytes"),
             KvErrorCode.Overloaded => ServerError("The store is overloaded: try again"),

@@ -213,7 +213,7 @@ internal static class EtcdErrors
             KvErrorCode.LeaseExists => LeaseExists,
             KvErrorCode.TooCostly => CreateError(
                 StatusCode.InvalidArgument,
-                "txn request scans too many keys; split it"
+                "request scans or writes too much; split it"
             ),
             KvErrorCode.RequestTooLarge => RequestTooLarge,
             KvErrorCode.ClientSessionExpired => RequestTimedOut,

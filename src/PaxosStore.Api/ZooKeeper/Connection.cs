@@ -345,6 +345,10 @@ internal sealed class Connection(
                     await ReadAsync(xid, refused, result.Revision);
                     _recorder.Record(_calls[i], refused.Error);
                     break;
+                case Request.Write when result is RefusedResult { Code: KvErrorCode.TooCostly }:
+                    await ReadAsync(xid, new Request.Refused(ZnodeError.BadArguments), result.Revision);
+                    _recorder.Record(_calls[i], ZnodeError.BadArguments);
+                    break;
                 case Request.Write write:
                     var written = (ZnodeWriteResult)result.OrThrow(responder.View);
                     if (written.Error == ZnodeError.QuotaExceeded)
@@ -399,9 +403,9 @@ internal sealed class Connection(
             );
             return result is SequenceResult sequence ? sequence.Results : [result];
         }
-        catch (KvException e) when (e.Code == KvErrorCode.NoSpace)
+        catch (KvException e) when (e.Code is KvErrorCode.NoSpace or KvErrorCode.TooCostly)
         {
-            // Keep the connection open when the store is full, so that the client can read and delete. Only a single
+            // Keep the connection open, so that the client can read, delete or split its request. Only a single
             // command fails this way; a sequence reports errors per command.
             return [new RefusedResult(e.Code) { Revision = responder.View.Revision }];
         }

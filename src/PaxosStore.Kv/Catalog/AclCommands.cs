@@ -23,7 +23,7 @@ public abstract record AclCommand : CatalogCommand
         var error = Change(acl);
         if (error == KvErrorCode.None)
         {
-            error = edit.Validate(AddedBytes());
+            error = edit.Validate();
         }
 
         if (error == KvErrorCode.None)
@@ -41,9 +41,6 @@ public abstract record AclCommand : CatalogCommand
 public sealed record AclPolicyCommand(AclPolicy Policy, bool IsNew) : AclCommand
 {
     internal const byte Tag = 35;
-
-    /// <inheritdoc/>
-    public override long AddedBytes() => base.AddedBytes() + Policy.Source.Length;
 
     internal static AclPolicyCommand Read(ref ByteReader reader) => new(AclPolicy.Read(ref reader), reader.Flag());
 
@@ -149,8 +146,8 @@ public sealed record AclDeleteCommand(bool IsToken, string Id) : AclCommand
 {
     internal const byte Tag = 37;
 
-    /// <inheritdoc/>
-    public override long AddedBytes() => 0;
+    /// <summary>The end of a deny rule can make roles larger.</summary>
+    internal override QuotaRule QuotaRule => QuotaRule.Reserve;
 
     internal static AclDeleteCommand Read(ref ByteReader reader) => new(reader.Flag(), reader.Text());
 

@@ -16,7 +16,6 @@ internal sealed class AclEdit
     private ImmutableSortedDictionary<string, AuthRole> _roles;
     private AuthTokens _signedIn;
     private string _root;
-    private long _addedPermissions;
 
     /// <summary>
     /// Creates the built-in records if they are missing, and removes expired tokens. The APIs reject expired tokens
@@ -201,9 +200,8 @@ internal sealed class AclEdit
         _edit.State.Auth = _edit.State.Auth.Changed(_users, _roles, _signedIn);
     }
 
-    /// <summary>A delete needs no budget unless it makes the roles much larger, as the end of a deny rule can.</summary>
-    private bool MayContinue(bool isDelete) =>
-        (isDelete && _addedPermissions <= RestoreOffer.MaxItems) || _edit.TryContinue();
+    /// <summary>A delete needs no work budget. The limit on written bytes still bounds the growth of the roles.</summary>
+    private bool MayContinue(bool isDelete) => isDelete || _edit.TryContinue();
 
     private IEnumerable<AclRole> RolesOf(AclToken token) => token.RoleIds().Select(Role).OfType<AclRole>();
 
@@ -229,7 +227,7 @@ internal sealed class AclEdit
         budget.AllowChange(old.Sum(permission => RuleBytes + permission.Range.Start.Length));
         budget.ChargeBytes(rules.Concat(defaults).Sum(rule => RuleBytes + rule.Name.Length));
         var role = new AuthRole(token.User, AclRule.Permissions(rules, defaults));
-        _addedPermissions += role.Permissions.Length - old.Length;
+        budget.Stage(AuthState.SizeOf(role) - AuthState.SizeOf(role with { Permissions = old }));
         _roles = _roles.SetItem(token.User, role);
     }
 

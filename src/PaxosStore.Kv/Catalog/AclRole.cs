@@ -66,8 +66,8 @@ public sealed record AclRoleDeleteCommand(string Id) : AclCommand
 {
     internal const byte Tag = 71;
 
-    /// <inheritdoc/>
-    public override long AddedBytes() => 0;
+    /// <inheritdoc cref="AclDeleteCommand.QuotaRule"/>
+    internal override QuotaRule QuotaRule => QuotaRule.Reserve;
 
     internal static AclRoleDeleteCommand Read(ref ByteReader reader) => new(reader.Text());
 

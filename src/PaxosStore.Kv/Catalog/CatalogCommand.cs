@@ -8,26 +8,6 @@ namespace PaxosStore.Kv.Catalog;
 /// <summary>A command on nodes, services, checks and sessions.</summary>
 public abstract record CatalogCommand : KvCommand
 {
-    /// <summary>The quota overhead per record, which matches etcd's overhead per key.</summary>
-    internal const int RecordBytes = 256;
-
-    /// <inheritdoc/>
-    public override long AddedBytes() => RecordBytes + ByteCodec.Encode(Write).Length;
-
-    /// <summary>Estimates the size of a record, including its index entries and change markers.</summary>
-    internal static long SizeOf(CatalogItem item)
-    {
-        var keyBytes = item switch
-        {
-            CatalogService service => 3 * KeySize(service.Node, service.Id, service.Name),
-            CatalogCheck check => 2 * KeySize(check.Node, check.Id, check.ServiceId),
-            _ => 3 * KeySize(item.NodeName, ((CatalogNode)item).Address),
-        };
-        return keyBytes + ByteCodec.Encode(item.WriteAny).Length;
-
-        static long KeySize(params ReadOnlySpan<string> names) => RecordBytes + CatalogKeys.Of(0, names).Length;
-    }
-
     internal sealed override KvErrorCode Check(in Authorizer caller) => caller.CheckUser();
 
     internal sealed override KvErrorCode Check(in Authorizer caller, KvView view)
@@ -39,7 +19,7 @@ public abstract record CatalogCommand : KvCommand
         }
 
         var edit = new CatalogEdit(view);
-        return MayRun(caller, edit) ? edit.Validate(admittedBytes: 0) : KvErrorCode.PermissionDenied;
+        return MayRun(caller, edit) ? edit.Validate() : KvErrorCode.PermissionDenied;
     }
 
     internal sealed override KvResult Apply(KvState state)
@@ -89,13 +69,11 @@ public sealed record CatalogRegisterCommand(
 {
     internal const byte Tag = 23;
 
-    /// <inheritdoc/>
-    public override long AddedBytes() => SizeOf(Node) + (Service is null ? 0 : SizeOf(Service)) + Checks.Sum(SizeOf);
-
     /// <summary>
     /// A node-only registration may use the reserve, because a client needs a node for its first session.
     /// </summary>
-    internal override bool UsesReserve => KeepsNode && KeepsStatus && Service is null && Checks.IsEmpty;
+    internal override QuotaRule QuotaRule =>
+        KeepsNode && KeepsStatus && Service is null && Checks.IsEmpty ? QuotaRule.Reserve : QuotaRule.Limited;
 
     internal static CatalogRegisterCommand Read(ref ByteReader reader) =>
         new(
@@ -175,7 +153,7 @@ public sealed record CatalogRegisterCommand(
             );
         }
 
-        return KvResult.Of(edit.Validate(AddedBytes()));
+        return KvResult.Of(edit.Validate());
     }
 }
 
@@ -190,8 +168,7 @@ public sealed record CatalogDeregisterCommand(string Node, string ServiceId, str
 {
     internal const byte Tag = 24;
 
-    /// <inheritdoc/>
-    public override long AddedBytes() => 0;
+    internal override QuotaRule QuotaRule => QuotaRule.Exempt;
 
     internal static CatalogDeregisterCommand Read(ref ByteReader reader) =>
         new(reader.Text(), reader.Text(), reader.Text());
@@ -239,8 +216,8 @@ public sealed record CheckStatusCommand(string Node, string CheckId, CheckStatus
 {
     internal const byte Tag = 25;
 
-    /// <summary>Returns 0, so that the quota never blocks the renewal of a check.</summary>
-    public override long AddedBytes() => 0;
+    /// <summary>The quota must not block the renewal of a check, nor the end of its sessions.</summary>
+    internal override QuotaRule QuotaRule => QuotaRule.Exempt;
 
     internal static CheckStatusCommand Read(ref ByteReader reader) =>
         new(reader.Text(), reader.Text(), reader.Enum<CheckStatus>(), reader.Text(), reader.Signed());
@@ -269,7 +246,7 @@ public sealed record CheckStatusCommand(string Node, string CheckId, CheckStatus
         }
 
         // Once the reserve is used up, the check keeps its old output, so that a renewal writes nothing.
-        var output = quota.FitsReserve(RecordBytes + Output.Length) ? Output : check.Output;
+        var output = quota.HasReserve ? Output : check.Output;
         edit.Put(check with { Status = Status, Output = output });
         return new DoneResult();
     }

@@ -70,18 +70,7 @@ internal sealed class CatalogEdit
     }
 
     /// <summary>Returns why the staged changes must not be committed, or <see cref="KvErrorCode.None"/>.</summary>
-    /// <param name="admittedBytes">The size that the quota has already admitted for the command.</param>
-    public KvErrorCode Validate(long admittedBytes)
-    {
-        if (_isIncomplete)
-        {
-            return KvErrorCode.TooCostly;
-        }
-
-        // A cascade can add far more than the command contains. Deletes and renewals declare no size and always pass.
-        var isAmplified = admittedBytes > 0 && Keys.GrowthBytes > admittedBytes;
-        return isAmplified && !State.Quota.Fits(Keys.GrowthBytes) ? KvErrorCode.NoSpace : KvErrorCode.None;
-    }
+    public KvErrorCode Validate() => _isIncomplete ? KvErrorCode.TooCostly : KvErrorCode.None;
 
     /// <summary>Charges a record of the reply, because the member builds a reply in memory.</summary>
     public void ChargeReply(long bytes)

@@ -10,11 +10,9 @@ namespace PaxosStore.Kv.Catalog;
 /// <param name="Item">The record to write. Reads and deletes use only its node and ID.</param>
 public sealed record CatalogOp(ConsulVerb Verb, long Index, CatalogItem Item) : ConsulOp(Verb)
 {
-    private bool Puts => Verb is ConsulVerb.Set or ConsulVerb.Cas;
+    internal override bool Puts => Verb is ConsulVerb.Set or ConsulVerb.Cas;
 
     private bool Deletes => Verb is ConsulVerb.Delete or ConsulVerb.DeleteCas;
-
-    internal override long AddedBytes() => Puts ? CatalogCommand.SizeOf(Item) : 0;
 
     internal static CatalogOp Read(ref ByteReader reader) =>
         new(reader.Enum<ConsulVerb>(), reader.Signed(), CatalogItem.ReadAny(ref reader));

@@ -10,8 +10,8 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
 {
     internal const byte Tag = 34;
 
-    /// <inheritdoc/>
-    public override long AddedBytes() => Ops.Sum(op => op.AddedBytes());
+    /// <summary>The cascade of a delete also writes, such as the release of a lock.</summary>
+    internal override QuotaRule QuotaRule => Ops.Any(op => op.Puts) ? QuotaRule.Limited : QuotaRule.Exempt;
 
     internal static CatalogTxnCommand Read(ref ByteReader reader) =>
         new(reader.List<ConsulOp>(static (ref r) => r.Flag() ? ConsulKvOp.Read(ref r) : CatalogOp.Read(ref r)));
@@ -53,7 +53,7 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
         }
 
         var denied = FindDenied(edit, authorizer);
-        KvResult.Of(edit.Validate(admittedBytes: 0)).OrThrow(view);
+        KvResult.Of(edit.Validate()).OrThrow(view);
         return new CatalogTxnResult([], denied);
     }
 
@@ -75,7 +75,7 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
             return result;
         }
 
-        var refusal = edit.Validate(ops.Sum(op => op.AddedBytes()));
+        var refusal = edit.Validate();
         if (refusal != KvErrorCode.None)
         {
             return new RefusedResult(refusal);
@@ -117,7 +117,8 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
 /// <param name="Verb">The operation type.</param>
 public abstract record ConsulOp(ConsulVerb Verb)
 {
-    internal abstract long AddedBytes();
+    /// <summary>Gets whether the operation stores something that the client has sent.</summary>
+    internal abstract bool Puts { get; }
 
     internal abstract void Write(ByteWriter writer);
 

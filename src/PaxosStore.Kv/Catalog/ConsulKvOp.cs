@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
@@ -65,6 +64,8 @@ public sealed record ConsulKvOp(
     long Session = 0
 ) : ConsulOp(Verb)
 {
+    internal override bool Puts => Verb <= ConsulVerb.Unlock;
+
     internal bool Reads => Verb is >= ConsulVerb.Get and <= ConsulVerb.CheckNotExists;
 
     /// <summary>Returns the user keys that the operation refers to.</summary>
@@ -73,8 +74,6 @@ public sealed record ConsulKvOp(
         var key = apis.UnderRoot(Key.Span);
         return Verb is ConsulVerb.GetTree or ConsulVerb.DeleteTree ? KeyRange.Prefix(key) : KeyRange.SingleKey(key);
     }
-
-    internal override long AddedBytes() => Verb <= ConsulVerb.Unlock ? new PutOp(Key, Value).AddedBytes() : 0;
 
     internal static ConsulKvOp Read(ref ByteReader reader) =>
         new(

@@ -39,7 +39,7 @@ public sealed record ConsulRootCommand(string Root) : CatalogCommand
 
         var acl = AclEdit.IsInUse(edit) ? new AclEdit(edit) : null;
         acl?.MoveRules(Root);
-        var error = edit.Validate(AddedBytes());
+        var error = edit.Validate();
         if (error != KvErrorCode.None)
         {
             return new RefusedResult(error);

@@ -13,9 +13,6 @@ public sealed record ConsulTxnCommand(ImmutableArray<ConsulKvOp> Ops) : KvComman
 {
     internal const byte Tag = 22;
 
-    /// <inheritdoc/>
-    public override long AddedBytes() => Ops.Sum(op => op.AddedBytes());
-
     internal static ConsulTxnCommand Read(ref ByteReader reader) => new(reader.List(ConsulKvOp.Read));
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).List(Ops, static (w, op) => op.Write(w));

@@ -34,9 +34,6 @@ public sealed record QueryPutCommand(PreparedQuery Query, bool IsNew) : CatalogC
 {
     internal const byte Tag = 72;
 
-    /// <inheritdoc/>
-    public override long AddedBytes() => base.AddedBytes() + RecordBytes + Query.Key.Length + Query.NameKey.Length;
-
     internal static QueryPutCommand Read(ref ByteReader reader) => new(PreparedQuery.Read(ref reader), reader.Flag());
 
     internal override void Write(ByteWriter writer)
@@ -92,8 +89,7 @@ public sealed record QueryDeleteCommand(string Id) : CatalogCommand
 {
     internal const byte Tag = 73;
 
-    /// <inheritdoc/>
-    public override long AddedBytes() => 0;
+    internal override QuotaRule QuotaRule => QuotaRule.Exempt;
 
     internal static QueryDeleteCommand Read(ref ByteReader reader) => new(reader.Text());
 

@@ -17,8 +17,7 @@ public sealed record RunnerAliveCommand(ulong Member, TimeSpan Lifetime) : Catal
 {
     internal const byte Tag = 30;
 
-    /// <inheritdoc/>
-    public override long AddedBytes() => 0;
+    internal override QuotaRule QuotaRule => QuotaRule.Exempt;
 
     internal static RunnerAliveCommand Read(ref ByteReader reader) =>
         new(reader.Fixed64(), new TimeSpan(reader.Signed()));
@@ -56,8 +55,7 @@ public sealed record ProbeCommand(CatalogRunner Runner, ProbeVerdict Verdict, Ch
 {
     internal const byte Tag = 31;
 
-    /// <inheritdoc/>
-    public override long AddedBytes() => Result.AddedBytes();
+    internal override QuotaRule QuotaRule => Result.QuotaRule;
 
     internal static ProbeCommand Read(ref ByteReader reader) =>
         new(

@@ -9,15 +9,7 @@ public sealed record SessionCreateCommand(CatalogSession Session) : CatalogComma
 {
     internal const byte Tag = 26;
 
-    internal override bool UsesReserve => true;
-
-    /// <summary>Includes the index key that binds the session to each of its checks.</summary>
-    public override long AddedBytes()
-    {
-        var bindingBytes = RecordBytes + CatalogKeys.Binding(Session.Node, "", 0).Length;
-        var checks = Session.NodeChecks.Concat(Session.ServiceChecks);
-        return base.AddedBytes() + checks.Sum(check => (long)bindingBytes + CatalogKeys.Of(0, check).Length);
-    }
+    internal override QuotaRule QuotaRule => QuotaRule.Reserve;
 
     internal static SessionCreateCommand Read(ref ByteReader reader) => new(CatalogSession.Read(ref reader));
 
@@ -48,7 +40,7 @@ public sealed record SessionCreateCommand(CatalogSession Session) : CatalogComma
 
         var session = Session with { Id = edit.NewLease() };
         edit.Begin(session);
-        var error = edit.Validate(admittedBytes: 0);
+        var error = edit.Validate();
         return error == KvErrorCode.None ? new SessionResult(session) : new RefusedResult(error);
     }
 }
@@ -57,9 +49,6 @@ public sealed record SessionCreateCommand(CatalogSession Session) : CatalogComma
 public sealed record SessionRenewCommand(long Id) : CatalogCommand
 {
     internal const byte Tag = 27;
-
-    /// <inheritdoc/>
-    public override long AddedBytes() => 0;
 
     internal static SessionRenewCommand Read(ref ByteReader reader) => new(reader.Signed());
 
@@ -84,8 +73,7 @@ public sealed record SessionDestroyCommand(long Id) : CatalogCommand
 {
     internal const byte Tag = 28;
 
-    /// <inheritdoc/>
-    public override long AddedBytes() => 0;
+    internal override QuotaRule QuotaRule => QuotaRule.Exempt;
 
     internal static SessionDestroyCommand Read(ref ByteReader reader) => new(reader.Signed());
 

@@ -39,13 +39,12 @@ public sealed record RevertCommand(KeySpace Space, ImmutableArray<RevertStep> St
     public const int MaxSteps = 500;
 
     internal const byte Tag = 120;
-    private const int EntryBytes = 256;
 
     /// <summary>Gets the identities for znode ACLs. <see cref="AclId.Super"/> needs the role <c>root</c>.</summary>
     public ImmutableArray<AclId> Ids { get; init; } = [];
 
-    /// <inheritdoc/>
-    public override long AddedBytes() => Steps.Sum(step => step.Content is null ? 0 : EntryBytes + step.Bytes);
+    internal override QuotaRule QuotaRule =>
+        Steps.All(step => step.Content is null) ? QuotaRule.Exempt : QuotaRule.Limited;
 
     internal static RevertCommand Read(ref ByteReader reader) =>
         new(reader.Enum<KeySpace>(), reader.List(RevertStep.Read)) { Ids = reader.List(AclId.Read) };

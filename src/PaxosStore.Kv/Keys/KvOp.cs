@@ -9,8 +9,8 @@ namespace PaxosStore.Kv.Keys;
 /// </summary>
 public abstract record KvOp
 {
-    /// <summary>Estimates the bytes that the operation may add to the store.</summary>
-    public virtual long AddedBytes() => 0;
+    /// <summary>Whether the operation is a put, or has one in any branch.</summary>
+    internal virtual bool HasPut => false;
 
     /// <summary>Whether the operation must go through the log.</summary>
     internal virtual bool Writes => true;

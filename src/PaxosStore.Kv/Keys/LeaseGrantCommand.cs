@@ -11,9 +11,6 @@ public sealed record LeaseGrantCommand(long Id, long TtlSeconds) : KvCommand
 {
     internal const byte Tag = 3;
 
-    /// <inheritdoc/>
-    public override long AddedBytes() => Quota.LeaseBytes;
-
     internal static LeaseGrantCommand Read(ref ByteReader reader) => new(reader.Signed(), reader.Signed());
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Signed(Id).Signed(TtlSeconds);

@@ -11,9 +11,6 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
 {
     internal const byte Tag = 2;
 
-    /// <summary>The quota overhead per key, as in etcd.</summary>
-    private const int MetadataBytes = 256;
-
     /// <summary>The space of the key.</summary>
     public KeySpace Space { get; init; }
 
@@ -29,8 +26,7 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
     /// <summary>Whether to keep the current lease; the key must exist.</summary>
     public bool IgnoreLease { get; init; }
 
-    /// <inheritdoc/>
-    public override long AddedBytes() => MetadataBytes + Key.Length + Value.Length;
+    internal override bool HasPut => true;
 
     internal static PutOp Read(ref ByteReader reader)
     {
@@ -103,7 +99,7 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
 
         // If an earlier operation of the transaction deleted the key, it has no value or lease to keep.
         var current = IgnoreValue || IgnoreLease ? transaction.Store.Find(key) : null;
-        var value = IgnoreValue ? current?.Value ?? default : KeyVersion.Own(Value);
+        var value = IgnoreValue ? current?.Value ?? default : Value;
         var lease = IgnoreLease ? current?.Lease ?? 0 : Lease;
         var previous = transaction.Store.Put(key, value, lease, attributes: null, keepsAttributes: true);
         return previous is not null && PreviousKv ? new PutResult(previous.ToKeyValue()) : PutResult.Nothing;

@@ -30,12 +30,9 @@ public sealed record TxnOp(
 
     internal override bool Writes => AllOps.Any(op => op.Writes);
 
-    private IEnumerable<KvOp> AllOps => Success.Concat(Failure);
+    internal override bool HasPut => AllOps.Any(op => op.HasPut);
 
-    /// <summary>
-    /// Returns the size of the larger branch, so that the estimate does not depend on the comparisons.
-    /// </summary>
-    public override long AddedBytes() => Math.Max(Sum(Success), Sum(Failure));
+    private IEnumerable<KvOp> AllOps => Success.Concat(Failure);
 
     internal static TxnOp Read(ref ByteReader reader)
     {
@@ -121,17 +118,6 @@ public sealed record TxnOp(
         }
 
         return KvErrorCode.None;
-    }
-
-    private static long Sum(ImmutableArray<KvOp> ops)
-    {
-        var sum = 0L;
-        foreach (var op in ops)
-        {
-            sum += op.AddedBytes();
-        }
-
-        return sum;
     }
 
     private ImmutableArray<KvOp> SelectedBranch(Transaction transaction) => transaction.Holds(this) ? Success : Failure;

@@ -10,9 +10,6 @@ public sealed record WriteCommand(KvOp Op) : KvCommand
     internal const byte Tag = 1;
 
     /// <inheritdoc/>
-    public override long AddedBytes() => Op.AddedBytes();
-
-    /// <inheritdoc/>
     public override bool WritesRawRecords() => IsRaw(Op);
 
     private static bool IsRaw(KvOp op) =>
@@ -28,6 +25,12 @@ public sealed record WriteCommand(KvOp Op) : KvCommand
 
     internal override KvResult Apply(KvState state)
     {
+        // As in etcd, the alarm also refuses a put in the branch that would not run.
+        if (state.Quota.IsFull && Op.HasPut)
+        {
+            return new RefusedResult(KvErrorCode.NoSpace);
+        }
+
         var transaction = new Transaction(state.Store, state.Budget);
         var error = Op.Validate(transaction);
         transaction.RecordLastRead();

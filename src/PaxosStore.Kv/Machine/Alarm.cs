@@ -30,7 +30,7 @@ public readonly record struct AlarmInfo(ulong MemberId, AlarmKind Kind)
     internal void Write(ByteWriter writer) => writer.Fixed64(MemberId).Byte((byte)Kind);
 }
 
-/// <summary>The effect of alarms on commands.</summary>
+/// <summary>Operations on the set of alarms.</summary>
 internal static class Alarm
 {
     public static ImmutableSortedSet<AlarmInfo> Empty { get; } =
@@ -42,6 +42,11 @@ internal static class Alarm
 
     public static bool IsActive(this ImmutableSortedSet<AlarmInfo> alarms, AlarmKind kind)
     {
+        if (alarms.IsEmpty)
+        {
+            return false;
+        }
+
         foreach (var alarm in alarms)
         {
             if (alarm.Kind == kind)
@@ -51,26 +56,5 @@ internal static class Alarm
         }
 
         return false;
-    }
-
-    /// <summary>
-    /// Returns an error if an active alarm blocks <paramref name="command"/>; otherwise,
-    /// <see cref="KvErrorCode.None"/>.
-    /// </summary>
-    public static KvErrorCode Check(this ImmutableSortedSet<AlarmInfo> alarms, KvCommand command)
-    {
-        if (alarms.IsEmpty)
-        {
-            return KvErrorCode.None;
-        }
-
-        if (alarms.IsActive(AlarmKind.Corrupt) && !command.RunsWhenCorrupt)
-        {
-            return KvErrorCode.Corrupt;
-        }
-
-        return alarms.IsActive(AlarmKind.NoSpace) && command.AddedBytes() > 0 && !command.UsesReserve
-            ? KvErrorCode.NoSpace
-            : KvErrorCode.None;
     }
 }

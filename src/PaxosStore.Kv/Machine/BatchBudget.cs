@@ -1,10 +1,12 @@
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Mvcc;
 
 namespace PaxosStore.Kv.Machine;
 
 /// <summary>
 /// Limits the work of one batch, as <see cref="KvState.Work"/> counts it. Each caller has a share, and a caller is one
-/// user at one member. A command that starts within the share always completes, so a request of any size succeeds.
+/// user at one member. A command that starts within the share completes, so a request of any size succeeds.
+/// The batch also ends at a fixed sum of written bytes, whoever wrote them.
 /// </summary>
 /// <remarks>
 /// These constants decide which commands run, so changing them requires a new <see cref="FeatureLevel"/>.
@@ -23,15 +25,23 @@ internal sealed class BatchBudget(KvState state)
     private long _left;
     private long _leftToCaller;
     private long _startedAt;
+    private long _endsAtWrittenUnits;
 
     /// <summary>Whether the current caller may start another command.</summary>
-    public bool HasRoom => state.Work - _startedAt < Math.Min(_leftToCaller, _left);
+    public bool HasRoom =>
+        state.Work - _startedAt < Math.Min(_leftToCaller, _left) && WrittenUnits < _endsAtWrittenUnits;
+
+    private long WrittenUnits => state.Store.WrittenUnits + (state.Auth.Bytes / MvccStore.WrittenBytesPerUnit);
 
     public void BeginBatch(long share)
     {
         _spentBy.Clear();
         _share = share;
         _left = Shares * share;
+
+        // The sum is more than one caller can write, so no caller alone can keep the others waiting.
+        var commandUnits = state.Quota.WriteLimitBytes / MvccStore.WrittenBytesPerUnit;
+        _endsAtWrittenUnits = WrittenUnits + Math.Max(_left, share + commandUnits);
     }
 
     /// <summary>Starts a command, or returns false if it must wait for a later batch.</summary>

@@ -22,11 +22,6 @@ public abstract record KvCommand
     public Author? Origin { get; init; }
 
     /// <summary>
-    /// Estimates the bytes that the command may add. The quota never rejects a command that returns 0.
-    /// </summary>
-    public virtual long AddedBytes() => 0;
-
-    /// <summary>
     /// Returns whether the command writes directly to an API's private key space. Clients must not send such commands,
     /// because they could corrupt that API's records.
     /// </summary>
@@ -37,10 +32,8 @@ public abstract record KvCommand
     /// </summary>
     public virtual int RequiredLevel() => FeatureLevel.Initial;
 
-    /// <summary>
-    /// Gets whether the command may use the quota reserve, because clients need it to stay connected.
-    /// </summary>
-    internal virtual bool UsesReserve => false;
+    /// <summary>Gets how the quota treats the bytes that the command writes. The default is always safe.</summary>
+    internal virtual QuotaRule QuotaRule => QuotaRule.Limited;
 
     /// <summary>
     /// Gets whether the command may run while the <see cref="AlarmKind.Corrupt"/> alarm is active. Such a command must
@@ -66,18 +59,18 @@ public abstract record KvCommand
     internal virtual KvErrorCode Check(in Authorizer caller, KvView view) => Check(caller);
 
     /// <summary>
-    /// Checks alarms, permissions and the quota. Returns <see cref="KvErrorCode.None"/> if the command may run.
+    /// Checks the state of the store and the permissions. Returns <see cref="KvErrorCode.None"/> if the command may run.
     /// </summary>
     internal virtual KvErrorCode Validate(KvState state)
     {
-        var error = state.Cluster.IsStandby && !RunsOnStandby ? KvErrorCode.Standby : state.Alarms.Check(this);
-        if (error == KvErrorCode.None)
+        if (state.Cluster.IsStandby && !RunsOnStandby)
         {
-            error = Check(state.AuthorizerFor(Caller));
+            return KvErrorCode.Standby;
         }
 
-        // Check the quota last, so that an unauthorized caller cannot raise an alarm.
-        return error == KvErrorCode.None && !state.Quota.TryAdmit(this) ? KvErrorCode.NoSpace : error;
+        return !RunsWhenCorrupt && state.Alarms.IsActive(AlarmKind.Corrupt)
+            ? KvErrorCode.Corrupt
+            : Check(state.AuthorizerFor(Caller));
     }
 
     /// <summary>

@@ -84,16 +84,8 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     /// <summary>Validates a command, and applies it if it is allowed.</summary>
     public KvResult Run(KvCommand command)
     {
-        Budget.Reset();
-        var authRevision = Auth.Revision;
         var error = command.Validate(this);
-        var result = error == KvErrorCode.None ? command.Apply(this) : new RefusedResult(error);
-        if (Auth.Revision != authRevision)
-        {
-            // Each change measures and hashes all users and roles again.
-            Budget.RecordBytes(Auth.Bytes);
-        }
-
+        var result = error == KvErrorCode.None ? Apply(command) : new RefusedResult(error);
         Quota.Reevaluate();
 
         // A remembered result keeps the revision of its first run.
@@ -209,4 +201,91 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
             LogTime = LogTime,
         };
     }
+
+    private KvResult Apply(KvCommand command)
+    {
+        var rule = command.QuotaRule;
+        if (rule == QuotaRule.Exempt)
+        {
+            Budget.Reset(maxWrittenBytes: long.MaxValue);
+            var auth = Auth;
+            var result = command.Apply(this);
+            RecordAuthChange(auth);
+            return result;
+        }
+
+        try
+        {
+            return ApplyWithinQuota(command, rule);
+        }
+        finally
+        {
+            Budget.EndCommand();
+            Store.EndCommand();
+        }
+    }
+
+    /// <summary>Applies a command, measures what it has written, and rolls it back if that is too much.</summary>
+    private KvResult ApplyWithinQuota(KvCommand command, QuotaRule rule)
+    {
+        var limitBytes = Quota.WriteLimitBytes;
+        var before = new Savepoint(Store.Save(limitBytes), Auth, Cluster, Members, Alarms, Quota.ChargedBytes);
+        Budget.Reset(limitBytes);
+        KvResult result;
+        try
+        {
+            result = command.Apply(this);
+        }
+        catch (WriteLimitException)
+        {
+            return RollBack(before, KvErrorCode.TooCostly);
+        }
+
+        RecordAuthChange(before.Auth);
+        var addedLeases = Math.Max(0, Store.Leases.Table.Count - before.Store.Leases.Table.Count);
+        var writtenBytes =
+            Store.PutBytes + ((long)addedLeases * Quota.LeaseBytes) + Math.Max(0, Auth.Bytes - before.Auth.Bytes);
+        if (writtenBytes > limitBytes)
+        {
+            return RollBack(before, KvErrorCode.TooCostly);
+        }
+
+        var growthBytes = Quota.ChargedBytes - before.ChargedBytes;
+        if (writtenBytes == 0 || Quota.Admits(rule, growthBytes))
+        {
+            return result;
+        }
+
+        var refused = RollBack(before, KvErrorCode.NoSpace);
+        Quota.OnRefused(growthBytes);
+        return refused;
+    }
+
+    private RefusedResult RollBack(in Savepoint saved, KvErrorCode error)
+    {
+        Store.RollBack(saved.Store);
+        Auth = saved.Auth;
+        Cluster = saved.Cluster;
+        Members = saved.Members;
+        Alarms = saved.Alarms;
+        return new RefusedResult(error);
+    }
+
+    private void RecordAuthChange(AuthState before)
+    {
+        if (Auth.Revision != before.Revision)
+        {
+            // Each change measures and hashes all users and roles again.
+            Budget.RecordBytes(Auth.Bytes);
+        }
+    }
+
+    private readonly record struct Savepoint(
+        MvccStore.Savepoint Store,
+        AuthState Auth,
+        ClusterMetadata Cluster,
+        ImmutableSortedDictionary<ulong, MemberAttributes> Members,
+        ImmutableSortedSet<AlarmInfo> Alarms,
+        long ChargedBytes
+    );
 }

@@ -1,5 +1,20 @@
 namespace PaxosStore.Kv.Machine;
 
+/// <summary>How the quota treats the bytes that a command writes. A command that writes none always passes.</summary>
+internal enum QuotaRule
+{
+    /// <summary>The command's writes must stay within the limit of one command, and fit into the quota.</summary>
+    Limited,
+
+    /// <summary>Like <see cref="Limited"/>, but with the reserve: clients and operators need it in a full store.</summary>
+    Reserve,
+
+    /// <summary>
+    /// The command must always work, because it deletes or renews. Its writes must be linear in the data that it ends.
+    /// </summary>
+    Exempt,
+}
+
 /// <summary>
 /// Enforces the cluster's quota. Its decisions depend only on the replicated state, so all members reject the same
 /// commands and compact the same revisions.
@@ -11,6 +26,8 @@ internal readonly struct Quota(KvState state)
 
     private const long MinReserveBytes = 1 << 20;
     private const long MaxRequiredFreeBytes = 4 << 20;
+    private const long MinWriteLimitBytes = 4 << 20;
+    private const long MaxWriteLimitBytes = 256 << 20;
     private const long MinCacheBytes = 4 << 20;
     private const long MaxCacheBytes = 32 << 20;
 
@@ -29,10 +46,19 @@ internal readonly struct Quota(KvState state)
     /// <summary>The space for ZooKeeper sessions. They need no credentials, so they must not fill the store.</summary>
     public long MaxSessionBytes => Math.Max(Limit / 8, MinCacheBytes);
 
-    /// <summary>Whether a command may write a new version of a record that does not grow.</summary>
-    public bool AllowsRewrite => CompactsAutomatically || FitsReserve(0);
+    /// <summary>The bytes that one command may write.</summary>
+    public long WriteLimitBytes => GetWriteLimit(state.Cluster);
 
-    private long Limit => state.Cluster.Settings.QuotaBytes is > 0 and var bytes ? bytes : long.MaxValue;
+    /// <summary>Whether the store is within its quota plus a reserve of one sixteenth of the quota.</summary>
+    public bool HasReserve => -FreeBytes <= Math.Max(Limit / 16, MinReserveBytes);
+
+    /// <summary>Whether a command may write a new version of a record that does not grow.</summary>
+    public bool AllowsRewrite => CompactsAutomatically || HasReserve;
+
+    /// <summary>Whether the NOSPACE alarm is active.</summary>
+    public bool IsFull => state.Cluster.IsFull || state.Alarms.IsActive(AlarmKind.NoSpace);
+
+    private long Limit => GetLimit(state.Cluster);
 
     private bool CompactsAutomatically => state.Cluster.Settings.Retention.IsAutomatic;
 
@@ -44,34 +70,26 @@ internal readonly struct Quota(KvState state)
 
     private long FreeBytes => Limit - ChargedBytes;
 
+    /// <summary>Returns the bytes that one command may write: an eighth of the quota, within fixed bounds.</summary>
+    public static long GetWriteLimit(ClusterMetadata cluster) =>
+        Math.Clamp(GetLimit(cluster) / 8, MinWriteLimitBytes, MaxWriteLimitBytes);
+
     /// <summary>Returns whether the bytes fit into the quota.</summary>
     public bool Fits(long bytes) => bytes <= FreeBytes;
 
-    /// <summary>Returns whether the bytes fit into the quota plus a reserve of one sixteenth of the quota.</summary>
-    public bool FitsReserve(long bytes) => bytes - FreeBytes <= Math.Max(Limit / 16, MinReserveBytes);
+    /// <summary>Returns whether the state may keep what a command has written, which changed its size so much.</summary>
+    public bool Admits(QuotaRule rule, long growthBytes) =>
+        rule == QuotaRule.Reserve ? growthBytes <= 0 || HasReserve : !IsFull && (growthBytes <= 0 || FreeBytes >= 0);
 
-    /// <summary>Returns whether a command fits. The first one that does not fit marks the store as full.</summary>
-    public bool TryAdmit(KvCommand command)
+    /// <summary>Marks the store as full, after a command that needed so many bytes was rolled back.</summary>
+    public void OnRefused(long growthBytes)
     {
-        var bytes = command.AddedBytes();
-        if (bytes == 0)
-        {
-            return true;
-        }
-
-        if (command.UsesReserve && FitsReserve(bytes))
-        {
-            return true;
-        }
-
-        if (!state.Cluster.IsFull && bytes > FreeBytes)
+        if (!IsFull)
         {
             // The cap keeps one oversized request from blocking a store that has room for ordinary ones.
             var cap = Math.Clamp(Limit / 2, 1, MaxRequiredFreeBytes);
-            state.Cluster = state.Cluster with { RequiredFreeBytes = Math.Min(bytes, cap) };
+            state.Cluster = state.Cluster with { RequiredFreeBytes = Math.Min(growthBytes, cap) };
         }
-
-        return !state.Cluster.IsFull;
     }
 
     /// <summary>Clears the full state if enough space is free.</summary>
@@ -95,4 +113,7 @@ internal readonly struct Quota(KvState state)
             state.Store.CompactToSize(maxBytes - (maxBytes / 8));
         }
     }
+
+    private static long GetLimit(ClusterMetadata cluster) =>
+        cluster.Settings.QuotaBytes is > 0 and var bytes ? bytes : long.MaxValue;
 }

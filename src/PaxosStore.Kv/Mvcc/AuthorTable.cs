@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Runtime.InteropServices;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Mvcc;
@@ -22,12 +23,12 @@ internal sealed class AuthorTable
     /// <summary>The memory of all authors.</summary>
     public long Bytes { get; private set; }
 
-    /// <summary>Records the author of the newest version.</summary>
-    public void Sign(KeyVersion version, Author? author)
+    /// <summary>Records the author of the newest version, and returns that author's version before it, or null.</summary>
+    public KeyVersion? Sign(KeyVersion version, Author? author)
     {
         if (author is null)
         {
-            return;
+            return null;
         }
 
         if (!_ids.TryGetValue(author, out var id))
@@ -39,7 +40,23 @@ internal sealed class AuthorTable
         }
 
         version.AuthorId = id;
-        _lastVersions[id] = version;
+        ref var last = ref CollectionsMarshal.GetValueRefOrAddDefault(_lastVersions, id, out _);
+        var previous = last;
+        last = version;
+        return previous;
+    }
+
+    /// <summary>Undoes the signatures of one author, whose last version was <paramref name="previous"/>.</summary>
+    public void RollBack(KeyVersion newest, KeyVersion? previous)
+    {
+        if (previous is null)
+        {
+            Release(newest);
+        }
+        else
+        {
+            _lastVersions[newest.AuthorId] = previous;
+        }
     }
 
     /// <summary>Returns the bytes that <see cref="Release"/> would free.</summary>

@@ -34,9 +34,6 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
     /// <summary>Revision at which the changes will be written.</summary>
     public long Revision => stored.Revision + 1;
 
-    /// <summary>Gets the number of bytes by which the staged puts enlarge the values.</summary>
-    public long GrowthBytes { get; private set; }
-
     /// <summary>Keys that this edit has put with a lease. A later step may have detached them.</summary>
     public IEnumerable<byte[]> AttachedTo(long lease) => _attached.GetValueOrDefault(lease) ?? [];
 
@@ -96,13 +93,12 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
 
     public void Put(byte[] key, KeyContent content)
     {
-        var current = Find(key);
-        if (current == content)
+        if (Find(key) == content)
         {
             return;
         }
 
-        GrowthBytes += content.Value.Length - (current?.Value.Length ?? 0);
+        budget.Stage(KeyVersion.SizeOf(key, content.Value));
         if (_changes.TryGetValue(key, out var changed) && changed is null)
         {
             _recreated.Add(key);
@@ -144,7 +140,7 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
 
             if (content is { } written)
             {
-                store.Put(key, KeyVersion.Own(written.Value), written.Lease, written.Attributes);
+                store.Put(key, written.Value, written.Lease, written.Attributes);
             }
         }
 

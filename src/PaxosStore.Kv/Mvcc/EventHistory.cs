@@ -42,6 +42,16 @@ internal sealed class EventHistory
         _end++;
     }
 
+    /// <summary>Removes and returns the newest event, which no view may have seen.</summary>
+    public KeyVersion RemoveLast()
+    {
+        _end--;
+        ref var slot = ref _chunks[(_end >> HistoryView.ChunkBits) - _firstChunk][_end & HistoryView.SlotMask];
+        var version = slot!;
+        slot = null;
+        return version;
+    }
+
     /// <summary>
     /// Returns the next event up to <paramref name="compactRevision"/> whose older versions must be unlinked, or null.
     /// </summary>

@@ -36,7 +36,7 @@ internal sealed class KeyLeases
     public static readonly ImmutableSortedSet<byte[]> NoKeys = ImmutableSortedSet.Create<byte[]>(ByteOrder.Instance);
 
     /// <summary>The deadline index of <see cref="Table"/>. Only the apply thread uses it.</summary>
-    private readonly SortedSet<(TimeSpan Deadline, long Id)> _deadlines = [];
+    private ImmutableSortedSet<(TimeSpan Deadline, long Id)> _deadlines = [];
 
     public ImmutableSortedDictionary<long, KeyLease> Table { get; private set; } =
         ImmutableSortedDictionary<long, KeyLease>.Empty;
@@ -47,6 +47,10 @@ internal sealed class KeyLeases
     /// <summary>Gets the earliest deadline, or null if no lease can expire.</summary>
     public TimeSpan? NextDeadline =>
         _deadlines.Count == 0 || _deadlines.Min.Deadline == TimeSpan.MaxValue ? null : _deadlines.Min.Deadline;
+
+    public Savepoint Save() => new(Table, _deadlines, Sum);
+
+    public void RollBack(in Savepoint saved) => (Table, _deadlines, Sum) = saved;
 
     public bool Contains(long id) => Table.ContainsKey(id);
 
@@ -88,7 +92,7 @@ internal sealed class KeyLeases
     public void Restore(KeyLease lease)
     {
         Table = Table.Add(lease.Id, lease);
-        _deadlines.Add((lease.Deadline, lease.Id));
+        _deadlines = _deadlines.Add((lease.Deadline, lease.Id));
         Sum += StateHash.Of(lease);
     }
 
@@ -122,7 +126,7 @@ internal sealed class KeyLeases
 
         Table = Table.Remove(id);
         Sum -= StateHash.Of(lease);
-        _deadlines.Remove((lease.Deadline, id));
+        _deadlines = _deadlines.Remove((lease.Deadline, id));
         return lease;
     }
 
@@ -155,8 +159,8 @@ internal sealed class KeyLeases
 
         Table = Table.SetItem(lease.Id, other);
         Sum += StateHash.Of(other) - StateHash.Of(lease);
-        _deadlines.Remove((lease.Deadline, lease.Id));
-        _deadlines.Add((other.Deadline, lease.Id));
+        _deadlines = _deadlines.Remove((lease.Deadline, lease.Id));
+        _deadlines = _deadlines.Add((other.Deadline, lease.Id));
     }
 
     internal static TimeSpan After(TimeSpan now, long ttlSeconds)
@@ -164,4 +168,11 @@ internal sealed class KeyLeases
         var max = (TimeSpan.MaxValue - now).Ticks / TimeSpan.TicksPerSecond;
         return now + TimeSpan.FromTicks(Math.Clamp(ttlSeconds, 0, max) * TimeSpan.TicksPerSecond);
     }
+
+    /// <summary>All leases at one moment.</summary>
+    internal readonly record struct Savepoint(
+        ImmutableSortedDictionary<long, KeyLease> Table,
+        ImmutableSortedSet<(TimeSpan Deadline, long Id)> Deadlines,
+        UInt128 Sum
+    );
 }

@@ -143,6 +143,22 @@ internal sealed class KeyNode : KeyEntry
         return true;
     }
 
+    /// <summary>Replaces the newest version of a key with the one before it. The edit must own this node.</summary>
+    public void Revert(KeyVersion head)
+    {
+        var index = IndexOf(head.Key);
+        if (Slots[index] is KeyNode)
+        {
+            OwnChild(index).Revert(head);
+        }
+        else
+        {
+            Slots[index] = head.Previous!;
+        }
+
+        Summarize();
+    }
+
     private KeyNode Child(int index) => (KeyNode)Slots[index];
 
     private KeyNode OwnChild(int index)

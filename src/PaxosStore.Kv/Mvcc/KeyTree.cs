@@ -52,6 +52,19 @@ internal static class KeyTree
         return root.Put(version) is { } upperHalf ? new KeyNode([root, upperHalf], edit) : root;
     }
 
+    /// <summary>Undoes the <see cref="Put"/> of <paramref name="head"/>, the newest version of its key.</summary>
+    public static KeyNode? Revert(KeyNode root, KeyVersion head, long edit)
+    {
+        if (head.Previous is null)
+        {
+            return Remove(root, head.Key, edit);
+        }
+
+        root = root.OwnedBy(edit);
+        root.Revert(head);
+        return root;
+    }
+
     /// <summary>Removes <paramref name="key"/> from the tree.</summary>
     public static KeyNode? Remove(KeyNode? root, ReadOnlySpan<byte> key, long edit)
     {

@@ -9,7 +9,7 @@ namespace PaxosStore.Kv.Mvcc;
 internal sealed class KeyVersion : KeyEntry
 {
     /// <summary>The memory of a version beside its key and value: three objects, and its place in tree and history.</summary>
-    private const int Overhead = 199;
+    public const int Overhead = 199;
 
     private KeyVersion? _previous;
 
@@ -77,14 +77,17 @@ internal sealed class KeyVersion : KeyEntry
     public long LiveBytes => IsTombstone ? 0 : HeldBytes;
 
     /// <summary>This version's contribution to <c>KvView.HistoryBytes</c>.</summary>
-    public long HeldBytes => Key.Length + Value.Length + Overhead;
+    public long HeldBytes => SizeOf(Key, Value);
+
+    /// <summary>Returns the memory of a version with this internal key and this value.</summary>
+    public static long SizeOf(byte[] key, ReadOnlyMemory<byte> value) => (long)key.Length + value.Length + Overhead;
 
     /// <summary>
-    /// Returns memory that is safe to retain. A value that fills most of its buffer is not copied, because the log
-    /// keeps that buffer for a while anyway. A smaller value is copied, so that it does not keep a large buffer alive.
+    /// Returns memory that is safe to retain. A value is copied unless it fills nearly all of its buffer, because
+    /// nobody is charged for the rest.
     /// </summary>
     public static ReadOnlyMemory<byte> Own(ReadOnlyMemory<byte> part) =>
-        MemoryMarshal.TryGetArray(part, out var within) && within.Array!.Length - part.Length <= part.Length / 2
+        MemoryMarshal.TryGetArray(part, out var within) && within.Array!.Length - part.Length <= part.Length / 16
             ? part
             : part.ToArray();
 

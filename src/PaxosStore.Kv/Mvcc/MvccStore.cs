@@ -21,6 +21,11 @@ internal sealed class MvccStore
     private long _writing;
     private long _unitsAtLastTrim;
     private long _supersededVersionBytes;
+    private long _maxPutBytes = long.MaxValue;
+    private long _savedEnd = -1;
+
+    // The last version that the author of the running command had at the savepoint.
+    private KeyVersion? _authorsLastVersion;
 
     public KeyNode? Root { get; private set; }
 
@@ -59,6 +64,9 @@ internal sealed class MvccStore
 
     /// <summary>The size of all versions that this node has added, in the units of <see cref="WorkBudget"/>.</summary>
     public long WrittenUnits { get; private set; }
+
+    /// <summary>The size of the versions that were put since <see cref="Save"/>. Tombstones do not count.</summary>
+    public long PutBytes { get; private set; }
 
     /// <summary>Sum of the hashes of all live versions.</summary>
     public UInt128 Sum { get; private set; }
@@ -104,7 +112,46 @@ internal sealed class MvccStore
         }
     }
 
+    /// <summary>Starts a command of one author, which may put so many bytes. It must not compact and also write.</summary>
+    public Savepoint Save(long maxPutBytes)
+    {
+        PutBytes = 0;
+        _maxPutBytes = maxPutBytes;
+        _savedEnd = History.End;
+        return new Savepoint(Revision, DataBytes, HistoryBytes, _supersededVersionBytes, Sum, Leases.Save());
+    }
+
+    /// <summary>Undoes all changes to keys and leases since <see cref="Save"/>. Their work stays counted.</summary>
+    public void RollBack(in Savepoint saved)
+    {
+        if (History.End > _savedEnd)
+        {
+            Authors.RollBack(History.View[History.End - 1]!, _authorsLastVersion);
+        }
+
+        while (History.End > _savedEnd)
+        {
+            Root = KeyTree.Revert(Root!, History.RemoveLast(), Edit);
+        }
+
+        Revision = saved.Revision;
+        DataBytes = saved.DataBytes;
+        HistoryBytes = saved.HistoryBytes;
+        _supersededVersionBytes = saved.SupersededVersionBytes;
+        Sum = saved.Sum;
+        Leases.RollBack(saved.Leases);
+    }
+
+    /// <summary>Ends the command that <see cref="Save"/> has started, and its limit.</summary>
+    public void EndCommand()
+    {
+        _maxPutBytes = long.MaxValue;
+        _savedEnd = -1;
+        _authorsLastVersion = null;
+    }
+
     /// <summary>Writes a new version of a key. Returns the previous live version, or null.</summary>
+    /// <exception cref="WriteLimitException">The command has exceeded its limit.</exception>
     public KeyVersion? Put(
         byte[] key,
         ReadOnlyMemory<byte> value,
@@ -113,7 +160,13 @@ internal sealed class MvccStore
         bool keepsAttributes = false
     )
     {
-        var version = new KeyVersion(key, value, _writing, isTombstone: false)
+        PutBytes += KeyVersion.SizeOf(key, value);
+        if (PutBytes > _maxPutBytes)
+        {
+            throw new WriteLimitException();
+        }
+
+        var version = new KeyVersion(key, KeyVersion.Own(value), _writing, isTombstone: false)
         {
             Lease = lease,
             CreateRevision = _writing,
@@ -322,7 +375,12 @@ internal sealed class MvccStore
 
     private void Append(KeyVersion version, Author? author)
     {
-        Authors.Sign(version, author);
+        var authorsLastVersion = Authors.Sign(version, author);
+        if (History.End == _savedEnd)
+        {
+            _authorsLastVersion = authorsLastVersion;
+        }
+
         History.Append(version);
     }
 
@@ -420,4 +478,14 @@ internal sealed class MvccStore
 
         History.DropBelow(through);
     }
+
+    /// <summary>The counters and the leases before a command.</summary>
+    internal readonly record struct Savepoint(
+        long Revision,
+        long DataBytes,
+        long HistoryBytes,
+        long SupersededVersionBytes,
+        UInt128 Sum,
+        KeyLeases.Savepoint Leases
+    );
 }

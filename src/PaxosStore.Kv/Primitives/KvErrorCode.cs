@@ -36,7 +36,7 @@ public enum KvErrorCode
     /// </summary>
     NoSpace = 14,
 
-    /// <summary>The operations of the request together exceed the work budget. Split the request.</summary>
+    /// <summary>The request exceeds the work budget, or writes more than one request may. Split it.</summary>
     TooCostly = 15,
 
     /// <summary>

@@ -42,7 +42,7 @@ public sealed class KvException : Exception
             KvErrorCode.RequestTooLarge => "The request is too large.",
             KvErrorCode.ClientSessionExpired => "The client session has expired.",
             KvErrorCode.NoSpace => "The store is full. Delete data or raise the quota.",
-            KvErrorCode.TooCostly => "The request exceeds the work budget. Split it.",
+            KvErrorCode.TooCostly => "The request reads or writes too much. Split it.",
             KvErrorCode.ReplyTooLarge => "The reply needs more memory than the member has. Read less at once.",
             KvErrorCode.RequestForgotten => "The request is no longer remembered. Register the client again.",
             KvErrorCode.MemberNotFound => "The member does not exist.",

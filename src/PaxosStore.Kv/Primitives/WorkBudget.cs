@@ -1,3 +1,5 @@
+using System.Diagnostics.CodeAnalysis;
+
 namespace PaxosStore.Kv.Primitives;
 
 /// <summary>
@@ -18,6 +20,8 @@ internal sealed class WorkBudget
     private const int UnitsPerChange = 32;
 
     private long _limit = MaxUnits;
+    private long _maxWrittenBytes = long.MaxValue;
+    private long _stagedBytes;
 
     public long Spent { get; private set; }
 
@@ -43,9 +47,30 @@ internal sealed class WorkBudget
     /// <summary>Raises the limit for a stored record that the command changes, so that large deletes fit.</summary>
     public void AllowChange(long bytes) => _limit += UnitsPerChange + (bytes / BytesPerUnit);
 
-    public void Reset()
+    /// <summary>Counts a record that an edit keeps in memory until it commits.</summary>
+    /// <exception cref="WriteLimitException">The command has staged more than it may write.</exception>
+    public void Stage(long bytes)
+    {
+        _stagedBytes += bytes;
+        if (_stagedBytes > _maxWrittenBytes)
+        {
+            throw new WriteLimitException();
+        }
+    }
+
+    /// <summary>Starts a command that may write so many bytes.</summary>
+    public void Reset(long maxWrittenBytes)
     {
         Spent = 0;
         _limit = MaxUnits;
+        _stagedBytes = 0;
+        _maxWrittenBytes = maxWrittenBytes;
     }
+
+    /// <summary>Ends a command. Lease expiry, which follows, has no limit.</summary>
+    public void EndCommand() => _maxWrittenBytes = long.MaxValue;
 }
+
+/// <summary>Unwinds a command that writes more than one command may. The state machine then rolls it back.</summary>
+[SuppressMessage("Design", "CA1064", Justification = "It never leaves the state machine.")]
+internal sealed class WriteLimitException : Exception;

@@ -10,6 +10,9 @@ namespace PaxosStore.Kv.Snapshot;
 public abstract record RestoreStepCommand : KvCommand
 {
     internal sealed override bool RunsOnStandby => true;
+
+    /// <summary>A restore reserves all its space when it begins, and each piece is measured against that.</summary>
+    internal sealed override QuotaRule QuotaRule => QuotaRule.Exempt;
 }
 
 /// <summary>
@@ -40,7 +43,7 @@ public sealed record RestoreBeginCommand(RestoreOffer Offer) : RestoreStepComman
             return new RefusedResult(KvErrorCode.StoreInUse);
         }
 
-        // A restore that is too large must not mark the store as full, so it reports no added bytes.
+        // A restore that is too large must not mark the store as full.
         if (!state.Quota.Fits(Offer.ReservedBytes - (state.Restore?.Offer.ReservedBytes ?? 0)))
         {
             return new RefusedResult(KvErrorCode.NoSpace);

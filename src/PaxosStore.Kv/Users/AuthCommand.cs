@@ -9,18 +9,13 @@ public abstract record AuthCommand : KvCommand
 {
     internal sealed override bool RunsWhenCorrupt => true;
 
+    /// <summary>The reserve lets an operator manage the users of a full store, as in etcd.</summary>
+    internal sealed override QuotaRule QuotaRule => QuotaRule.Reserve;
+
     internal sealed override KvResult Apply(KvState state)
     {
         var auth = state.Auth;
         var error = Change(ref auth, state.LogTime);
-
-        // The reserve lets an operator manage the users of a full store, as in etcd.
-        var growth = auth.Bytes - state.Auth.Bytes;
-        if (growth > 0 && !state.Quota.FitsReserve(growth))
-        {
-            return new RefusedResult(KvErrorCode.NoSpace);
-        }
-
         while (auth.Tokens.Count > state.Quota.CacheBytes / AuthState.TokenBytes)
         {
             auth = auth.With(auth.Tokens.RemoveFirst());

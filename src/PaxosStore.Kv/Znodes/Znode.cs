@@ -205,22 +205,20 @@ public sealed record Znode(ReadOnlyMemory<byte>? Data, ImmutableArray<AclEntry> 
     }
 
     internal ReadOnlyMemory<byte> Encode(ZnodeChange change) =>
-        KeyVersion.Own(
-            new ByteWriter(Length + 48)
-                .Byte((byte)change)
-                .OptionalBytes(Data)
-                .Acl(Acl)
-                .Signed(Czxid)
-                .Signed(Mzxid)
-                .Signed(Ctime)
-                .Signed(Mtime)
-                .Signed(Version)
-                .Signed(Aversion)
-                .Signed(Owner)
-                .Signed(TtlMs)
-                .Flag(IsContainer)
-                .WrittenMemory
-        );
+        new ByteWriter(Length + 48)
+            .Byte((byte)change)
+            .OptionalBytes(Data)
+            .Acl(Acl)
+            .Signed(Czxid)
+            .Signed(Mzxid)
+            .Signed(Ctime)
+            .Signed(Mtime)
+            .Signed(Version)
+            .Signed(Aversion)
+            .Signed(Owner)
+            .Signed(TtlMs)
+            .Flag(IsContainer)
+            .WrittenMemory;
 }
 
 /// <summary>The child statistics of a znode.</summary>

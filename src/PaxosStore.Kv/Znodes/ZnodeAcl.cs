@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
+using System.Text;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Znodes;
@@ -44,8 +45,8 @@ public readonly record struct AclId(string Scheme, string Id)
     /// <summary>Whether the scheme is <c>sasl</c>.</summary>
     public bool IsSasl => Scheme == "sasl";
 
-    /// <summary>Approximate size in bytes.</summary>
-    public int Size => Scheme.Length + Id.Length + 8;
+    /// <summary>The stored size in bytes, with room for the rights of an ACL entry.</summary>
+    public int Size => Encoding.UTF8.GetByteCount(Scheme) + Encoding.UTF8.GetByteCount(Id) + 8;
 
     internal static AclId Read(ref ByteReader reader) => new(reader.Text(), reader.Text());
 
@@ -138,14 +139,8 @@ public static class ZnodeAcl
         return resolved.Count == 0 ? null : [.. resolved];
     }
 
-    /// <summary>Approximate size in bytes of the resolved list.</summary>
-    internal static long Size(ImmutableArray<AclEntry> acl, ImmutableArray<AclId> ids) =>
-        IsOpen(acl)
-            ? 0
-            : Math.Min(
-                MaxBytes,
-                acl.Sum(entry => entry.Id.Scheme == "auth" ? ids.Sum(id => (long)id.Size) : entry.Id.Size)
-            );
+    /// <summary>Returns the size of a stored ACL.</summary>
+    internal static long Size(ImmutableArray<AclEntry> acl) => IsOpen(acl) ? 0 : acl.Sum(entry => (long)entry.Id.Size);
 
     internal static ImmutableArray<AclEntry> Read(ref ByteReader reader) =>
         reader.Flag() ? Open : reader.List(static (ref r) => new AclEntry((ZnodeRights)r.Int(), AclId.Read(ref r)));

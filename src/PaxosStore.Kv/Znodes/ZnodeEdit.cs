@@ -16,6 +16,9 @@ internal sealed class ZnodeEdit
     private const long RecountUnits = (WorkBudget.MaxUnits / 9) + 1;
     private const long RecountUnitsPerZnode = 4;
 
+    // An edit of a view is discarded, so it stops early. The log gives a longer request its answer.
+    private const long MaxEvaluatedBytes = 4 << 20;
+
     /// <summary>
     /// How long a container or an expired TTL node is kept after its last child is deleted. The delay lets client
     /// recipes reuse the znode.
@@ -47,6 +50,7 @@ internal sealed class ZnodeEdit
     {
         _stored = view.Reader;
         _budget = new WorkBudget();
+        _budget.Reset(MaxEvaluatedBytes);
         _caller = new Authorizer(view.Auth, view.Leases, caller);
         _wallClockUnixMs = view.WallClockUnixMs;
     }
@@ -110,7 +114,7 @@ internal sealed class ZnodeEdit
 
         if (node is not null)
         {
-            _budget.ChargeBytes(ZnodeAcl.Size(node.Acl, []));
+            _budget.ChargeBytes(ZnodeAcl.Size(node.Acl));
         }
 
         return node;
@@ -162,6 +166,7 @@ internal sealed class ZnodeEdit
     /// <summary>Writes the record of a znode. A change that fires watches also restarts the znode's TTL.</summary>
     public void Put(string path, Znode node, ZnodeChange change)
     {
+        Stage(path, node);
         _seen[path] = node;
         _steps.Add(() =>
         {
@@ -225,6 +230,14 @@ internal sealed class ZnodeEdit
                 StartTimer(path, Linger, restarts: false);
             }
         });
+    }
+
+    /// <summary>Counts what a staged znode keeps in memory. Its data is shared until the commit copies it.</summary>
+    private void Stage(string path, Znode node)
+    {
+        var bytes = KeyVersion.Overhead + path.Length + ZnodeAcl.Size(node.Acl);
+        _budget.Stage(bytes);
+        _stored.Budget?.Charge(bytes, 0);
     }
 
     private void Write(string path, Znode node, ZnodeChange change) =>

@@ -14,8 +14,6 @@ public abstract record ZnodeOp(string Path)
     /// <summary>The expected version that matches any version.</summary>
     public const int AnyVersion = -1;
 
-    private protected const int RecordBytes = 128;
-
     /// <summary>Returns whether the operation sets an ACL with a <c>sasl</c> entry.</summary>
     public bool HasSaslAcl() =>
         this switch
@@ -42,8 +40,6 @@ public abstract record ZnodeOp(string Path)
             ZnodeRestore.Tag => new ZnodeRestore(reader.Text(), ZnodeStat.Read(ref reader)),
             _ => throw ByteReader.Malformed("operation is unknown"),
         };
-
-    internal virtual long AddedBytes(ImmutableArray<AclId> ids) => 0;
 
     internal abstract void Write(ByteWriter writer);
 
@@ -97,9 +93,6 @@ public sealed record ZnodeCreate(
             >= CreateMode.Persistent and <= CreateMode.Container => TtlMs < 0,
             _ => false,
         };
-
-    internal override long AddedBytes(ImmutableArray<AclId> ids) =>
-        RecordBytes + Path.Length + (Data?.Length ?? 0) + ZnodeAcl.Size(Acl, ids);
 
     internal override void Write(ByteWriter writer) =>
         writer.Byte(Tag).Text(Path).OptionalBytes(Data).Acl(Acl).Signed((int)Mode).Signed(TtlMs);
@@ -218,8 +211,6 @@ public sealed record ZnodeSetData(string Path, ReadOnlyMemory<byte>? Data, int V
 {
     internal const byte Tag = 3;
 
-    internal override long AddedBytes(ImmutableArray<AclId> ids) => RecordBytes + Path.Length + (Data?.Length ?? 0);
-
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Text(Path).OptionalBytes(Data).Signed(Version);
 
     internal override ZnodeOutcome Run(ZnodeEdit edit, ZnodeWriteCommand command)
@@ -255,8 +246,6 @@ public sealed record ZnodeSetAcl(string Path, ImmutableArray<AclEntry> Acl, int 
     : ZnodeOp(Path)
 {
     internal const byte Tag = 4;
-
-    internal override long AddedBytes(ImmutableArray<AclId> ids) => RecordBytes + Path.Length + ZnodeAcl.Size(Acl, ids);
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Text(Path).Acl(Acl).Signed(Version);
 
@@ -333,8 +322,6 @@ public sealed record ZnodeRestore(string Path, ZnodeStat Original) : ZnodeOp(Pat
     public const long MaxZxid = 1L << 52;
 
     internal const byte Tag = 6;
-
-    internal override long AddedBytes(ImmutableArray<AclId> ids) => RecordBytes + Path.Length;
 
     internal override void Write(ByteWriter writer) => Original.Write(writer.Byte(Tag).Text(Path));
 

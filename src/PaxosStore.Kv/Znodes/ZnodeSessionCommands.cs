@@ -19,10 +19,7 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
 
     private const int SessionBytes = 256;
 
-    internal override bool UsesReserve => true;
-
-    /// <inheritdoc/>
-    public override long AddedBytes() => Id == 0 ? SessionBytes : 0;
+    internal override QuotaRule QuotaRule => QuotaRule.Reserve;
 
     internal static ZnodeConnectCommand Read(ref ByteReader reader) =>
         new(reader.Signed(), reader.Bytes(), reader.Int());
@@ -38,7 +35,7 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
             return new RefusedResult(KvErrorCode.SessionNotFound);
         }
 
-        if (!state.Quota.AllowsRewrite || (Id == 0 && !HasRoomForSession(state)))
+        if (Id == 0 && !HasRoomForSession(state))
         {
             return new RefusedResult(KvErrorCode.NoSpace);
         }
@@ -46,7 +43,7 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
         var id = Id != 0 ? Id : state.GenerateLeaseId();
         ZnodeRenewCommand.Renew(state, id, LifetimeMs);
         store.Begin();
-        store.Put(ZnodeKeys.Session(id), Secret.ToArray(), id, null);
+        store.Put(ZnodeKeys.Session(id), Secret, id, null);
         store.Commit();
         return new ZnodeConnectResult(new ZnodeSession(id, store.Revision));
     }
@@ -109,6 +106,8 @@ public sealed record ZnodeRenewCommand(ZnodeSession Session, int LifetimeMs) : K
 public sealed record ZnodeCloseCommand(ZnodeSession Session) : KvCommand
 {
     internal const byte Tag = 43;
+
+    internal override QuotaRule QuotaRule => QuotaRule.Exempt;
 
     internal static ZnodeCloseCommand Read(ref ByteReader reader) => new(ZnodeSession.Read(ref reader));
 

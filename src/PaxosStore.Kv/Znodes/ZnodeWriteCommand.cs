@@ -25,17 +25,9 @@ public sealed record ZnodeWriteCommand(
 {
     internal const byte Tag = 40;
 
-    /// <inheritdoc/>
-    public override long AddedBytes()
-    {
-        var bytes = 0L;
-        foreach (var op in Ops)
-        {
-            bytes += op.AddedBytes(Ids);
-        }
-
-        return bytes;
-    }
+    /// <summary>A delete also writes the counters of its parent.</summary>
+    internal override QuotaRule QuotaRule =>
+        Ops.All(static op => op is ZnodeDelete or ZnodeCheck) ? QuotaRule.Exempt : QuotaRule.Limited;
 
     internal static ZnodeWriteCommand Read(ref ByteReader reader) =>
         new(ZnodeSession.Read(ref reader), reader.List(AclId.Read), reader.List(ZnodeOp.Read), reader.Flag());
@@ -80,9 +72,17 @@ public sealed record ZnodeWriteCommand(
         }
 
         var edit = new ZnodeEdit(view, Caller);
-        var result = Stage(edit);
-        var writes = result.Error == ZnodeError.None && edit.HasChanges;
-        return writes ? null : result with { Revision = view.Revision, Term = view.Term };
+        try
+        {
+            var result = Stage(edit);
+            var writes = result.Error == ZnodeError.None && edit.HasChanges;
+            return writes ? null : result with { Revision = view.Revision, Term = view.Term };
+        }
+        catch (WriteLimitException)
+        {
+            // The caller may write, so the log decides.
+            return null;
+        }
     }
 
     private ZnodeWriteResult Stage(ZnodeEdit edit)

@@ -18,7 +18,7 @@ public sealed class QuotaAndLearnerTests
     {
         await using var api = await ApiHost.StartAsync();
         api.Store.QuotaBytes = 10_000;
-        await api.Client.PutAsync("k", new string('v', 9_700));
+        await api.Client.PutAsync("k", new string('v', 9_400));
         await AssertRpcErrorAsync(StatusCode.ResourceExhausted, NoSpace, () => api.Client.PutAsync("k"));
         Assert.Equal([new AlarmInfo(InMemoryKvStore.Self, AlarmKind.NoSpace)], api.Store.View.Alarms);
 
@@ -68,12 +68,9 @@ public sealed class QuotaAndLearnerTests
         var kv = api.Client.Kv;
         await kv.TxnAsync(Txn([Range("k"), Delete("x")]));
         await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("x") });
+        await kv.TxnAsync(Txn([Range("k")], [Put("k")]));
         Assert.Empty(api.Store.View.Alarms);
-        await AssertRpcErrorAsync(
-            StatusCode.ResourceExhausted,
-            NoSpace,
-            kv.TxnAsync(Txn([Range("k")], [Nested([Put("k")])]))
-        );
+        await AssertRpcErrorAsync(StatusCode.ResourceExhausted, NoSpace, kv.TxnAsync(Txn([Nested([Put("k")])])));
         Assert.Single(api.Store.View.Alarms);
     }
 

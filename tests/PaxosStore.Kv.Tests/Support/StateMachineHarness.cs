@@ -98,6 +98,13 @@ internal sealed class StateMachineHarness
         return State.Apply(batch);
     }
 
+    /// <summary>Sets the quota and the retention of a cluster of one member.</summary>
+    public void Configure(long quotaBytes, Retention retention)
+    {
+        Run(new PublishSettingsCommand(1, new MemberSettings(1, 1, quotaBytes, retention)));
+        Run(new ConfigureCommand([1]));
+    }
+
     public void Tick(double seconds)
     {
         Time += TimeSpan.FromSeconds(seconds);
