@@ -38,7 +38,7 @@ public sealed class EmbeddedOptions
     public string? User { get; set; }
 
     /// <summary>
-    /// How long old revisions stay readable. Null keeps a day, within an eighth of the quota. Zero keeps all.
+    /// How long old revisions stay readable. Null keeps a day, within the free quota. Zero keeps all.
     /// </summary>
     public TimeSpan? HistoryRetention { get; set; }
 

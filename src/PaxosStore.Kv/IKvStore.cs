@@ -90,7 +90,7 @@ public enum ReadConsistency
 /// <param name="ChosenSlot">The slot up to which this node knows that all slots are chosen.</param>
 /// <param name="AppliedSlot">Highest slot applied to the state.</param>
 /// <param name="StorageBytes">Bytes that the node's durable storage occupies.</param>
-/// <param name="StorageBytesInUse">See <see cref="KvView.UsedBytes"/>.</param>
+/// <param name="StorageBytesInUse">See <see cref="KvView.ChargedBytes"/>.</param>
 /// <param name="IsNonVoting">Whether the node is a non-voting member.</param>
 /// <param name="LacksVote">
 /// Whether the node is meant to vote, but waits for a place in the cluster or for its promotion to be done. Stopping

@@ -1,3 +1,5 @@
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.History;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
@@ -19,6 +21,7 @@ public sealed class KvStateMachine
     public const int MaxLeaseExpiriesPerBatch = 1_000;
 
     private static readonly Author Member = new(ChangeSource.Member);
+    private static readonly string AnonymousUser = AclToken.Anonymous.User;
 
     private readonly ViewPins _pins = new();
     private KvState _state;
@@ -74,7 +77,6 @@ public sealed class KvStateMachine
         var envelopes = Decode(batch.Commands);
 
         _state.Slot = batch.Slot;
-        _state.BatchUnixMs = batch.WallClockUnixMs;
         _state.Term = Math.Max(_state.Term, batch.Term);
         if (batch.LogTime > _state.LogTime)
         {
@@ -105,6 +107,7 @@ public sealed class KvStateMachine
             applied[i] = ApplyOnce(envelopes[i], i);
         }
 
+        ChangeRecorder.RecordCompactions(_state);
         if (Store != storeBefore)
         {
             _pins.Clear();
@@ -219,7 +222,15 @@ public sealed class KvStateMachine
     private static Author? AuthorOf(KvCommand command) =>
         command switch
         {
-            { Origin: { } origin } => command.Caller?.Sign(origin) ?? origin,
+            { Origin: { } origin, Caller: { IsNode: false, GuestOf: null, User: var user } } => new Author(
+                origin.Source,
+                user,
+                origin.Address
+            )
+            {
+                IsSignedIn = user != AnonymousUser,
+            },
+            { Origin: { } origin } => origin,
             { Caller.IsNode: true } => Member,
             _ => null,
         };

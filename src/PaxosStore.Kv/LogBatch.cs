@@ -6,7 +6,7 @@ namespace PaxosStore.Kv;
 /// <param name="Slot">The log position. Slots are consecutive and start at 1.</param>
 /// <param name="Term">Round of the ballot under which the entry was first proposed.</param>
 /// <param name="LogTime">The elapsed time measured by successive leaders. A decrease is ignored.</param>
-/// <param name="WallClockUnixMs">The leader's wall clock, used for timestamps. A decrease is ignored.</param>
+/// <param name="WallClockUnixMs">The leader's wall clock, the time of this batch's revisions.</param>
 /// <param name="Commands">
 /// The commands, encoded by <see cref="CommandCodec.Encode(ulong, long, long, KvCommand)"/>; none in a no-op.
 /// </param>

@@ -185,7 +185,14 @@ public partial class ApplyCostTests
             var before = _machine.View.Work;
             _machine.Tick(10);
             Assert.InRange(_machine.View.Work - before, 1, 2 * BatchBudget.DefaultShare);
-            Assert.InRange(_machine.View.UsedBytes, 1, QuotaBytes + (QuotaBytes / 8));
+
+            // History that fills the quota gives way at the start of the next batch.
+            var batchBytes = (_machine.View.Work - before) * Mvcc.MvccStore.WrittenBytesPerUnit;
+            Assert.InRange(
+                _machine.View.UsedBytes,
+                1,
+                QuotaBytes + (compactsAutomatically ? batchBytes : QuotaBytes / 8)
+            );
         }
 
         Assert.Equal(200, Catalog.Checks.Count(check => check.Record.Status == CheckStatus.Critical));

@@ -147,7 +147,10 @@ public class GoldenBytesTests
                 Ids = [AclId.Super],
             }
         ),
-        ("6301017501612172", new StandbyCommand { Caller = Caller.Node, Origin = new(ChangeSource.Consul, "u", "a") }),
+        (
+            "630100017501612172",
+            new StandbyCommand { Caller = Caller.Node, Origin = new(ChangeSource.Consul, "u", "a") }
+        ),
         ("0B016E010168", new UserAddCommand("n", "h")),
         ("0B016E00", new UserAddCommand("n", null)),
         ("0C016E", new UserDeleteCommand("n")),

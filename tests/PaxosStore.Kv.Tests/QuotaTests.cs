@@ -25,10 +25,12 @@ public sealed class QuotaTests
         for (var i = 0; i < 2_000; i++)
         {
             _machine.Put("key", Large);
-            Assert.InRange(_machine.View.UsedBytes, 0, QuotaBytes);
+            Assert.InRange(_machine.View.UsedBytes, 0, QuotaBytes + _machine.View.DataBytes);
         }
 
         Assert.InRange(_machine.View.Revision - _machine.View.CompactRevision, 10, 20);
+        _machine.Tick(1);
+        _machine.Tick(1);
         Assert.InRange(_machine.View.HistoryBytes, 0, QuotaBytes);
     }
 
@@ -143,17 +145,44 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void The_default_retention_keeps_the_history_within_an_eighth_of_the_quota()
+    public void History_uses_the_free_quota_and_gives_way_to_live_data_oldest_first()
     {
-        Configure(Retention.Default, quotaBytes: 8 << 20);
-        var put = new WriteCommand(new PutOp(Bytes.Of("key"), new byte[100_000]));
-
-        for (var i = 0; i < 200; i++)
+        Configure(Retention.Default);
+        for (var i = 0; i < 20; i++)
         {
-            Assert.IsType<WriteResult>(_machine.Run(put));
+            _machine.Put("key", Large);
         }
 
-        Assert.InRange(_machine.View.UsedBytes, 900_000, 1_300_000);
+        _machine.Tick(1);
+        Assert.Equal((-1, 0), (_machine.View.CompactRevision, _machine.View.EarlyCompactRevision));
+
+        Assert.All(Enumerable.Range(0, 10), i => Assert.True(TryPut($"new{i}", Large)));
+        _machine.Tick(1);
+
+        Assert.InRange(_machine.View.CompactRevision, 11, 13);
+        Assert.Equal(_machine.View.CompactRevision, _machine.View.EarlyCompactRevision);
+        Assert.InRange(_machine.View.UsedBytes, QuotaBytes * 9 / 10, QuotaBytes);
+    }
+
+    [Theory]
+    [InlineData(50_000, 95)]
+    [InlineData(10, 40)]
+    public void A_delete_of_everything_stays_in_the_history(int valueBytes, int percentFull)
+    {
+        Configure(Retention.Default);
+        while (_machine.View.ChargedBytes < QuotaBytes * percentFull / 100)
+        {
+            _machine.Put($"{_machine.View.Revision}", new string('v', valueBytes));
+        }
+
+        var (revision, count) = (_machine.View.Revision, _machine.All().Count);
+        _machine.Run(new WriteCommand(new DeleteRangeOp(Bytes.AllKeys)));
+        for (var i = 0; i < 100; i++)
+        {
+            _machine.Put("heartbeat", "");
+        }
+
+        Assert.Equal(count, _machine.All(revision).Count);
     }
 
     [Theory]
@@ -189,11 +218,8 @@ public sealed class QuotaTests
         return _machine.View.Cluster.Settings;
     }
 
-    private void Configure(Retention retention, long quotaBytes = QuotaBytes)
-    {
-        _machine.Run(new PublishSettingsCommand(1, new MemberSettings(1, 1, quotaBytes, retention)));
-        _machine.Run(new ConfigureCommand([1]));
-    }
+    private void Configure(Retention retention, long quotaBytes = QuotaBytes) =>
+        _machine.Configure(quotaBytes, retention);
 
     private bool TryPut(string key, string value) =>
         _machine.Run(new WriteCommand(new PutOp(Bytes.Of(key), Bytes.Of(value)))) is not RefusedResult;

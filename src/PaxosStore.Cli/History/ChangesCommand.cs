@@ -47,8 +47,9 @@ internal static class ChangesCommand
             "Print who changed what, one line for each revision.",
             RunAsync,
             [Prefix, Since, Limit, Backup],
-            "The list covers the keys that you may read, and reaches back to the last compaction. With the role root "
-                + "it also covers znodes and Consul's nodes, services and checks, and has the addresses of other users."
+            "The list covers the keys that you may read, and the latest changes from before the last compaction. With "
+                + "the role root it also covers znodes and Consul's nodes, services and checks, and has the addresses "
+                + "of other users."
         );
 
     private static async Task<int> RunAsync(Session session)
@@ -67,8 +68,8 @@ internal static class ChangesCommand
         else if (page.CompactRevision > 1)
         {
             session.Output.Warn(
-                $"note: compaction removed the changes up to revision {page.CompactRevision}; --backup reads those "
-                    + "of a backup"
+                $"note: compaction removed the values up to revision {page.CompactRevision}, and the list may lack "
+                    + "some of those changes; --backup reads those of a backup"
             );
         }
 

@@ -136,7 +136,10 @@ internal static class RevertCommands
         var revision = at.AtCase switch
         {
             ListRequest.AtOneofCase.Revision => at.Revision,
-            ListRequest.AtOneofCase.UnixMs => reader.RevisionAt(at.UnixMs),
+            ListRequest.AtOneofCase.UnixMs => reader.RevisionAt(
+                at.UnixMs,
+                TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds()
+            ) ?? throw new CtlException(ChangeReader.AmbiguousTime),
             _ => view.Revision,
         };
         return (revision, reader.List(filter, revision));

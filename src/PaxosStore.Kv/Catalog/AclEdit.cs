@@ -28,7 +28,7 @@ internal sealed class AclEdit
         _roles = edit.State.Auth.Roles;
         _signedIn = edit.State.Auth.Tokens;
         _root = edit.State.Auth.Apis.ConsulRoot;
-        var now = edit.State.BatchUnixMs;
+        var now = edit.State.Store.WallClockUnixMs;
         Remove([.. Tokens.Where(token => token.HasExpired(now))]);
         if (IsInUse(edit))
         {

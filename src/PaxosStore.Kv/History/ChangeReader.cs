@@ -19,6 +19,11 @@ namespace PaxosStore.Kv.History;
 /// <param name="znodeIds">The identities that znode ACLs are checked against, or null to omit all znodes.</param>
 public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<AclId>? znodeIds)
 {
+    /// <summary>The error for a time for which <see cref="RevisionAt"/> finds no single revision.</summary>
+    public const string AmbiguousTime =
+        "the time is ambiguous, because a leader's clock went back: find the revision with 'paxosctl changes', and "
+        + "specify that";
+
     // Consul's libraries mark the keys of a semaphore with these flags. The key that lists its holders has no session.
     private const ulong SemaphoreFlags = 0xe0f69a2baa414de0;
 
@@ -36,18 +41,14 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
         for (var end = EndOf(filter); end > first; )
         {
             var last = At(end - 1);
-            if (last.ModifiedAtUnixMs < sinceUnixMs)
-            {
-                yield break;
-            }
-
             var start = end - 1;
             while (start > first && At(start - 1).ModRevision == last.ModRevision)
             {
                 start--;
             }
 
-            if (Summarize(start, end, filter, maxNames: 0) is { } change)
+            // One wrong clock must not hide the revisions before it, so the search does not stop at an old time.
+            if (last.ModifiedAtUnixMs >= sinceUnixMs && Summarize(start, end, filter, maxNames: 0) is { } change)
             {
                 yield return change;
             }
@@ -56,6 +57,34 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
         }
 
         view.Trim.ThrowIfTrimmed(view.CompactRevision);
+    }
+
+    /// <summary>
+    /// Enumerates the compacted revisions that the store remembers, newest first. Each counts all its entries, and is
+    /// listed if any of them may be selected.
+    /// </summary>
+    /// <inheritdoc cref="Newest" path="/param"/>
+    public IEnumerable<RevisionChange> Past(EntryFilter filter, long sinceUnixMs = 0)
+    {
+        for (var i = view.PastChanges.Length - 1; i >= 0; i--)
+        {
+            var change = view.PastChanges[i];
+            view.Reader.ChargeVisits(1);
+            var isSelected =
+                (filter.Space is null || change.Space is null || filter.Space == change.Space)
+                && (filter.Matches(change.Prefix) || change.Range.Contains(filter.Name.Span));
+            if (isSelected && change.UnixMs >= sinceUnixMs && MayRead(change))
+            {
+                view.Reader.ChargeRecords(2);
+                var stamp = StampOf(change.UnixMs, change.Author);
+                yield return new RevisionChange(change.Revision, stamp, change.Space, change.Prefix)
+                {
+                    Created = change.Created,
+                    Changed = change.Changed,
+                    Deleted = change.Deleted,
+                };
+            }
+        }
     }
 
     /// <summary>Enumerates the later revisions that changed any entry, oldest first.</summary>
@@ -123,22 +152,43 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
     public long CreatedAtUnixMs(ReadOnlyMemory<byte> key) =>
         Find(KeySpace.User, key, view.Revision)?.CreatedAtUnixMs ?? 0;
 
-    /// <summary>Returns the revision that the store had at a time.</summary>
+    /// <summary>
+    /// Returns the revision that the store had at a time. Returns null if the time is ambiguous: a leader's clock has
+    /// gone back, so that some revisions after the time come before others before it.
+    /// </summary>
+    /// <param name="unixMs">The time.</param>
+    /// <param name="nowUnixMs">The present. A revision from the future had a wrong clock, and decides nothing.</param>
     /// <exception cref="KvException"><see cref="KvErrorCode.Compacted"/>: the history begins later.</exception>
-    public long RevisionAt(long unixMs)
+    public long? RevisionAt(long unixMs, long nowUnixMs)
     {
-        var first = view.History.Seek(view.CompactRevision);
-        for (var position = view.History.End - 1; position >= first; position--)
+        KeyVersion? last = null;
+        var hasPassed = false;
+        for (var position = view.History.Seek(view.CompactRevision); position < view.History.End; position++)
         {
             var version = At(position);
-            if (version.ModifiedAtUnixMs <= unixMs)
+            if (version.ModifiedAtUnixMs > unixMs)
             {
-                // The history of an etcd has no times.
-                return version.ModifiedAtUnixMs > 0 ? version.ModRevision : throw Compacted();
+                hasPassed |= version.ModifiedAtUnixMs <= nowUnixMs;
+            }
+            else if (hasPassed)
+            {
+                return null;
+            }
+            else
+            {
+                last = version;
             }
         }
 
-        return view.CompactRevision <= 1 && view.Trim.Through <= 1 ? 1 : throw Compacted();
+        view.Trim.ThrowIfTrimmed(view.CompactRevision);
+
+        // The history of an etcd has no times.
+        return last switch
+        {
+            { ModifiedAtUnixMs: > 0 } => last.ModRevision,
+            null when view.CompactRevision <= 1 => 1,
+            _ => throw Compacted(),
+        };
     }
 
     /// <summary>Lists keys or znodes as they were at a revision.</summary>
@@ -252,42 +302,41 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
 
     private RevisionChange? Summarize(long start, long end, EntryFilter filter, int maxNames)
     {
-        KeyVersion? first = null;
-        KeySpace? space = null;
-        ReadOnlyMemory<byte> prefix = default;
+        var sum = default(ChangeSum);
         ImmutableArray<ReadOnlyMemory<byte>> names = [];
-        var (created, changed, deleted) = (0, 0, 0);
         for (var position = start; position < end; position++)
         {
             var version = At(position);
-            if (Select(version, filter) is not { } name)
+            if (Select(version, filter) is { } name)
             {
-                continue;
+                sum.Add(version, name);
+                names = names.Length < maxNames ? names.Add(name) : names;
             }
-
-            prefix = first is null ? name : prefix[..prefix.Span.CommonPrefixLength(name.Span)];
-            space = first is null || space == version.Space ? version.Space : null;
-            names = names.Length < maxNames ? names.Add(name) : names;
-            first ??= version;
-            deleted += version.IsTombstone ? 1 : 0;
-            created += version.Version == 1 ? 1 : 0;
-            changed += version.Version > 1 ? 1 : 0;
         }
 
-        if (first is null)
+        if (sum.First is not { } first)
         {
             return null;
         }
 
-        view.Reader.Budget?.Charge((2 * IReadBudget.RecordBytes) + prefix.Length, 0);
-        return new RevisionChange(first.ModRevision, StampOf(first), space, prefix)
+        view.Reader.Budget?.Charge((2 * IReadBudget.RecordBytes) + sum.Prefix.Length, 0);
+        return new RevisionChange(first.ModRevision, StampOf(first), sum.Space, sum.Prefix)
         {
-            Created = created,
-            Changed = changed,
-            Deleted = deleted,
+            Created = sum.Created,
+            Changed = sum.Changed,
+            Deleted = sum.Deleted,
             Names = names,
         };
     }
+
+    /// <summary>The names are gone, so the caller must be allowed to read all that the change may have touched.</summary>
+    private bool MayRead(PastChange change) =>
+        change.Space switch
+        {
+            KeySpace.User => view.Auth.Check(caller, Access.Read, change.Range) == KvErrorCode.None,
+            KeySpace.Znodes => znodeIds?.Contains(AclId.Super) == true,
+            _ => _isAdmin,
+        };
 
     /// <summary>Returns the name of a selected version that the caller may read; otherwise, null.</summary>
     private ReadOnlyMemory<byte>? Select(KeyVersion version, EntryFilter filter)
@@ -337,11 +386,12 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
         }
     }
 
-    private Stamp StampOf(KeyVersion version)
+    private Stamp StampOf(KeyVersion version) => StampOf(version.ModifiedAtUnixMs, view.AuthorOf(version));
+
+    private Stamp StampOf(long unixMs, Author? author)
     {
-        var author = view.AuthorOf(version);
         var hidesAddress = author is not null && !_isAdmin && author.User != caller?.User;
-        return new Stamp(version.ModifiedAtUnixMs, hidesAddress ? new Author(author!.Source, author.User) : author);
+        return new Stamp(unixMs, hidesAddress ? new Author(author!.Source, author.User) : author);
     }
 
     private StampedEvent ToEvent(KeyVersion version, ReadOnlyMemory<byte> name)

@@ -52,6 +52,9 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     /// <summary>Users, roles and tokens.</summary>
     public AuthState Auth { get; set; } = AuthState.Initial;
 
+    /// <summary>The compacted revisions that the store remembers, oldest first.</summary>
+    public ImmutableArray<PastChange> PastChanges { get; set; } = [];
+
     /// <summary>The restore that is being received, or null.</summary>
     public StagedRestore? Restore { get; set; }
 
@@ -66,11 +69,6 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     public long Slot { get; set; }
 
     public TimeSpan LogTime { get; set; }
-
-    /// <summary>
-    /// Gets or sets the leader's wall clock in the current batch. Unlike the store's timestamps, it can go back.
-    /// </summary>
-    public long BatchUnixMs { get; set; }
 
     /// <summary>
     /// The index of the current command in its batch. Generated IDs depend on it and snapshots omit it, so each batch
@@ -124,7 +122,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
             return;
         }
 
-        var revision = Math.Clamp(BatchUnixMs, 0, MaxUnixMs) * RevisionsPerMs;
+        var revision = Math.Clamp(Store.WallClockUnixMs, 0, MaxUnixMs) * RevisionsPerMs;
         if (revision > Store.Revision)
         {
             Store.CompactAll(revision - Store.Revision);
@@ -155,6 +153,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         var replaced = Store;
         Store = restored.Store;
         Store.Succeed(replaced);
+        PastChanges = [];
         Store.Leases.Restart(LogTime);
         Budget.Record(Store.Leases.Table.Count);
         Cluster = Cluster.AfterRestore(offer, restored.Cluster.MovedFrom);

@@ -35,6 +35,8 @@ public sealed class KvView
         NextLeaseDeadline = Restore is null || leaseDeadline < Restore.Deadline ? leaseDeadline : Restore.Deadline;
         History = store.History.View;
         Authors = store.Authors.ById;
+        PastChanges = state.PastChanges;
+        EarlyCompactRevision = store.EarlyCompactRevision;
         WallClockUnixMs = store.WallClockUnixMs;
         DataBytes = store.DataBytes;
         HistoryBytes = store.HistoryBytes;
@@ -51,6 +53,12 @@ public sealed class KvView
 
     /// <summary>Lowest revision that can be read; -1 before the first compaction.</summary>
     public long CompactRevision => _reader.CompactRevision;
+
+    /// <summary>
+    /// The revision of the last compaction that made room before the retention had ended, or 0. It is local: a member
+    /// forgets it when it loads a state.
+    /// </summary>
+    public long EarlyCompactRevision { get; }
 
     /// <summary>Highest ballot round of the log so far.</summary>
     public ulong Term { get; }
@@ -139,6 +147,9 @@ public sealed class KvView
 
     /// <inheritdoc cref="AuthorTable.ById"/>
     internal ImmutableDictionary<int, Author> Authors { get; }
+
+    /// <inheritdoc cref="KvState.PastChanges"/>
+    internal ImmutableArray<PastChange> PastChanges { get; }
 
     internal ImmutableSortedDictionary<ulong, ClientSession> Sessions { get; }
 

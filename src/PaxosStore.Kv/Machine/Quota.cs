@@ -38,8 +38,8 @@ internal readonly struct Quota(KvState state)
     public long ChargedBytes => CompactsAutomatically ? LiveBytes : UsedBytes;
 
     /// <summary>
-    /// The size of each table that evicts its oldest entries instead of refusing new ones: tokens, and the results that
-    /// applications may ask for again.
+    /// The size of each table that evicts its oldest entries instead of refusing new ones: tokens, past changes, and the
+    /// results that applications may ask for again.
     /// </summary>
     public long CacheBytes => Math.Clamp(Limit / 8, MinCacheBytes, MaxCacheBytes);
 
@@ -102,15 +102,16 @@ internal readonly struct Quota(KvState state)
     }
 
     /// <summary>
-    /// Compacts early if the history uses more than three quarters of the free space. The history may always use an
-    /// eighth of the quota, so that watchers can keep up in a full store. The default retention keeps no more.
+    /// Compacts the oldest history if it exceeds the free quota. The history may always use an eighth of the quota, so
+    /// that watchers can keep up in a full store.
     /// </summary>
     public void CompactUnderPressure()
     {
-        var maxBytes = state.Cluster.Settings.Retention.IsDefault ? Limit / 8 : Math.Max(FreeBytes / 4 * 3, Limit / 8);
+        var maxBytes = Math.Max(FreeBytes, Limit / 8);
         if (CompactsAutomatically && state.Store.SupersededBytes > maxBytes)
         {
-            state.Store.CompactToSize(maxBytes - (maxBytes / 8));
+            // The margin keeps every batch from compacting.
+            state.Store.CompactToSize(maxBytes - (Limit / 64));
         }
     }
 

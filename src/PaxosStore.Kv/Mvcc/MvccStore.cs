@@ -3,6 +3,12 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Mvcc;
 
+/// <summary>The events that one compaction has made unreadable, by their positions in the history.</summary>
+/// <param name="Start">The position of the first event.</param>
+/// <param name="End">The position after the last event.</param>
+/// <param name="Authors">The authors from before the compaction.</param>
+internal readonly record struct Compaction(long Start, long End, ImmutableDictionary<int, Author> Authors);
+
 /// <summary>
 /// The mutable multi-version store: key tree, event history, revisions and leases. It is single-threaded; views capture
 /// its root. All changes between <see cref="Begin"/> and <see cref="Commit"/> share one new revision.
@@ -48,6 +54,12 @@ internal sealed class MvccStore
     /// </summary>
     public long CompactRevision { get; private set; } = -1;
 
+    /// <summary>The compactions of the current batch. The state machine empties the list at the end of it.</summary>
+    public List<Compaction> Compactions { get; } = [];
+
+    /// <summary>The revision of the last <see cref="CompactToSize"/> since this node loaded the state, or 0.</summary>
+    public long EarlyCompactRevision { get; private set; }
+
     public long DataBytes { get; private set; }
 
     /// <summary>Approximate size in bytes of all versions held in memory.</summary>
@@ -74,7 +86,7 @@ internal sealed class MvccStore
     /// <summary>The number of the current batch, which identifies the tree nodes that it may modify in place.</summary>
     public long Edit { get; private set; }
 
-    /// <summary>Wall clock of the batch being applied.</summary>
+    /// <summary>The leader's wall clock in the current batch. It can be wrong, and can go back.</summary>
     public long WallClockUnixMs { get; private set; }
 
     /// <summary>Gets a reader for the current state. A request must get the reader before its first write.</summary>
@@ -93,7 +105,7 @@ internal sealed class MvccStore
     public void BeginBatch(long wallClockUnixMs)
     {
         Edit++;
-        WallClockUnixMs = Math.Max(WallClockUnixMs, wallClockUnixMs);
+        WallClockUnixMs = wallClockUnixMs;
         TrimSlice(CompactRevision);
     }
 
@@ -243,6 +255,8 @@ internal sealed class MvccStore
             return KvErrorCode.FutureRevision;
         }
 
+        var history = History.View;
+        Compactions.Add(new Compaction(history.Seek(CompactRevision + 1), history.Seek(revision + 1), Authors.ById));
         var bytesBefore = SupersededBytes;
         foreach (var version in Uncompacted(through: revision))
         {
@@ -265,6 +279,7 @@ internal sealed class MvccStore
             if (remaining <= maxBytes)
             {
                 Compact(version.ModRevision);
+                EarlyCompactRevision = CompactRevision;
                 return;
             }
         }

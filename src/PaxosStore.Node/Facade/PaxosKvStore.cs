@@ -97,7 +97,7 @@ internal sealed class PaxosKvStore : IKvStore
                 ChosenSlot: _progress.ChosenSlot,
                 AppliedSlot: view.AppliedSlot,
                 StorageBytes: own.StorageBytes,
-                StorageBytesInUse: view.UsedBytes,
+                StorageBytesInUse: view.ChargedBytes,
                 IsNonVoting: !isVoter,
                 LacksVote: isVoter && !_node.MayVote,
                 Members: [.. configuration.Members.Select(m => Member(m, view, own))]

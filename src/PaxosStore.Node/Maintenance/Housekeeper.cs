@@ -27,11 +27,15 @@ internal sealed partial class Housekeeper(
     ILogger log
 )
 {
+    private static readonly TimeSpan EarlyCompactionLogInterval = TimeSpan.FromMinutes(10);
+
     private readonly CompactionSchedule _compaction = new();
     private long _quotaBytes = FitQuota(node.Settings, store.Memory, log);
     private bool _hasSeenData;
     private ClusterSettings _loggedSettings;
     private bool _hasLoggedFull;
+    private long _loggedEarlyCompaction;
+    private TimeSpan _nextEarlyCompactionLog;
 
     private ImmutableArray<ulong> MemberIds => [.. node.Newest.Members.Select(member => member.Id.Value)];
 
@@ -202,7 +206,7 @@ internal sealed partial class Housekeeper(
         var isFull = view.HasAlarm(AlarmKind.NoSpace);
         if (isFull && !_hasLoggedFull)
         {
-            LogFull(log, view.UsedBytes, settings.QuotaBytes);
+            LogFull(log, view.ChargedBytes, settings.QuotaBytes);
         }
         else if (_hasLoggedFull && !isFull)
         {
@@ -210,6 +214,12 @@ internal sealed partial class Housekeeper(
         }
 
         _hasLoggedFull = isFull;
+        if (view.EarlyCompactRevision > _loggedEarlyCompaction && node.Elapsed >= _nextEarlyCompactionLog)
+        {
+            _loggedEarlyCompaction = view.EarlyCompactRevision;
+            _nextEarlyCompactionLog = node.Elapsed + EarlyCompactionLogInterval;
+            LogEarlyCompaction(log, view.EarlyCompactRevision, view.ChargedBytes, settings.QuotaBytes);
+        }
     }
 
     [LoggerMessage(
@@ -234,6 +244,14 @@ internal sealed partial class Housekeeper(
             + "or raise --quota-backend-bytes on all members"
     )]
     private static partial void LogFull(ILogger log, long usedBytes, long quotaBytes);
+
+    [LoggerMessage(
+        118,
+        LogLevel.Information,
+        "the history gave way to newer data before its retention ended: compacted to revision={Revision} "
+            + "data={DataBytes} quota={QuotaBytes}; to keep more history, raise --quota-backend-bytes on all members"
+    )]
+    private static partial void LogEarlyCompaction(ILogger log, long revision, long dataBytes, long quotaBytes);
 
     [LoggerMessage(
         115,

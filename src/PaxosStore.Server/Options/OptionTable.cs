@@ -337,7 +337,7 @@ internal static class OptionTable
         "LENGTH",
         "Amount of key history to keep. In periodic mode, give a number of hours (8) or a duration (30m). In "
             + "revision mode, give a number of revisions. The store keeps less when it nears its quota. By default "
-            + "it keeps a day, within an eighth of the quota. 0 disables automatic compaction, as in etcd."
+            + "it keeps a day, within the free quota. 0 disables automatic compaction, as in etcd."
     ) with
     {
         Default = "24h",

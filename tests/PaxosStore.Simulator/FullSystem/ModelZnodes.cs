@@ -68,7 +68,7 @@ internal sealed class ModelZnodes(ModelKeys keys)
     public void SetClocks(TimeSpan logTime, long wallClock)
     {
         _time = logTime;
-        _wallClock = Math.Max(_wallClock, wallClock);
+        _wallClock = wallClock;
     }
 
     public string Run(KvCommand command, Func<long> chosenId)

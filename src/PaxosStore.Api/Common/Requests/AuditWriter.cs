@@ -125,7 +125,8 @@ internal sealed class AuditWriter(IKvStore store, IStoreAdmin admin, AuditLog lo
     private long FindStart(KvView view)
     {
         _restoreId = view.Cluster.RestoreId;
-        var oldest = ChangeReader.Unrestricted(view).Newest(EntryFilter.All, _startedAtUnixMs).LastOrDefault();
+        var changes = ChangeReader.Unrestricted(view).Newest(EntryFilter.All);
+        var oldest = changes.TakeWhile(change => change.Stamp.UnixMs >= _startedAtUnixMs).LastOrDefault();
         return oldest is null ? view.Revision : oldest.Revision - 1;
     }
 }

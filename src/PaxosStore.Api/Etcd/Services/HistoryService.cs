@@ -15,7 +15,7 @@ namespace PaxosStore.Api.Etcd.Services;
 /// Serves the history with its authors, and reverts. See <c>history.proto</c>. An administrator passes all znode ACLs
 /// here, because a backup and a restore give it the same power.
 /// </summary>
-internal sealed class HistoryService(IOptions<EtcdApiOptions> options) : History.HistoryBase
+internal sealed class HistoryService(IOptions<EtcdApiOptions> options, TimeProvider time) : History.HistoryBase
 {
     private const int PageBytes = 512 << 10;
 
@@ -24,8 +24,9 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options) : History
     {
         var (view, reader) = await ReadAsync(context, demanded: null);
         var filter = new EntryFilter(Space: null, request.Prefix.Memory);
+        var since = request.SinceUnixMs;
         var reply = new ChangesReply { CompactRevision = view.CompactRevision };
-        foreach (var change in reader.Newest(filter, request.SinceUnixMs))
+        foreach (var change in reader.Newest(filter, since).Concat(reader.Past(filter, since)))
         {
             reply.More = reply.Changes.Count >= request.Limit;
             if (reply.More)
@@ -69,7 +70,10 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options) : History
         var revision = request.AtCase switch
         {
             ListRequest.AtOneofCase.Revision => request.Revision,
-            ListRequest.AtOneofCase.UnixMs => reader.RevisionAt(request.UnixMs),
+            ListRequest.AtOneofCase.UnixMs => reader.RevisionAt(
+                request.UnixMs,
+                time.GetUtcNow().ToUnixTimeMilliseconds()
+            ) ?? throw new RpcException(new Status(StatusCode.InvalidArgument, ChangeReader.AmbiguousTime)),
             _ => view.Revision,
         };
         var entries = reader.List(filter, revision, request.After.Memory, PageBytes);
