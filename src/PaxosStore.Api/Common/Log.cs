@@ -11,8 +11,8 @@ internal static partial class Log
         EventId = 2006,
         Level = LogLevel.Warning,
         Message = "closed the connection of {Client} user='{User}', which held {Bytes} bytes: all clients together "
-            + "may use {MaxBytes} bytes of memory; make the client read its replies or ask for less, or raise the "
-            + "memory limit"
+            + "may use {MaxBytes} bytes of memory; open fewer connections, make the client read its replies or ask "
+            + "for less, or raise the memory limit"
     )]
     internal static partial void ConnectionClosedForMemory(
         this ILogger logger,

@@ -1,11 +1,11 @@
-using System.Diagnostics;
 using System.Text.RegularExpressions;
 
 namespace PaxosStore.Api.Consul;
 
 /// <summary>
 /// A client's regular expression. Like Go's, it never backtracks. Its automaton grows while it matches, so the request
-/// is charged for compiling and for each match, until the request ends or the pattern is disposed.
+/// is charged for compiling and for each match, until the request ends or the pattern is disposed. Even a short pattern
+/// can take a second on a short text, so the request always runs from the <see cref="FairQueue"/>.
 /// </summary>
 internal sealed class GoPattern : IDisposable
 {
@@ -13,13 +13,6 @@ internal sealed class GoPattern : IDisposable
     private const int MaxSets = 80;
     private const long MinBytes = 128 << 10;
     private const long BytesPerSetPair = 3 << 10;
-
-    // A read scans about this many bytes in a microsecond.
-    private const long WorkPerMicrosecond = 200;
-
-    // One character can take several microseconds, so a longer text must not be matched on the thread pool.
-    private const int MaxShortText = 2 << 10;
-    private const long WorkPerCharacter = 5 * WorkPerMicrosecond;
 
     private static readonly TimeSpan MatchTimeout = TimeSpan.FromSeconds(1);
 
@@ -43,6 +36,7 @@ internal sealed class GoPattern : IDisposable
             );
         }
 
+        _account?.RequireTurn();
         Charge(MinBytes + (BytesPerSetPair * sets * sets));
         try
         {
@@ -69,18 +63,12 @@ internal sealed class GoPattern : IDisposable
     // The cost of a match is not known in advance. The timeout bounds what one match takes before it is charged.
     private T Run<T>(string text, Func<Regex, string, T> match)
     {
-        if (text.Length > MaxShortText)
-        {
-            _account?.Charge(0, text.Length * WorkPerCharacter);
-        }
-
         var allocated = GC.GetAllocatedBytesForCurrentThread();
-        var start = Stopwatch.GetTimestamp();
         try
         {
             var result = match(_regex, text);
             Charge(GC.GetAllocatedBytesForCurrentThread() - allocated);
-            _account?.Charge(0, (long)(Stopwatch.GetElapsedTime(start).TotalMicroseconds * WorkPerMicrosecond));
+            _account?.Charge(0, text.Length);
             return result;
         }
         catch (RegexMatchTimeoutException)

@@ -11,6 +11,13 @@ internal static partial class Log
     [LoggerMessage(LogLevel.Warning, "the result of check {check} on node {node} could not be written: {code}")]
     internal static partial void CheckNotWritten(this ILogger logger, string check, string node, KvErrorCode code);
 
+    [LoggerMessage(
+        LogLevel.Warning,
+        "skipped a probe of check {check} on node {node}, because clients and probes use all their memory; remove "
+            + "checks, shorten their timeouts, or raise the memory limit"
+    )]
+    internal static partial void ProbeSkippedForMemory(this ILogger logger, string check, string node);
+
     [LoggerMessage(LogLevel.Error, "check {check} on node {node} could not be run")]
     internal static partial void CheckFailed(this ILogger logger, Exception reason, string check, string node);
 

@@ -28,6 +28,9 @@ public abstract class MemoryHolder(MemoryAccount account) : IDisposable
     /// <summary>The size of all that was discarded since the holder took its view.</summary>
     internal long DiscardedBytes => Math.Max(0, Account.DiscardedBytes - Volatile.Read(ref _retainsFrom));
 
+    /// <summary>Whether the holder has been cancelled or disposed.</summary>
+    protected bool IsClosed => Volatile.Read(ref _isClosed);
+
     /// <summary>The client's address. It tells apart the holders of one owner, such as callers without a user.</summary>
     protected internal virtual string Address => "";
 

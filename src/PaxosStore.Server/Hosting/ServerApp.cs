@@ -209,11 +209,8 @@ internal static class ServerApp
         logging.SetMinimumLevel(libraryLevel);
         logging.AddFilter("PaxosStore", level);
 
-        // While this category is enabled, each request gets an activity and a scope. It logs nothing useful here.
-        if (level != LogLevel.Debug)
-        {
-            logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
-        }
+        // This category logs each URL, which may hold a Consul token, and gives each request an activity and a scope.
+        logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
 
         // Lifecycle logs failures to start and to stop.
         logging.AddFilter("Microsoft.Extensions.Hosting.Internal.Host", LogLevel.Critical);

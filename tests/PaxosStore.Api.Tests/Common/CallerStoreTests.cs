@@ -3,6 +3,7 @@ using PaxosStore.Api.Common;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.History;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
@@ -62,6 +63,40 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
             Assert.Equal(KvErrorCode.None, await PutAsync(StoreFor(credentials), "a"));
             Assert.Equal(KvErrorCode.PermissionDenied, await PutAsync(StoreFor(credentials), "b"));
         }
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_certificate_or_a_Consul_token_names_the_author_on_an_open_API(bool isAuthEnabled)
+    {
+        const string Known = "11111111-1111-4111-8111-111111111111";
+        const string Unknown = "22222222-2222-4222-8222-222222222222";
+        await AsNodeAsync(
+            new AclTokenCommand(AclTokenMode.Create, [], new("web", Tokens.Id(Known), "", [], false, 0, 0))
+        );
+        await AsNodeAsync(new AuthSwitchCommand(isAuthEnabled));
+        Credentials[] clients =
+        [
+            new(CertifiedUser: "kube"),
+            new() { Secret = Known },
+            new() { Secret = Unknown },
+            new(),
+        ];
+
+        foreach (var (i, credentials) in clients.Index())
+        {
+            Assert.Equal(
+                KvErrorCode.None,
+                await PutAsync(StoreFor(credentials with { Api = ClientApi.Consul }), $"consul/{i}")
+            );
+        }
+
+        var authors = ChangeReader
+            .Unrestricted(_store.View)
+            .Newest(EntryFilter.All)
+            .Select(change => change.Stamp.Author!.User);
+        Assert.Equal(["kube", "consul-web", $"token:{Tokens.Id(Unknown)[..8]}", ""], authors.Reverse());
     }
 
     [Fact]

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Net;
+using System.Net.Sockets;
 using System.Net.WebSockets;
 using System.Runtime.InteropServices;
 using System.Text;
@@ -189,7 +190,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task Matching_a_long_text_is_a_large_read()
+    public async Task Even_a_short_pattern_on_a_short_text_is_a_large_read()
     {
         using var connection = OpenConnection();
         using var account = RequestAccount.Current = connection.OpenRequest();
@@ -199,8 +200,39 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         Task<bool> MatchAsync()
         {
             using var pattern = new GoPattern("a", "filter");
-            return Task.FromResult(pattern.IsMatch(new string('a', 10_000)) && account.IsLargeRead);
+            return Task.FromResult(pattern.IsMatch("a") && account.IsLargeRead);
         }
+    }
+
+    [Fact]
+    public async Task A_member_of_512_MB_has_room_for_10000_idle_connections()
+    {
+        const int Connections = 100;
+        Memory.LimitBytes = 384 * MiB;
+        var clients = new List<ZkClient>();
+        for (var i = 0; i < Connections; i++)
+        {
+            clients.Add(await ZkClient.ConnectAsync(_others.Port));
+            await clients[^1].DoAsync(ZkRequest.Ping());
+        }
+
+        Assert.InRange(Memory.HeldBytes / Connections, 8 << 10, Memory.CapacityBytes / 10_000);
+        clients.ForEach(client => client.Dispose());
+    }
+
+    [Fact]
+    public async Task The_read_ahead_of_a_blocking_query_is_charged_when_its_client_uses_it()
+    {
+        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        await socket.ConnectAsync(_consul.Address.Host, _consul.Address.Port);
+        await socket.SendAsync("GET /v1/kv/a?index=999 HTTP/1.1\r\nHost: a\r\n\r\n"u8.ToArray());
+        await Poll.UntilAsync("only the query is charged", () => Memory.HeldBytes is > 20 << 10 and < 32 << 10);
+
+        await socket.SendAsync("GET "u8.ToArray());
+
+        await Poll.UntilAsync("the read-ahead is charged", () =>
+            Memory.HeldBytes > ConnectionAccount.ReadAheadBytes + (20 << 10)
+        );
     }
 
     [Fact]

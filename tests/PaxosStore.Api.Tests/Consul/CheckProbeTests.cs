@@ -1,5 +1,10 @@
 using System.Collections.Immutable;
+using PaxosStore.Api.Consul;
+using PaxosStore.Api.Consul.Agent;
+using PaxosStore.Api.Consul.Checks;
+using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
@@ -37,6 +42,47 @@ public class CheckProbeTests(CheckTarget target) : IClassFixture<CheckTarget>
         await using var host = await StartAsync();
 
         Assert.Matches("^" + expected, await RunAsync(host.Address, fields));
+    }
+
+    [Theory]
+    [InlineData("'GRPC':'127.0.0.2:$h2c','Timeout':'60s'", "critical .*exceeds the maximum")]
+    [InlineData("'HTTP':'http://:$http/endless','Timeout':'60s'", "passing .*eee$")]
+    public async Task A_probe_does_not_take_all_that_its_target_sends(string fields, string expected)
+    {
+        await using var host = await StartAsync();
+
+        Assert.Matches("^" + expected, await RunAsync(host.Address, fields));
+    }
+
+    [Fact]
+    public async Task A_probe_that_loses_its_memory_has_no_result()
+    {
+        var account = new MemoryAccount();
+        using var memory = new ProbeMemory(account);
+        var probe = new CheckProbe(new LocalTargetResolver(), new ConsulOptions("n", CheckTarget.Address));
+        var definition = new CheckDefinition { HTTP = target.Fill("http://127.0.0.2:$http/silent") };
+        var running = probe.RunAsync(definition, CheckTarget.Address, CancellationToken.None, memory);
+        await Poll.UntilAsync("the connection is charged", () => account.HeldBytes > 0);
+
+        account.LimitBytes = 100_000;
+        using var other = new ProbeMemory(account);
+        other.Charge(1);
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => running);
+    }
+
+    [Fact]
+    public async Task A_running_probe_is_charged_to_the_members_account()
+    {
+        await using var host = await StartAsync();
+        var notes = new string('n', 200_000);
+        var url = target.Fill("http://:$http/silent");
+
+        await new ConsulClient(host.Address).OkAsync(
+            $$"""PUT agent/check/register {"Name":"c","Interval":"1s","Notes":"{{notes}}","HTTP":"{{url}}"}"""
+        );
+
+        await Poll.UntilAsync("the probe is charged", () => host.Store.Memory.HeldBytes > 4 * notes.Length);
     }
 
     [Fact]

@@ -71,6 +71,22 @@ public sealed class CheckTarget : IAsyncLifetime, IDisposable
     {
         switch (http.Request.Path.Value)
         {
+            case "/grpc.health.v1.Health/Check" when http.Request.Host.Host == Address:
+                // Announces a reply of 4 MB, and never sends it.
+                http.Response.ContentType = "application/grpc";
+                await http.Response.Body.WriteAsync(new byte[] { 0, 0, 0x40, 0, 0 });
+                await Task.Delay(Timeout.Infinite, http.RequestAborted);
+                break;
+            case "/silent":
+                await Task.Delay(Timeout.Infinite, http.RequestAborted);
+                break;
+            case "/endless":
+                while (!http.RequestAborted.IsCancellationRequested)
+                {
+                    await http.Response.WriteAsync(new string('e', 10_000));
+                }
+
+                break;
             case "/grpc.health.v1.Health/Check":
                 byte[] serving = [0, 0, 0, 0, 2, 8, 1];
                 http.Response.ContentType = "application/grpc";

@@ -128,7 +128,7 @@ public class ConsulDnsTests : ConsulTestBase
     public async Task A_closed_TCP_listener_ends_an_accept_without_throwing()
     {
         // The library accepts in an async void method, where an exception aborts the process.
-        var transport = new DnsTcpTransport(new IPEndPoint(IPAddress.Loopback, 0), timeoutMs: 1000);
+        var transport = new DnsTcpTransport(new IPEndPoint(IPAddress.Loopback, 0), timeoutMs: 1000, accounts: null);
         transport.Bind();
         transport.Dispose();
 

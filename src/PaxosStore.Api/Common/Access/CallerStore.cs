@@ -219,6 +219,10 @@ internal sealed class CallerStore(
             "authentication failed"
         );
 
+    /// <summary>Records that the client gets a backup, which holds all data and all secrets.</summary>
+    internal void RecordBackup() =>
+        Monitor.Audit.RecordAdministration(Client, "snapshot save", $"{View.Revision}", isCertain: true);
+
     /// <summary>Opens a watcher. Call <see cref="CheckReadAsync"/> before its events go to the client.</summary>
     internal IKvWatcher Watch(WatchSpec spec) => store.Watch(spec);
 
@@ -291,6 +295,7 @@ internal sealed class CallerStore(
     {
         if (!view.Auth.Enabled)
         {
+            NameUnauthenticated(view);
             return new CallerView(view, null);
         }
 
@@ -309,6 +314,7 @@ internal sealed class CallerStore(
         var isOpen = view.Auth.IsOpen(credentials.Api);
         if (isOpen && _guest == (credentials, view.Auth.Revision))
         {
+            NameUnauthenticated(view);
             return new CallerView(view, Caller.Guest(credentials.Api));
         }
 
@@ -329,6 +335,7 @@ internal sealed class CallerStore(
         if (found.GuestOf is not null)
         {
             _guest = (credentials, view.Auth.Revision);
+            NameUnauthenticated(view);
 
             // An open API accepts an administrator's password, so it can be guessed here too.
             if (credentials.Login is { } login && view.Auth.Users.GetValueOrDefault(login.User) is { IsRoot: true })
@@ -343,6 +350,15 @@ internal sealed class CallerStore(
         }
 
         return callerView;
+    }
+
+    /// <summary>An open API checks no credentials, but they still tell people who made a change.</summary>
+    private void NameUnauthenticated(KvView view)
+    {
+        if (Origin.User.Length == 0 && getCredentials().GetName(view) is { } name)
+        {
+            Origin = Origin.As(name);
+        }
     }
 
     private bool IsOutdated(KvErrorCode code, Caller? caller) =>

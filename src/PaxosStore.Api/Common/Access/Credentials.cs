@@ -1,5 +1,8 @@
+using System.Runtime.CompilerServices;
 using System.Security.Cryptography.X509Certificates;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Api.Common;
 
@@ -12,9 +15,13 @@ namespace PaxosStore.Api.Common;
 internal sealed record Credentials(string? Token = null, Login? Login = null, string? CertifiedUser = null)
 {
     private const string CommonNameOid = "2.5.4.3";
+    private const int HashDigits = 8;
+
+    // Every request of a connection asks for the name.
+    private static readonly ConditionalWeakTable<X509Certificate2, StrongBox<string?>> CommonNames = [];
 
     /// <summary>
-    /// Gets the secret of a long-lived <see cref="Kv.Catalog.AclToken"/>, or an empty string for the anonymous token.
+    /// Gets the secret of a long-lived <see cref="AclToken"/>, or an empty string for the anonymous token.
     /// It takes precedence over all other credentials.
     /// </summary>
     internal string? Secret { get; init; }
@@ -25,10 +32,30 @@ internal sealed record Credentials(string? Token = null, Login? Login = null, st
     internal bool IsNone => Token is null && Secret is null && Login is null && CertifiedUser is null;
 
     /// <summary>
+    /// Returns a name for a client that is not authenticated: the user of its Consul token or its certificate. A token
+    /// that the store does not know is named by its hash, if it is a UUID and so cannot be guessed from that.
+    /// </summary>
+    internal string? GetName(KvView view)
+    {
+        if (Secret is not { Length: > 0 } secret)
+        {
+            return CertifiedUser;
+        }
+
+        var id = Tokens.Id(secret);
+        return new CatalogView(view).TokenOf(id)?.Record.User
+            ?? CertifiedUser
+            ?? (Guid.TryParse(secret, out _) ? $"token:{id[..HashDigits]}" : null);
+    }
+
+    /// <summary>
     /// Returns the common name of the certificate's subject, or null unless there is exactly one. Subject alternative
     /// names are ignored.
     /// </summary>
-    internal static string? GetUser(X509Certificate2 certificate)
+    internal static string? GetUser(X509Certificate2 certificate) =>
+        CommonNames.GetValue(certificate, static certificate => new(ReadCommonName(certificate))).Value;
+
+    private static string? ReadCommonName(X509Certificate2 certificate)
     {
         string? name = null;
         foreach (var part in certificate.SubjectName.EnumerateRelativeDistinguishedNames())

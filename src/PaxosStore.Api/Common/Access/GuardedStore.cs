@@ -70,9 +70,7 @@ internal sealed class GuardedStore(
 
     /// <summary>Returns the store for one client.</summary>
     /// <param name="source">The API that the client uses.</param>
-    /// <param name="getCredentials">
-    /// Returns the client's credentials. Called only while authentication is enabled.
-    /// </param>
+    /// <param name="getCredentials">Returns the client's credentials.</param>
     /// <param name="isLong">Whether the call can outlive its token; see <see cref="CallerStore"/>.</param>
     /// <param name="connection">The features of the client's connection or request.</param>
     /// <param name="disconnected">Cancelled when the client disconnects.</param>

@@ -4,6 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 
 namespace PaxosStore.Api.Common;
 
@@ -26,7 +27,12 @@ public abstract class ClientTls
     public void Use(ListenOptions port)
     {
         ArgumentNullException.ThrowIfNull(port);
-        port.Use(next => connection => GuardHandshakeAsync(next, connection));
+        port.Use(next =>
+            connection =>
+                connection.Features.Get<ConnectionAccount>()?.ChargeTls() == false
+                    ? Task.CompletedTask
+                    : GuardHandshakeAsync(next, connection)
+        );
         port.UseHttps(https =>
         {
             https.HandshakeTimeout = HandshakeTimeout;
@@ -45,7 +51,11 @@ public abstract class ClientTls
             connection =>
             {
                 connection.Items[HandshakeDone] = true;
-                return next(connection);
+                var protocol = connection.Features.Get<ITlsApplicationProtocolFeature>()?.ApplicationProtocol
+                    ?? default;
+                var isHttp2 = protocol.Span.SequenceEqual(SslApplicationProtocol.Http2.Protocol.Span);
+                var isClosed = isHttp2 && connection.Features.Get<ConnectionAccount>()?.ChargeHttp2() == false;
+                return isClosed ? Task.CompletedTask : next(connection);
             }
         );
     }

@@ -27,7 +27,9 @@ public static class ServerLimits
         // The accounts need the store, which must not be created while the web server is configured.
         kestrel.ConfigureEndpointDefaults(port =>
             port.Use(next =>
-                connection => port.ApplicationServices.GetRequiredService<ClientAccounts>().ServeAsync(connection, next)
+                connection =>
+                    port.ApplicationServices.GetRequiredService<ClientAccounts>()
+                        .ServeAsync(connection, next, isHttp2: port.Protocols == HttpProtocols.Http2)
             )
         );
     }

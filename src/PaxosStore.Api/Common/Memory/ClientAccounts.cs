@@ -29,12 +29,12 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
     public FairQueue NewStreams { get; } = new("new streams", maxThreads: 1);
 
     /// <summary>Serves a connection with a <see cref="ConnectionAccount"/> among its features.</summary>
-    public async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
+    public async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next, bool isHttp2)
     {
         using var account = new ConnectionAccount(this, connection.RemoteEndPoint, () =>
             connection.Abort(new ConnectionAbortedException("The member needs the resources of this connection."))
         );
-        if (!account.TryAdmit())
+        if (!account.TryAdmit(isHttp2))
         {
             account.OnRefused();
             return;

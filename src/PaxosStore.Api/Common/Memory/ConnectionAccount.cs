@@ -12,7 +12,13 @@ internal sealed class ConnectionAccount : MemoryHolder
     /// <summary>The bytes that the transport may receive before anybody reads them.</summary>
     public const int ReadAheadBytes = 32 << 10;
 
-    private const int ConnectionBytes = ReadAheadBytes + (16 << 10);
+    // What HTTP/2 adds to an idle connection: its tables, its frame writer and a pooled stream.
+    private const int Http2Bytes = 24 << 10;
+
+    // What TLS adds to an idle connection.
+    private const int TlsBytes = 24 << 10;
+
+    private const int ConnectionBytes = 11 << 10;
 
     // Pings and flow control belong to no request, so they must not add up on an idle connection.
     private const int MaxControlBytes = 256;
@@ -59,7 +65,13 @@ internal sealed class ConnectionAccount : MemoryHolder
     protected override TimeSpan IdleTime => _accounts.Time.GetElapsedTime(_usedAt);
 
     /// <summary>Charges the fixed cost. Returns false if the member has no memory for the connection.</summary>
-    public bool TryAdmit() => TryCharge(ConnectionBytes);
+    public bool TryAdmit(bool isHttp2) => TryCharge(ConnectionBytes + (isHttp2 ? Http2Bytes : 0));
+
+    /// <summary>Charges a TLS session before its handshake. Returns false if the connection has been closed.</summary>
+    public bool ChargeTls() => ChargeOrClose(TlsBytes);
+
+    /// <summary>Charges HTTP/2 after a handshake has chosen it. Returns false if the connection has been closed.</summary>
+    public bool ChargeHttp2() => ChargeOrClose(Http2Bytes);
 
     /// <summary>Charges the buffers that decode HTTP headers. They keep their largest size until the connection ends.</summary>
     public bool TryChargeHeaders(long length)
@@ -102,23 +114,30 @@ internal sealed class ConnectionAccount : MemoryHolder
         Owner = user;
     }
 
-    /// <summary>Charges bytes that have arrived. They cannot be refused, so the connection closes instead.</summary>
+    /// <summary>Charges bytes that have arrived.</summary>
     public void OnReceived(long bytes)
     {
-        if (bytes <= MaxControlBytes && _busyReaders == 0)
-        {
-            return;
-        }
-
-        if (TryCharge(bytes))
+        if ((bytes > MaxControlBytes || _busyReaders > 0) && ChargeOrClose(bytes))
         {
             Interlocked.Add(ref _unreadBytes, bytes);
         }
-        else
+    }
+
+    /// <summary>Charges memory that cannot be refused. If there is none, closes the connection and returns false.</summary>
+    public bool ChargeOrClose(long bytes)
+    {
+        if (TryCharge(bytes))
+        {
+            return true;
+        }
+
+        if (!IsClosed)
         {
             Close();
             OnCancelled();
         }
+
+        return false;
     }
 
     /// <summary>Reports that a request may have input that it has not read yet.</summary>

@@ -5,11 +5,17 @@ using System.Runtime.CompilerServices;
 namespace PaxosStore.Api.Common;
 
 /// <summary>A transport that charges the received bytes to its connection, and reports that the client reads.</summary>
+/// <remarks>
+/// The socket reads ahead whether anybody waits for its bytes or not. So this reader always has the next read under
+/// way, also during a long request, and charges the read-ahead from the first byte that arrives.
+/// </remarks>
 internal sealed class MeteredTransport(IDuplexPipe inner, ConnectionAccount account) : PipeReader, IDuplexPipe
 {
     // The buffer of the current read, and the bytes that the last read left unconsumed.
     private ReadOnlySequence<byte> _buffer;
     private long _unconsumed;
+    private ValueTask<ReadResult>? _next;
+    private bool _holdsReadAhead;
 
     public PipeReader Input => this;
 
@@ -18,20 +24,38 @@ internal sealed class MeteredTransport(IDuplexPipe inner, ConnectionAccount acco
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
-        var result = await inner.Input.ReadAsync(cancellationToken);
+        cancellationToken.ThrowIfCancellationRequested();
+        var next = _next ?? ReadAheadAsync();
+        _next = null;
+        ReadResult result;
+        using (cancellationToken.UnsafeRegister(static input => ((PipeReader)input!).CancelPendingRead(), inner.Input))
+        {
+            result = await next;
+        }
+
+        if (result.IsCanceled)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+        }
+
         Meter(result.Buffer);
         return result;
     }
 
     public override bool TryRead(out ReadResult result)
     {
-        var hasResult = inner.Input.TryRead(out result);
-        if (hasResult)
+        var next = _next ?? ReadAheadAsync();
+        if (!next.IsCompleted)
         {
-            Meter(result.Buffer);
+            _next = next;
+            result = default;
+            return false;
         }
 
-        return hasResult;
+        _next = null;
+        result = next.Result;
+        Meter(result.Buffer);
+        return true;
     }
 
     public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
@@ -41,11 +65,33 @@ internal sealed class MeteredTransport(IDuplexPipe inner, ConnectionAccount acco
         _unconsumed = _buffer.Slice(consumed).Length;
         _buffer = default;
         inner.Input.AdvanceTo(consumed, examined);
+#pragma warning disable CA2012 // The next read consumes it, once.
+        _next = ReadAheadAsync();
+#pragma warning restore CA2012
     }
 
     public override void CancelPendingRead() => inner.Input.CancelPendingRead();
 
     public override void Complete(Exception? exception = null) => inner.Input.Complete(exception);
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<ReadResult> ReadAheadAsync()
+    {
+        var reading = inner.Input.ReadAsync();
+        if (!reading.IsCompleted && _holdsReadAhead)
+        {
+            _holdsReadAhead = false;
+            account.Release(ConnectionAccount.ReadAheadBytes);
+        }
+
+        var result = await reading;
+        if (!_holdsReadAhead && !result.IsCompleted)
+        {
+            _holdsReadAhead = account.ChargeOrClose(ConnectionAccount.ReadAheadBytes);
+        }
+
+        return result;
+    }
 
     private void Meter(ReadOnlySequence<byte> buffer)
     {

@@ -202,6 +202,9 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
         Grow(ref _read, allocatedBytes);
     }
 
+    /// <summary>Makes the request a large read before work whose cost is not known in advance.</summary>
+    public void RequireTurn() => Charge(0, SmallReadBytes + 1);
+
     /// <summary>Charges an object that is slow to build, and that the request keeps until it ends.</summary>
     /// <exception cref="KvException">The member has no memory for it.</exception>
     public void ChargeCompilation(long bytes)

@@ -15,6 +15,12 @@ internal readonly record struct ProbeResult(CheckStatus Status, string Output);
 /// <summary>Probes a service over HTTP, TCP, UDP, HTTP/2 or gRPC. Each probe opens a new connection.</summary>
 internal sealed class CheckProbe(IProbeTargetResolver resolver, ConsulOptions options)
 {
+    // The gRPC library allocates the announced length at once. A real reply has two bytes.
+    private const int MaxGrpcReplyBytes = 4 << 10;
+
+    // Nobody reads the reply to a UDP probe, so all probes share one buffer.
+    private static readonly byte[] DiscardedDatagram = new byte[ushort.MaxValue];
+
     private static readonly TimeSpan DefaultTimeout = TimeSpan.FromSeconds(10);
 
     // A running probe takes one concurrency slot, so a silent target must not hold it indefinitely.
@@ -26,15 +32,18 @@ internal sealed class CheckProbe(IProbeTargetResolver resolver, ConsulOptions op
             : DefaultTimeout;
 
     /// <summary>Runs one probe. An unreachable or invalid target gives a critical result.</summary>
+    /// <exception cref="OperationCanceledException">The probe was cancelled, or has lost its memory.</exception>
     internal async Task<ProbeResult> RunAsync(
         CheckDefinition definition,
         string nodeAddress,
-        CancellationToken cancellation
+        CancellationToken cancellation,
+        ProbeMemory? memory = null
     )
     {
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        var lostMemory = memory?.Cancelled ?? default;
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation, lostMemory);
         timeout.CancelAfter(TimeoutOf(definition));
-        var connector = new ProbeConnector(resolver, definition, nodeAddress);
+        var connector = new ProbeConnector(resolver, definition, nodeAddress, memory);
         try
         {
             var result = definition.Kind switch
@@ -46,10 +55,12 @@ internal sealed class CheckProbe(IProbeTargetResolver resolver, ConsulOptions op
                 _ => await ProbeGrpcAsync(connector, definition, timeout.Token),
             };
             cancellation.ThrowIfCancellationRequested();
+            lostMemory.ThrowIfCancellationRequested();
             return result;
         }
         catch (Exception e) when (IsProbeFailure(e) && !cancellation.IsCancellationRequested)
         {
+            lostMemory.ThrowIfCancellationRequested();
             var output = timeout.IsCancellationRequested
                 ? $"timeout after {GoSyntax.FormatDuration(TimeoutOf(definition))}"
                 : (e.InnerException ?? e).Message;
@@ -90,7 +101,7 @@ internal sealed class CheckProbe(IProbeTargetResolver resolver, ConsulOptions op
         await socket.SendAsync(ReadOnlyMemory<byte>.Empty, timeout);
         try
         {
-            await socket.ReceiveAsync(new byte[ushort.MaxValue], timeout);
+            await socket.ReceiveAsync(DiscardedDatagram, timeout);
         }
         catch (OperationCanceledException)
         {
@@ -122,7 +133,15 @@ internal sealed class CheckProbe(IProbeTargetResolver resolver, ConsulOptions op
         var target = ProbeConnector.ParseTarget(parts[0]);
         var url = new UriBuilder(definition.GRPCUseTLS ? "https" : "http", target.Host, target.Port).Uri;
         using var handler = connector.CreateHandler(timeout);
-        using var channel = GrpcChannel.ForAddress(url, new GrpcChannelOptions { HttpHandler = handler });
+        using var channel = GrpcChannel.ForAddress(
+            url,
+            new GrpcChannelOptions
+            {
+                HttpHandler = handler,
+                MaxReceiveMessageSize = MaxGrpcReplyBytes,
+                CompressionProviders = [],
+            }
+        );
         var request = new HealthCheckRequest { Service = parts.Length > 1 ? parts[1] : "" };
         var reply = await new Health.HealthClient(channel).CheckAsync(request, cancellationToken: timeout);
         return reply.Status == HealthCheckResponse.Types.ServingStatus.Serving

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Model;
+using PaxosStore.Formats;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Catalog;
@@ -17,12 +18,17 @@ namespace PaxosStore.Api.Consul.Checks;
 internal sealed class CheckRunner(
     IKvStore store,
     CheckProbe probe,
+    ClientAccounts accounts,
     TimeProvider time,
     IMeterFactory meters,
     ILogger<CheckRunner> logger
 ) : BackgroundService
 {
     private static readonly int MaxConcurrentProbes = ConnectionLimit.MaxAuxiliarySockets;
+
+    // A probe keeps its record, the parsed definition and the request that it makes of that.
+    private const int ProbeBytes = 16 << 10;
+    private const int BytesPerCharacter = 8;
 
     // The interval between reloads of the checks, as a multiple of a reload's duration. This keeps frequent changes
     // from using much CPU time.
@@ -47,6 +53,7 @@ internal sealed class CheckRunner(
             "paxosstore_consul_probes_overruled_total",
             "Probes that succeeded here while another server's failed."
         );
+    private readonly LogThrottle _logThrottle = new(time);
     private readonly long _startTimestamp = time.GetTimestamp();
     private volatile Dictionary<(string Node, string Id), ScheduledCheck> _schedule = [];
     private volatile int _runnerCount;
@@ -105,12 +112,10 @@ internal sealed class CheckRunner(
             // The most overdue check goes first, so that slow targets cannot starve the others.
             var now = Now;
             var due = _schedule.Values.Where(check => check.Probe.IsCompleted && check.DueAt <= now);
-            var freeSlots = MaxConcurrentProbes - _running.Sum(check => check.Slots);
-            foreach (var check in due.OrderBy(check => check.DueAt).TakeWhile(_ => freeSlots > 0))
+            foreach (var check in due.OrderBy(check => check.DueAt).Take(MaxConcurrentProbes - _running.Count))
             {
                 check.Probe = ProbeAsync(check, stopping);
                 _running.Add(check);
-                freeSlots -= check.Slots;
             }
         }
     }
@@ -172,8 +177,16 @@ internal sealed class CheckRunner(
 
     private async Task ProbeAsync(ScheduledCheck scheduled, CancellationToken stopping)
     {
+        using var memory = new ProbeMemory(accounts.Memory);
         try
         {
+            memory.Charge(ProbeBytes);
+            if (scheduled.IsAlias)
+            {
+                // It reads all checks of a node, and there may be as many aliases.
+                await accounts.LargeReads.WaitAsync(ProbeMemory.User, stopping);
+            }
+
             var catalog = new CatalogView(store.View);
             var current = catalog.Check(scheduled.Node, scheduled.Id);
             if (current?.Record is not { } check || !IsProbed(catalog, check) || !scheduled.Describes(check))
@@ -181,13 +194,14 @@ internal sealed class CheckRunner(
                 return;
             }
 
-            scheduled.CountSlots(check);
+            var characters = check.Name.Length + check.Notes.Length + check.Output.Length + check.Definition.Length;
+            memory.Charge((long)BytesPerCharacter * characters);
             var definition = CheckDefinition.Parse(check.Definition);
             var deadline = Now + CheckProbe.TimeoutOf(definition) + MaxResultDelay;
             var result =
                 check.Kind == CheckKind.Alias
                     ? AliasProbe.Run(catalog, check, definition)
-                    : await probe.RunAsync(definition, catalog.Node(check.Node)!.Record.Address, stopping);
+                    : await probe.RunAsync(definition, catalog.Node(check.Node)!.Record.Address, stopping, memory);
             _probes.Add(1);
             if (Now <= deadline && CreateReport(scheduled, current, result) is { } report)
             {
@@ -199,6 +213,13 @@ internal sealed class CheckRunner(
         {
             // No retry is needed, because the next probe writes a newer result.
             logger.CheckNotWritten(scheduled.Id, scheduled.Node, e.Code);
+        }
+        catch (OperationCanceledException) when (memory.Cancelled.IsCancellationRequested)
+        {
+            if (_logThrottle.ShouldLog(nameof(ProbeMemory)))
+            {
+                logger.ProbeSkippedForMemory(scheduled.Id, scheduled.Node);
+            }
         }
         catch (Exception e) when (!stopping.IsCancellationRequested)
         {

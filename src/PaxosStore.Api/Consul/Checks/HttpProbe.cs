@@ -11,6 +11,9 @@ internal sealed partial class HttpProbe(ProbeConnector connector, CheckDefinitio
 {
     private const int MaxRequests = 10;
 
+    // The status is known before the body, which may be endless or highly compressed.
+    private const int MaxBodyBytes = 1 << 20;
+
     private readonly Uri _url = new(EmptyHost().Replace(definition.HTTP, "localhost"));
     private readonly string _method = definition.Method.IfEmpty("GET");
 
@@ -117,9 +120,10 @@ internal sealed partial class HttpProbe(ProbeConnector connector, CheckDefinitio
     {
         var buffer = new byte[maxBytes + CheckDefinition.DefaultOutputSize];
         var length = 0;
-        int read;
-        while ((read = await body.ReadAsync(buffer.AsMemory(length), cancellation)) > 0)
+        var total = 0;
+        while (total < MaxBodyBytes && await body.ReadAsync(buffer.AsMemory(length), cancellation) is > 0 and var read)
         {
+            total += read;
             var end = length + read;
             length = Math.Min(end, maxBytes);
             buffer.AsSpan(end - length, length).CopyTo(buffer);

@@ -8,9 +8,20 @@ using PaxosStore.Kv.Catalog;
 
 namespace PaxosStore.Api.Consul.Checks;
 
-/// <summary>Opens the connections of one probe, with the TLS settings of its check.</summary>
-internal sealed class ProbeConnector(IProbeTargetResolver resolver, CheckDefinition definition, string nodeAddress)
+/// <summary>Opens the connections of one probe, with the TLS settings of its check, and limits what they receive.</summary>
+internal sealed class ProbeConnector(
+    IProbeTargetResolver resolver,
+    CheckDefinition definition,
+    string nodeAddress,
+    ProbeMemory? memory
+)
 {
+    private const int MaxReceivedBytes = 4 << 20;
+    private const int StreamBytes = 32 << 10;
+    private const int TlsBytes = 64 << 10;
+
+    private long _receivedBytes;
+
     /// <summary>Parses <c>host:port</c>. As in Go, an empty host is the local one.</summary>
     internal static DnsEndPoint ParseTarget(string target)
     {
@@ -44,7 +55,8 @@ internal sealed class ProbeConnector(IProbeTargetResolver resolver, CheckDefinit
 
     internal async ValueTask<Stream> OpenStreamAsync(DnsEndPoint target, bool useTls, CancellationToken cancellation)
     {
-        var stream = new NetworkStream(await ConnectAsync(target, SocketType.Stream, cancellation), ownsSocket: true);
+        memory?.Charge(StreamBytes + (useTls ? TlsBytes : 0));
+        var stream = new MeteredStream(await ConnectAsync(target, SocketType.Stream, cancellation), this);
         if (!useTls)
         {
             return stream;
@@ -102,4 +114,29 @@ internal sealed class ProbeConnector(IProbeTargetResolver resolver, CheckDefinit
                 return OpenStreamAsync(context.DnsEndPoint, useTls, cancellation);
             },
         };
+
+    private void OnReceived(int bytes)
+    {
+        if (Interlocked.Add(ref _receivedBytes, bytes) > MaxReceivedBytes)
+        {
+            throw new IOException($"the target sent more than {MaxReceivedBytes} bytes");
+        }
+
+        // A byte of a header becomes a character of a string.
+        memory?.Charge(2L * bytes);
+    }
+
+    private sealed class MeteredStream(Socket socket, ProbeConnector connector)
+        : NetworkStream(socket, ownsSocket: true)
+    {
+        public override async ValueTask<int> ReadAsync(
+            Memory<byte> buffer,
+            CancellationToken cancellationToken = default
+        )
+        {
+            var read = await base.ReadAsync(buffer, cancellationToken);
+            connector.OnReceived(read);
+            return read;
+        }
+    }
 }

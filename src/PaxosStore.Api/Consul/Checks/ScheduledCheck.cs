@@ -9,8 +9,6 @@ namespace PaxosStore.Api.Consul.Checks;
 /// </summary>
 internal sealed class ScheduledCheck
 {
-    private const int CharactersPerSlot = 8 << 10;
-
     private static readonly TimeSpan MinInterval = TimeSpan.FromSeconds(1);
 
     private readonly int _definitionHash;
@@ -23,6 +21,7 @@ internal sealed class ScheduledCheck
         Id = check.Id;
         Runner = runner;
         Role = role;
+        IsAlias = check.Kind == CheckKind.Alias;
         Interval = definition.Interval > MinInterval ? definition.Interval : MinInterval;
         Evaluator = new ProbeEvaluator(role, definition);
 
@@ -38,8 +37,8 @@ internal sealed class ScheduledCheck
 
     public CheckRole Role { get; }
 
-    /// <summary>Gets the number of probes that this one counts as, because it keeps its record while it runs.</summary>
-    public int Slots { get; private set; } = 1;
+    /// <summary>Gets whether a probe reads other checks, and contacts no target.</summary>
+    public bool IsAlias { get; }
 
     public ProbeEvaluator Evaluator { get; }
 
@@ -56,13 +55,6 @@ internal sealed class ScheduledCheck
 
     public bool Matches(CatalogCheck check, CatalogRunner runner, CheckRole role) =>
         Describes(check) && Runner == runner && Role == role;
-
-    /// <summary>Sets <see cref="Slots"/> for the record that a probe keeps.</summary>
-    public void CountSlots(CatalogCheck check)
-    {
-        var characters = check.Name.Length + check.Notes.Length + check.Output.Length + check.Definition.Length;
-        Slots = 1 + (characters / CharactersPerSlot);
-    }
 
     private static int HashOf(CatalogCheck check) => check.Definition.GetHashCode(StringComparison.Ordinal);
 }

@@ -11,13 +11,14 @@ internal sealed class DnsListener(
     IPEndPoint address,
     IDnsResponder responder,
     TimeProvider time,
-    ILogger<DnsListener> logger
+    ILogger<DnsListener> logger,
+    ClientAccounts? accounts = null
 ) : IHostedService, IDisposable
 {
     private const int RequestTimeoutMs = 10_000;
 
     private readonly UdpServerTransport _udp = new(address, RequestTimeoutMs);
-    private readonly DnsTcpTransport _tcp = new(address, RequestTimeoutMs);
+    private readonly DnsTcpTransport _tcp = new(address, RequestTimeoutMs, accounts);
     private readonly LogThrottle _logThrottle = new(time);
     private DnsServer? _server;
 

@@ -7,9 +7,9 @@ namespace PaxosStore.Api.Consul.Dns;
 
 /// <summary>
 /// Serves DNS over TCP. Replaces the DNS library's transport, which leaves finished connections open and does not limit
-/// their number.
+/// their number. A member charges each connection to its memory account; an agent has none.
 /// </summary>
-internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs) : IServerTransport
+internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs, ClientAccounts? accounts) : IServerTransport
 {
     private static readonly int MaxConnections = ConnectionLimit.MaxAuxiliarySockets;
     private const int AcceptRetryMs = 10;
@@ -47,6 +47,7 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs) : IServ
             {
                 var connection = new Connection(this, socket, timeoutMs);
                 Interlocked.Increment(ref _connections);
+                connection.OpenAccount(accounts);
                 return connection;
             }
 
@@ -65,8 +66,13 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs) : IServ
 
     private sealed class Connection(DnsTcpTransport transport, Socket socket, int timeoutMs) : IServerConnection
     {
+        // A message also exists as objects, and a compressed name has two bytes.
+        private const int MemoryPerByte = 16;
+
         private readonly NetworkStream _stream = new(socket, ownsSocket: true);
         private TaskCompletionSource? _answered;
+        private ConnectionAccount? _account;
+        private long _largestMessage;
         private int _isClosed;
 
         public IServerTransport Transport => transport;
@@ -76,6 +82,9 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs) : IServ
         public IPEndPoint LocalEndPoint { get; } = (IPEndPoint)socket.LocalEndPoint!;
 
         public bool CanRead => Volatile.Read(ref _isClosed) == 0;
+
+        public void OpenAccount(ClientAccounts? accounts) =>
+            _account = accounts is null ? null : new ConnectionAccount(accounts, RemoteEndPoint, socket.Dispose);
 
         public Task<bool> InitializeAsync(CancellationToken token = default) => Task.FromResult(true);
 
@@ -94,7 +103,9 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs) : IServ
 
                 var bytes = new byte[sizeof(ushort)];
                 await _stream.ReadExactlyAsync(bytes, timeout.Token);
-                Array.Resize(ref bytes, sizeof(ushort) + BinaryPrimitives.ReadUInt16BigEndian(bytes));
+                var length = sizeof(ushort) + BinaryPrimitives.ReadUInt16BigEndian(bytes);
+                Charge(length);
+                Array.Resize(ref bytes, length);
                 var message = new ArraySegment<byte>(bytes).Slice(sizeof(ushort));
                 await _stream.ReadExactlyAsync(message, timeout.Token);
 
@@ -125,7 +136,9 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs) : IServ
         {
             try
             {
-                await _stream.WriteAsync(package.ToArraySegment(true), token);
+                var bytes = package.ToArraySegment(true);
+                Charge(bytes.Count);
+                await _stream.WriteAsync(bytes, token);
                 return true;
             }
             catch (Exception e) when (IsDisconnect(e))
@@ -146,6 +159,25 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs) : IServ
             }
 
             _stream.Dispose();
+            _account?.Dispose();
+        }
+
+        /// <summary>Charges the largest message, because the connection keeps one at a time.</summary>
+        private void Charge(int messageBytes)
+        {
+            if (messageBytes <= _largestMessage || _account is null)
+            {
+                return;
+            }
+
+            if (!_account.TryCharge(MemoryPerByte * (messageBytes - _largestMessage)))
+            {
+                _account.OnRefused();
+                socket.Dispose();
+                throw new IOException("The member has no memory for the message.");
+            }
+
+            _largestMessage = messageBytes;
         }
 
         private static bool IsDisconnect(Exception e) =>

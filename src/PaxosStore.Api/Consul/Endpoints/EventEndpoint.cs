@@ -36,7 +36,7 @@ internal sealed class EventEndpoint(ConsulStore store, ClientNodes nodes) : ICon
 
         string GetPattern(string parameter)
         {
-            using var validated = new GoPattern(call.Parameter(parameter), $"Invalid {parameter} filter");
+            using var validated = Compile(call.Parameter(parameter), $"Invalid {parameter} filter");
             return call.Parameter(parameter);
         }
     }
@@ -87,5 +87,6 @@ internal sealed class EventEndpoint(ConsulStore store, ClientNodes nodes) : ICon
             serviceFilter.IsMatch(service.Name) && (tagFilter is null || service.Tags.Any(tagFilter.IsMatch));
     }
 
-    private static GoPattern? Compile(string pattern) => pattern.Length == 0 ? null : new(pattern, "Invalid filter");
+    private static GoPattern? Compile(string pattern, string errorPrefix = "Invalid filter") =>
+        pattern.Length == 0 ? null : new(pattern, errorPrefix);
 }

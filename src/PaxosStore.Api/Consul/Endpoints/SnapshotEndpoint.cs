@@ -39,6 +39,7 @@ internal sealed class SnapshotEndpoint(IStoreAdmin admin, ConsulStore store) : I
 
         await RequestAccount.BeginFullScanAsync(call.Aborted);
         using var backup = admin.OpenBackup();
+        store.ForCaller(call).RecordBackup();
         using var abort = backup.Cancelled.Register(call.Abort);
         using var state = new HashingStream(backup);
         var metadata = ConsulJson.Serialize(

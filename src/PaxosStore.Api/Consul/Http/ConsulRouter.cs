@@ -70,7 +70,7 @@ internal sealed class ConsulRouter(
         }
         catch (Exception e) when (e is not IOException)
         {
-            logger.ConsulRequestFailed(e, http.Request.Method, call?.Path ?? "");
+            logger.ConsulRequestFailed(e, http.Request.Method, call?.Route?.Path ?? "");
             await WriteErrorAsync(http.Response, ConsulException.ServerError("internal error"));
         }
 

@@ -121,8 +121,7 @@ internal static class CallClient
     /// certificate, because it may belong to a proxy.
     /// </summary>
     private static string? GetCertifiedUser(ServerCallContext context) =>
-        context.AuthContext.IsPeerAuthenticated
-        && context.GetHttpContext().Connection.ClientCertificate is { } certificate
+        context is not GatewayCall && context.GetHttpContext().Connection.ClientCertificate is { } certificate
             ? Credentials.GetUser(certificate)
             : context.Http().Features.Get<ConnectionUser>()?.Name;
 

@@ -153,6 +153,7 @@ internal sealed class MaintenanceService(
         using var end = streams.Begin(context);
         await RequestAccount.BeginFullScanAsync(end.Token);
         using var backup = admin.OpenBackup();
+        context.Store().RecordBackup();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(end.Token, backup.Cancelled);
         try
         {
