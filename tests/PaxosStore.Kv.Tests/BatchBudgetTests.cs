@@ -124,6 +124,24 @@ public class BatchBudgetTests
     }
 
     [Fact]
+    public void A_remembered_result_is_charged_for_its_objects()
+    {
+        _machine.Run(ExtremeCommandTests.RegisterNode);
+        var checks = Enumerable.Repeat(CatalogCheck.NodeAlive, 30_000);
+        var create = new SessionCreateCommand(new(0, "", "a", default, false, "", default, [.. checks], []));
+
+        var results = Enumerable
+            .Range(2, 8)
+            .Select(number =>
+            {
+                Assert.IsType<SessionResult>(_machine.Apply(Encode(number, create))[0].Result);
+                return _machine.View.FindCachedResult(StateMachineHarness.Client, number);
+            });
+
+        Assert.Equal(3, results.Count(result => result is SessionResult));
+    }
+
+    [Fact]
     public void A_read_only_Consul_transaction_has_a_budget()
     {
         _machine.Run(new ConsulRootCommand(""));

@@ -164,6 +164,19 @@ public sealed class QuotaTests
         Assert.InRange(_machine.View.UsedBytes, QuotaBytes * 9 / 10, QuotaBytes);
     }
 
+    [Fact]
+    public void The_tombstones_at_the_compact_revision_give_way_to_new_data_too()
+    {
+        Configure(Retention.Default);
+        Fill(i => i + Large);
+        _machine.Run(new CompactCommand(_machine.Run(new WriteCommand(new DeleteRangeOp(Bytes.AllKeys))).Revision));
+        Assert.Equal(_machine.View.UsedBytes, Bytes.Restore(Bytes.Snapshot(_machine.View)).View.UsedBytes);
+
+        Fill(i => $"{i}");
+
+        Assert.InRange(Bytes.Snapshot(_machine.View).Length, 1, QuotaBytes * 9 / 8);
+    }
+
     [Theory]
     [InlineData(50_000, 95)]
     [InlineData(10, 40)]

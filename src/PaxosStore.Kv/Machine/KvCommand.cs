@@ -82,6 +82,8 @@ public abstract record KvCommand
 /// <summary>The result of a command.</summary>
 public abstract record KvResult
 {
+    private const int ItemBytes = 32;
+
     /// <summary>The store's revision right after the command (etcd's header).</summary>
     public long Revision { get; init; }
 
@@ -109,12 +111,12 @@ public abstract record KvResult
     /// <summary>Writes the tag, revision and term, then the fields.</summary>
     internal abstract void Write(ByteWriter writer);
 
-    /// <summary>Returns the size of the encoding without copying any value.</summary>
+    /// <summary>Returns the memory of the result: its encoding, and an object for each item of a list.</summary>
     internal long Measure()
     {
         var counter = new ByteWriter(16, onlyCounts: true);
         Write(counter);
-        return counter.Count;
+        return counter.Count + (counter.Items * ItemBytes);
     }
 
     private protected ByteWriter WriteHead(ByteWriter writer, byte tag) =>

@@ -32,10 +32,10 @@ internal readonly struct Quota(KvState state)
     private const long MaxCacheBytes = 32 << 20;
 
     /// <summary>The size of live keys, leases, users, roles, readable history and an unfinished restore.</summary>
-    public long UsedBytes => LiveBytes + state.Store.SupersededBytes;
+    public long UsedBytes => LiveBytes + HistoryBytes;
 
     /// <summary>The size that counts against the quota. With automatic compaction, history does not.</summary>
-    public long ChargedBytes => CompactsAutomatically ? LiveBytes : UsedBytes;
+    public long ChargedBytes => LiveBytes + (CompactsAutomatically ? 0 : state.Store.SupersededBytes);
 
     /// <summary>
     /// The size of each table that evicts its oldest entries instead of refusing new ones: tokens, past changes, and the
@@ -67,6 +67,8 @@ internal readonly struct Quota(KvState state)
         + ((long)state.Store.Leases.Table.Count * LeaseBytes)
         + state.Auth.Bytes
         + (state.Restore?.Offer.ReservedBytes ?? 0);
+
+    private long HistoryBytes => state.Store.SupersededBytes + state.Store.LastTombstoneBytes;
 
     private long FreeBytes => Limit - ChargedBytes;
 
@@ -108,7 +110,7 @@ internal readonly struct Quota(KvState state)
     public void CompactUnderPressure()
     {
         var maxBytes = Math.Max(FreeBytes, Limit / 8);
-        if (CompactsAutomatically && state.Store.SupersededBytes > maxBytes)
+        if (CompactsAutomatically && HistoryBytes > maxBytes)
         {
             // The margin keeps every batch from compacting.
             state.Store.CompactToSize(maxBytes - (Limit / 64));

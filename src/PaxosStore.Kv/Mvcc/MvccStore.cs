@@ -71,6 +71,12 @@ internal sealed class MvccStore
     /// </summary>
     public long SupersededBytes => _supersededVersionBytes + Authors.Bytes;
 
+    /// <summary>
+    /// The size of the tombstones at the compact revision. They stay until the next compaction, because a watcher may
+    /// start there.
+    /// </summary>
+    public long LastTombstoneBytes { get; private set; }
+
     /// <summary>The size of all versions that were compacted since this node loaded the state.</summary>
     public long CompactedBytes { get; private set; }
 
@@ -266,10 +272,11 @@ internal sealed class MvccStore
 
         CompactedBytes += bytesBefore - SupersededBytes;
         CompactRevision = revision;
+        LastTombstoneBytes = MeasureLastTombstones();
         return KvErrorCode.None;
     }
 
-    /// <summary>Compacts just enough revisions to reduce <see cref="SupersededBytes"/> to the given size.</summary>
+    /// <summary>Compacts one revision, and as many more as reduce <see cref="SupersededBytes"/> to a size.</summary>
     public void CompactToSize(long maxBytes)
     {
         var remaining = SupersededBytes;
@@ -309,6 +316,7 @@ internal sealed class MvccStore
         CompactRevision = compactRevision;
         WallClockUnixMs = wallClockUnixMs;
         _supersededVersionBytes = Uncompacted(through: Revision).Sum(SupersededBy);
+        LastTombstoneBytes = MeasureLastTombstones();
 
         // Older history was never loaded, so treat it as trimmed.
         if (compactRevision > 0)
@@ -378,6 +386,7 @@ internal sealed class MvccStore
         Revision += revisionBump;
         CompactRevision = Revision;
         _supersededVersionBytes = 0;
+        LastTombstoneBytes = MeasureLastTombstones();
         Authors = new AuthorTable();
     }
 
@@ -397,6 +406,19 @@ internal sealed class MvccStore
         }
 
         History.Append(version);
+    }
+
+    private long MeasureLastTombstones()
+    {
+        var history = History.View;
+        var end = history.Seek(CompactRevision + 1);
+        var bytes = 0L;
+        for (var position = history.Seek(CompactRevision); position < end; position++)
+        {
+            bytes += history[position] is { IsTombstone: true } tombstone ? tombstone.HeldBytes : 0;
+        }
+
+        return bytes;
     }
 
     private IEnumerable<KeyVersion> Uncompacted(long through)

@@ -26,6 +26,9 @@ internal sealed class ByteWriter(int capacity, bool onlyCounts = false)
     /// <summary>The number of items in the longest list that has been written.</summary>
     public int LongestList { get; private set; }
 
+    /// <summary>The number of items in all lists that have been written.</summary>
+    public long Items { get; private set; }
+
     /// <summary>The number of bytes written, including discarded ones.</summary>
     public long Count => _discarded + _length;
 
@@ -170,6 +173,7 @@ internal sealed class ByteWriter(int capacity, bool onlyCounts = false)
 
     private void ItemCount(int count)
     {
+        Items += count;
         LongestList = Math.Max(LongestList, count);
         Unsigned((uint)count);
     }

@@ -15,7 +15,7 @@ namespace PaxosStore.Cluster.Tests.Pressure;
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
-public sealed class PressureTests(ITestOutputHelper output)
+public sealed partial class PressureTests(ITestOutputHelper output)
 {
     private const long LimitMegabytes = 512;
     private const int Connections = 50;
@@ -43,15 +43,9 @@ public sealed class PressureTests(ITestOutputHelper output)
         var attacks = Array.FindAll(all, attack => selection.IsMatch(attack.Name));
         Assert.NotEmpty(attacks);
 
-        var extraPorts = Enumerable
-            .Range(0, 3)
-            .Select(_ => new MemberPorts(0, FreePorts.One(), FreePorts.One(), FreePorts.One()))
-            .ToArray();
+        var extraPorts = TakePorts();
         await using var cluster = await TestCluster.StartAsync(CreatePlan(extraPorts));
-        MemberPorts[] members =
-        [
-            .. extraPorts.Select((ports, i) => ports with { Etcd = cluster.Nodes[i].Ports.Client }),
-        ];
+        var members = GetPorts(cluster, extraPorts);
         await cluster.RunAsync(async () =>
         {
             var users = await AddUsersAsync(cluster.Clients[0]);
@@ -82,6 +76,12 @@ public sealed class PressureTests(ITestOutputHelper output)
             Assert.InRange(longestWait, TimeSpan.Zero, MaxWait);
         });
     }
+
+    private static MemberPorts[] TakePorts() =>
+        [.. Enumerable.Range(0, 3).Select(_ => new MemberPorts(0, FreePorts.One(), FreePorts.One(), FreePorts.One()))];
+
+    private static MemberPorts[] GetPorts(TestCluster cluster, MemberPorts[] extraPorts) =>
+        [.. extraPorts.Select((ports, i) => ports with { Etcd = cluster.Nodes[i].Ports.Client })];
 
     /// <summary>The runtime derives this heap limit from a container's limit. Setting it needs no cgroup.</summary>
     private static ClusterPlan CreatePlan(MemberPorts[] ports) =>
