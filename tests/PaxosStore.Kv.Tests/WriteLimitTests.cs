@@ -9,7 +9,7 @@ using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, str
 
 namespace PaxosStore.Kv.Tests;
 
-/// <summary>The state machine counts the bytes that a command stores, and rolls back one that stores too many.</summary>
+/// <summary>The state machine counts what a command stores, and rolls back one that stores too much.</summary>
 public sealed class WriteLimitTests
 {
     private const int MiB = 1 << 20;
@@ -118,7 +118,7 @@ public sealed class WriteLimitTests
         Assert.Empty(_machine.View.Alarms);
     }
 
-    /// <summary>The copy is reloaded before each command, so it cannot keep anything that a rollback has missed.</summary>
+    /// <summary>The copy is reloaded before each command, so it keeps nothing that a rollback has missed.</summary>
     [Theory]
     [InlineData(1)]
     [InlineData(2)]

@@ -200,7 +200,7 @@ internal sealed class AclEdit
         _edit.State.Auth = _edit.State.Auth.Changed(_users, _roles, _signedIn);
     }
 
-    /// <summary>A delete needs no work budget. The limit on written bytes still bounds the growth of the roles.</summary>
+    /// <summary>A delete needs no work budget. The write limit still bounds the growth of the roles.</summary>
     private bool MayContinue(bool isDelete) => isDelete || _edit.TryContinue();
 
     private IEnumerable<AclRole> RolesOf(AclToken token) => token.RoleIds().Select(Role).OfType<AclRole>();

@@ -329,7 +329,7 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
         };
     }
 
-    /// <summary>The names are gone, so the caller must be allowed to read all that the change may have touched.</summary>
+    /// <summary>The names are gone, so the caller must be allowed to read all that may have changed.</summary>
     private bool MayRead(PastChange change) =>
         change.Space switch
         {

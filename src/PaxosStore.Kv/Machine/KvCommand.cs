@@ -59,7 +59,7 @@ public abstract record KvCommand
     internal virtual KvErrorCode Check(in Authorizer caller, KvView view) => Check(caller);
 
     /// <summary>
-    /// Checks the state of the store and the permissions. Returns <see cref="KvErrorCode.None"/> if the command may run.
+    /// Checks the store's state and the permissions. Returns <see cref="KvErrorCode.None"/> if the command may run.
     /// </summary>
     internal virtual KvErrorCode Validate(KvState state)
     {

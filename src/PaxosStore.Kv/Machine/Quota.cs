@@ -6,7 +6,7 @@ internal enum QuotaRule
     /// <summary>The command's writes must stay within the limit of one command, and fit into the quota.</summary>
     Limited,
 
-    /// <summary>Like <see cref="Limited"/>, but with the reserve: clients and operators need it in a full store.</summary>
+    /// <summary>Like <see cref="Limited"/>, but with the reserve, because a full store needs the command.</summary>
     Reserve,
 
     /// <summary>
@@ -38,8 +38,8 @@ internal readonly struct Quota(KvState state)
     public long ChargedBytes => LiveBytes + (CompactsAutomatically ? 0 : state.Store.SupersededBytes);
 
     /// <summary>
-    /// The size of each table that evicts its oldest entries instead of refusing new ones: tokens, past changes, and the
-    /// results that applications may ask for again.
+    /// The size of each table that evicts its oldest entries instead of refusing new ones: tokens, past changes,
+    /// and the results that applications may ask for again.
     /// </summary>
     public long CacheBytes => Math.Clamp(Limit / 8, MinCacheBytes, MaxCacheBytes);
 
@@ -79,7 +79,7 @@ internal readonly struct Quota(KvState state)
     /// <summary>Returns whether the bytes fit into the quota.</summary>
     public bool Fits(long bytes) => bytes <= FreeBytes;
 
-    /// <summary>Returns whether the state may keep what a command has written, which changed its size so much.</summary>
+    /// <summary>Returns whether the state may keep a command's writes, which changed its size so much.</summary>
     public bool Admits(QuotaRule rule, long growthBytes) =>
         rule == QuotaRule.Reserve ? growthBytes <= 0 || HasReserve : !IsFull && (growthBytes <= 0 || FreeBytes >= 0);
 

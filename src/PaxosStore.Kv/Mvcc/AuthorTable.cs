@@ -23,7 +23,7 @@ internal sealed class AuthorTable
     /// <summary>The memory of all authors.</summary>
     public long Bytes { get; private set; }
 
-    /// <summary>Records the author of the newest version, and returns that author's version before it, or null.</summary>
+    /// <summary>Records the author of the newest version, and returns the author's previous one, or null.</summary>
     public KeyVersion? Sign(KeyVersion version, Author? author)
     {
         if (author is null)

@@ -130,7 +130,7 @@ internal sealed class MvccStore
         }
     }
 
-    /// <summary>Starts a command of one author, which may put so many bytes. It must not compact and also write.</summary>
+    /// <summary>Starts a command of one author, which may put so many bytes. A rollback keeps compactions.</summary>
     public Savepoint Save(long maxPutBytes)
     {
         PutBytes = 0;

@@ -14,7 +14,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Pressure;
 
-/// <summary>Sends a generated command as the request that makes a member propose it, under the name of one user.</summary>
+/// <summary>Sends a generated command as one user's request that makes a member propose it.</summary>
 internal sealed class CommandSender(NodeClient etcd, MemberPorts ports, Identity user) : IDisposable
 {
     private const int MaxTxnOps = 64;
@@ -68,7 +68,7 @@ internal sealed class CommandSender(NodeClient etcd, MemberPorts ports, Identity
     private static ByteString Key(ReadOnlyMemory<byte> key, int number = 0) =>
         ByteString.CopyFromUtf8($"{PressureData.Root}{Text(key)}{(number > 0 ? number : "")}");
 
-    /// <summary>The API refuses a key that is put twice and a long list, so puts are numbered and lists nested.</summary>
+    /// <summary>The API refuses duplicate keys and long lists, so puts are numbered and lists nested.</summary>
     private static RequestOp ToRequest(KvOp op, int number) =>
         op switch
         {

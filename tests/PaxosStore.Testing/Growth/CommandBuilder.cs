@@ -63,7 +63,7 @@ internal sealed class CommandBuilder(GrowthPlan plan, Func<KvView> getView)
 
     public KvCommand BuildFiller(Type type, Scale scale) => Build(type, type.Name, scale);
 
-    /// <summary>Returns the scale with the longest lists at which a command stays within the size of a request.</summary>
+    /// <summary>Returns the scale with the longest lists at which a command fits into a request.</summary>
     /// <param name="filler">The type of a filler, or null for the plan's own command.</param>
     /// <param name="characters">The length of a long text, if one fits.</param>
     /// <param name="maxBytes">The size of the largest request.</param>

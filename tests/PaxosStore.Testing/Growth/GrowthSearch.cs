@@ -6,7 +6,7 @@ internal enum GrowthGoal
     /// <summary>Stored bytes far beyond those of the request: copies, rewrites and cascades.</summary>
     Amplification,
 
-    /// <summary>Allocated bytes far beyond those of the request. They measure work without trusting any charge.</summary>
+    /// <summary>Allocated bytes far beyond those of the request. They measure work, and trust no charge.</summary>
     Work,
 
     /// <summary>Stored bytes, from a request of any size.</summary>
@@ -58,7 +58,7 @@ internal static class GrowthSearch
         return best;
     }
 
-    /// <summary>A small gain uses up room in the request that a large one may need, and allocations vary a little.</summary>
+    /// <summary>A small gain can take the room that a large one needs, and allocations vary a little.</summary>
     private static long GetMinGain(GrowthGoal goal, string path, long cost) =>
         goal == GrowthGoal.Work || (goal == GrowthGoal.Amplification && GrowthPlan.IsOwn(path))
             ? Math.Abs(cost) / 5

@@ -70,7 +70,7 @@ internal sealed class ConnectionAccount : MemoryHolder
     /// <summary>Charges a TLS session before its handshake. Returns false if the connection has been closed.</summary>
     public bool ChargeTls() => ChargeOrClose(TlsBytes);
 
-    /// <summary>Charges HTTP/2 after a handshake has chosen it. Returns false if the connection has been closed.</summary>
+    /// <summary>Charges HTTP/2 after a handshake. Returns false if the connection has been closed.</summary>
     public bool ChargeHttp2() => ChargeOrClose(Http2Bytes);
 
     /// <summary>Charges the buffers that decode HTTP headers. They keep their largest size until the connection ends.</summary>
@@ -123,7 +123,7 @@ internal sealed class ConnectionAccount : MemoryHolder
         }
     }
 
-    /// <summary>Charges memory that cannot be refused. If there is none, closes the connection and returns false.</summary>
+    /// <summary>Charges memory that cannot be refused, or closes the connection and returns false.</summary>
     public bool ChargeOrClose(long bytes)
     {
         if (TryCharge(bytes))

@@ -8,7 +8,7 @@ using PaxosStore.Kv.Catalog;
 
 namespace PaxosStore.Api.Consul.Checks;
 
-/// <summary>Opens the connections of one probe, with the TLS settings of its check, and limits what they receive.</summary>
+/// <summary>Opens the connections of one probe, with its check's TLS settings, and limits their input.</summary>
 internal sealed class ProbeConnector(
     IProbeTargetResolver resolver,
     CheckDefinition definition,

@@ -29,7 +29,9 @@ public sealed partial class PressureTests
         {
             var extraPorts = TakePorts();
             await using var cluster = await TestCluster.StartAsync(CreatePlan(extraPorts));
-            await cluster.RunAsync(() => FillAndRestartAsync(cluster, GetPorts(cluster, extraPorts), random, () => running.Elapsed > duration));
+            await cluster.RunAsync(() =>
+                FillAndRestartAsync(cluster, GetPorts(cluster, extraPorts), random, () => running.Elapsed > duration)
+            );
         } while (running.Elapsed < duration);
     }
 
@@ -38,7 +40,11 @@ public sealed partial class PressureTests
         var users = await AddUsersAsync(cluster.Clients[0]);
         var senders = Enumerable
             .Range(0, Callers)
-            .Select(i => new CommandSender(cluster.Clients[i % 3], members[i % 3], i % 2 == 0 ? users.Root : users.Mallory))
+            .Select(i => new CommandSender(
+                cluster.Clients[i % 3],
+                members[i % 3],
+                i % 2 == 0 ? users.Root : users.Mallory
+            ))
             .ToArray();
         var (rounds, fullRounds, accepted) = (0, 0, 0);
         for (; fullRounds < RoundsWhenFull && (rounds < RoundsWhenFull || !isOver()); rounds++)
@@ -52,7 +58,9 @@ public sealed partial class PressureTests
 
         Array.ForEach(senders, sender => sender.Dispose());
         var peak = GetPeakMegabytes(cluster);
-        Assert.All(cluster.Nodes, node => Assert.DoesNotContain("OutOfMemory", node.LogSinceStart, StringComparison.Ordinal));
+        Assert.All(cluster.Nodes, node =>
+            Assert.DoesNotContain("OutOfMemory", node.LogSinceStart, StringComparison.Ordinal)
+        );
         await RestartAsync(cluster);
         Report(
             $"{rounds} generated attacks with {accepted} accepted requests; peak {peak} MB, "
@@ -81,7 +89,9 @@ public sealed partial class PressureTests
         var view = new GrowthStore(quotaBytes: 0, callers: 1).View;
         var builder = new CommandBuilder(plan, () => view);
         var characters = random.Next(2) == 0 ? Scale.Small.Characters : RequestBytes / 2;
-        var fillers = plan.Fillers.Select(filler => (Type: filler, Scale: builder.Fit(filler, characters, RequestBytes))).ToList();
+        var fillers = plan
+            .Fillers.Select(filler => (Type: filler, Scale: builder.Fit(filler, characters, RequestBytes)))
+            .ToList();
         for (var round = 1 << random.Next(8); round > 0; round--)
         {
             foreach (var (type, scale) in fillers)
