@@ -18,6 +18,7 @@ namespace PaxosStore.Cluster.Tests.Pressure;
 internal sealed class CommandSender(NodeClient etcd, MemberPorts ports, Identity user) : IDisposable
 {
     private const int MaxTxnOps = 64;
+    private const int MaxNameLength = 1_024;
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
 
@@ -32,9 +33,9 @@ internal sealed class CommandSender(NodeClient etcd, MemberPorts ports, Identity
     /// <summary>Gets the commands whose size a client chooses, and that it can send.</summary>
     public static ImmutableArray<Type> Commands { get; } =
     [
-        typeof(WriteCommand),
-        typeof(ZnodeWriteCommand),
         typeof(CatalogRegisterCommand),
+        typeof(ZnodeWriteCommand),
+        typeof(WriteCommand),
         typeof(CatalogDeregisterCommand),
         typeof(SessionCreateCommand),
         typeof(ConsulTxnCommand),
@@ -119,26 +120,28 @@ internal sealed class CommandSender(NodeClient etcd, MemberPorts ports, Identity
     private static ZkAcl[] ToAcl(ImmutableArray<AclEntry> acl) =>
         [.. acl.Select(entry => new ZkAcl(ZkAcl.All, entry.Id.Scheme, entry.Id.Id)), ZkAcl.World()];
 
+    private static string Clip(string name) => name[..Math.Min(name.Length, MaxNameLength)];
+
     private static object ToRegistration(CatalogRegisterCommand register) =>
         new
         {
-            Node = register.Node.Name,
+            Node = Clip(register.Node.Name),
             register.Node.Address,
             SkipNodeUpdate = register.KeepsNode,
             Service = register.Service is { } service
                 ? new
                 {
-                    ID = service.Id,
-                    Service = service.Name,
+                    ID = Clip(service.Id),
+                    Service = Clip(service.Name),
                     service.Tags,
                     service.Address,
                 }
                 : null,
             Checks = register.Checks.Select(check => new
             {
-                CheckID = check.Id,
+                CheckID = Clip(check.Id),
                 check.Name,
-                ServiceID = check.ServiceId,
+                ServiceID = Clip(check.ServiceId),
                 check.Notes,
                 check.Output,
                 Status = check.Status == CheckStatus.Critical ? "critical" : "passing",

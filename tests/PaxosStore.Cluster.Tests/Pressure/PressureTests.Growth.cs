@@ -13,7 +13,8 @@ public sealed partial class PressureTests
     private const int RequestBytes = 200_000;
     private const int RoundsWhenFull = 3;
 
-    private readonly Dictionary<(GrowthPlan Start, GrowthGoal Goal), GrowthPlan> _plans = [];
+    private readonly List<GrowthPlan> _plans = [];
+    private int _sentPlans;
 
     /// <summary>
     /// Sends the commands that <see cref="GrowthSearch"/> finds, from many callers at once. After some rounds against a
@@ -49,7 +50,7 @@ public sealed partial class PressureTests
         var (rounds, fullRounds, accepted) = (0, 0, 0);
         for (; fullRounds < RoundsWhenFull && (rounds < RoundsWhenFull || !isOver()); rounds++)
         {
-            var plan = NextPlan(random);
+            var plan = NextPlan();
             var count = await SendGeneratedAsync(plan, senders, random);
             output.WriteLine($"{plan}: {count} accepted, peak {GetPeakMegabytes(cluster)} MB");
             accepted += count;
@@ -70,17 +71,21 @@ public sealed partial class PressureTests
         Assert.InRange(accepted, 1, int.MaxValue);
     }
 
-    private GrowthPlan NextPlan(Random random)
+    /// <summary>Goes through all plans in turn. A short run reaches only those that amplify the most.</summary>
+    private GrowthPlan NextPlan()
     {
-        var starts = GrowthPlan.All.Where(plan => CommandSender.Commands.Contains(plan.Command)).ToArray();
-        var goals = Enum.GetValues<GrowthGoal>();
-        var choice = (Start: starts[random.Next(starts.Length)], Goal: goals[random.Next(goals.Length)]);
-        if (!_plans.TryGetValue(choice, out var found))
+        var searches =
+            from goal in Enum.GetValues<GrowthGoal>()
+            from command in CommandSender.Commands
+            from start in GrowthPlan.All
+            where start.Command == command
+            select (Start: start, Goal: goal);
+        if (searches.Skip(_plans.Count).Take(1).ToList() is [var next])
         {
-            _plans[choice] = found = GrowthSearch.Find(choice.Start, choice.Goal);
+            _plans.Add(GrowthSearch.Find(next.Start, next.Goal));
         }
 
-        return found;
+        return _plans[_sentPlans++ % _plans.Count];
     }
 
     /// <summary>Runs the fillers, then the attack with ever shorter lists. Returns the accepted requests.</summary>
@@ -92,7 +97,7 @@ public sealed partial class PressureTests
         var fillers = plan
             .Fillers.Select(filler => (Type: filler, Scale: builder.Fit(filler, characters, RequestBytes)))
             .ToList();
-        for (var round = 1 << random.Next(8); round > 0; round--)
+        for (var round = 8 << random.Next(5); round > 0; round--)
         {
             foreach (var (type, scale) in fillers)
             {
