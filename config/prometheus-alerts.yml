@@ -131,6 +131,15 @@ groups:
           summary: The quota will be used up within four hours.
           description: 'At the current growth rate, {{ $labels.instance }} of {{ $labels.job }} will reject writes within four hours. Check which clients write the most, and whether the history is compacted.'
 
+      # The checks flush and backup have rules of their own, and the findings of access may be intended.
+      - alert: paxosstoreProblem
+        expr: max by (job, check) (paxosstore_problems{check!~"flush|backup|access"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The cluster has a problem.
+          description: 'The check {{ $labels.check }} has failed in {{ $labels.job }} for 15 minutes. "paxosctl doctor" names the member and the cause.'
+
       - alert: paxosstoreBackupTooOld
         expr: paxosstore_backup_age_seconds > 2 * paxosstore_backup_interval_seconds
         for: 10m

@@ -48,14 +48,18 @@ internal static class Hints
         ("not leader", "the leader has just changed: try again"),
         ("another membership change", "wait a moment and try again"),
         ("database space exceeded", "delete keys and compact ('paxosctl compact REVISION'), or raise the quota"),
-        ("corrupt cluster", "'paxosctl hashkv' shows which member differs: replace it, then 'paxosctl alarm disarm'"),
-        ("on standby", "run 'paxosctl migrate etcd' to its end, or start the members with empty data directories"),
-        ("the store has been used", "etcd moves only into a new cluster: start the members with empty directories"),
+        ("corrupt cluster", "'paxosctl doctor' shows which member differs: replace it, then 'paxosctl alarm disarm'"),
+        ("on standby", "a migration has not ended, or has retired the cluster; 'paxosctl doctor' says what to do"),
+        (
+            "the store has been used",
+            "etcd moves only into a new cluster: stop all members, then empty their directories"
+        ),
+        ("would open data", "to accept that, add --allow-open-access"),
         ("rpc not supported for learner", "this member is non-voting: specify a voting member with --endpoints"),
         (NoUser, "authentication is enabled: specify a user with --user NAME:PASSWORD or PAXOSCTL_USER"),
         (
             "invalid user ID or password",
-            "check the user name and password. To reset the root password, see 'paxosctl auth-off --help'"
+            "check the user name and password. To reset the root password, see 'paxosctl offline auth-off --help'"
         ),
         (
             "permission denied",

@@ -46,7 +46,8 @@ public static class CoordinationExtensions
 
     /// <summary>
     /// Waits for a lock for a limited time. Returns null only if the store confirms another holder after the timeout.
-    /// The store has two more seconds for that answer, so a free lock is taken however short the timeout is.
+    /// For that answer the store has the time to pass over a member that hangs, and two more seconds. So a free lock is
+    /// taken however short the timeout is.
     /// </summary>
     /// <exception cref="PaxosStoreException"><see cref="StoreError.Unavailable"/> in an outage.</exception>
     public static async Task<StoreLock?> TryLockAsync(
@@ -67,7 +68,9 @@ public static class CoordinationExtensions
         using var waiting = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         waiting.CancelAfter(timeout);
-        deadline.CancelAfter(timeout + StoreLock.Grace);
+        var attempt = (store as PaxosStoreClient)?.Connection.AttemptTimeout
+            ?? new PaxosStoreClientOptions().AttemptTimeout;
+        deadline.CancelAfter(timeout + attempt + StoreLock.Grace);
         try
         {
             return await WaitAsync().ConfigureAwait(false)

@@ -70,7 +70,7 @@ internal static class CommandTable
             RestoreCancelCommand.Tag => RestoreCancelCommand.Read(ref reader),
             SwitchCommand.Tag => SwitchCommand.Read(ref reader),
             RaiseIndexCommand.Tag => RaiseIndexCommand.Read(ref reader),
-            StandbyCommand.Tag => new StandbyCommand(),
+            StandbyCommand.Tag => StandbyCommand.Read(ref reader),
             RevertCommand.Tag => RevertCommand.Read(ref reader),
             _ => throw ByteReader.Malformed("command is unknown"),
         };

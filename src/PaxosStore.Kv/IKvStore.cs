@@ -185,7 +185,9 @@ public sealed record MemberInfo(
     /// <summary>The member's scheduled backups; null if it has no schedule or has not reported.</summary>
     public BackupStatus? Backups { get; init; }
 
-    /// <summary>The member's last report of its load, in a format of the APIs; empty if it has sent none.</summary>
+    /// <summary>
+    /// The member's last report of its load and health, in a format of the APIs; empty if it has sent none.
+    /// </summary>
     public ReadOnlyMemory<byte> Load { get; init; }
 
     /// <summary>Whether the member is reachable and can write.</summary>

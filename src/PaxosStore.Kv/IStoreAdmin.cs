@@ -76,7 +76,7 @@ public interface IStoreAdmin
     ValueTask DefragmentAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// Opens a backup of this node's current state: a database that etcd's tools and <c>paxosctl snapshot restore</c>
+    /// Opens a backup of this node's current state: a database that etcd's tools and <c>paxosctl offline restore</c>
     /// read.
     /// </summary>
     IStoreBackup OpenBackup();

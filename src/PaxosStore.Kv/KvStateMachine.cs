@@ -37,7 +37,7 @@ public sealed class KvStateMachine
     {
         _state = state;
         Watches = new WatchHub(state.TakeView());
-        Memory.OnStateChanged(View.UsedBytes, discardedBytes: 0);
+        Memory.OnStateChanged(View.MemoryBytes, discardedBytes: 0);
     }
 
     /// <summary>The state after the last batch. <see cref="Apply"/> swaps it once per batch.</summary>
@@ -95,7 +95,9 @@ public sealed class KvStateMachine
             _state.DropRestore();
         }
 
+        var recorder = new TimelineRecorder(_state);
         CompactAndExpire();
+        recorder.Record(author: null);
         _state.Sessions.Expire(_state.LogTime);
         _state.RetryClients.Expire(_state.LogTime);
         _state.Auth = _state.Auth.Expire(_state.LogTime);
@@ -123,7 +125,7 @@ public sealed class KvStateMachine
             Watches.Publish(_state.TakeView(), firstEvent);
         }
 
-        Memory.OnStateChanged(View.UsedBytes, Store.CompactedBytes - compactedBefore);
+        Memory.OnStateChanged(View.MemoryBytes, Store.CompactedBytes - compactedBefore);
         return applied;
     }
 
@@ -187,7 +189,7 @@ public sealed class KvStateMachine
         _state = newer._state;
         _pins.Clear();
         Watches.Install(incoming);
-        Memory.OnStateChanged(incoming.UsedBytes, current.UsedBytes);
+        Memory.OnStateChanged(incoming.MemoryBytes, current.UsedBytes);
     }
 
     /// <summary>Creates the state machine of a new cluster from a stored state.</summary>
@@ -301,8 +303,10 @@ public sealed class KvStateMachine
         }
 
         _state.CommandInBatch = index;
-        Store.Author = AuthorOf(envelope.Command);
+        var author = Store.Author = AuthorOf(envelope.Command);
+        var recorder = new TimelineRecorder(_state);
         var result = _state.Run(envelope.Command);
+        recorder.Record(author);
         var resultBytes = result.Measure();
         _state.Budget.RecordBytes(resultBytes);
         _state.BatchBudget.End();

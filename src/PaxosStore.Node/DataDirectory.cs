@@ -17,16 +17,16 @@ internal sealed class DataDirectory : IDisposable
     /// <summary>The file that holds the directory's ID until a cluster names it.</summary>
     public const string JoiningName = "joining";
 
-    /// <summary>The copy of a backup written by <c>paxosctl snapshot restore</c>.</summary>
+    /// <summary>The copy of a backup written by <c>paxosctl offline restore</c>.</summary>
     public const string BackupName = "restore.snapshot";
 
-    /// <summary>The request file that <c>paxosctl snapshot restore</c> writes after the backup.</summary>
+    /// <summary>The request file that <c>paxosctl offline restore</c> writes after the backup.</summary>
     public const string RestoreName = "restore.json";
 
-    /// <summary>The request file written by <c>paxosctl recover</c>.</summary>
+    /// <summary>The request file written by <c>paxosctl offline recover</c>.</summary>
     public const string RecoverName = "recover.json";
 
-    /// <summary>The request file written by <c>paxosctl auth-off</c>.</summary>
+    /// <summary>The request file written by <c>paxosctl offline auth-off</c>.</summary>
     public const string AuthOffFileName = "auth-off.json";
 
     private const string Journal = "journal";

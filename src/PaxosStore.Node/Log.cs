@@ -166,18 +166,19 @@ internal static partial class Log
     [LoggerMessage(
         40,
         LogLevel.Warning,
-        "authentication was disabled by 'paxosctl auth-off': all clients have full access until 'paxosctl auth enable'"
+        "authentication was disabled by 'paxosctl offline auth-off': all clients have full access until "
+            + "'paxosctl auth enable'"
     )]
     public static partial void AuthSwitchedOff(this ILogger log);
 
-    [LoggerMessage(42, LogLevel.Warning, "'paxosctl auth-off' waits for a majority: {Obstacle}")]
+    [LoggerMessage(42, LogLevel.Warning, "'paxosctl offline auth-off' waits for a majority: {Obstacle}")]
     public static partial void AuthOffWaits(this ILogger log, string obstacle);
 
     [LoggerMessage(
         43,
         LogLevel.Warning,
-        "the request of 'paxosctl auth-off' has ended, and authentication is enabled: if nobody can sign in, run it "
-            + "again on a majority of the voters"
+        "the request of 'paxosctl offline auth-off' has ended, and authentication is enabled: if nobody can sign "
+            + "in, run it again on a majority of the voters"
     )]
     public static partial void AuthOffEnded(this ILogger log);
 

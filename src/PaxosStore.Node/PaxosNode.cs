@@ -242,7 +242,9 @@ public sealed class PaxosNode : IAsyncDisposable
         }
     }
 
-    /// <summary>Takes over the request that <c>paxosctl auth-off</c> has left in the data directory, if any.</summary>
+    /// <summary>
+    /// Takes over the request that <c>paxosctl offline auth-off</c> has left in the data directory, if any.
+    /// </summary>
     private Task BeginAuthOff()
     {
         if (!_directory.Has(DataDirectory.AuthOffFileName))

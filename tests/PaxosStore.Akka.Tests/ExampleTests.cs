@@ -52,7 +52,8 @@ public sealed class ExampleTests : StoreTestKit
         );
         var program = Blocks(Guide, "csharp").Single();
         Assert.Contains(marker, program);
-        Compile("using Akka.Cluster.Hosting;" + program.Replace(marker, fragment + marker));
+        const string usings = "using Akka.Actor; using Akka.Cluster.Hosting;";
+        Compile(usings + program.Replace(marker, fragment + marker) + "class Billing : ReceiveActor;");
     }
 
     [Fact]

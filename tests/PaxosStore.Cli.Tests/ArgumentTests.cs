@@ -20,12 +20,13 @@ public sealed class ArgumentTests
             "init",
             "tls issue",
             "member replace",
-            "log list",
+            "offline log",
             "migrate etcd",
             "migrate consul",
             "migrate zookeeper",
             "migrate thaw",
             "migrate switch",
+            "migrate back",
             "restore",
             "status",
             "member list",
@@ -36,13 +37,11 @@ public sealed class ArgumentTests
             "move-leader",
             "snapshot save",
             "snapshot status",
-            "snapshot restore",
-            "recover",
+            "offline restore",
+            "offline recover",
             "alarm list",
             "alarm disarm",
             "compact",
-            "defrag",
-            "hashkv",
         ];
 
     [Theory]
@@ -56,7 +55,7 @@ public sealed class ArgumentTests
     [InlineData("unknown option --learner", "status", "--learner")]
     [InlineData("unknown option --prefx; did you mean --prefix?", "get", "--prefx", "a")]
     [InlineData("unknown option --colour; put -- before a value", "put", "key", "--colour")]
-    [InlineData("unknown option --endpoints", "recover", "--endpoints=127.0.0.1:1")]
+    [InlineData("unknown option --endpoints", "offline", "recover", "--endpoints=127.0.0.1:1")]
     [InlineData("--endpoints needs a value: Member addresses", "status", "--endpoints")]
     [InlineData("Argument 'xml' not recognized. Must be one of: 'table' 'json'", "status", "-w", "xml")]
     [InlineData("KEY must not be empty", "get", "")]
@@ -92,17 +91,9 @@ public sealed class ArgumentTests
         "127.0.0.1:1"
     )]
     [InlineData("REVISION: '-1' is invalid; expected an integer of at least 0", "compact", "-1")]
-    [InlineData("--data-dir is required", "snapshot", "restore", "f")]
-    [InlineData(
-        "--revision-bump: '-5' is invalid",
-        "snapshot",
-        "restore",
-        "f",
-        "--data-dir=d",
-        "--revision-bump",
-        "-5"
-    )]
-    [InlineData("--data-dir is required", "recover")]
+    [InlineData("--data-dir is required", "offline", "restore", "f")]
+    [InlineData("--revision-bump: '-5' is invalid", "offline", "restore", "f", "--data-dir=d", "--revision-bump", "-5")]
+    [InlineData("--data-dir is required", "offline", "recover")]
     public async Task Invalid_arguments_give_a_descriptive_error_and_exit_code_2(
         string message,
         params string[] arguments

@@ -33,6 +33,33 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
+    public async Task An_application_with_an_address_gets_no_certificate_of_a_member()
+    {
+        await InitAsync("n1=10.0.0.1");
+        (await TlsAsync("issue", "app=10.0.0.9")).AssertSuccess();
+        (await TlsAsync("issue", "n2=10.0.0.2", "--member")).AssertSuccess();
+
+        using var application = Load("app");
+        using var member = Load("n2");
+        Assert.True(application.MatchesHostname("10.0.0.9"));
+        Assert.False(application.MatchesHostname(MemberHost));
+        Assert.True(member.MatchesHostname(MemberHost));
+    }
+
+    [Fact]
+    public async Task All_that_was_issued_is_renewed_at_once()
+    {
+        await InitAsync("n1=10.0.0.1", "--days=1");
+        (await TlsAsync("issue", "patroni", "--days=1")).AssertSuccess();
+
+        var run = (await TlsAsync("renew", "--all")).AssertSuccess();
+
+        Assert.Equal(["n1.crt", "patroni.crt", "root.crt"], run.Lines.Skip(1).Select(line => line.Split(' ')[0]));
+        using var renewed = Load("patroni");
+        Assert.True(renewed.NotAfter - renewed.NotBefore > TimeSpan.FromDays(364));
+    }
+
+    [Fact]
     public async Task A_renewal_keeps_the_key_and_the_addresses_and_updates_the_folder()
     {
         await InitAsync("n1=10.0.0.1", "--days=1");
@@ -83,6 +110,10 @@ public sealed class CertificateTests : IDisposable
     [InlineData("omit the scheme and the port", "issue", "n2=10.0.0.2:2379")]
     [InlineData("given twice", "issue", "n2=a", "n2=b")]
     [InlineData("check the name", "renew", "n2")]
+    [InlineData("either names or --all", "renew")]
+    [InlineData("a member needs its address", "issue", "n2", "--member")]
+    [InlineData("only members have", "issue", "app=MEMBER.paxosstore.internal")]
+    [InlineData("only members have", "issue", "app=*.paxosstore.internal")]
     public async Task A_refusal_changes_no_file(string message, params string[] arguments)
     {
         await InitAsync("n1=10.0.0.1");

@@ -23,7 +23,7 @@ public sealed class ClusterTests : IAsyncLifetime
         var version = (await Run.Async("--version", "-w", "json")).Json.GetProperty("version").GetString()!.Split('+')[
             0
         ];
-        Assert.Equal($"127.0.0.1:{_api.Port} one {version} leader one 7 1 1 1 4 KiB - -", lines[1]);
+        Assert.Equal($"127.0.0.1:{_api.Port} one {version} leader one 7 1 1 1 1 KiB - -", lines[1]);
 
         var down = FreePorts.One();
         var run = await Run.Async("status", "--endpoints", $"127.0.0.1:{down},127.0.0.1:{_api.Port}");
@@ -36,7 +36,7 @@ public sealed class ClusterTests : IAsyncLifetime
         Assert.Equal(Ctl.Failure, run.Code);
         var row = Assert.Single(JsonDocument.Parse(run.Output).RootElement.EnumerateArray());
         Assert.Equal(("22", 1L), (row.GetProperty("id").GetString(), row.GetProperty("revision").GetInt64()));
-        Assert.Equal("member:one alarm:NOSPACE", row.GetProperty("errors")[0].GetString());
+        Assert.Equal("alarm NOSPACE: the store refuses new data", row.GetProperty("errors")[0].GetString());
     }
 
     [Fact]
@@ -194,7 +194,7 @@ public sealed class ClusterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Compact_and_defrag_reach_the_store()
+    public async Task Compact_reaches_the_store()
     {
         await PutAsync(_api, "a");
         (await Run.Async(_api, "compact", "2")).AssertSuccess();
@@ -203,27 +203,6 @@ public sealed class ClusterTests : IAsyncLifetime
             Ctl.Failure,
             "has been compacted: 'paxosctl status' shows the current revision"
         );
-        var down = FreePorts.One();
-        var run = await Run.Async("defrag", "--endpoints", $"127.0.0.1:{down},127.0.0.1:{_api.Port}");
-        run.AssertFailure(Ctl.Failure, $"error: 127.0.0.1:{down}:");
-        Assert.Equal($"127.0.0.1:{_api.Port}: done\n", run.Output);
-        Assert.Equal(1, _api.Store.Defragmentations);
-    }
-
-    [Fact]
-    public async Task Hashkv_distinguishes_diverged_members_from_lagging_members()
-    {
-        await using var other = await ApiHost.StartAsync();
-        var endpoints = $"--endpoints=127.0.0.1:{_api.Port},127.0.0.1:{other.Port}";
-        await PutAsync(_api, "a");
-        await PutAsync(_api, "b");
-        await PutAsync(other, "a");
-        (await Run.Async("hashkv", endpoints, "--rev", "1")).AssertSuccess();
-        (await Run.Async("hashkv", endpoints, "--rev", "3")).AssertFailure(Ctl.Failure, "");
-        await PutAsync(other, "c");
-        (await Run.Async("hashkv", endpoints)).AssertFailure(Ctl.Failure, "members differ at the same revision");
-        (await Run.Async(other, "compact", "3")).AssertSuccess();
-        (await Run.Async("hashkv", endpoints)).AssertFailure(Ctl.Failure, "a compaction ran during the check");
     }
 
     [Fact]
@@ -277,8 +256,6 @@ public sealed class ClusterTests : IAsyncLifetime
     [InlineData("auth status")]
     [InlineData("alarm disarm")]
     [InlineData("compact 2")]
-    [InlineData("defrag")]
-    [InlineData("hashkv")]
     public async Task A_command_prints_one_json_value(string command)
     {
         await PutAsync(_api, "a");
@@ -301,7 +278,7 @@ public sealed class ClusterTests : IAsyncLifetime
         // The host has no journal, so it reports no flushes.
         run = await Run.Async(_api, "doctor", "--skip", "access", "backup");
         Assert.Equal(Ctl.Inconclusive, run.Code);
-        Assert.Contains("unknown flush not checked on one: /metrics lacks the data", run.Lines);
+        Assert.Contains("unknown flush not checked on one: no data", run.Lines);
 
         run = await Run.Async("doctor", $"--endpoints=127.0.0.1:{FreePorts.One()}");
         Assert.Equal(Ctl.Failure, run.Code);

@@ -46,10 +46,18 @@ public sealed class ConsulMigrationTests
         var keys = JsonNode.Parse(await ours.GetStringAsync("kv/app/?recurse"))!.AsArray();
         Assert.Equal(["app/a b?ä", "app/large/x", "app/lock"], keys.Select(key => (string)key!["Key"]!));
         Assert.Equal([ulong.MaxValue, 7, 0], keys.Select(key => (ulong)key!["Flags"]!));
+        Assert.Equal([0, 0, 1], keys.Select(key => (int)key!["LockIndex"]!));
+        Assert.Equal(
+            [0, ulong.MaxValue, 7],
+            keys.OrderBy(key => (long)key!["CreateIndex"]!).Select(key => (ulong)key!["Flags"]!)
+        );
+        Assert.Contains("these fields of keys: CreateIndex, ModifyIndex, Session", run.Error, StringComparison.Ordinal);
+        Assert.Contains("the definition of the check n1/beat,", run.Error, StringComparison.Ordinal);
         Assert.Equal(500_000, (await ours.GetStringAsync("kv/app/large/x?raw")).Length);
         Assert.Equal(HttpStatusCode.Forbidden, (await ours.GetAsync("kv/other")).StatusCode);
         var found = JsonNode.Parse(await ours.GetStringAsync($"query/{queryId}/execute"))!["Nodes"]![0]!;
         Assert.Equal((80, "warning"), ((int)found["Service"]!["Port"]!, (string)found["Checks"]![0]!["Status"]!));
+        Assert.Equal("http://10.0.0.2/", (string)found["Checks"]![0]!["Definition"]!["HTTP"]!);
         using var anonymous = Connect(host.Address, "");
         Assert.Equal("public", await anonymous.GetStringAsync("kv/public?raw"));
         Assert.Equal("a", (await Run.Async(api, "get", "/service/leader", "--user=root:secret")).Output.Trim());
@@ -103,6 +111,8 @@ public sealed class ConsulMigrationTests
 
     private static async Task<string> FillAsync(HttpClient consul)
     {
+        await PutAsync(consul, "kv/app/lock", "");
+        await PutAsync(consul, "agent/check/register", """{"Name":"beat","TTL":"1h"}""");
         await PutAsync(consul, $"kv/app/{Uri.EscapeDataString("a b?ä")}?flags={ulong.MaxValue}", "");
         await PutAsync(consul, "kv/app/large/x?flags=7", new string('x', 500_000));
         await PutAsync(consul, "agent/service/register", """{"Name":"beside-the-server"}""");

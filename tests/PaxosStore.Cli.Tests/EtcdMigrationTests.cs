@@ -84,6 +84,39 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
         Assert.True(await TakesWritesAsync(_cluster.Client));
     }
 
+    [SkippableTheory]
+    [InlineData(null)]
+    [InlineData("http://127.0.0.9:{0}")]
+    [InlineData("https://127.0.0.1:{0}")]
+    public async Task A_move_that_the_clients_could_not_follow_is_refused_before_the_freeze(string? takenOver)
+    {
+        await StartEtcdAsync();
+        var port = $"{new Uri(_etcd!.Endpoint).Port}";
+        await using var cluster = await ApiHost.StartAsync(common: options =>
+            options.TakeOverUrls = takenOver is null
+                ? []
+                : [new Uri(takenOver.Replace("{0}", port, StringComparison.Ordinal))]
+        );
+
+        var run = await Run.Async(cluster, "migrate", "etcd", _etcd.Endpoint, "--yes", Stop);
+
+        run.AssertFailure(Ctl.Failure, $"no member that answers takes over {_etcd.Endpoint}");
+        Assert.True(await TakesWritesAsync(_theirs));
+        Assert.Equal(MovePhase.None, cluster.Store.View.Cluster.Move);
+    }
+
+    [SkippableFact]
+    public async Task A_move_does_not_turn_authentication_off_without_its_flag()
+    {
+        await StartEtcdAsync();
+        await _cluster.Client.Auth.UserAddAsync(new() { Name = "root", Password = "secret" });
+        await _cluster.Client.Auth.UserGrantRoleAsync(new() { User = "root", Role = "root" });
+        await _cluster.Client.Auth.AuthEnableAsync(new());
+
+        (await MigrateAsync(Stop, "--user=root:secret")).AssertFailure(Ctl.Failure, "add --allow-open-access");
+        Assert.True(await TakesWritesAsync(_theirs));
+    }
+
     [SkippableFact]
     public async Task Etcd_is_not_taken_for_the_new_cluster()
     {
@@ -249,7 +282,8 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
         );
     }
 
-    private string[] Arguments(string command, params string[] more) => ["migrate", command, _etcd!.Endpoint, .. more];
+    private string[] Arguments(string command, params string[] more) =>
+        ["migrate", command, _etcd!.Endpoint, .. command == "etcd" ? (string[])["--clients-move"] : [], .. more];
 
     private Task<Run> MigrateAsync(params string[] more) => Run.Async(_cluster, Arguments("etcd", ["--yes", .. more]));
 

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Google.Protobuf;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Testing;
 
@@ -32,6 +33,30 @@ public sealed class HistoryTests : IAsyncLifetime
         Assert.Contains("revert --to 5 p/", (await RunAsync("revert --to 4 p/ --yes")).Error, StringComparison.Ordinal);
         Assert.Equal(["p/a", "1", "p/b", "2"], (await RunAsync("get p/ --prefix")).Lines);
         Assert.StartsWith("nothing to revert", (await RunAsync("revert --to 0s p/")).Output, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Heartbeats_do_not_hide_a_delete()
+    {
+        var lease = await _api.Client.Lease.LeaseGrantAsync(new() { TTL = 600 });
+        await RunAsync("put p/a 1", "del p/a", "put same 1", "put same 1", "put same 2");
+        foreach (var beat in (string[])["1", "2", "3"])
+        {
+            var (key, value) = (ByteString.CopyFromUtf8("member"), ByteString.CopyFromUtf8(beat));
+            await _api.Client.Kv.PutAsync(
+                new()
+                {
+                    Key = key,
+                    Value = value,
+                    Lease = lease.ID,
+                }
+            );
+        }
+
+        Assert.Equal(["2", "3", "4", "6", "7"], RevisionsOf(await RunAsync("changes --no-heartbeats")));
+        Assert.Equal(["3"], RevisionsOf(await RunAsync("changes --deletes --limit=1")));
+
+        static IEnumerable<string> RevisionsOf(Run run) => run.Lines.Skip(1).Select(line => line.Split(' ')[0]);
     }
 
     [Theory]

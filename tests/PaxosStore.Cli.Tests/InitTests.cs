@@ -55,6 +55,9 @@ public sealed class InitTests : IDisposable
     [InlineData("nobody can connect to 0.0.0.0", "n2=0.0.0.0")]
     [InlineData("nobody can connect to *.example.com", "n2=*.example.com")]
     [InlineData("omit the scheme and the port", "n2=10.0.0.2", "--join=https://10.0.0.1:2380")]
+    [InlineData("must differ", "n2=10.0.0.2", "--from-etcd", "--client-port=2379")]
+    [InlineData("need --from-etcd", "n2=10.0.0.2", "--etcd-port=2379")]
+    [InlineData("can't load missing/ca.crt", "n2=10.0.0.2", "--from-etcd", "--etcd-tls=missing")]
     [InlineData("must differ", "n2=10.0.0.2", "--client-port=2380")]
     public async Task A_refusal_changes_no_file(string message, params string[] arguments)
     {
@@ -67,6 +70,33 @@ public sealed class InitTests : IDisposable
         Assert.NotEqual(Ctl.Success, run.Code);
         Assert.Contains(message, run.Error, StringComparison.Ordinal);
         Assert.Equal(before, ReadAll());
+    }
+
+    [Fact]
+    public async Task Beside_an_etcd_without_TLS_only_the_peers_use_it()
+    {
+        (await InitAsync("n1=10.0.0.1", "--from-etcd")).AssertSuccess();
+
+        var lines = await File.ReadAllLinesAsync(_folder.At("hosts/n1/paxosstore.conf"));
+        Assert.Contains("  take-over-client-urls = \"http://10.0.0.1:2379,http://127.0.0.1:2379\"", lines);
+        Assert.Contains("  advertise-client-urls = \"http://10.0.0.1:2479\"", lines);
+        Assert.Contains("  initial-cluster = \"n1=https://10.0.0.1:2480\"", lines);
+        Assert.DoesNotContain("  client-cert-auth = true", lines);
+        Assert.DoesNotContain(
+            "cert",
+            await File.ReadAllTextAsync(_folder.At("paxosctl.conf")),
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact]
+    public async Task A_certificate_of_etcd_on_another_host_is_refused()
+    {
+        (await Run.Async("init", "n1=10.0.0.2", "--dir", _folder.At("etcd"))).AssertSuccess();
+
+        var run = await InitAsync("n1=10.0.0.1", "--from-etcd", "--etcd-tls", _folder.At("etcd/tls"));
+
+        run.AssertFailure(Ctl.Failure, "n1.crt is not valid for 10.0.0.1");
     }
 
     [Fact]

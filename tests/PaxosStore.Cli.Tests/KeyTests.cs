@@ -73,7 +73,8 @@ public sealed class KeyTests : IAsyncLifetime
             1200,
             (await Run.Async(_api, "history", "p/", "--prefix", "--limit=5000", "-w", "json")).Json.GetArrayLength()
         );
-        Assert.Equal("deleted 1200 keys\n", (await Run.Async(_api, "del", "p/", "--prefix")).Output);
+        (await Run.Async(_api, "del", "p/", "--prefix")).AssertFailure(Ctl.Usage, "This deletes 1200 keys under 'p/'");
+        Assert.Equal("deleted 1200 keys\n", (await Run.Async(_api, "del", "p/", "--prefix", "--yes")).Output);
         Assert.Equal("1\n", (await Run.Async(_api, "get", "", "--prefix", "--count-only")).Output);
         (await Run.Async(_api, "get", "p/0001")).AssertFailure(Ctl.Failure, "the key p/0001 does not exist");
     }
@@ -104,18 +105,27 @@ public sealed class KeyTests : IAsyncLifetime
             (await Run.Async(_api, command.Split(' '))).AssertSuccess();
         }
 
-        string[] changes = ["2 PUT k", "a", "3 PUT k", "b", "5 DELETE k", "6 PUT k", "c", "7 DELETE k"];
-        Assert.Equal(changes, (await Run.Async(_api, "history", "k")).AssertSuccess().Lines);
+        string[] changes = ["2 PUT a", "3 PUT b", "5 DELETE -", "6 PUT c", "7 DELETE -"];
+        Assert.Equal(changes, RowsOf(await Run.Async(_api, "history", "k")));
         var limited = await Run.Async(_api, "history", "k", "--limit=1");
-        Assert.Equal(changes[^1..], limited.Lines);
+        Assert.Equal(changes[^1..], RowsOf(limited));
         Assert.Contains("raise --limit", limited.Error, StringComparison.Ordinal);
 
         (await Run.Async(_api, "compact", "4")).AssertSuccess();
         var compacted = await Run.Async(_api, "history", "k");
-        Assert.Equal(changes[2..], compacted.Lines);
+        Assert.Equal(changes[1..], RowsOf(compacted));
         Assert.Contains("before revision 4", compacted.Error, StringComparison.Ordinal);
         (await Run.Async(_api, "watch", "k", "--rev=2")).AssertFailure(Ctl.Failure, "watch with --rev 4");
         Assert.Empty((await Run.Async(_api, "history", "never")).AssertSuccess().Output);
+
+        // A pipe gets the time and the author too.
+        Assert.Matches(@"^7 20\S+Z - 127.0.0.1 etcd DELETE", limited.Lines[1]);
+
+        static IEnumerable<string> RowsOf(Run run) =>
+            run.AssertSuccess()
+                .Lines.Skip(1)
+                .Select(line => line.Split(' '))
+                .Select(row => $"{row[0]} {row[^2]} {row[^1]}");
     }
 
     [Fact]

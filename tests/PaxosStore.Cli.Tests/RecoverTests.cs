@@ -1,6 +1,6 @@
 namespace PaxosStore.Cli.Tests;
 
-/// <summary><c>paxosctl recover</c> can lose data, so it requires confirmation.</summary>
+/// <summary><c>paxosctl offline recover</c> can lose data, so it requires confirmation.</summary>
 public sealed class RecoverTests : IDisposable
 {
     private readonly TemporaryFolder _folder = new();
@@ -12,7 +12,9 @@ public sealed class RecoverTests : IDisposable
     {
         AddJournal();
         await File.WriteAllTextAsync(_folder.At("LOCK"), "");
-        var run = (await Run.Async("recover", "--data-dir", _folder.Path, "--i-accept-data-loss")).AssertSuccess();
+        var run = (
+            await Run.Async("offline", "recover", "--data-dir", _folder.Path, "--i-accept-data-loss")
+        ).AssertSuccess();
         Assert.Equal("""{"version":1}""", await File.ReadAllTextAsync(_folder.At("recover.json")));
         Assert.Equal(
             ["LOCK", "recover.json"],
@@ -29,7 +31,7 @@ public sealed class RecoverTests : IDisposable
     public async Task An_interactive_recovery_requires_typing_accept(string typed, bool done)
     {
         AddJournal();
-        var run = await Run.WithAsync([], typed, "recover", "--data-dir", _folder.Path);
+        var run = await Run.WithAsync([], typed, "offline", "recover", "--data-dir", _folder.Path);
         if (done)
         {
             run.AssertSuccess();
@@ -46,7 +48,7 @@ public sealed class RecoverTests : IDisposable
     public async Task A_non_interactive_recovery_requires_the_confirmation_flag()
     {
         AddJournal();
-        (await Run.Async("recover", "--data-dir", _folder.Path)).AssertFailure(
+        (await Run.Async("offline", "recover", "--data-dir", _folder.Path)).AssertFailure(
             Ctl.Usage,
             "to continue, add --i-accept-data-loss"
         );
@@ -56,11 +58,11 @@ public sealed class RecoverTests : IDisposable
     [Fact]
     public async Task A_directory_without_a_journal_is_rejected()
     {
-        (await Run.Async("recover", "--data-dir", _folder.Path, "--i-accept-data-loss")).AssertFailure(
+        (await Run.Async("offline", "recover", "--data-dir", _folder.Path, "--i-accept-data-loss")).AssertFailure(
             Ctl.Failure,
             "contains no journal or snapshots"
         );
-        (await Run.Async("recover", "--data-dir", _folder.At("x"), "--i-accept-data-loss")).AssertFailure(
+        (await Run.Async("offline", "recover", "--data-dir", _folder.At("x"), "--i-accept-data-loss")).AssertFailure(
             Ctl.Failure,
             "does not exist"
         );
@@ -76,7 +78,7 @@ public sealed class RecoverTests : IDisposable
             FileAccess.ReadWrite,
             FileShare.None
         );
-        (await Run.Async("recover", "--data-dir", _folder.Path, "--i-accept-data-loss")).AssertFailure(
+        (await Run.Async("offline", "recover", "--data-dir", _folder.Path, "--i-accept-data-loss")).AssertFailure(
             Ctl.Failure,
             "is in use by a running member"
         );

@@ -2,6 +2,8 @@ using System.Globalization;
 using System.Net;
 using Etcdserverpb;
 using Google.Protobuf;
+using Grpc.Core;
+using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Testing;
@@ -11,6 +13,8 @@ namespace PaxosStore.Cli.Tests;
 /// <summary>Restores into a running store that serves all APIs.</summary>
 public sealed class RestoreTests : IAsyncLifetime, IDisposable
 {
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+
     private readonly TemporaryFolder _folder = new();
     private readonly HttpClient _http = new();
     private ConsulHost _consul = null!;
@@ -60,7 +64,7 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task The_watchers_of_all_apis_learn_that_they_must_read_again()
+    public async Task A_restore_closes_the_connections_of_all_apis_and_their_clients_read_again()
     {
         await using var zooKeeper = await ZooKeeperHost.StartAsync(_consul.Store);
         using var znodes = await ZkClient.ConnectAsync(zooKeeper.Port);
@@ -77,10 +81,14 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
 
         (await Run.Async(_api, "restore", Backup, "--yes", "--no-save")).AssertSuccess();
 
-        await watch.ResponseStream.MoveNext(default);
-        Assert.True(watch.ResponseStream.Current is { Canceled: true, CompactRevision: > 0 });
-        Assert.DoesNotContain("present", await waiting, StringComparison.Ordinal);
-        using var late = await _http.GetAsync(blocking);
+        // Patroni before 4.0.7 ignores the watch's cancellation, and reads again only when its stream breaks.
+        await Assert.ThrowsAsync<RpcException>(() =>
+            watch.ResponseStream.ReadAllAsync().CountAsync().AsTask().WaitAsync(Limit)
+        );
+        await Task.WhenAny(waiting).WaitAsync(Limit);
+        using var reconnected = new HttpClient { BaseAddress = _http.BaseAddress };
+        using var late = await reconnected.GetAsync(blocking);
+        Assert.DoesNotContain("present", await late.Content.ReadAsStringAsync(), StringComparison.Ordinal);
         Assert.True(IndexOf(late) > IndexOf(services));
         Assert.Null(await znodes.ReceiveAsync());
         using var resumed = await ZkClient.DialAsync(zooKeeper.Port);
@@ -93,8 +101,9 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
     {
         (await Run.Async(_api, "restore", Backup, "--yes", "--no-save")).AssertSuccess();
 
-        using var read = await _http.GetAsync("kv/key");
-        using var written = await _http.PutAsync($"kv/key?cas={IndexOf(read)}", new StringContent("new"));
+        using var http = new HttpClient { BaseAddress = _http.BaseAddress };
+        using var read = await http.GetAsync("kv/key");
+        using var written = await http.PutAsync($"kv/key?cas={IndexOf(read)}", new StringContent("new"));
 
         Assert.Equal("true", (await written.Content.ReadAsStringAsync()).Trim());
     }
@@ -102,15 +111,47 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
     [Fact]
     public async Task A_restore_that_exceeds_the_quota_is_refused_before_the_question()
     {
-        _api.Store.QuotaBytes = _api.Store.View.UsedBytes + 100;
+        foreach (var key in (string[])["a", "b", "c", "d"])
+        {
+            (await Run.PipeAsync(new byte[1_000_000], _api, "put", $"large/{key}")).AssertSuccess();
+        }
 
-        (await Run.Async(_api, "restore", Backup)).AssertFailure(Ctl.Failure, "the quota has room for 100 B");
+        (await Run.Async(_api, "snapshot", "save", Backup)).AssertSuccess();
+        (await Run.Async(_api, "del", "large/", "--prefix")).AssertSuccess();
+        _api.Store.QuotaBytes = 1 << 20;
+
+        (await Run.Async(_api, "restore", Backup)).AssertFailure(Ctl.Failure, "this cluster's quota admits 3 MiB");
+    }
+
+    [Fact]
+    public async Task The_question_lists_the_locks_that_will_end()
+    {
+        (await Run.Async(_api, "put", "/service/demo/leader", "p1", "--ttl=600")).AssertSuccess();
+
+        (await Run.Async(_api, "restore", Backup)).AssertFailure(Ctl.Usage, "holders run:\n  /service/demo/leader\n");
+    }
+
+    [Fact]
+    public async Task A_restore_opens_no_API_without_its_flag()
+    {
+        string[] restore = ["restore", "--yes", "--no-save", "--user=root:secret"];
+        await EnableAuthAsync();
+        (await Run.Async(_api, "snapshot", "save", _folder.At("users"), "--user=root:secret")).AssertSuccess();
+        (await Run.Async(_api, "auth", "enable", "--api=consul", "--user=root:secret")).AssertSuccess();
+
+        (await Run.Async(_api, [.. restore, Backup])).AssertFailure(Ctl.Failure, "add --allow-open-access");
+        var kept = (await Run.Async(_api, [.. restore, _folder.At("users")])).AssertSuccess();
+        Assert.Matches("Consul API +closed +closed", kept.Error);
+        Assert.False(_api.Store.View.Auth.IsOpen(ClientApi.Consul));
+
+        (await Run.Async(_api, [.. restore, Backup, "--allow-open-access"])).AssertSuccess();
+        Assert.Equal("saved", await ReadAsync());
     }
 
     [Theory]
     [InlineData(typeof(RestorePieceCommand))]
     [InlineData(typeof(RestoreCommitCommand))]
-    public async Task A_failure_changes_nothing_and_frees_the_quota(Type failing)
+    public async Task A_failure_changes_nothing(Type failing)
     {
         var before = _api.Store.View.UsedBytes;
         _api.Store.BeforeCommand = command =>
@@ -165,8 +206,11 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
         await EnableAuthAsync();
         Assert.Equal(HttpStatusCode.Forbidden, await PutSnapshotAsync(archive));
         _http.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String("root:secret"u8));
+        Assert.Equal(HttpStatusCode.Forbidden, await PutSnapshotAsync(archive));
+        archive = await _http.GetByteArrayAsync("snapshot");
+        (await Run.Async(_api, "put", "later", "1", "--user=root:secret")).AssertSuccess();
         Assert.Equal(HttpStatusCode.OK, await PutSnapshotAsync(archive));
-        Assert.Equal(1, _api.Store.View.CountKeys(KeySpace.User));
+        Assert.Equal(2, _api.Store.View.CountKeys(KeySpace.User));
     }
 
     [Fact]
@@ -183,7 +227,12 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
     private static long IndexOf(HttpResponseMessage reply) =>
         long.Parse(reply.Headers.GetValues("X-Consul-Index").Single(), CultureInfo.InvariantCulture);
 
-    private Task<string> ReadAsync() => _http.GetStringAsync("kv/key?raw");
+    /// <summary>Uses a new connection, because a restore closes the earlier ones.</summary>
+    private async Task<string> ReadAsync()
+    {
+        using var http = new HttpClient { BaseAddress = _http.BaseAddress };
+        return await http.GetStringAsync("kv/key?raw");
+    }
 
     private async Task<HttpStatusCode> PutSnapshotAsync(byte[] archive)
     {

@@ -44,7 +44,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         await File.WriteAllTextAsync(_folder.At("n2-20200101T000000Z-02.snapshot"), "");
         await File.WriteAllTextAsync(_folder.At("n2-20200103T000000Z-02.snapshot.part"), "");
 
-        var run = await Run.Async("snapshot", "restore", _folder.Path, "--data-dir", _folder.At("data"));
+        var run = await Run.Async("offline", "restore", _folder.Path, "--data-dir", _folder.At("data"));
 
         run.AssertFailure(Ctl.Failure, $"such as the newest, {newest}");
     }
@@ -127,7 +127,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         bytes[at < 0 ? bytes.Length + at : at] ^= 0x80;
         await File.WriteAllBytesAsync(file, bytes);
         (await Run.Async("snapshot", "status", file)).AssertFailure(Ctl.Failure, message);
-        (await Run.Async("snapshot", "restore", file, "--data-dir", _folder.At("n1"))).AssertFailure(
+        (await Run.Async("offline", "restore", file, "--data-dir", _folder.At("n1"))).AssertFailure(
             Ctl.Failure,
             message
         );
@@ -155,7 +155,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         var file = await SavedAsync();
         var directory = _folder.At("n1.data");
         var run = (
-            await Run.Async("snapshot", "restore", file, "--data-dir", directory, "--revision-bump=500")
+            await Run.Async("offline", "restore", file, "--data-dir", directory, "--revision-bump=500")
         ).AssertSuccess();
 
         var bytes = await File.ReadAllBytesAsync(file);
@@ -171,7 +171,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     {
         var config = _folder.At("paxosstore.conf");
         var dataDirectory = JsonSerializer.Serialize(_folder.At("data"));
-        string[] restore = ["snapshot", "restore", await SavedAsync(), "--config-file", config];
+        string[] restore = ["offline", "restore", await SavedAsync(), "--config-file", config];
 
         await File.WriteAllTextAsync(config, $"paxosstore {{ data-dir = {dataDirectory}, join = \"http://a:1\" }}");
         (await Run.Async(restore)).AssertFailure(Ctl.Failure, "would restore a cluster of its own");
@@ -192,8 +192,8 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         var directory = Path.Combine(home, "new", "data");
         await Programs.RunAsync("chown", ["1234:5678", home]);
 
-        (await Run.Async("snapshot", "restore", file, "--data-dir", directory + "/")).AssertSuccess();
-        (await Run.Async("auth-off", "--data-dir", directory)).AssertSuccess();
+        (await Run.Async("offline", "restore", file, "--data-dir", directory + "/")).AssertSuccess();
+        (await Run.Async("offline", "auth-off", "--data-dir", directory)).AssertSuccess();
 
         var owners = await Programs.RunAsync("find", [home, "-printf", "%U:%G\n"]);
         Assert.Equal(Enumerable.Repeat("1234:5678", 6), owners.Output.TrimEnd().Split('\n'));
@@ -202,7 +202,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     [Fact]
     public async Task The_default_revision_bump_is_one_billion()
     {
-        (await Run.Async("snapshot", "restore", await SavedAsync(), "--data-dir", _folder.At("n1"))).AssertSuccess();
+        (await Run.Async("offline", "restore", await SavedAsync(), "--data-dir", _folder.At("n1"))).AssertSuccess();
         Assert.StartsWith(
             """{"revisionBump":1000000000}""",
             await File.ReadAllTextAsync(_folder.At("n1/restore.json")),
@@ -215,13 +215,13 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     {
         var file = await SavedAsync();
         Directory.CreateDirectory(_folder.At("empty"));
-        (await Run.Async("snapshot", "restore", file, "--data-dir", _folder.At("empty"))).AssertSuccess();
-        (await Run.Async("snapshot", "restore", file, "--data-dir", _folder.At("empty"))).AssertFailure(
+        (await Run.Async("offline", "restore", file, "--data-dir", _folder.At("empty"))).AssertSuccess();
+        (await Run.Async("offline", "restore", file, "--data-dir", _folder.At("empty"))).AssertFailure(
             Ctl.Failure,
             "is not empty: stop its member and move the directory away"
         );
-        (await Run.Async("snapshot", "restore", file, "--data-dir", file)).AssertFailure(Ctl.Failure, "is a file");
-        (await Run.Async("snapshot", "restore", _folder.At("nothing"), "--data-dir", _folder.At("n2"))).AssertFailure(
+        (await Run.Async("offline", "restore", file, "--data-dir", file)).AssertFailure(Ctl.Failure, "is a file");
+        (await Run.Async("offline", "restore", _folder.At("nothing"), "--data-dir", _folder.At("n2"))).AssertFailure(
             Ctl.Failure,
             "does not exist"
         );
@@ -232,7 +232,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     public async Task An_interrupted_restore_leaves_an_empty_directory()
     {
         var terminal = new Terminal(Stream.Null, Stream.Null, TextWriter.Null);
-        string[] restore = ["snapshot", "restore", await SavedAsync(), "--data-dir", _folder.At("n1")];
+        string[] restore = ["offline", "restore", await SavedAsync(), "--data-dir", _folder.At("n1")];
         Assert.Equal(
             Ctl.Failure,
             await Ctl.RunAsync(
@@ -257,14 +257,14 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         Directory.CreateDirectory(_folder.At("etcd/member/wal"));
         foreach (var source in (string[])[file, _folder.At("etcd")])
         {
-            (await Run.Async("snapshot", "restore", source, "--data-dir", _folder.At("n1"))).AssertFailure(
+            (await Run.Async("offline", "restore", source, "--data-dir", _folder.At("n1"))).AssertFailure(
                 Ctl.Failure,
                 $"copy or link the log (etcd's --wal-dir) to {_folder.At("etcd/member/wal")}"
             );
             Assert.False(Directory.Exists(_folder.At("n1")));
         }
 
-        (await Run.Async("snapshot", "restore", file, "--data-dir", _folder.At("n1"), "--ignore-log")).AssertSuccess();
+        (await Run.Async("offline", "restore", file, "--data-dir", _folder.At("n1"), "--ignore-log")).AssertSuccess();
     }
 
     private async Task<string> SavedAsync()

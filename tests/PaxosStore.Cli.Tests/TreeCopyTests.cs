@@ -1,4 +1,8 @@
+using System.Text;
+using PaxosStore.Kv.History;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 using static PaxosStore.Testing.ZkRequest;
 
 namespace PaxosStore.Cli.Tests;
@@ -47,6 +51,62 @@ public sealed class TreeCopyTests
         }
 
         Assert.Equal("/queue/n0000000450", (await ours.DoAsync(Create("/queue/n", mode: ZkMode.Sequential))).Path);
+    }
+
+    /// <summary>With a snapshot after every few writes and no logs, or with logs and only the empty snapshot.</summary>
+    [SkippableTheory]
+    [Trait("Suite", "Long")]
+    [InlineData("snapshot.*", 4)]
+    [InlineData("log.*", 100_000)]
+    public async Task Containers_and_TTL_nodes_keep_their_kind(string files, int snapCount)
+    {
+        RealZooKeeper.Require();
+        await using var real = await RealZooKeeper.StartAsync(2000, $"zookeeper.snapCount={snapCount}");
+        using var store = new InMemoryKvStore();
+        await using var host = await ZooKeeperHost.StartAsync(store);
+        using var theirs = await ZkClient.ConnectAsync(real.Port);
+        using var ours = await ZkClient.ConnectAsync(host.Port);
+        await theirs.DoAsync(
+            Create("/a"),
+            Create("/a/plain", mode: ZkMode.Container),
+            Delete("/a/plain"),
+            Create("/a/plain")
+        );
+        await theirs.DoAsync(
+            Multi(Create("/a/box", mode: ZkMode.Container), Create("/a/box/item")),
+            CreateTtl("/a/timed", 600_000)
+        );
+        using var copy = new TemporaryFolder();
+        await File.WriteAllBytesAsync(copy.At("log.0"), []);
+        string[] arguments = ["--source-data", copy.Path];
+        (await CopyAsync($"{real.Port}/a", $"{host.Port}/a", arguments)).AssertFailure(
+            Ctl.Failure,
+            "lacks the creation of /a"
+        );
+
+        await Poll.UntilAsync("the files have the tree", async () =>
+        {
+            await theirs.DoAsync(SetData("/", "more"));
+            foreach (var file in Directory.GetFiles(real.DataDirectory, files, SearchOption.AllDirectories))
+            {
+                File.Copy(file, copy.At(Path.GetFileName(file)), overwrite: true);
+            }
+
+            return (await CopyAsync($"{real.Port}/a", $"{host.Port}/a", arguments)).Code == Ctl.Success;
+        });
+
+        await ours.DoAsync(Delete("/a/box/item"));
+        Assert.Equal(["/a", "/a/plain", "/a/timed"], await ListAfterAsync(TimeSpan.FromMinutes(2)));
+        Assert.Equal(["/a", "/a/plain"], await ListAfterAsync(TimeSpan.FromMinutes(11)));
+
+        async Task<IEnumerable<string>> ListAfterAsync(TimeSpan time)
+        {
+            store.TimeJump = time;
+            await Poll.UntilAsync("the store has seen the time", () => Task.FromResult(store.View.LogTime > time));
+            var filter = new EntryFilter(KeySpace.Znodes, "/a"u8.ToArray());
+            var entries = ChangeReader.Unrestricted(store.View).List(filter, store.View.Revision);
+            return entries.Select(entry => Encoding.UTF8.GetString(entry.Name.Span));
+        }
     }
 
     [Theory]

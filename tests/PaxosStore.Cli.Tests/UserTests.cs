@@ -41,7 +41,7 @@ public sealed class UserTests : IAsyncLifetime
         run.AssertFailure(Ctl.Failure, $"one has the most data (slot {slot})");
         var row = Assert.Single(run.Json.EnumerateArray());
         Assert.Equal(
-            ("one", "waiting", slot),
+            ("one", "voter", slot),
             (
                 row.GetProperty("name").GetString(),
                 row.GetProperty("role").GetString(),
@@ -51,12 +51,9 @@ public sealed class UserTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData("status")]
     [InlineData("alarm list")]
     [InlineData("alarm disarm")]
     [InlineData("compact 1")]
-    [InlineData("defrag")]
-    [InlineData("hashkv")]
     public async Task Commands_succeed_as_root_and_fail_without_a_user(string command)
     {
         var words = command.Split(' ');
@@ -82,16 +79,23 @@ public sealed class UserTests : IAsyncLifetime
     public async Task The_password_can_come_from_the_environment_or_a_prompt()
     {
         var environment = new Dictionary<string, string> { ["PAXOSCTL_USER"] = "root:p:w" };
-        (await Run.WithAsync(environment, null, "status", $"--endpoints=127.0.0.1:{_api.Port}")).AssertSuccess();
+        (
+            await Run.WithAsync(environment, null, "member", "list", $"--endpoints=127.0.0.1:{_api.Port}")
+        ).AssertSuccess();
         environment = new() { ["PAXOSCTL_PASSWORD"] = "p:w" };
-        (await Run.WithAsync(environment, null, "status", "--user=root", Run.GetEndpoints(_api))).AssertSuccess();
+        (
+            await Run.WithAsync(environment, null, "member", "list", "--user=root", Run.GetEndpoints(_api))
+        ).AssertSuccess();
         var asked = (
-            await Run.WithAsync([], "p:w\n", "status", "--user", "root", $"--endpoints=127.0.0.1:{_api.Port}")
+            await Run.WithAsync([], "p:w\n", "member", "list", "--user", "root", $"--endpoints=127.0.0.1:{_api.Port}")
         ).AssertSuccess();
         Assert.Contains("Password for root: ", asked.Error, StringComparison.Ordinal);
         Assert.DoesNotContain("p:w", asked.Error, StringComparison.Ordinal);
-        (await Run.Async(_api, "status", "--user", "root")).AssertFailure(Ctl.Usage, "--user: missing password");
-        (await Run.Async(_api, "status", "--user", "root:wrong")).AssertFailure(
+        (await Run.Async(_api, "member", "list", "--user", "root")).AssertFailure(
+            Ctl.Usage,
+            "--user: missing password"
+        );
+        (await Run.Async(_api, "member", "list", "--user", "root:wrong")).AssertFailure(
             Ctl.Failure,
             "check the user name and password."
         );
@@ -187,7 +191,7 @@ public sealed class UserTests : IAsyncLifetime
         await _api.Store.ExecuteAsync(new AuthSwitchCommand(Enable: false) { Caller = Caller.Node }, default);
         Assert.Contains(
             "--user has no effect",
-            (await Run.Async(_api, "status", "--user", "root:p:w")).AssertSuccess().Error,
+            (await Run.Async(_api, "member", "list", "--user", "root:p:w")).AssertSuccess().Error,
             StringComparison.Ordinal
         );
     }
@@ -196,13 +200,16 @@ public sealed class UserTests : IAsyncLifetime
     public async Task Auth_off_marks_the_data_directory_of_a_stopped_node()
     {
         using var folder = new TemporaryFolder();
-        (await Run.Async("auth-off")).AssertFailure(Ctl.Usage, "--data-dir is required");
-        (await Run.Async("auth-off", "--data-dir", folder.At("x"))).AssertFailure(Ctl.Failure, "does not exist");
-        var run = (await Run.Async("auth-off", "--data-dir", folder.Path)).AssertSuccess();
+        (await Run.Async("offline", "auth-off")).AssertFailure(Ctl.Usage, "--data-dir is required");
+        (await Run.Async("offline", "auth-off", "--data-dir", folder.At("x"))).AssertFailure(
+            Ctl.Failure,
+            "does not exist"
+        );
+        var run = (await Run.Async("offline", "auth-off", "--data-dir", folder.Path)).AssertSuccess();
         Assert.Equal("""{"version":1}""", await File.ReadAllTextAsync(folder.At("auth-off.json")));
         Assert.Contains("paxosctl auth enable", run.Output, StringComparison.Ordinal);
         using var held = new FileStream(folder.At("LOCK"), FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
-        (await Run.Async("auth-off", "--data-dir", folder.Path)).AssertFailure(
+        (await Run.Async("offline", "auth-off", "--data-dir", folder.Path)).AssertFailure(
             Ctl.Failure,
             "is in use by a running member"
         );

@@ -81,7 +81,7 @@ public sealed class EmbeddedTests : IDisposable
             await using var backup = File.Create(Path.Combine(restored, "restore.snapshot"));
             await Store(host).Maintenance.SaveSnapshotAsync(backup);
 
-            // 'paxosctl snapshot restore' leaves these two files.
+            // 'paxosctl offline restore' leaves these two files.
             await File.WriteAllTextAsync(Path.Combine(restored, "restore.json"), """{ "revisionBump": 0 }""");
             Assert.Contains("etcd_", await Store(host).Maintenance.GetMetricsAsync(), Ordinal);
         }
@@ -125,7 +125,7 @@ public sealed class EmbeddedTests : IDisposable
         var error = await Assert.ThrowsAnyAsync<Exception>(() => host.StartAsync());
 
         Assert.Contains("it replaces itself", error.Message, Ordinal);
-        Assert.Contains($"(paxosctl recover --data-dir {directory})", error.Message, Ordinal);
+        Assert.Contains($"(paxosctl offline recover --data-dir {directory})", error.Message, Ordinal);
         Assert.StartsWith($"{directory} holds", error.Message, Ordinal);
     }
 

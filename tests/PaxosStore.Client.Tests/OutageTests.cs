@@ -27,6 +27,19 @@ public class OutageTests
     }
 
     [Fact]
+    public async Task A_try_takes_a_free_lock_while_its_member_hangs()
+    {
+        await using var hanging = await ApiHost.StartAsync();
+        await using var healthy = await ApiHost.StartAsync();
+        hanging.Store.Stall = new TaskCompletionSource();
+        using var client = new PaxosStoreClient(hanging.Endpoint, healthy.Endpoint);
+
+        await using var held = await client.TryLockAsync("lock", TimeSpan.Zero);
+
+        Assert.NotNull(held);
+    }
+
+    [Fact]
     public async Task Waiters_tell_an_outage_from_a_timeout_and_leave_the_queue_afterwards()
     {
         await using var server = await StartStoreAsync();

@@ -1,6 +1,7 @@
 using PaxosStore.Dashboard.Cluster;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Dashboard.Tests;
 
@@ -18,29 +19,40 @@ public class ClusterTimelineTests
         Observe(leader: 2, [A, B]);
         Observe(leader: 2, [A, B]);
         Observe(leader: 0, [A, B with { IsUnreachable = true }]);
-        Observe(leader: 1, [A, B], [new AlarmInfo(1, AlarmKind.NoSpace)]);
-        Observe(leader: 1, [WithBackup(TimeSpan.Zero)], restoreId: 7);
-        Observe(leader: 1, [WithBackup(TimeSpan.FromSeconds(9.5)), B], restoreId: 7);
+        Observe(leader: 1, [A, B]);
+        Observe(leader: 1, [WithBackup(TimeSpan.Zero)]);
+        Observe(leader: 1, [WithBackup(TimeSpan.FromSeconds(9.5)), B]);
 
         Assert.Equal(
             [
-                "a started; its timeline begins here",
+                "a started",
                 "b became the leader",
                 "b became unreachable",
                 "The cluster lost its leader",
                 "b is back",
                 "a became the leader",
-                "The alarm NOSPACE was raised",
-                "b was removed",
-                "The alarm NOSPACE ended",
-                "A restore replaced the data",
                 "a took a backup",
-                "b was added",
             ],
             _timeline.Events.Reverse().Select(happened => happened.Text)
         );
 
         static MemberInfo WithBackup(TimeSpan age) => A with { Backups = new(TimeSpan.FromHours(1), age) };
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_restore_from_before_the_start_is_listed_and_only_root_sees_its_author(bool isRoot)
+    {
+        var author = new Author(ChangeSource.Etcd, "ann");
+        var restore = new ClusterEvent(ClusterEventKind.Restored, _now.ToUnixTimeMilliseconds(), "", author);
+        Observe(leader: 0, [A]);
+
+        var merged = ClusterTimeline.Merge(_timeline.Events, [restore], showsAuthors: isRoot);
+
+        Assert.Equal("a started", merged[0].Text);
+        Assert.StartsWith("A restore replaced the data", merged[1].Text, StringComparison.Ordinal);
+        Assert.Equal(isRoot, merged[1].Text.Contains("ann", StringComparison.Ordinal));
     }
 
     [Fact]
@@ -54,10 +66,10 @@ public class ClusterTimelineTests
         Assert.Equal((ClusterTimeline.MaxEvents, _now), (_timeline.Events.Count, _timeline.Events[0].At));
     }
 
-    private void Observe(ulong leader, MemberInfo[] members, AlarmInfo[]? alarms = null, ulong restoreId = 0)
+    private void Observe(ulong leader, MemberInfo[] members)
     {
         _now += TimeSpan.FromSeconds(10);
         var status = new StoreStatus(1, A.Id, leader, 1, 1, 1, 0, 0, IsNonVoting: false, LacksVote: false, members);
-        _timeline.Observe(_now, status, alarms ?? [], restoreId);
+        _timeline.Observe(_now, status);
     }
 }

@@ -117,11 +117,11 @@ public class GoldenBytesTests
         ("0A01", new AuthSwitchCommand(true)),
         ("650201", new ApiSwitchCommand(ClientApi.ZooKeeper, Close: true)),
         ("6602612F", new ConsulRootCommand("a/")),
-        ("6E03000000000000000A0C01", new RestoreBeginCommand(new RestoreOffer(3, 5, 6, IsMove: true))),
+        ("6E03000000000000000A0C0100", new RestoreBeginCommand(new RestoreOffer(3, 5, 6, IsMove: true))),
         ("6F03000000000000000A0176", new RestorePieceCommand(3, 5, Bytes.Of("v"))),
         ("700300000000000000", new RestoreCommitCommand(3)),
         ("710300000000000000", new RestoreCancelCommand(3)),
-        ("72", new StandbyCommand()),
+        ("7201", new StandbyCommand(Retires: true)),
         ("730300000000000000", new SwitchCommand(3)),
         ("740A", new RaiseIndexCommand(5)),
         (
@@ -148,7 +148,7 @@ public class GoldenBytesTests
             }
         ),
         (
-            "630100017501612172",
+            "63010001750161217200",
             new StandbyCommand { Caller = Caller.Node, Origin = new(ChangeSource.Consul, "u", "a") }
         ),
         ("0B016E010168", new UserAddCommand("n", "h")),
@@ -164,8 +164,8 @@ public class GoldenBytesTests
         ("140201740175", new TouchTokensCommand(["t", "u"])),
         ("1502040A020C", new SequenceCommand([new LeaseRevokeCommand(5), new CompactCommand(6)])),
         (
-            "160102016B0176AC020E0A",
-            new ConsulTxnCommand([new ConsulKvOp(ConsulVerb.Lock, Bytes.Of("k"), Bytes.Of("v"), 300, 7, 5)])
+            "160102016B0176AC020E0A04",
+            new ConsulTxnCommand([new ConsulKvOp(ConsulVerb.Lock, Bytes.Of("k"), Bytes.Of("v"), 300, 7, 5, 2)])
         ),
         (
             "17016E01690168020161013101620132020161013101620132010101016E0173037765620101740168A0010201610131"
@@ -181,7 +181,7 @@ public class GoldenBytesTests
             new ProbeCommand(new(3, 4), ProbeVerdict.Suspected, new("n", "c", CheckStatus.Critical, "o", 3))
         ),
         (
-            "22020104016B0000000000010E6E016E0169016802016101310162013202016101310162013201",
+            "22020104016B000000000000010E6E016E0169016802016101310162013202016101310162013201",
             new CatalogTxnCommand([
                 new ConsulKvOp(ConsulVerb.Get, Bytes.Of("k")),
                 new CatalogOp(ConsulVerb.Cas, 7, Node),

@@ -120,7 +120,6 @@ public class RestoreTests
                 break;
             default:
                 Accept(new RestoreBeginCommand(new RestoreOffer(Id + 1, 1, 0, IsMove: false)));
-                usedBytes++;
                 break;
         }
 
@@ -167,17 +166,118 @@ public class RestoreTests
     [Fact]
     public void A_restore_that_exceeds_the_quota_is_refused_beforehand_and_raises_no_alarm()
     {
-        _store.Put("old", "1");
-        var offer = ImageOf(_source).Offer;
-        SetQuota(_store.View.ChargedBytes + offer.ReservedBytes - 1);
+        SetQuota(64 << 20);
+        var offer = new RestoreOffer(Id, Length: 1, _store.View.MaxRestoreBytes + 1, IsMove: false);
 
+        Assert.Equal(72 << 20, _store.View.MaxRestoreBytes);
         Assert.Equal(KvErrorCode.NoSpace, Refusal(new RestoreBeginCommand(offer)));
-        Assert.Equal(offer.ReservedBytes - 1, _store.View.RestoreRoomBytes);
+        Assert.Equal(
+            KvErrorCode.NoSpace,
+            Refusal(new RestoreBeginCommand(offer with { Length = offer.Bytes, StateBytes = 0 }))
+        );
         Assert.Empty(_store.View.Alarms);
+    }
 
-        SetQuota(_store.View.ChargedBytes + offer.ReservedBytes);
-        Accept(new RestoreBeginCommand(offer));
-        Assert.Equal(KvErrorCode.NoSpace, Refusal(new WriteCommand(new PutOp(Bytes.Of("k"), default))));
+    [Theory]
+    [InlineData(8 << 20)]
+    [InlineData(1 << 20)]
+    public void A_full_store_restores_its_own_backup_even_if_its_quota_was_lowered(long quotaBytes)
+    {
+        SetQuota(8 << 20);
+        var keys = 0;
+        while (_store.Run(new WriteCommand(new PutOp(Bytes.Of($"{keys}"), new byte[100_000]))) is WriteResult)
+        {
+            keys++;
+        }
+
+        SetQuota(quotaBytes);
+        var image = ImageOf(_store);
+        Accept(new RestoreBeginCommand(image.Offer));
+        Assert.All(image.Pieces(), Accept);
+        Accept(new RestoreCommitCommand(Id));
+
+        Assert.Equal(keys, Keys(_store).Length);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_restore_opens_a_closed_API_only_if_its_sender_allows_that(bool allows)
+    {
+        EnableAuth(_source);
+        EnableAuth(_store);
+        Accept(new ApiSwitchCommand(ClientApi.Consul, true) { Caller = Caller.Node });
+        Accept(new ApiSwitchCommand(ClientApi.ZooKeeper, true) { Caller = Caller.Node });
+
+        Assert.IsType<DoneResult>(RestoreAsMember(allows));
+
+        Assert.Equal(allows, _store.View.Auth.IsOpen(ClientApi.Consul));
+        Assert.Equal(allows, _store.View.Auth.IsOpen(ClientApi.ZooKeeper));
+    }
+
+    [Theory]
+    [InlineData(null)]
+    [InlineData("secrets/")]
+    public void A_restore_that_disables_authentication_or_moves_an_open_root_needs_permission(string? root)
+    {
+        EnableAuth(_store);
+        if (root is not null)
+        {
+            _source.Run(new ConsulRootCommand(root));
+            EnableAuth(_source);
+        }
+
+        Assert.Equal(KvErrorCode.RestoreOpensAccess, Assert.IsType<RefusedResult>(RestoreAsMember(false)).Code);
+        Assert.Empty(Keys(_store));
+        Assert.IsType<DoneResult>(RestoreAsMember(mayOpenAccess: true));
+    }
+
+    [Fact]
+    public void A_retired_store_takes_no_write_and_no_restore_until_a_switch_even_after_a_restart()
+    {
+        Move();
+        Assert.Equal(KvErrorCode.Standby, Refusal(new StandbyCommand(Retires: true)));
+        Accept(new SwitchCommand(Id));
+        Accept(new StandbyCommand(Retires: true));
+        _store.Tick(600);
+
+        var restarted = _store.On(Bytes.Restore(Bytes.Snapshot(_store.View)));
+        var put = new WriteCommand(new PutOp(Bytes.Of("k"), default));
+        Assert.Equal(KvErrorCode.Standby, Assert.IsType<RefusedResult>(restarted.Run(put)).Code);
+        Assert.Equal(KvErrorCode.Standby, Refusal(new RestoreBeginCommand(ImageOf(_source, Id + 1).Offer)));
+        Assert.Equal(KvErrorCode.StoreInUse, Refusal(new StandbyCommand()));
+
+        Accept(new SwitchCommand(Id));
+        _store.Put("k", "1");
+        Assert.Equal(["k", "lock", "new"], Keys(_store));
+    }
+
+    [Fact]
+    public void The_timeline_survives_a_restart_and_an_alarm_that_flaps()
+    {
+        var author = new Author(ChangeSource.Etcd, "ann", "10.0.0.9");
+        Accept(new PublishMemberCommand(3, "n3", ["url"], 4));
+        Accept(new ForgetMemberCommand(3));
+        Upload(ImageOf(_source));
+        Accept(new RestoreCommitCommand(Id) { Origin = author });
+        for (var i = 0; i < 100; i++)
+        {
+            _store.Run(new AlarmCommand(Raise: i % 2 == 0, MemberId: 1, AlarmKind.NoSpace));
+        }
+
+        var timeline = Bytes.Restore(Bytes.Snapshot(_store.View)).View.Cluster.Timeline;
+
+        Assert.Equal(
+            [
+                (ClusterEventKind.MemberJoined, "n3", null),
+                (ClusterEventKind.MemberRemoved, "n3", null),
+                (ClusterEventKind.Restored, "", author),
+                (ClusterEventKind.AlarmRaised, "NOSPACE", null),
+                (ClusterEventKind.AlarmEnded, "NOSPACE", null),
+            ],
+            timeline.Take(5).Select(happened => (happened.Kind, happened.Subject, happened.Author))
+        );
+        Assert.Equal(3 + (2 * TimelineRecorder.MaxEventsPerKind), timeline.Length);
     }
 
     [Fact]
@@ -375,6 +475,14 @@ public class RestoreTests
         Accept(new StandbyCommand());
         Upload(ImageOf(_source, id, isMove: true));
         Accept(new RestoreCommitCommand(id));
+    }
+
+    private KvResult RestoreAsMember(bool mayOpenAccess)
+    {
+        var image = ImageOf(_source);
+        Accept(new RestoreBeginCommand(image.Offer with { MayOpenAccess = mayOpenAccess }) { Caller = Caller.Node });
+        Assert.All(image.Pieces(), piece => Accept(piece with { Caller = Caller.Node }));
+        return _store.Run(new RestoreCommitCommand(Id) { Caller = Caller.Node });
     }
 
     private void Upload(RestoreImage image)

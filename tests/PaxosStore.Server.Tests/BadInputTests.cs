@@ -46,7 +46,7 @@ public sealed class BadInputTests
         "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA257",
         "did you mean TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256?"
     )]
-    [InlineData("--force-new-cluster", "true", "paxosctl recover --data-dir ")]
+    [InlineData("--force-new-cluster", "true", "paxosctl offline recover --data-dir ")]
     [InlineData("--discovery", "http://10.0.0.1/x", "list the members with --initial-cluster")]
     [InlineData("--proxy", "on", "the v2 proxy is not supported")]
     [InlineData(

@@ -104,7 +104,7 @@ public sealed class EtcdFlagTests
     {
         var error = TestOptions.GetError("--force-new-cluster", "--data-dir", "/var/lib/n1");
 
-        Assert.Contains("paxosctl recover --data-dir /var/lib/n1;", error, StringComparison.Ordinal);
+        Assert.Contains("paxosctl offline recover --data-dir /var/lib/n1;", error, StringComparison.Ordinal);
     }
 
     [Theory]

@@ -48,6 +48,7 @@ public sealed class EtcdClient : IDisposable
         Health = new Health.HealthClient(invoker);
         Apis = new Paxosstorepb.Apis.ApisClient(invoker);
         Restore = new Paxosstorepb.Restore.RestoreClient(invoker);
+        Report = new Paxosstorepb.Report.ReportClient(invoker);
         Retry = new Paxosstorepb.Retry.RetryClient(invoker);
         History = new Paxosstorepb.History.HistoryClient(invoker);
         Load = new Paxosstorepb.Load.LoadClient(invoker);
@@ -98,6 +99,9 @@ public sealed class EtcdClient : IDisposable
 
     /// <summary>Gets the client of the service for restores and moves.</summary>
     public Paxosstorepb.Restore.RestoreClient Restore { get; }
+
+    /// <summary>Gets the client of the service for the cluster's health.</summary>
+    public Paxosstorepb.Report.ReportClient Report { get; }
 
     /// <summary>Gets the client of the service for authors and reverts.</summary>
     public Paxosstorepb.History.HistoryClient History { get; }

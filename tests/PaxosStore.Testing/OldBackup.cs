@@ -10,7 +10,7 @@ public static class OldBackup
     /// <summary>The least slot and the least revision of such a cluster.</summary>
     public const long Age = 5_000_000_000;
 
-    /// <summary>Prepares data directories as <c>paxosctl snapshot restore</c> does. The backup holds no keys.</summary>
+    /// <summary>Prepares data directories as <c>paxosctl offline restore</c> does. The backup holds no keys.</summary>
     public static void RestoreInto(IEnumerable<string> directories)
     {
         using var reader = new KvSnapshotReader();

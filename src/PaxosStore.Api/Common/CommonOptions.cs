@@ -32,6 +32,12 @@ public sealed class CommonOptions
 
     /// <summary>The APIs that this member has ports for.</summary>
     public IReadOnlyList<ClientApi> ServedApis { get; set; } = [ClientApi.Etcd];
+
+    /// <summary>The member's name, which the member list has only once the member has served; or null.</summary>
+    public string? MemberName { get; set; }
+
+    /// <summary>The client URLs of etcd that this member takes after a migration.</summary>
+    public IReadOnlyList<Uri> TakeOverUrls { get; set; } = [];
 }
 
 /// <summary>The services that every API needs.</summary>
@@ -47,6 +53,8 @@ internal static class CommonServices
         services.TryAddSingleton<RecentStatus>();
         services.TryAddSingleton<ConnectionLimit>();
         services.TryAddSingleton<ClientAccounts>();
+        services.TryAddSingleton<RestoreMonitor>();
+        services.AddHostedService(provider => provider.GetRequiredService<RestoreMonitor>());
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IStartupFilter, ClientAccounts.RequestFilter>());
 
         services.Replace(ServiceDescriptor.Singleton<IMemoryPoolFactory<byte>, BlockPool>());
@@ -55,6 +63,9 @@ internal static class CommonServices
         services.Configure<SocketTransportOptions>(sockets =>
             sockets.MaxReadBufferSize = ConnectionAccount.ReadAheadBytes
         );
+        services.TryAddSingleton<CallerCertificates>();
+        services.TryAddSingleton<SelfObserver>();
+        services.TryAddSingleton<HealthMonitor>();
         services.TryAddSingleton<Passwords>();
         services.TryAddSingleton<TokenRenewer>();
         services.TryAddSingleton<StartupGate>();

@@ -79,6 +79,26 @@ internal static partial class Log
     internal static partial void TakeoverFailed(this ILogger logger, EndPoint address, string reason);
 
     [LoggerMessage(
+        EventId = 2043,
+        Level = LogLevel.Information,
+        Message = "no longer listening on {Address}, because the cluster was retired"
+    )]
+    internal static partial void TakeoverEnded(this ILogger logger, EndPoint address);
+
+    [LoggerMessage(
+        EventId = 2044,
+        Level = LogLevel.Information,
+        Message = "{Change} at={Time:o} user=\"{User}\" address={Address}"
+    )]
+    internal static partial void DataReplaced(
+        this ILogger logger,
+        string change,
+        DateTimeOffset time,
+        string user,
+        string address
+    );
+
+    [LoggerMessage(
         EventId = 2050,
         Level = LogLevel.Information,
         Message = "slow request ms={Milliseconds} api={Api} user=\"{User}\" address={Address} "

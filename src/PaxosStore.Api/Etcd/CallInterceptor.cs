@@ -29,6 +29,12 @@ internal sealed class CallInterceptor(
         Func<Task<TReply>> next
     )
     {
+        // An operator needs this answer most from a member that can serve nothing else. /metrics tells as much.
+        if (request is Paxosstorepb.HealthRequest { WithNames: false })
+        {
+            return await next();
+        }
+
         var isRefusedByLearners =
             kind == MethodType.Unary
                 ? request is not (StatusRequest or RangeRequest { Serializable: true })

@@ -95,16 +95,14 @@ public static class EtcdApi
         AddService<RestoreService>(services, Paxosstorepb.Restore.BindService);
         AddService<HistoryService>(services, Paxosstorepb.History.BindService);
         AddService<LoadService>(services, Paxosstorepb.Load.BindService);
+        AddService<ReportService>(services, Paxosstorepb.Report.BindService);
+        services.AddHostedService<LoadReporter>();
         AddService<HealthService>(services, Health.BindService);
         services.TryAddEnumerable(
             ServiceDescriptor.Singleton<IServiceMethodProvider<WatchService>, WatchService.Binding>()
         );
         return services;
     }
-
-    /// <summary>Makes the member report its load to its peers, for their dashboards.</summary>
-    public static IServiceCollection AddLoadReports(this IServiceCollection services) =>
-        services.AddHostedService<LoadReporter>();
 
     /// <summary>Turns the audit log on, for all APIs.</summary>
     public static IServiceCollection AddAuditLog(
@@ -155,7 +153,8 @@ public static class EtcdApi
         var services = endpoints.ServiceProvider;
         var meter = services.GetRequiredService<IMeterFactory>().CreateApiMeter();
         var options = services.GetRequiredService<IOptions<EtcdApiOptions>>().Value;
-        new StoreMetrics(meter, services.GetRequiredService<IKvStore>(), options).Register();
+        var health = services.GetRequiredService<HealthMonitor>();
+        new StoreMetrics(meter, services.GetRequiredService<IKvStore>(), health, options).Register();
 
         static async Task OnlyGetAsync(HttpContext http, RequestDelegate next)
         {
@@ -181,6 +180,7 @@ public static class EtcdApi
         endpoints.MapGrpcService<BoundService<RestoreService>>();
         endpoints.MapGrpcService<BoundService<HistoryService>>();
         endpoints.MapGrpcService<BoundService<LoadService>>();
+        endpoints.MapGrpcService<BoundService<ReportService>>();
         endpoints.MapGrpcService<BoundService<HealthService>>();
     }
 

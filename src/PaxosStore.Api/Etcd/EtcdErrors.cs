@@ -268,6 +268,10 @@ internal static class EtcdErrors
                 StatusCode.InvalidArgument,
                 "the data of the restore is damaged or incomplete"
             ),
+            KvErrorCode.RestoreOpensAccess => CreateError(
+                StatusCode.FailedPrecondition,
+                "the restore would open data to callers without credentials"
+            ),
             KvErrorCode.EntryChanged => CreateError(StatusCode.FailedPrecondition, "an entry has changed"),
             KvErrorCode.EntryInvalid => CreateError(StatusCode.InvalidArgument, "an entry has an invalid path or ACL"),
             KvErrorCode.StoreInUse => CreateError(StatusCode.FailedPrecondition, "the store has been used"),

@@ -47,9 +47,9 @@ internal static class ChangeCommands
             "Print the past changes of a key or a znode, oldest first.",
             PrintHistoryAsync,
             [KeySelection.Key, KeySelection.Prefix, KeySelection.Znodes, Limit],
-            "The history includes deleted entries and reaches back to the last compaction. A terminal shows the time, "
-                + "the author and the start of each value. JSON has them in full, and a pipe receives the format of "
-                + "'watch'. 'paxosctl get KEY --rev REVISION' prints one version."
+            "The history includes deleted entries and reaches back to the last compaction. The table shows the time, "
+                + "the author and the start of each value; JSON has them in full. 'paxosctl get KEY --rev REVISION' "
+                + "prints one version."
         );
 
     private static async Task<int> WatchAsync(Session session)
@@ -130,7 +130,7 @@ internal static class ChangeCommands
         {
             session.Output.Warn($"{session.Get(KeySelection.Key)} has no stored changes");
         }
-        else if (session.Output.IsTerminal)
+        else
         {
             var key = new Column<Version>("key", version => Format.Escape(version.Change.Entry.Key.Memory.Span));
             session.Output.Table(
@@ -143,13 +143,6 @@ internal static class ChangeCommands
                     new("value", version => Format.Preview(version.Change.Entry.Value.Memory.Span, PreviewBytes)),
                 ]
             );
-        }
-        else
-        {
-            foreach (var (change, _) in versions)
-            {
-                Print(session.Output, change);
-            }
         }
 
         return Ctl.Success;

@@ -14,6 +14,9 @@ internal static class KeyCommands
 {
     private const int PageSize = 500;
 
+    // A script may delete this many keys without --yes.
+    private const int MaxUnconfirmedKeys = 100;
+
     // The cluster decides about smaller values.
     private const int MaxValueBytes = Kv.CommandCodec.MaxRequestBytes;
 
@@ -77,8 +80,9 @@ internal static class KeyCommands
             "Delete a key, or the keys with a prefix.",
             DeleteAsync,
             [KeySelection.Key, KeySelection.Prefix, Confirmation.Yes],
-            "With --prefix, the command asks on a terminal, and prints the command that brings the keys back. An empty "
-                + "prefix selects all keys, and always needs --yes."
+            "With --prefix, the command asks on a terminal, and prints the command that brings the keys back. Without "
+                + $"a terminal, more than {MaxUnconfirmedKeys} keys need --yes. An empty prefix selects all keys, and "
+                + "always needs --yes."
         );
 
     private static async Task<int> GetAsync(Session session)
@@ -235,7 +239,7 @@ internal static class KeyCommands
         }
 
         var isPrefix = session.Get(KeySelection.Prefix);
-        if (isPrefix && session.Prompts.CanAsk && !session.Get(Confirmation.Yes))
+        if (isPrefix && !session.Get(Confirmation.Yes))
         {
             await ConfirmDeleteAsync(session, range);
         }
@@ -262,7 +266,7 @@ internal static class KeyCommands
             throw failure;
         }
 
-        if (found.Value is not { Count: 0 })
+        if (found.Value is null || found.Value.Count > (session.Prompts.CanAsk ? 0 : MaxUnconfirmedKeys))
         {
             var keys = found.Value is { } result ? Units.Count(result.Count, "key") : "all keys";
             await Confirmation.RequireAsync(session, $"This deletes {keys} under '{session.Get(KeySelection.Key)}'.");

@@ -20,22 +20,20 @@ internal static class LogCommands
         min: 0
     );
 
-    internal static Command Create() =>
-        CtlCommand.Group(
+    internal static CtlCommand CreateList() =>
+        CtlCommand.Offline(
             "log",
-            "Read the log of a stopped member.",
-            CtlCommand.Offline(
-                "list",
-                "List the log entries since the last snapshot.",
-                List,
-                [.. NodeDirectory.Options, Slot]
-            ),
-            CtlCommand.Offline(
-                "export",
-                "Back up the state as of a log position.",
-                ExportAsync,
-                [Backup, .. NodeDirectory.Options, Slot]
-            )
+            "List the log entries since the last snapshot.",
+            List,
+            [.. NodeDirectory.Options, Slot]
+        );
+
+    internal static CtlCommand CreateExport() =>
+        CtlCommand.Offline(
+            "export",
+            "Back up the state as of a log position.",
+            ExportAsync,
+            [Backup, .. NodeDirectory.Options, Slot]
         );
 
     private static Task<int> List(Session session)
@@ -111,7 +109,7 @@ internal static class LogCommands
         }
 
         session.Output.Result(
-            $"{file}: saved the state at slot {log.LastSlot}; restore it with 'paxosctl snapshot restore'",
+            $"{file}: saved the state at slot {log.LastSlot}; restore it with 'paxosctl offline restore'",
             new JsonObject { ["file"] = file, ["slot"] = log.LastSlot }
         );
         return Ctl.Success;

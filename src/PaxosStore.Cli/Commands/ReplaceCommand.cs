@@ -133,7 +133,9 @@ internal static class ReplaceCommand
 
         for (var waited = Stopwatch.StartNew(); waited.Elapsed < MaxPingDelay; )
         {
-            var (metrics, failure) = await MetricsPage.ReadAsync(witness.Client, session.Cancellation).TryAsync();
+            var (report, failure) = await HealthAnswer
+                .ReadAsync(witness.Client, withNames: false, session.Cancellation)
+                .TryAsync();
             if (failure is not null)
             {
                 session.Output.Warn(
@@ -141,7 +143,7 @@ internal static class ReplaceCommand
                 );
             }
 
-            if (metrics?.Reaches(member.Id) != true)
+            if (report?.Members.Any(other => other.Id == member.Id && !other.IsUnreachable) != true)
             {
                 return false;
             }

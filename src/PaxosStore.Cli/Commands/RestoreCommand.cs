@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Setup;
 using PaxosStore.Cli.Snapshots;
+using PaxosStore.Kv.Auth;
 
 namespace PaxosStore.Cli.Commands;
 
@@ -81,6 +82,14 @@ internal static class RestoreCommand
                 $"warning: this data is from one of {etcdMembers} members, and the others may have later "
                     + "writes: compare the revision below with the last output of 'etcdctl endpoint status -w "
                     + "json', or take a backup with 'etcdctl snapshot save' from a member that is up to date"
+            );
+        }
+
+        // An empty directory has no access settings to keep.
+        if (Enum.GetValues<ClientApi>().Where(view.Auth.IsOpen).ToArray() is [_, ..] open)
+        {
+            session.Output.Warn(
+                $"note: the backup leaves these APIs open to callers without credentials: {string.Join(", ", open)}"
             );
         }
 

@@ -23,7 +23,7 @@ internal static class SnapshotCommands
     internal static Command Create() =>
         CtlCommand.Group(
             "snapshot",
-            "Save, verify and restore backups.",
+            "Save and verify backups.",
             CtlCommand.Online(
                 "save",
                 "Write a backup of the cluster's state to a file.",
@@ -32,8 +32,7 @@ internal static class SnapshotCommands
                 "The first reachable endpoint streams the backup while it continues to serve clients. The backup is "
                     + "written to FILE.part, flushed, verified, and then renamed to FILE. An existing FILE is replaced."
             ),
-            CtlCommand.Offline("status", "Verify a backup and show a summary.", ShowStatus, [Backup]),
-            RestoreCommand.Create()
+            CtlCommand.Offline("status", "Verify a backup and show a summary.", ShowStatus, [Backup])
         );
 
     private static async Task<int> SaveAsync(Session session)
@@ -54,7 +53,14 @@ internal static class SnapshotCommands
     }
 
     /// <summary>Writes a backup to a file, which exists only once it is complete.</summary>
-    internal static async Task<(long Revision, long Size, string Member)> SaveAsync(Session session, string file)
+    /// <param name="session">The command.</param>
+    /// <param name="file">The full path.</param>
+    /// <param name="prepare">Runs on the member that gives the backup, before that begins.</param>
+    internal static async Task<(long Revision, long Size, string Member)> SaveAsync(
+        Session session,
+        string file,
+        Func<Client.PaxosStoreClient, Task>? prepare = null
+    )
     {
         if (Directory.Exists(file))
         {
@@ -74,6 +80,7 @@ internal static class SnapshotCommands
             await session.Prompts.ShowProgressAsync($"receiving a backup from {member}", async report =>
             {
                 await using var target = Durable.Create(part);
+                await (prepare?.Invoke(probe.Client) ?? Task.CompletedTask);
                 await probe.Client.Maintenance.SaveSnapshotAsync(
                     target,
                     new ProgressLine(report),

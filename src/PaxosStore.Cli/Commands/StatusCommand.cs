@@ -1,8 +1,7 @@
 using PaxosStore.Cli.Connections;
-using PaxosStore.Cli.Doctor;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Formats;
-using PaxosStore.Formats.Health;
+using Paxosstorepb;
 
 namespace PaxosStore.Cli.Commands;
 
@@ -16,22 +15,22 @@ internal static class StatusCommand
             RunAsync,
             [CommonOptions.WholeCluster],
             "Exits with code 1 if an endpoint is unreachable or reports an error. 'applied' is the last log slot that "
-                + "the member has applied. A member that keeps lagging is slow or disconnected. A member that runs but "
-                + "can't serve the request is 'waiting'. A narrow terminal shows fewer columns."
+                + "the member has applied. A member that keeps lagging is slow or disconnected. A member that has not "
+                + "caught up or can't vote yet is 'waiting'. A narrow terminal shows fewer columns."
         );
 
     private static async Task<int> RunAsync(Session session)
     {
-        var endpoints = await MemberProbe.GetEndpointsAsync(session);
-        var reading = Task.WhenAll(endpoints.Select(endpoint => ReadMetricsAsync(session, endpoint)));
-        var probes = await Task.WhenAll(endpoints.Select(endpoint => MemberProbe.SendAsync(session, endpoint)));
-        var pages = await reading;
-        var answers = probes.Any(probe => probe.Status is not null) || pages.Any(page => page is not null);
-        var directory =
-            answers && !probes.Any(probe => probe.Status is { LeaderId: not 0 })
-                ? await DiagnoseAsync(session)
-                : await MemberDirectory.ReadNamesAsync(session, probes);
-        var rows = probes.Zip(pages, (probe, page) => CreateRow(probe, page, directory)).ToArray();
+        var answers = session.Get(CommonOptions.WholeCluster)
+            ? await HealthAnswer.AskAllMembersAsync(session)
+            : await HealthAnswer.AskAsync(session, session.Cluster.Endpoints);
+        var best = HealthAnswer.FindBest(answers)?.Report;
+        foreach (var problem in GetProblems(best).Where(problem => problem.Check == "quorum"))
+        {
+            session.Output.Warn($"problem: {problem.Message}\n  -> {HealthAnswer.GetAdvice(problem)}");
+        }
+
+        var rows = Array.ConvertAll(answers, answer => CreateRow(answer, best));
         session.Output.Table(
             rows,
             new("endpoint", row => row.Endpoint),
@@ -47,96 +46,54 @@ internal static class StatusCommand
             new("quota", row => row.Quota > 0 ? Units.Size(row.Quota.Value) : null) { IsDetail = true },
             new("errors", row => string.Join("; ", row.Errors))
         );
-        if (!answers)
+        if (best is null)
         {
-            throw MemberProbe.CreateNoneAvailable(session, probes);
+            throw MemberProbe.CreateNoneAvailable(session, [.. answers.Select(answer => answer.Failure!)]);
         }
 
         return rows.All(row => row.Errors.Count == 0) ? Ctl.Success : Ctl.Failure;
     }
 
-    /// <summary>The metrics have the version of PaxosStore, and answer when a member can't sign anybody in.</summary>
-    private static async Task<MetricsPage?> ReadMetricsAsync(Session session, Uri endpoint) =>
-        (
-            await MetricsPage.ReadAsync(session.Cluster.ConnectAnonymously([endpoint]), session.Cancellation).TryAsync()
-        ).Value;
+    private static IEnumerable<Finding> GetProblems(HealthReport? report) =>
+        (report?.Findings ?? []).Where(finding => finding.Verdict == Finding.Types.Verdict.Problem);
 
-    /// <summary>Says why no endpoint has a leader, and returns the names of the members.</summary>
-    private static async Task<MemberDirectory> DiagnoseAsync(Session session)
+    private static StatusRow CreateRow(HealthAnswer answer, HealthReport? best)
     {
-        var (directory, members) = await new Examination(session).ObserveMembersAsync();
-        var hasQuorum = members.Any(member => member.HasLeader);
-        var cluster = new ClusterCondition([.. members.Select(member => member.ToCondition())], hasQuorum);
-        foreach (var finding in Diagnosis.Of(cluster).Where(p => p.Topic == Topic.Quorum).Select(Finding.Of))
+        if (answer is not { Report: { } report, Member: { } member })
         {
-            session.Output.Warn($"problem: {finding.Message}\n  -> {finding.Advice}");
+            return new StatusRow(answer.Endpoint.Authority, "unreachable", [answer.Reason])
+            {
+                Name = best?.Members.FirstOrDefault(other => HealthAnswer.GetEndpoint(other) == answer.Endpoint)?.Name,
+            };
         }
 
-        return directory.Value ?? new MemberDirectory([]);
-    }
-
-    private static StatusRow CreateRowWithoutStatus(MemberProbe probe, MetricsPage? metrics, MemberDirectory directory)
-    {
-        var id = metrics?.GetLabel("etcd_server_id", "server_id");
-        var member = directory.Members.FirstOrDefault(m =>
-            id is null ? MemberDirectory.GetEndpoint(m) == probe.Endpoint : $"{m.Id:x}" == id
-        );
-        var role = metrics is null ? "unreachable" : "waiting";
-        return new StatusRow(probe.Endpoint.Authority, role, [probe.Failure!.Reason])
+        var role = member switch
         {
-            Id = id,
-            Name = member?.Name,
-            Version = metrics?.Version,
-            Revision = (long?)metrics?["etcd_debugging_mvcc_current_revision"],
-            Applied = (ulong?)metrics?.AppliedSlot,
+            { Self: { HasState: false } or { LacksVote: true } } => "waiting",
+            { Role: MemberCondition.Types.Role.Replica } => "replica",
+            { Role: MemberCondition.Types.Role.NonVoting } => "nonVoting",
+            _ => report.LeaderId == member.Id ? "leader" : "voter",
         };
-    }
-
-    private static StatusRow CreateRow(MemberProbe probe, MetricsPage? metrics, MemberDirectory directory)
-    {
-        if (probe.Status is not { } status)
-        {
-            return CreateRowWithoutStatus(probe, metrics, directory);
-        }
-
-        var role = status switch
-        {
-            { IsReplica: true } => "replica",
-            { IsVoting: false } => "nonVoting",
-            _ when status.LeaderId == status.MemberId => "leader",
-            _ => "voter",
-        };
-        return new StatusRow(
-            probe.Endpoint.Authority,
-            role,
-            [.. status.Errors.Select(error => NameMembers(error, directory))]
-        )
-        {
-            Id = $"{status.MemberId:x}",
-            Name = directory.GetName(status.MemberId),
-            Version = metrics?.Version,
-            Leader = status.LeaderId == 0 ? null : $"{status.LeaderId:x}",
-            LeaderName = status.LeaderId == 0 ? null : directory.GetName(status.LeaderId),
-            Term = status.Term,
-            Revision = status.Revision,
-            Chosen = status.ChosenSlot,
-            Applied = status.AppliedSlot,
-            Size = status.SizeBytes,
-            Quota = status.QuotaBytes,
-        };
-    }
-
-    /// <summary>Replaces the decimal member ID in the text of an alarm.</summary>
-    private static string NameMembers(string error, MemberDirectory directory) =>
-        directory
-            .Members.Aggregate(error, (text, member) =>
-                text.Replace(
-                    $"memberID:{member.Id} ",
-                    $"member:{directory.GetName(member.Id)} ",
-                    StringComparison.Ordinal
-                )
+        var errors = GetProblems(report)
+            .Where(problem =>
+                problem.StopsWrites || (problem.MemberId == member.Id && problem.Check is "quorum" or "lag")
             )
-            .Trim();
+            .Select(problem => problem.Message);
+        return new StatusRow(answer.Endpoint.Authority, role, [.. errors])
+        {
+            Id = $"{member.Id:x}",
+            Name = member.Name,
+            Version = member.Self.Version,
+            Leader = report.LeaderId == 0 ? null : $"{report.LeaderId:x}",
+            LeaderName = report.Members.FirstOrDefault(other => other.Id == report.LeaderId)?.Name,
+            Term = report.Term,
+            Revision = report.HasRevision ? report.Revision : null,
+            Chosen = report.ChosenSlot,
+            Applied = member.AppliedSlot,
+            Size = report.UsedBytes,
+            Quota = report.HasQuotaBytes ? report.QuotaBytes : null,
+        };
+    }
 
     internal sealed record StatusRow(string Endpoint, string Role, IReadOnlyList<string> Errors)
     {
@@ -154,9 +111,9 @@ internal static class StatusCommand
 
         public long? Revision { get; init; }
 
-        public ulong? Chosen { get; init; }
+        public long? Chosen { get; init; }
 
-        public ulong? Applied { get; init; }
+        public long? Applied { get; init; }
 
         public long? Size { get; init; }
 

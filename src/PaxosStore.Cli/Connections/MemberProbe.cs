@@ -29,23 +29,6 @@ internal sealed record MemberProbe(
         }
     }
 
-    /// <summary>Probes the endpoints concurrently. With <c>--cluster</c>, probes all members instead.</summary>
-    internal static async Task<MemberProbe[]> SendToAllAsync(Session session) =>
-        await Task.WhenAll((await GetEndpointsAsync(session)).Select(endpoint => SendAsync(session, endpoint)));
-
-    /// <summary>Returns the endpoints, or with <c>--cluster</c> those of all members.</summary>
-    internal static async Task<IReadOnlyList<Uri>> GetEndpointsAsync(Session session)
-    {
-        var endpoints = session.Cluster.Endpoints;
-        if (session.Get(Parsing.CommonOptions.WholeCluster))
-        {
-            var directory = await MemberDirectory.ReadLocalAsync(session, endpoints);
-            endpoints = [.. directory.Members.Select(MemberDirectory.GetEndpoint).OfType<Uri>()];
-        }
-
-        return endpoints;
-    }
-
     /// <summary>Returns the first endpoint that votes and has a leader, or else the first that answers.</summary>
     /// <exception cref="CtlException">No endpoint answers.</exception>
     internal static async Task<MemberProbe> FindServingAsync(Session session)
@@ -62,15 +45,16 @@ internal sealed record MemberProbe(
             probes.Add(probe);
         }
 
-        return probes.Find(probe => probe.Status is not null) ?? throw CreateNoneAvailable(session, probes);
+        return probes.Find(probe => probe.Status is not null)
+            ?? throw CreateNoneAvailable(session, probes.ConvertAll(probe => probe.Failure!));
     }
 
-    internal static CtlException CreateNoneAvailable(Session session, IReadOnlyList<MemberProbe> probes)
+    internal static CtlException CreateNoneAvailable(Session session, IReadOnlyList<PaxosStoreException> failures)
     {
-        var reasons = probes
+        var reasons = failures
             .SkipLast(1)
-            .Select(probe => probe.Failure!.Reason)
-            .Append(Hints.Explain(probes[^1].Failure!, session.Cluster));
+            .Select(failure => failure.Reason)
+            .Append(Hints.Explain(failures[^1], session.Cluster));
         return new CtlException($"no member is available: {string.Join("; ", reasons)}");
     }
 }

@@ -1,8 +1,11 @@
 using System.CommandLine;
+using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Formats;
+using Paxosstorepb;
 using Spectre.Console;
+using Verdict = Paxosstorepb.Finding.Types.Verdict;
 
 namespace PaxosStore.Cli.Doctor;
 
@@ -12,17 +15,17 @@ internal static class DoctorCommand
     private const int LabelWidth = 23;
     private const int MinTextWidth = 30;
 
-    private static readonly (string Name, Func<ClusterFacts, IEnumerable<Finding>> Run)[] Checks =
+    private static readonly string[] Checks =
     [
-        ("quorum", ConsensusChecks.CheckQuorum),
-        ("lag", ConsensusChecks.CheckLag),
-        ("versions", ConsensusChecks.CheckVersions),
-        ("flush", StorageChecks.CheckFlushes),
-        ("space", StorageChecks.CheckSpace),
-        ("alarms", StorageChecks.CheckAlarms),
-        ("certificates", SecurityChecks.CheckCertificates),
-        ("access", SecurityChecks.CheckAccess),
-        ("backup", StorageChecks.CheckBackups),
+        "quorum",
+        "lag",
+        "versions",
+        "flush",
+        "space",
+        "alarms",
+        "certificates",
+        "access",
+        "backup",
     ];
 
     private static readonly Option<string[]> Skip = new Option<string[]>("--skip")
@@ -30,7 +33,7 @@ internal static class DoctorCommand
         Description = "Checks to leave out, separated by spaces.",
         HelpName = "CHECK",
         AllowMultipleArgumentsPerToken = true,
-    }.AcceptOnlyFromAmong([.. Checks.Select(check => check.Name)]);
+    }.AcceptOnlyFromAmong(Checks);
 
     internal static CtlCommand Create() =>
         CtlCommand.Online(
@@ -38,25 +41,27 @@ internal static class DoctorCommand
             "Check the cluster, and say what to do about each problem.",
             RunAsync,
             [Skip],
-            $"The checks are {string.Join(", ", Checks.Select(check => check.Name))}. One endpoint is enough to find "
+            $"The checks are {string.Join(", ", Checks)}. One endpoint is enough to find "
                 + "all members. The command changes nothing. It exits with code 0 if every check passes, 1 if it "
                 + "finds a problem, and 3 if it finds none but could not make a check."
         );
 
     private static async Task<int> RunAsync(Session session)
     {
-        ClusterFacts? facts = null;
-        await session.Prompts.ShowProgressAsync("examining the cluster", async _ =>
-            facts = await new Examination(session).RunAsync()
-        );
         var skipped = session.Get(Skip) ?? [];
-        var rows = Checks
-            .Where(check => !skipped.Contains(check.Name))
-            .SelectMany(
-                check => check.Run(facts!),
-                (check, finding) => new CheckRow(check.Name, finding.Status, finding.Message, finding.Advice)
-            )
-            .ToArray();
+        IReadOnlyList<Finding> findings = [];
+        await session.Prompts.ShowProgressAsync("examining the cluster", async _ =>
+            findings = await new Examination(session).RunAsync(skipped)
+        );
+        CheckRow[] rows =
+        [
+            .. findings.Select(found => new CheckRow(
+                found.Check,
+                found.Verdict,
+                found.Message,
+                HealthAnswer.GetAdvice(found)
+            )),
+        ];
         var problems = rows.Count(row => row.Status == Verdict.Problem);
         var unknown = rows.Where(row => row.Status == Verdict.Unknown).DistinctBy(row => row.Check).Count();
         if (session.Output.IsJson)

@@ -1,107 +1,111 @@
-using PaxosStore.Cli.Commands;
+using System.Diagnostics;
 using PaxosStore.Cli.Connections;
-using PaxosStore.Client.Administration;
+using Paxosstorepb;
+using Verdict = Paxosstorepb.Finding.Types.Verdict;
 
 namespace PaxosStore.Cli.Doctor;
 
-/// <summary>Collects the facts about a cluster. It only reads, and needs a user only for the alarms.</summary>
+/// <summary>
+/// Collects the findings of the member that knows the most. It adds only what that member can't see: the client ports,
+/// and what a member that is cut off or waits for its place says about itself.
+/// </summary>
 internal sealed class Examination(Session session)
 {
-    private const int MaxSamples = 5;
-    private static readonly TimeSpan SampleInterval = TimeSpan.FromSeconds(1);
+    private const string Quorum = "quorum";
 
-    internal async Task<ClusterFacts> RunAsync()
+    // Members give up on a ping after five seconds.
+    private static readonly TimeSpan SettleTime = TimeSpan.FromSeconds(7);
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+
+    /// <summary>Asks again while a finding may pass, so that an election or brief lag is no problem.</summary>
+    internal async Task<IReadOnlyList<Finding>> RunAsync(IReadOnlyCollection<string> skipped)
     {
-        var endpoints = session.Cluster.Endpoints;
-        var (directory, members) = await ObserveMembersAsync();
-        Uri[] answering =
-        [
-            .. members
-                .Where(member => member.Metrics is not null)
-                .OrderByDescending(member => member.HasLeader && member.Entry is { IsVoting: true })
-                .Select(member => member.Endpoint!)
-                .DefaultIfEmpty(endpoints[0]),
-        ];
-
-        // Without a quorum, each of these requests waits for its timeout.
-        var client = session.Cluster.Connect(answering);
-        var read = client.Members.ListAsync(serializable: false, session.Cancellation).TryAsync();
-        var status = client.Maintenance.GetStatusAsync(session.Cancellation).TryAsync();
-        var auth = AuthCommands
-            .ReadStatusAsync(session.Cluster.ConnectAnonymously(answering), session.Cancellation)
-            .TryAsync();
-        members = await SampleAgainAsync(members);
-        var usesTls = answering.Any(url => url.Scheme == Uri.UriSchemeHttps);
-        return new ClusterFacts(
-            members,
-            directory,
-            (await read).Failure,
-            await status,
-            await auth,
-            usesTls ? session.Cluster.Tls.ClientCertificateContext?.TargetCertificate : null,
-            TimeProvider.System.GetUtcNow()
-        );
-    }
-
-    /// <summary>Samples all members once. This needs neither a quorum nor a user.</summary>
-    internal async Task<(Attempt<MemberDirectory> Directory, MemberFacts[] Members)> ObserveMembersAsync()
-    {
-        var endpoints = session.Cluster.Endpoints;
-        var directory = await MemberDirectory.ReadLocalAsync(session, endpoints).TryAsync();
-        return (directory, await FindMembersAsync(endpoints, directory.Value));
-    }
-
-    /// <summary>Finds each member by the ID in its metrics, because a forwarded port differs from its URL.</summary>
-    private async Task<MemberFacts[]> FindMembersAsync(IEnumerable<Uri> endpoints, MemberDirectory? directory)
-    {
-        var published = directory?.Members.Select(MemberDirectory.GetEndpoint).OfType<Uri>() ?? [];
-        var found = await Task.WhenAll(
-            endpoints.Union(published).Select(url => SampleAsync(new MemberFacts(url.Authority, null, url, null, null)))
-        );
-        return directory is null ? found : [.. directory.Members.Select(Match)];
-
-        MemberFacts Match(ClusterMember entry)
+        var elapsed = Stopwatch.StartNew();
+        while (true)
         {
-            var name = directory.GetName(entry.Id);
-            if (
-                Array.Find(found, page => page.Metrics?.GetLabel("etcd_server_id", "server_id") == $"{entry.Id:x}") is
-                { } match
+            var findings = await CollectAsync(skipped);
+            if (!findings.Exists(finding => finding.MayPass) || elapsed.Elapsed > SettleTime)
+            {
+                return findings;
+            }
+
+            await Task.Delay(Interval, session.Cancellation);
+        }
+    }
+
+    private static Finding Problem(string message, string advice) =>
+        new()
+        {
+            Check = Quorum,
+            Verdict = Verdict.Problem,
+            Message = message,
+            Advice = advice,
+        };
+
+    private static IEnumerable<Finding> FindSilent(HealthReport report, HealthAnswer[] answers) =>
+        from member in report.Members
+        where member is { IsUnreachable: false, IsPending: false }
+        where !answers.Any(answer => answer.Report?.MemberId == member.Id)
+        let asked = Array.Find(answers, answer => answer.Endpoint == HealthAnswer.GetEndpoint(member))
+        where asked is not null
+        let reason = asked.Report is null ? asked.Reason : "another process answers there"
+        select new Finding(
+            Problem(
+                $"member {member.Name} does not answer on its client port ({reason})",
+                "Check that it runs, and check its certificate and the network."
             )
-            {
-                return match with { Name = name, Entry = entry };
-            }
-
-            var url = MemberDirectory.GetEndpoint(entry);
-            var failure = url is null
-                ? "it has published no client URL"
-                : found.First(page => page.Endpoint == url).Failure ?? "another member answers at its client URL";
-            return new MemberFacts(name, entry, url, null, failure);
-        }
-    }
-
-    /// <summary>Samples once more, and again while a member is behind, so that brief lag is no finding.</summary>
-    private async Task<MemberFacts[]> SampleAgainAsync(MemberFacts[] members)
-    {
-        members = [.. members.Select(member => member with { Earlier = member.Metrics })];
-        for (var sample = 1; sample < MaxSamples && members.Any(member => member.Metrics is not null); sample++)
+        )
         {
-            await Task.Delay(SampleInterval, session.Cancellation);
-            members = await Task.WhenAll(
-                members.Select(member => member.Metrics is null ? Task.FromResult(member) : SampleAsync(member))
-            );
-            if (!ConsensusChecks.FindLagging(members).Any())
-            {
-                break;
-            }
+            MayPass = true,
+        };
+
+    /// <summary>Returns the problems that the other members have found with themselves, and the report lacks.</summary>
+    private static IEnumerable<Finding> FindOwn(HealthReport report, HealthAnswer[] answers) =>
+        from answer in answers.DistinctBy(answer => answer.Report?.MemberId)
+        where answer.Report is not null
+        where !report.Members.Any(member => member.Id == answer.Report!.MemberId && !member.IsUnreachable)
+        from finding in answer.Report!.Findings
+        where finding.Check == Quorum && finding.MemberId == answer.Report!.MemberId
+        select finding;
+
+    private async Task<List<Finding>> CollectAsync(IReadOnlyCollection<string> skipped)
+    {
+        var answers = await HealthAnswer.AskAllMembersAsync(session);
+        if (HealthAnswer.FindBest(answers) is not { } best)
+        {
+            const string Advice =
+                "Start the members, or check --endpoints. Members with TLS need --cacert, and may need --cert and "
+                + "--key. No certificate may have expired.";
+            return
+            [
+                Problem($"no member answers: {string.Join("; ", answers.Select(answer => answer.Reason))}", Advice),
+            ];
         }
 
-        return members;
+        var report = await AddNamesAsync(best);
+        Finding[] added = [.. FindSilent(report, answers), .. FindOwn(report, answers)];
+        var checks = report.Findings.ToLookup(finding => finding.Check == Quorum);
+        Finding[] all =
+        [
+            .. checks[true].Where(finding => added.Length == 0 || finding.Verdict != Verdict.Ok),
+            .. added,
+            .. checks[false],
+        ];
+        return [.. all.Where(finding => !skipped.Contains(finding.Check))];
     }
 
-    private async Task<MemberFacts> SampleAsync(MemberFacts member)
+    /// <summary>
+    /// Only root learns names, and signing in needs a quorum. Everybody else gets the same findings without them.
+    /// </summary>
+    private async Task<HealthReport> AddNamesAsync(HealthAnswer answer)
     {
-        var client = session.Cluster.ConnectAnonymously([member.Endpoint!]);
-        var (page, failure) = await MetricsPage.ReadAsync(client, session.Cancellation).TryAsync();
-        return member with { Metrics = page, Failure = failure?.Reason };
+        if (answer.Report is not { HasQuorum: true, HasRevision: true })
+        {
+            return answer.Report!;
+        }
+
+        var client = session.Cluster.Connect(answer.Endpoint, Interval * 3);
+        return (await HealthAnswer.ReadAsync(client, withNames: true, session.Cancellation).TryAsync()).Value
+            ?? answer.Report;
     }
 }

@@ -33,6 +33,13 @@ internal static class ChangesCommand
         $"Omit older changes: {Stamps.TimeExamples}."
     );
 
+    private static readonly Option<bool> Deletes = Symbols.Switch("--deletes", "Print only deletions.");
+
+    private static readonly Option<bool> NoHeartbeats = Symbols.Switch(
+        "--no-heartbeats",
+        "Omit writes that keep an entry's value, or its lease or session."
+    );
+
     private static readonly Option<long?> Limit = Symbols.Integer(
         "--limit",
         "N",
@@ -46,7 +53,7 @@ internal static class ChangesCommand
             "changes",
             "Print who changed what, one line for each revision.",
             RunAsync,
-            [Prefix, Since, Limit, Backup],
+            [Prefix, Since, Deletes, NoHeartbeats, Limit, Backup],
             "The list covers the keys that you may read, and the latest changes from before the last compaction. With "
                 + "the role root it also covers znodes and Consul's nodes, services and checks, and has the addresses "
                 + "of other users."
@@ -58,6 +65,8 @@ internal static class ChangesCommand
         {
             Prefix = ByteString.CopyFromUtf8(session.Get(Prefix) ?? ""),
             SinceUnixMs = GetSince(session),
+            OnlyDeletes = session.Get(Deletes),
+            OmitsHeartbeats = session.Get(NoHeartbeats),
             Limit = (int)(session.Get(Limit) ?? DefaultLimit),
         };
         var page = session.Get(Backup) is { } path ? ReadBackup(path, request) : await ReadAsync(session, request);
@@ -113,7 +122,11 @@ internal static class ChangesCommand
     {
         using var file = SnapshotFile.Open(path);
         var view = file.Load();
-        var filter = new EntryFilter(Space: null, request.Prefix.Memory);
+        var filter = new EntryFilter(Space: null, request.Prefix.Memory)
+        {
+            OnlyDeletes = request.OnlyDeletes,
+            OmitsHeartbeats = request.OmitsHeartbeats,
+        };
         var found = ChangeReader
             .Unrestricted(view)
             .Newest(filter, request.SinceUnixMs)

@@ -28,6 +28,9 @@ internal sealed record ConsulRecord(ConsulKind Kind, string Name, JsonObject Con
     /// <summary>The ID of a policy or a role on this side, or the node of a service or a check.</summary>
     public string Owner { get; init; } = "";
 
+    /// <summary>The record's <c>CreateIndex</c> on this side.</summary>
+    public long CreateIndex { get; init; }
+
     public override string ToString() => $"{Kind.ToString().ToLowerInvariant()} {Name}";
 }
 
@@ -37,6 +40,17 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
     internal const string AnonymousAccessor = "00000000-0000-0000-0000-000000000002";
     internal const string ManagementPolicy = "00000000-0000-0000-0000-000000000001";
 
+    // These fields follow from others, or move under another name.
+    private static readonly string[] DerivedFields =
+    [
+        "Node",
+        "ServiceName",
+        "ServiceTags",
+        "Datacenter",
+        "Meta",
+        "Hash",
+    ];
+
     private readonly HashSet<string> _foreignPolicies = [];
     private readonly HashSet<string> _serverNodes = new(StringComparer.OrdinalIgnoreCase);
 
@@ -44,6 +58,12 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
 
     /// <summary>Describes the records that were left out.</summary>
     internal List<string> Omissions { get; } = [];
+
+    /// <summary>The fields that the server has shown with a value and that the records lack, by kind.</summary>
+    internal SortedDictionary<ConsulKind, SortedSet<string>> LeftOut { get; } = [];
+
+    /// <summary>The checks that an agent runs. Consul's API does not show their definitions.</summary>
+    internal List<ConsulRecord> AgentChecks { get; } = [];
 
     internal static string Text(JsonNode? parent, string field) => (string?)parent?[field] ?? "";
 
@@ -86,7 +106,7 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
             null => false,
             JsonObject fields => fields.Count > 0,
             JsonArray items => items.Count > 0,
-            _ => value.GetValueKind() != JsonValueKind.False && value.ToJsonString() is not ("0" or "\"\""),
+            _ => value.GetValueKind() != JsonValueKind.False && value.ToJsonString() is not ("0" or "\"\"" or "\"0s\""),
         };
 
     private static JsonArray Named(string field, IEnumerable<string> names) =>
@@ -95,7 +115,18 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
     // Only the built-in policies of newer versions have a slash, which no request may put into a name.
     private static string PolicyName(JsonObject policy) => Text(policy, "Name").Replace('/', '-');
 
-    private void Add(ConsulRecord record) => Records[(record.Kind, record.Name)] = record;
+    /// <summary>Adds a record, and notes what else the server has said about it, so that no loss is silent.</summary>
+    private void Add(JsonObject source, ConsulRecord record)
+    {
+        Records[(record.Kind, record.Name)] = record;
+        var taken = record.Content.Concat(record.Extra).Select(field => field.Key).Concat(DerivedFields);
+        var lost = source.Where(field => HasValue(field.Value)).Select(field => field.Key).Except(taken);
+        LeftOut.TryAdd(record.Kind, new SortedSet<string>(StringComparer.Ordinal));
+        LeftOut[record.Kind].UnionWith(lost);
+
+        static bool HasValue(JsonNode? value) =>
+            value is JsonObject fields ? fields.Any(field => HasValue(field.Value)) : IsSet(value);
+    }
 
     private bool AppliesHere(JsonObject record) =>
         record["Datacenters"] is not JsonArray { Count: > 0 } names || names.Any(name => (string?)name == datacenter);
@@ -111,7 +142,8 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
                 continue;
             }
 
-            Add(new ConsulRecord(ConsulKind.Key, key, Pick(pair, "Key", "Value", "Flags")));
+            var content = Pick(pair, "Key", "Value", "Flags", "LockIndex");
+            Add(pair, new ConsulRecord(ConsulKind.Key, key, content) { CreateIndex = (long?)pair["CreateIndex"] ?? 0 });
         }
     }
 
@@ -152,7 +184,7 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
 
         var content = Pick(node, "ID", "Node", "Address", "TaggedAddresses");
         content["NodeMeta"] = PickAll(node["Meta"]);
-        Add(new ConsulRecord(ConsulKind.Node, name, content));
+        Add(node, new ConsulRecord(ConsulKind.Node, name, content));
         foreach (var service in own)
         {
             var id = $"{name}/{Text(service, "ID")}";
@@ -174,7 +206,7 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
                 "Weights",
                 "EnableTagOverride"
             );
-            Add(new ConsulRecord(ConsulKind.Service, id, fields) { Owner = name });
+            Add(service, new ConsulRecord(ConsulKind.Service, id, fields) { Owner = name });
         }
 
         foreach (var check in checks.Where(check => Text(check, "CheckID") != "serfHealth"))
@@ -182,16 +214,29 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
             var service = Text(check, "ServiceID");
             if (service.Length == 0 || Records.ContainsKey((ConsulKind.Service, $"{name}/{service}")))
             {
-                var fields = Pick(check, "CheckID", "Name", "Notes", "ServiceID");
-                var extra = Pick(check, "Status", "Output", "Definition");
-                Add(
-                    new ConsulRecord(ConsulKind.Check, $"{name}/{Text(check, "CheckID")}", fields)
-                    {
-                        Owner = name,
-                        Extra = extra,
-                    }
-                );
+                AddCheck(name, check);
             }
+        }
+    }
+
+    private void AddCheck(string node, JsonObject check)
+    {
+        var fields = Pick(check, "CheckID", "Name", "Notes", "ServiceID");
+        var definition = PickAll(check["Definition"]);
+        if (definition.Count > 0)
+        {
+            fields["Definition"] = definition;
+        }
+
+        var record = new ConsulRecord(ConsulKind.Check, $"{node}/{Text(check, "CheckID")}", fields)
+        {
+            Owner = node,
+            Extra = Pick(check, "Status", "Output"),
+        };
+        Add(check, record);
+        if (definition.Count == 0 && IsSet(check["Type"]))
+        {
+            AgentChecks.Add(record);
         }
     }
 
@@ -218,7 +263,7 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
             content["Service"] = service;
             content["Template"] = PickAll(query["Template"]);
             content["DNS"] = PickAll(query["DNS"]);
-            Add(new ConsulRecord(ConsulKind.Query, id, content) { Extra = Pick(query, "Token") });
+            Add(query, new ConsulRecord(ConsulKind.Query, id, content) { Extra = Pick(query, "Token") });
         }
     }
 
@@ -236,14 +281,14 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
             {
                 var content = Pick(policy, "Description", "Rules");
                 content["Name"] = PolicyName(policy);
-                Add(new ConsulRecord(ConsulKind.Policy, PolicyName(policy), content) { Owner = id });
+                Add(policy, new ConsulRecord(ConsulKind.Policy, PolicyName(policy), content) { Owner = id });
             }
         }
 
         foreach (var role in await server.ListAsync("acl/roles"))
         {
             var content = WithGrants(role, Pick(role, "Name", "Description"));
-            Add(new ConsulRecord(ConsulKind.Role, Text(role, "Name"), content) { Owner = Text(role, "ID") });
+            Add(role, new ConsulRecord(ConsulKind.Role, Text(role, "Name"), content) { Owner = Text(role, "ID") });
         }
 
         foreach (var listed in await server.ListAsync("acl/tokens"))
@@ -269,6 +314,7 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
         {
             var content = WithGrants(token, Pick(token, "AccessorID", "Description"));
             Add(
+                token,
                 new ConsulRecord(ConsulKind.Token, accessor, content)
                 {
                     Extra = Pick(token, "SecretID", "ExpirationTime"),
@@ -277,7 +323,7 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
         }
         else if (WithGrants(token, []) is { Count: > 0 } grants)
         {
-            Add(new ConsulRecord(ConsulKind.Token, accessor, grants) { Extra = Pick(token, "Description") });
+            Add(token, new ConsulRecord(ConsulKind.Token, accessor, grants) { Extra = Pick(token, "Description") });
         }
     }
 

@@ -56,7 +56,7 @@ internal sealed class ConsulHttp : IDisposable
     internal Task WriteAsync(HttpMethod method, string path, JsonNode body) =>
         SendAsync(method, path, new StringContent(body.ToJsonString()));
 
-    internal Task PutAsync(string path, byte[] body) => SendAsync(HttpMethod.Put, path, new ByteArrayContent(body));
+    internal Task PutAsync(string path) => SendAsync(HttpMethod.Put, path, content: null);
 
     public void Dispose() => _http.Dispose();
 

@@ -17,7 +17,7 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
 {
     // Consul's index grows with each change of a check, until its agents have stopped.
     private const long IndexMargin = 1_000_000;
-    private const int KeysPerTransaction = 64;
+    private const int KeysPerRequest = 64;
     private const int MaxBatchedKeyBytes = 4 << 10;
     private const int ParallelWrites = 8;
 
@@ -90,6 +90,24 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
     private static bool IsBatched(ConsulRecord record) =>
         record.Kind == ConsulKind.Key && record.Content.ToJsonString().Length <= MaxBatchedKeyBytes;
 
+    /// <summary>Groups the keys in the order of their creation. A large one gets a request of its own.</summary>
+    private static IEnumerable<ConsulRecord[]> BatchInOrder(IEnumerable<ConsulRecord> keys)
+    {
+        var batch = new List<ConsulRecord>();
+        foreach (var key in keys.OrderBy(key => key.CreateIndex))
+        {
+            if (batch.Count == KeysPerRequest || (batch is [var first, ..] && !(IsBatched(first) && IsBatched(key))))
+            {
+                yield return [.. batch];
+                batch.Clear();
+            }
+
+            batch.Add(key);
+        }
+
+        yield return [.. batch];
+    }
+
     private async Task RunAsync()
     {
         await CheckServersAsync();
@@ -116,10 +134,11 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
         await session.Prompts.ShowProgressAsync($"writing to {cluster.Authority}", report =>
             WriteAsync(missing, ours, report)
         );
-        await CompareAsync(theirs);
+        await CompareAsync(theirs, ours);
         plan.Finish(
             session,
-            $"copied {Units.Count(missing.Length, "record")}; all {theirs.Records.Count} are equal on both sides",
+            $"copied {Units.Count(missing.Length, "record")}; all {theirs.Records.Count} are equal on both sides, "
+                + "but for what the plan has named",
             copying.Elapsed
         );
     }
@@ -173,7 +192,7 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
     private async Task<MigrationPlan> PlanAsync(ConsulContents theirs, ConsulRecord[] missing, TimeSpan readTime)
     {
         var batched = missing.Count(IsBatched);
-        var writes = missing.Length - batched + (batched / KeysPerTransaction);
+        var writes = missing.Length - batched + (batched / KeysPerRequest);
         var plan = new MigrationPlan { Pause = (3 * readTime) + (writes * TimePerWrite) };
         var counts = theirs.Records.Values.CountBy(record => record.Kind).OrderBy(kind => kind.Key).ToDictionary();
         plan.Moves.AddRange(counts.Select(kind => $"{Plural(kind.Key)}: {kind.Value}"));
@@ -191,13 +210,18 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
         }
 
         plan.Stays.AddRange(theirs.Omissions);
-        if (counts.ContainsKey(ConsulKind.Check))
-        {
-            plan.Stays.Add(
-                "the probes of checks: each keeps its last status until an agent or a program registers it again"
-            );
-        }
-
+        plan.Stays.AddRange(
+            theirs.AgentChecks.Select(check =>
+                $"the definition of the {check}, which only its agent knows: it keeps its last status until an agent "
+                + "or a program registers it again"
+            )
+        );
+        plan.Stays.AddRange(
+            from kind in theirs.LeftOut
+            where kind.Value.Count > 0
+            select $"these fields of {Plural(kind.Key)}: {string.Join(", ", kind.Value)}"
+                + (kind.Key == ConsulKind.Key ? " (the order of creation stays)" : "")
+        );
         plan.Stays.Add(
             _withAcls
                 ? "the IDs of policies and roles, and default_policy; ACLs apply after "
@@ -212,7 +236,7 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
     {
         try
         {
-            await cluster.PutAsync($"operator/index?above={consul.HighestIndex + IndexMargin}", []);
+            await cluster.PutAsync($"operator/index?above={consul.HighestIndex + IndexMargin}");
         }
         catch (CtlException e)
         {
@@ -224,22 +248,20 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
 
     private async Task WriteAsync(ConsulRecord[] records, ConsulContents ours, Action<string> report)
     {
-        var parallel = new ParallelOptions
-        {
-            MaxDegreeOfParallelism = ParallelWrites,
-            CancellationToken = session.Cancellation,
-        };
         var done = 0;
         foreach (var kind in records.GroupBy(record => record.Kind).OrderBy(kind => kind.Key))
         {
-            var batches = kind.Where(IsBatched)
-                .Chunk(KeysPerTransaction)
-                .Concat(kind.Where(record => !IsBatched(record)).Chunk(1));
-            await Parallel.ForEachAsync(batches, parallel, async (batch, _) =>
+            var areKeys = kind.Key == ConsulKind.Key;
+            var parallel = new ParallelOptions
+            {
+                MaxDegreeOfParallelism = areKeys ? 1 : ParallelWrites,
+                CancellationToken = session.Cancellation,
+            };
+            await Parallel.ForEachAsync(areKeys ? BatchInOrder(kind) : kind.Chunk(1), parallel, async (batch, _) =>
             {
                 try
                 {
-                    await (IsBatched(batch[0]) ? WriteKeysAsync(batch) : WriteAsync(batch[0], ours));
+                    await (areKeys ? WriteKeysAsync(batch) : WriteAsync(batch[0], ours));
                 }
                 catch (CtlException e)
                 {
@@ -253,16 +275,12 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
         }
     }
 
-    private Task WriteKeysAsync(ConsulRecord[] keys)
-    {
-        var operations = keys.Select(key =>
-        {
-            var operation = key.Content.DeepClone();
-            operation["Verb"] = "set";
-            return (JsonNode)new JsonObject { ["KV"] = operation };
-        });
-        return cluster.WriteAsync(HttpMethod.Put, "txn", new JsonArray([.. operations]));
-    }
+    private Task WriteKeysAsync(ConsulRecord[] keys) =>
+        cluster.WriteAsync(
+            HttpMethod.Put,
+            "operator/keys",
+            new JsonArray([.. keys.Select(key => key.Content.DeepClone())])
+        );
 
     private Task WriteAsync(ConsulRecord record, ConsulContents ours)
     {
@@ -283,12 +301,6 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
                 body
             ),
             ConsulKind.Token => cluster.WriteAsync(HttpMethod.Put, $"acl/token/{record.Name}", body),
-
-            // In a transaction, a value near the limit would exceed it.
-            ConsulKind.Key => cluster.PutAsync(
-                $"kv/{Uri.EscapeDataString(record.Name)}?flags={body["Flags"]?.ToJsonString() ?? "0"}",
-                Convert.FromBase64String(Text(body, "Value"))
-            ),
             ConsulKind.Node => cluster.WriteAsync(HttpMethod.Put, "catalog/register", body),
             ConsulKind.Query => cluster.WriteAsync(HttpMethod.Post, "query?keep-id", body),
             _ => cluster.WriteAsync(
@@ -304,7 +316,7 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
         };
     }
 
-    private async Task CompareAsync(ConsulContents copied)
+    private async Task CompareAsync(ConsulContents copied, ConsulContents before)
     {
         var theirs = await ReadAsync(consul, _datacenter, _withAcls);
         if ((ConsulRecord[])[.. FindMissing(theirs, copied), .. FindMissing(copied, theirs)] is [_, ..] changed)
@@ -315,7 +327,18 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
             );
         }
 
-        if (FindMissing(theirs, await ReadAsync(cluster, _datacenter, _withAcls)) is [_, ..] different)
+        // A key that was there before keeps its own place in the order.
+        var ours = await ReadAsync(cluster, _datacenter, _withAcls);
+        var created = theirs
+            .Records.Where(record => record.Key.Kind == ConsulKind.Key && !before.Records.ContainsKey(record.Key))
+            .Select(record => (Theirs: record.Value, Ours: ours.Records.GetValueOrDefault(record.Key)?.CreateIndex))
+            .OrderBy(key => (key.Theirs.CreateIndex, key.Ours))
+            .ToList();
+        var misplaced = created
+            .Zip(created.Skip(1))
+            .Where(pair => pair.Item1.Ours >= pair.Item2.Ours)
+            .Select(pair => pair.Item2.Theirs);
+        if ((ConsulRecord[])[.. FindMissing(theirs, ours), .. misplaced] is [_, ..] different)
         {
             throw new CtlException(
                 $"the copy differs from Consul in {Name(different)}: does a program write to the cluster already?"

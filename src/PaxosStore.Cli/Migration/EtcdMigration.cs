@@ -35,7 +35,14 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
             "etcd",
             "Move etcd, with its revisions, leases and users, into a new cluster.",
             RunAsync,
-            [.. EtcdSource.Options, StopCommand, Confirmation.DryRun, Confirmation.Yes],
+            [
+                .. EtcdSource.Options,
+                StopCommand,
+                EtcdHandover.ClientsMove,
+                AccessChange.Allow,
+                Confirmation.DryRun,
+                Confirmation.Yes,
+            ],
             "The command freezes etcd, copies it and compares both sides. When all members of etcd have stopped, the "
                 + "cluster takes over: locks stay held and watches resume. Until then, a failure or Ctrl-C thaws etcd. "
                 + "If paxosctl itself is killed, run 'paxosctl migrate thaw' or 'paxosctl migrate switch'."
@@ -133,6 +140,7 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
         var copy = image.View;
         RequireUnused(status, summary, copy.Revision);
         RestoreCalls.RequireRoom(image, summary);
+        AccessChange.Predict(session, summary, copy.Auth);
 
         // The comparison reads the same data as the snapshot, from both sides.
         var pieces = 1 + (image.Offer.Length / RestorePieceCommand.MaxBytes);
@@ -144,8 +152,10 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
             $"{Units.Count(copy.Auth.Users.Count, "user")} and {Units.Count(copy.Auth.Roles.Count, "role")}, which "
                 + $"replace the cluster's; authentication will be {(copy.Auth.Enabled ? "on" : "off")}"
         );
+        plan.Moves.Add(await new EtcdHandover(session, etcd).CheckAsync(members));
         plan.Stays.AddRange(
             "simple tokens: clients sign in again",
+            "the time that each lease has left",
             "the IDs of the cluster and its members",
             "keys of etcd's v2 API, if there are any"
         );
@@ -154,11 +164,9 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
 
     private static void RequireUnused(RestoreStatus status, RestoreSummary cluster, long etcdRevision)
     {
-        if (status.Move == Move.Switched)
+        if (status.Move is Move.Switched or Move.Retired)
         {
-            throw new CtlException(
-                "an etcd has moved into this cluster already: specify a new cluster with --endpoints"
-            );
+            throw new CtlException("this cluster has served already: specify a new cluster with --endpoints");
         }
 
         var hasData = cluster.Keys + cluster.CatalogRecords + cluster.ZnodeRecords + cluster.Leases > 0;
@@ -166,7 +174,8 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
         {
             throw new CtlException(
                 $"the cluster has been used (revision {cluster.Revision}, {Units.Count(cluster.Keys, "key")}), "
-                    + "but etcd keeps its revisions only in a new one: start the members with empty data directories"
+                    + "but etcd keeps its revisions only in a new one: stop all members, empty their data directories, "
+                    + "and only then start them again"
             );
         }
     }

@@ -30,11 +30,12 @@ internal static class EtcdRecovery
     internal static CtlCommand CreateSwitch() =>
         CtlCommand.Online(
             "switch",
-            "End an interrupted migration, after etcd has stopped.",
+            "Make the cluster serve in etcd's place, after etcd has stopped.",
             SwitchAsync,
             [.. EtcdSource.Options, Confirmation.Yes],
-            "List all members of etcd. None may accept connections. Unlike 'migrate etcd', this command takes your "
-                + "word for a host that does not reply."
+            "This ends an interrupted migration, undoes 'migrate back', and gives etcd's ports to a cluster that was "
+                + "created from a backup. List all members of etcd. None may accept connections. Unlike 'migrate "
+                + "etcd', this command takes your word for a host that does not reply."
         );
 
     private static async Task<int> ThawAsync(Session session)
@@ -67,12 +68,12 @@ internal static class EtcdRecovery
         try
         {
             var status = await new RestoreCalls(session, session.Client).GetStatusAsync(session.Cancellation);
-            if (status.Move is Move.Switched or Move.None)
+            if (status.Move is Move.Switched or Move.Retired or Move.None)
             {
                 throw new CtlException(
-                    status.Move == Move.Switched
+                    status.Move != Move.None
                         ? "the cluster has taken over, and etcd lacks its writes, so etcd stays frozen. To go back, "
-                            + "restore a backup of the cluster into etcd"
+                            + "see 'paxosctl migrate back --help'"
                         : "etcd was not moving into the cluster at --endpoints: specify the one of the migration, "
                             + $"or add {Force.Name} if that is gone"
                 );
@@ -96,21 +97,21 @@ internal static class EtcdRecovery
         using var etcd = await EtcdSource.OpenAsync(session);
         var cluster = new RestoreCalls(session, session.Cluster.ConnectAs(etcd.Access.Credentials));
         var status = await cluster.GetStatusAsync(session.Cancellation);
-        if (status.Move is Move.None or Move.Waiting)
+        var summary = status.Move == Move.Waiting ? null : await cluster.GetSummaryAsync();
+        if (summary is null || (status.Move == Move.None && summary.Keys == 0))
         {
             throw new CtlException(
                 "the cluster holds no copy of a frozen etcd: start etcd, and run 'paxosctl migrate etcd' again"
             );
         }
 
-        if (status.Move == Move.Copied)
+        if (status.Move != Move.Switched)
         {
             await RequireStoppedAsync(session, etcd);
-            var revision = (await cluster.GetSummaryAsync()).Revision;
             await Confirmation.RequireAsync(
                 session,
-                $"The cluster will serve from revision {revision} on. All of etcd must stay stopped. If etcd was "
-                    + "thawed after the copy, its later writes are lost."
+                $"The cluster will serve from revision {summary.Revision} on. All of etcd must stay stopped. Writes "
+                    + "that etcd has taken since the two had the same data are lost."
             );
             await cluster.SwitchAsync(status.RestoreId);
         }

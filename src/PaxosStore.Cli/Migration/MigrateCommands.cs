@@ -9,11 +9,12 @@ internal static class MigrateCommands
     internal static Command Create() =>
         CtlCommand.Group(
             "migrate",
-            "Move the data of etcd, Consul or ZooKeeper into this cluster.",
+            "Move the data of etcd, Consul or ZooKeeper into this cluster, or back to etcd.",
             EtcdMigration.Create(),
             ConsulMigration.Create(),
             TreeCopy.Create(),
             EtcdRecovery.CreateThaw(),
-            EtcdRecovery.CreateSwitch()
+            EtcdRecovery.CreateSwitch(),
+            BackCommand.Create()
         );
 }

@@ -30,6 +30,12 @@ internal sealed class TreeCopy(Session session, string? digest)
         "Authenticate --user with SASL DIGEST-MD5 instead of the digest scheme."
     );
 
+    private static readonly Option<string> SourceData = Symbols.Text(
+        "--source-data",
+        "DIR,...",
+        "The dataDir and dataLogDir of a ZooKeeper server, or a copy. Only they tell containers and TTL nodes."
+    );
+
     private readonly TreeAddress _from = TreeAddress.Parse(session, From);
     private readonly TreeAddress _to = TreeAddress.Parse(session, To);
 
@@ -51,6 +57,7 @@ internal sealed class TreeCopy(Session session, string? digest)
                 From,
                 To,
                 Sasl,
+                SourceData,
                 Confirmation.DryRun,
                 Confirmation.Yes,
                 .. CommonOptions.Connection.Except([CommonOptions.Endpoints]),
@@ -79,6 +86,7 @@ internal sealed class TreeCopy(Session session, string? digest)
     {
         var time = Stopwatch.StartNew();
         await session.Prompts.ShowProgressAsync($"reading {_from}", ReadAsync);
+        AddKinds();
         using (var destination = await ConnectAsync(_to))
         {
             await CheckDestinationAsync(destination);
@@ -92,7 +100,7 @@ internal sealed class TreeCopy(Session session, string? digest)
         _plan.Moves.Add($"{Units.Count(_nodes.Count, "znode")} with {size}, and their ACLs, versions and zxids");
         _plan.Stays.AddRange(
             $"sessions and {Units.Count(_ephemerals, "ephemeral znode")}, which their clients must recreate",
-            "the type of containers and TTL nodes, which ZooKeeper does not reveal: they become persistent znodes"
+            "the field pzxid, which grows; cversion and numChildren, where ephemeral children are left out"
         );
         if (!await _plan.ConfirmAsync(session, "The programs that write to this tree must be stopped."))
         {
@@ -108,6 +116,47 @@ internal sealed class TreeCopy(Session session, string? digest)
             time.Elapsed
         );
     }
+
+    /// <summary>Reads the files after the tree, so that they have the creation of every znode in it.</summary>
+    private void AddKinds()
+    {
+        if (session.Get(SourceData) is not { } directories)
+        {
+            _plan.Stays.Add(
+                $"the kind of containers and TTL nodes, which become persistent; add {SourceData.Name} to keep it"
+            );
+            return;
+        }
+
+        var kinds = ZnodeKinds.Read(directories.Split(','));
+        foreach (var node in _nodes)
+        {
+            var path = _from.Path(node.RelativePath);
+            node.Kind = kinds.Find(path, node.Stat.Czxid)
+                ?? throw new CtlException(
+                    $"{SourceData.Name} lacks the creation of {path}, so nothing was copied: specify both dataDir and "
+                        + "dataLogDir, as they are now. Snapshots that Snappy has compressed can't be read"
+                );
+        }
+
+        var containers = Units.Count(_nodes.Count(node => node.Kind.IsContainer), "container");
+        var timed = Units.Count(_nodes.Count(node => node.Kind.TtlMs > 0), "TTL node");
+        _plan.Moves.Add($"the kind of {containers} and {timed}; each time to live starts again");
+    }
+
+    private static ZnodeRequest CreateRequest(SourceZnode node, string path, ImmutableArray<AclEntry> acl) =>
+        node.Kind switch
+        {
+            { IsContainer: true } => new(OpCode.CreateContainer, path, request =>
+                request.Buffer(node.Data).Acl(acl).Int((int)CreateMode.Container)
+            ),
+            { TtlMs: > 0 and var ttl } => new(OpCode.CreateTtl, path, request =>
+                request.Buffer(node.Data).Acl(acl).Int((int)CreateMode.Ttl).Long(ttl)
+            ),
+            _ => new(OpCode.Create, path, request =>
+                request.Buffer(node.Data).Acl(acl).Int((int)CreateMode.Persistent)
+            ),
+        };
 
     private async Task<ZooKeeperClient> ConnectAsync(TreeAddress address)
     {
@@ -266,12 +315,7 @@ internal sealed class TreeCopy(Session session, string? digest)
             {
                 if (path != "/")
                 {
-                    return
-                    [
-                        new(OpCode.Create, path, request =>
-                            request.Buffer(node.Data).Acl(temporaryAcl).Int((int)CreateMode.Persistent)
-                        ),
-                    ];
+                    return [CreateRequest(node, path, temporaryAcl)];
                 }
 
                 // The root always exists, so only its data is copied.
@@ -427,6 +471,8 @@ internal sealed class TreeCopy(Session session, string? digest)
         ImmutableArray<AclEntry> Acl
     )
     {
+        public ZnodeKind Kind { get; set; }
+
         /// <summary>Compares the znode with the reply to GetData, and to GetAcl unless that is null.</summary>
         public bool Matches(ZnodeReply data, ZnodeReply? acl)
         {
@@ -439,6 +485,7 @@ internal sealed class TreeCopy(Session session, string? digest)
             var stat = data.Body.Stat();
             return hasSameData
                 && (stat.Czxid, stat.Mzxid, stat.Version) == (Stat.Czxid, Stat.Mzxid, Stat.Version)
+                && (stat.Ctime, stat.Mtime) == (Stat.Ctime, Stat.Mtime)
                 && (
                     acl is not { } set || (stat.Aversion == Stat.Aversion && set.Body.Acl().ToHashSet().SetEquals(Acl))
                 );

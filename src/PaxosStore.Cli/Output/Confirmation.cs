@@ -21,6 +21,7 @@ internal static class Confirmation
 
         if (!session.Prompts.CanAsk)
         {
+            session.Output.Warn(consequence);
             throw new UsageException($"no changes were made; to continue, add {Yes.Name}");
         }
 

@@ -10,7 +10,6 @@ namespace PaxosStore.Cli.Output;
 [JsonSourceGenerationOptions(GenerationMode = JsonSourceGenerationMode.Metadata)]
 [JsonSerializable(typeof(AlarmCommands.AlarmRow[]))]
 [JsonSerializable(typeof(DoctorCommand.CheckRow[]))]
-[JsonSerializable(typeof(HashCommand.HashRow[]))]
 [JsonSerializable(typeof(IAsyncEnumerable<JsonObject>))]
 [JsonSerializable(typeof(IssuedCertificate[]))]
 [JsonSerializable(typeof(JsonObject[]))]
@@ -19,6 +18,5 @@ namespace PaxosStore.Cli.Output;
 [JsonSerializable(typeof(RoleCommands.PermissionRow[]))]
 [JsonSerializable(typeof(SnapshotCommands.BackupRow))]
 [JsonSerializable(typeof(StatusCommand.StatusRow[]))]
-[JsonSerializable(typeof(StorageCommands.DefragRow[]))]
 [JsonSerializable(typeof(UserCommands.UserRow[]))]
 internal sealed partial class OutputJson : JsonSerializerContext;

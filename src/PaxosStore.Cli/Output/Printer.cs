@@ -4,10 +4,10 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
-using PaxosStore.Cli.Doctor;
 using PaxosStore.Client;
 using Spectre.Console;
 using Spectre.Console.Rendering;
+using Verdict = Paxosstorepb.Finding.Types.Verdict;
 
 namespace PaxosStore.Cli.Output;
 

@@ -68,13 +68,17 @@ internal static class CommandTree
             OnlineRestoreCommand.Create(),
             MigrateCommands.Create(),
             AlarmCommands.Create(),
-            StorageCommands.CreateCompact(),
-            StorageCommands.CreateDefrag(),
-            HashCommand.Create(),
+            CompactCommand.Create(),
             ConsulCommands.Create(),
-            LogCommands.Create(),
-            RecoverCommand.Create(),
-            AuthOffCommand.Create(),
+            CtlCommand.Group(
+                "offline",
+                "Work on the data directory of a stopped member.",
+                RestoreCommand.Create(),
+                RecoverCommand.Create(),
+                AuthOffCommand.Create(),
+                LogCommands.CreateList(),
+                LogCommands.CreateExport()
+            ),
             CompletionCommands.Create(),
             CompletionCommands.CreateSuggest(),
         };

@@ -5,6 +5,7 @@ using PaxosStore.Cli.Commands;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Snapshots;
+using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using Paxosstorepb;
@@ -27,11 +28,11 @@ internal static class OnlineRestoreCommand
             "restore",
             "Replace the data of the running cluster with a backup.",
             RunAsync,
-            [Backup, SaveTo, NoSave, Confirmation.DryRun, Confirmation.Yes],
+            [Backup, SaveTo, NoSave, AccessChange.Allow, Confirmation.DryRun, Confirmation.Yes],
             "The members stay, and serve the present data until the backup has reached them and passed its checks. "
                 + "Then they replace the data of all APIs, and the users, in one step. Leases, sessions and sign-ins "
-                + "end, and watchers must read again. An interruption changes nothing. Without a majority of the "
-                + "members, use 'paxosctl snapshot restore'."
+                + "end, and all connections close, as in a restart. A closed API stays closed. An interruption changes "
+                + "nothing. Without a majority of the members, use 'paxosctl offline restore'."
         );
 
     private static async Task<int> RunAsync(Session session)
@@ -41,9 +42,14 @@ internal static class OnlineRestoreCommand
         file.CheckLog();
         var image = file.LoadImage(isMove: false);
         var calls = new RestoreCalls(session, session.Client);
+        if ((await calls.GetStatusAsync(session.Cancellation)).Move == RestoreStatus.Types.Move.Retired)
+        {
+            throw new CtlException("the cluster was retired: stop etcd, and run 'paxosctl migrate switch' first");
+        }
+
         var present = await calls.GetSummaryAsync();
         var revision = file.Use(reader => reader.FindRevision());
-        var rows = Compare(present, image.View, revision);
+        var rows = Compare(present, image.View, AccessChange.Predict(session, present, image.View.Auth), revision);
         session.Output.Warn(
             string.Join(
                 '\n',
@@ -52,11 +58,13 @@ internal static class OnlineRestoreCommand
             )
         );
         RestoreCalls.RequireRoom(image, present);
+        WarnOfLocks(session, present);
         var result = new JsonObject
         {
             ["backup_revision"] = revision,
             ["keys"] = image.View.CountKeys(KeySpace.User),
             ["replaced_keys"] = present.Keys,
+            ["ended_locks"] = new JsonArray([.. present.LeasedNames.Select(name => JsonValue.Create(name))]),
             ["dry_run"] = session.Get(Confirmation.DryRun),
         };
         if (session.Get(Confirmation.DryRun))
@@ -81,6 +89,24 @@ internal static class OnlineRestoreCommand
         return Ctl.Success;
     }
 
+    private static void WarnOfLocks(Session session, RestoreSummary present)
+    {
+        if (present.LeasedEntries == 0)
+        {
+            return;
+        }
+
+        var more = present.LeasedEntries - present.LeasedNames.Count;
+        string[] lines =
+        [
+            "The restore ends these locks and leases while their holders run:",
+            .. present.LeasedNames.Select(name => $"  {Format.Escape(name)}"),
+            .. more > 0 ? [$"  and {more} more"] : Array.Empty<string>(),
+            "First stop every program that could take over a lock too early, such as Patroni on the replicas.",
+        ];
+        session.Output.Warn(string.Join('\n', lines));
+    }
+
     private static string? ChooseSavedFile(Session session)
     {
         if (session.Get(NoSave))
@@ -93,7 +119,12 @@ internal static class OnlineRestoreCommand
         return Path.Exists(file) ? throw new UsageException($"--save-to: {file} exists; choose a new file") : file;
     }
 
-    private static (string Name, string Now, string After)[] Compare(RestoreSummary now, KvView after, long revision) =>
+    private static (string Name, string Now, string After)[] Compare(
+        RestoreSummary now,
+        KvView after,
+        ApiSettings apis,
+        long revision
+    ) =>
         [
             ("data of revision", $"{now.Revision}", $"{revision}"),
             ("keys", $"{now.Keys}", $"{after.CountKeys(KeySpace.User)}"),
@@ -102,5 +133,12 @@ internal static class OnlineRestoreCommand
             ("leases", $"{now.Leases}", $"{after.LeaseCount}"),
             ("users", $"{now.Users}", $"{after.Auth.Users.Count}"),
             ("authentication", now.AuthEnabled ? "on" : "off", after.Auth.Enabled ? "on" : "off"),
+            .. from api in (ClientApi[])[ClientApi.Consul, ClientApi.ZooKeeper]
+            select (
+                $"{api} API",
+                AccessChange.Describe(api, now.AuthEnabled, AccessChange.GetPresent(now)),
+                AccessChange.Describe(api, after.Auth.Enabled, apis)
+            ),
+            ("Consul's root", now.ConsulRoot, apis.ConsulRoot),
         ];
 }

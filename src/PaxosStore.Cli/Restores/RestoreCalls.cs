@@ -38,15 +38,18 @@ internal sealed class RestoreCalls(Session session, PaxosStoreClient client)
     internal Task SwitchAsync(ulong restoreId) =>
         SendAsync(new Step { RestoreId = restoreId, Switch = new() }, CancellationToken.None);
 
-    /// <exception cref="CtlException">The quota has no room for the restore.</exception>
+    /// <summary>Retires the cluster. Ctrl-C does not interrupt it, so that its outcome becomes known.</summary>
+    internal Task RetireAsync() => SendAsync(new Step { Retire = new() }, CancellationToken.None);
+
+    /// <exception cref="CtlException">The data exceeds the quota.</exception>
     internal static void RequireRoom(RestoreImage image, RestoreSummary cluster)
     {
-        if (image.Offer.ReservedBytes > cluster.RoomBytes)
+        if (image.Offer.Bytes > cluster.MaxBytes)
         {
             throw new CtlException(
-                $"the copy needs {Units.Size(image.Offer.ReservedBytes)} beside the present data, but the quota has "
-                    + $"room for {Units.Size(cluster.RoomBytes)}: raise --quota-backend-bytes on all members, or "
-                    + "create a new cluster with 'paxosctl snapshot restore'"
+                $"the data takes {Units.Size(image.Offer.Bytes)}, but this cluster's quota admits "
+                    + $"{Units.Size(cluster.MaxBytes)}: raise --quota-backend-bytes on all members, and their "
+                    + "memory as docs/operate/sizing.md says"
             );
         }
     }
@@ -101,12 +104,13 @@ internal sealed class RestoreCalls(Session session, PaxosStoreClient client)
 
     private async Task UploadAsync(RestoreImage image, Action<string> report)
     {
-        var (id, length, stateBytes, isMove) = image.Offer;
+        var (id, length, stateBytes, isMove, _) = image.Offer;
         var begin = new Step.Types.Begin
         {
             Length = length,
             StateBytes = stateBytes,
             IsMove = isMove,
+            MayOpenAccess = session.Get(AccessChange.Allow),
         };
         await SendAsync(new Step { RestoreId = id, Begin = begin }, session.Cancellation);
         foreach (var (_, offset, bytes) in image.Pieces())

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using PaxosStore.Cli.Migration;
 using PaxosStore.Cli.Parsing;
 
 namespace PaxosStore.Cli.Setup;
@@ -6,7 +7,13 @@ namespace PaxosStore.Cli.Setup;
 /// <summary>The defaults of the connection options, from the file that <c>paxosctl init</c> writes.</summary>
 internal static class ClientConfig
 {
-    private static readonly Option[] Files = [CommonOptions.CaCert, CommonOptions.Cert, CommonOptions.Key];
+    private static readonly Option[] Files =
+    [
+        CommonOptions.CaCert,
+        CommonOptions.Cert,
+        CommonOptions.Key,
+        .. SourceOptions.Tls,
+    ];
     private static readonly Option[] Options = [CommonOptions.Endpoints, .. Files];
 
     /// <summary>Returns the options that the file sets. Its paths are relative to its own directory.</summary>

@@ -8,28 +8,64 @@ namespace PaxosStore.Cli.Setup;
 /// <param name="Join">The hosts of a running cluster; empty if the members found a new one.</param>
 /// <param name="ClientPort">The client port of every member.</param>
 /// <param name="PeerPort">The peer port of every member.</param>
+/// <param name="Etcd">The etcd whose place the members will take, or null.</param>
 internal sealed record ClusterLayout(
     IReadOnlyList<Subject> Members,
     IReadOnlyList<string> Join,
     int ClientPort,
-    int PeerPort
+    int PeerPort,
+    EtcdSite? Etcd
 )
 {
+    private const string Tls = $"{Installation.ConfigDirectory}/{HostFolder.TlsName}";
+
     /// <summary>Gets the first host of every member, new or running.</summary>
     internal IEnumerable<string> Hosts => Join.Concat(Members.Select(member => member.Hosts[0]));
 
+    // Clients such as Patroni take the URLs in the member list for etcd's, so those have its scheme.
+    private bool ServesTls => Etcd is not { TlsDirectory: null };
+
+    private bool RequiresCertificates => Etcd?.HasClientCertificates ?? true;
+
+    private string Authorities => Etcd is null ? "ca.crt" : EtcdSite.Authorities;
+
     /// <summary>Returns the content of paxosctl.conf.</summary>
-    internal string FormatClientFile() =>
-        $$"""
-            # The defaults of paxosctl. Paths are relative to this file. The certificate signs in as the user root.
+    /// <param name="isForHost">Whether it is for a member's host, which has no certificate for etcd.</param>
+    internal string FormatClientFile(bool isForHost)
+    {
+        List<string> lines = [$"endpoints = \"{string.Join(',', Hosts.Select(host => ClientUrl(host, ClientPort)))}\""];
+        if (ServesTls)
+        {
+            lines.Add($"cacert = \"tls/{Authorities}\"");
+        }
+
+        if (RequiresCertificates)
+        {
+            lines.AddRange(
+                "",
+                "# This certificate signs in as the user root.",
+                "cert = \"tls/root.crt\"",
+                "key = \"tls/root.key\""
+            );
+        }
+
+        if (Etcd is { HasClientCertificates: true } && !isForHost)
+        {
+            lines.AddRange(
+                "",
+                $"source-cert = \"tls/{EtcdSite.Client}.crt\"",
+                $"source-key = \"tls/{EtcdSite.Client}.key\""
+            );
+        }
+
+        return $$"""
+            # The defaults of paxosctl. Paths are relative to this file.
             paxosctl {
-              endpoints = "{{string.Join(',', Hosts.Select(host => Url(host, ClientPort)))}}"
-              cacert = "tls/ca.crt"
-              cert = "tls/root.crt"
-              key = "tls/root.key"
+            {{Indent(lines)}}
             }
 
             """;
+    }
 
     /// <summary>Returns the content of a member's paxosstore.conf.</summary>
     internal string FormatServerFile(Subject member)
@@ -40,7 +76,6 @@ internal sealed record ClusterLayout(
         var founders = string.Join(',', Members.Select(founder => $"{founder.Name}={Url(founder.Hosts[0], PeerPort)}"));
         var peers = string.Join(',', Join.Select(peer => Url(peer, PeerPort)));
         var cluster = Join.Count == 0 ? $"initial-cluster = \"{founders}\"" : $"join = \"{peers}\"";
-        const string Tls = $"{Installation.ConfigDirectory}/{HostFolder.TlsName}";
         return $$"""
             # After a change, run "systemctl restart paxosstore". /opt/paxosstore/config/paxosstore.conf lists all keys.
             paxosstore {
@@ -49,13 +84,8 @@ internal sealed record ClusterLayout(
               backup-dir = "{{Installation.BackupDirectory}}"
               {{cluster}}
 
-              listen-client-urls = "{{Url(listen, ClientPort)}}"
-              advertise-client-urls = "{{Url(host, ClientPort)}}"
               listen-peer-urls = "{{Url(listen, PeerPort)}}"
               initial-advertise-peer-urls = "{{Url(host, PeerPort)}}"
-
-              cert-file = "{{Tls}}/{{member.Name}}.crt"
-              key-file = "{{Tls}}/{{member.Name}}.key"
               peer-cert-file = "{{Tls}}/{{member.Name}}.crt"
               peer-key-file = "{{Tls}}/{{member.Name}}.key"
               peer-trusted-ca-file = "{{Tls}}/ca.crt"
@@ -63,9 +93,7 @@ internal sealed record ClusterLayout(
               # Only the certificates of members have this name, so a client can't pose as one.
               peer-cert-allowed-hostname = "{{CertificateAuthority.MemberHost}}"
 
-              # Every client needs a certificate. Without these two keys, clients sign in with passwords.
-              trusted-ca-file = "{{Tls}}/ca.crt"
-              client-cert-auth = true
+            {{Indent(FormatClientKeys(member, listen))}}
 
               ui = true
               consul = false
@@ -78,5 +106,46 @@ internal sealed record ClusterLayout(
     /// <summary>Puts an IPv6 address in brackets, so that a colon may follow it.</summary>
     internal static string Bracket(string host) => host.Contains(':', StringComparison.Ordinal) ? $"[{host}]" : host;
 
-    private static string Url(string host, int port) => $"https://{Bracket(host)}:{port}";
+    private static string Url(string host, int port, string scheme = "https") => $"{scheme}://{Bracket(host)}:{port}";
+
+    private static string Indent(IEnumerable<string> lines) =>
+        string.Join('\n', lines.Select(line => line.Length > 0 ? $"  {line}" : ""));
+
+    private string ClientUrl(string host, int port) => Url(host, port, ServesTls ? "https" : "http");
+
+    private List<string> FormatClientKeys(Subject member, string listen)
+    {
+        List<string> lines =
+        [
+            $"listen-client-urls = \"{ClientUrl(listen, ClientPort)}\"",
+            $"advertise-client-urls = \"{ClientUrl(member.Hosts[0], ClientPort)}\"",
+        ];
+        if (Etcd is { Port: var port })
+        {
+            // etcd usually serves its own host on the loopback address too, which it does not advertise.
+            var coversLoopback = listen == "0.0.0.0" || IPAddress.IsLoopback(IPAddress.Parse(listen));
+            string[] addresses = coversLoopback ? [listen] : [listen, "127.0.0.1"];
+            lines.Add(
+                $"take-over-client-urls = \"{string.Join(',', addresses.Select(address => ClientUrl(address, port)))}\""
+            );
+        }
+
+        if (ServesTls)
+        {
+            var name = Etcd is null ? member.Name : EtcdSite.Server;
+            lines.AddRange($"cert-file = \"{Tls}/{name}.crt\"", $"key-file = \"{Tls}/{name}.key\"");
+        }
+
+        if (RequiresCertificates)
+        {
+            lines.AddRange(
+                "",
+                "# Every client needs a certificate. Without these two keys, clients sign in with passwords.",
+                $"trusted-ca-file = \"{Tls}/{Authorities}\"",
+                "client-cert-auth = true"
+            );
+        }
+
+        return lines;
+    }
 }

@@ -29,8 +29,9 @@ internal static class HostFolder
             Durable.WriteFile(Path.Combine(folder, TlsName, name), content);
         }
 
+        layout.Etcd?.WriteHostFiles(Path.Combine(directory, TlsName), member, Path.Combine(folder, TlsName));
         Durable.WriteFile(Path.Combine(folder, Installation.ServerFileName), layout.FormatServerFile(member));
-        Durable.WriteFile(Path.Combine(folder, Installation.ClientFileName), layout.FormatClientFile());
+        Durable.WriteFile(Path.Combine(folder, Installation.ClientFileName), layout.FormatClientFile(isForHost: true));
         foreach (var name in (string[])["paxosstore.service", Installer])
         {
             using var resource = new StreamReader(typeof(HostFolder).Assembly.GetManifestResourceStream(name)!);

@@ -14,6 +14,9 @@ internal static class InitCommand
     private const int DefaultClientPort = 2379;
     private const int DefaultPeerPort = 2380;
 
+    // etcd has the default ports while both run.
+    private const int PortOffsetBesideEtcd = 100;
+
     private static readonly Argument<string[]> Members = new("NAME=HOST[,...]")
     {
         Description = "A member and its address or host name. Further ones go only into its certificate.",
@@ -37,7 +40,7 @@ internal static class InitCommand
             "init",
             "Write a folder for each host of a cluster: certificates, configuration and systemd unit.",
             Run,
-            [Members, Folder, Join, ClientPort, PeerPort, TlsCommands.Days],
+            [Members, Folder, Join, ClientPort, PeerPort, TlsCommands.Days, .. EtcdSite.Options],
             "Example: paxosctl init n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3\n\nThe command writes tls/ with a CA that is "
                 + "valid for ten years, hosts/NAME/ for each member, and paxosctl.conf. It replaces no file. Run it "
                 + "on a machine that is not a member, and keep the directory private."
@@ -71,9 +74,10 @@ internal static class InitCommand
         using var authority = isNew ? CertificateAuthority.Create(tls, advice) : CertificateAuthority.Open(tls);
         foreach (var subject in subjects)
         {
-            authority.Issue(subject, TlsCommands.GetDays(session));
+            authority.Issue(subject, TlsCommands.GetDays(session), isMember: layout.Members.Contains(subject));
         }
 
+        layout.Etcd?.WriteOperatorFiles(tls);
         foreach (var member in layout.Members)
         {
             HostFolder.Write(directory, layout, member);
@@ -81,7 +85,7 @@ internal static class InitCommand
 
         if (isNew)
         {
-            Durable.WriteFile(clientFile, layout.FormatClientFile());
+            Durable.WriteFile(clientFile, layout.FormatClientFile(isForHost: false));
         }
 
         session.Output.Result(
@@ -112,11 +116,14 @@ internal static class InitCommand
             throw new UsageException($"{RootUser} is the name of a user; choose another for the member");
         }
 
+        var etcd = EtcdSite.Read(session, members);
+        var offset = etcd is null ? 0 : PortOffsetBesideEtcd;
         var layout = new ClusterLayout(
             members,
             session.Get(Join) is { } hosts ? Subject.ParseHosts(hosts) : [],
-            (int)(session.Get(ClientPort) ?? DefaultClientPort),
-            (int)(session.Get(PeerPort) ?? DefaultPeerPort)
+            (int)(session.Get(ClientPort) ?? DefaultClientPort + offset),
+            (int)(session.Get(PeerPort) ?? DefaultPeerPort + offset),
+            etcd
         );
         if (layout.Hosts.FirstOrDefault(host => host is "0.0.0.0" or "::" or ['*', ..]) is { } wildcard)
         {
@@ -129,9 +136,9 @@ internal static class InitCommand
             throw new UsageException($"two members have the address {shared}; each needs its own");
         }
 
-        return layout.ClientPort != layout.PeerPort
+        return layout.ClientPort != layout.PeerPort && layout.ClientPort != etcd?.Port && layout.PeerPort != etcd?.Port
             ? layout
-            : throw new UsageException($"{ClientPort.Name} and {PeerPort.Name} must differ");
+            : throw new UsageException($"{ClientPort.Name}, {PeerPort.Name} and the port of an etcd must differ");
     }
 
     private static string DescribeNextSteps(string directory, ClusterLayout layout, string clientFile)
@@ -145,22 +152,30 @@ internal static class InitCommand
         var installs = layout.Members.Select(member =>
             $"  ssh root@{member.Hosts[0]} {member.Name}/install.sh {Archive}"
         );
-        var last =
-            layout.Join.Count > 0
-                ? """
-                    A new member adds itself without a vote. Unless 'paxosctl member add' came first, promote it once
-                    it has caught up:
+        var export = $"export {Installation.ClientFileVariable}={Format.Quote(clientFile)}";
+        var last = layout switch
+        {
+            { Join.Count: > 0 } => """
+                A new member adds itself without a vote. Unless 'paxosctl member add' came first, promote it once
+                it has caught up:
 
-                      paxosctl member promote NAME
-                    """
-                : $"""
-                    Then enable authentication, unless a migration brings its own users, and check the cluster:
+                  paxosctl member promote NAME
+                """,
+            { Etcd.Port: var port } => $"""
+                Then rehearse the migration. Add no user, because etcd brings its own:
 
-                      export {Installation.ClientFileVariable}={Format.Quote(clientFile)}
-                      paxosctl user add root
-                      paxosctl auth enable
-                      paxosctl doctor
-                    """;
+                  {export}
+                  paxosctl migrate etcd {ClusterLayout.Bracket(layout.Members[0].Hosts[0])}:{port} --dry-run
+                """,
+            _ => $"""
+                Then enable authentication, and check the cluster:
+
+                  {export}
+                  paxosctl user add root
+                  paxosctl auth enable
+                  paxosctl doctor
+                """,
+        };
         return $"""
             Wrote a folder for each host. The directories tls and hosts hold keys, so keep them private.
             Copy each folder and the release archive to its host, and install them:
@@ -172,5 +187,11 @@ internal static class InitCommand
     }
 
     private static Option<long?> Port(string name, int defaultPort) =>
-        Symbols.Integer(name, "PORT", $"The port on every member (default {defaultPort}).", min: 1024, max: 65_535);
+        Symbols.Integer(
+            name,
+            "PORT",
+            $"The port on every member (default {defaultPort}, or {defaultPort + PortOffsetBesideEtcd} beside etcd).",
+            min: 1024,
+            max: 65_535
+        );
 }

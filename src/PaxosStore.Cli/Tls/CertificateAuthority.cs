@@ -12,7 +12,9 @@ internal sealed class CertificateAuthority : IDisposable
     internal const string Name = "ca";
 
     /// <summary>A host name that only members' certificates have, so that a client can't pose as a peer.</summary>
-    internal const string MemberHost = "member.paxosstore.internal";
+    internal const string MemberHost = $"member{MemberDomain}";
+
+    internal const string MemberDomain = ".paxosstore.internal";
 
     private const int AuthorityDays = 3650;
     private const string ServerAuth = "1.3.6.1.5.5.7.3.1";
@@ -71,8 +73,11 @@ internal sealed class CertificateAuthority : IDisposable
         }
     }
 
-    /// <summary>Creates a key and a certificate: for a member if hosts are given, and otherwise for a client.</summary>
-    internal IssuedCertificate Issue(Subject subject, long days)
+    /// <summary>Creates a key and a certificate. It also serves the subject's hosts, if there are any.</summary>
+    /// <param name="subject">The holder.</param>
+    /// <param name="days">The days of validity.</param>
+    /// <param name="isMember">Whether the peer ports accept the certificate.</param>
+    internal IssuedCertificate Issue(Subject subject, long days, bool isMember)
     {
         var (name, hosts) = subject;
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
@@ -82,7 +87,7 @@ internal sealed class CertificateAuthority : IDisposable
         {
             uses.Add(new Oid(ServerAuth));
             request.CertificateExtensions.Add(
-                CreateAlternativeNames(hosts.Union(["localhost", "127.0.0.1", MemberHost]))
+                CreateAlternativeNames(isMember ? hosts.Union(["localhost", "127.0.0.1", MemberHost]) : hosts)
             );
         }
 
@@ -102,6 +107,16 @@ internal sealed class CertificateAuthority : IDisposable
         Write(GetPath(name, ".key"), key.ExportPkcs8PrivateKeyPem(), isPublic: false);
         return Save(name, certificate);
     }
+
+    /// <summary>Returns the names of all certificates in the directory that this CA has issued.</summary>
+    internal string[] ListIssued() =>
+        [
+            .. Directory
+                .GetFiles(_directory, "*.crt")
+                .Select(file => Path.GetFileNameWithoutExtension(file))
+                .Where(IsIssued)
+                .Order(StringComparer.Ordinal),
+        ];
 
     /// <summary>Signs a certificate again. The key stays, so a member never sees a pair that does not match.</summary>
     internal IssuedCertificate Renew(string name, long days)
@@ -169,6 +184,12 @@ internal sealed class CertificateAuthority : IDisposable
         {
             File.SetUnixFileMode(path, File.GetUnixFileMode(path) | UnixFileMode.GroupRead | UnixFileMode.OtherRead);
         }
+    }
+
+    private bool IsIssued(string name)
+    {
+        using var certificate = Load(name, withKey: false);
+        return certificate.Issuer == _certificate.Subject && certificate.Subject != _certificate.Subject;
     }
 
     private X509Certificate2 Sign(CertificateRequest request, long days)
@@ -250,7 +271,7 @@ internal sealed class CertificateAuthority : IDisposable
 /// <param name="Certificate">The path of the certificate.</param>
 /// <param name="Key">The path of the key.</param>
 /// <param name="Expires">The end of the validity, in UTC.</param>
-/// <param name="Hosts">The addresses and host names; empty for a client.</param>
+/// <param name="Hosts">The addresses and host names; empty for a user.</param>
 /// <param name="Pkcs12">The path of the file for browsers; null for a member, or if the key is absent.</param>
 internal sealed record IssuedCertificate(
     string Name,

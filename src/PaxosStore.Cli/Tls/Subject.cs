@@ -4,7 +4,7 @@ namespace PaxosStore.Cli.Tls;
 
 /// <summary>The holder of a certificate.</summary>
 /// <param name="Name">The name of a member or a user.</param>
-/// <param name="Hosts">The addresses and host names of a member; empty for a user.</param>
+/// <param name="Hosts">The addresses and host names of a member or a server; empty for a user.</param>
 internal sealed partial record Subject(string Name, string[] Hosts)
 {
     /// <summary>Parses arguments of the form <c>NAME[=HOST,...]</c>.</summary>
@@ -31,6 +31,13 @@ internal sealed partial record Subject(string Name, string[] Hosts)
     internal static string[] ParseHosts(string list)
     {
         var hosts = list.Split(',');
+
+        // This covers a wildcard too.
+        if (Array.Find(hosts, IsInMemberDomain) is { } reserved)
+        {
+            throw new UsageException($"'{reserved}' would pass for the name that only members have; choose another");
+        }
+
         return Array.Find(hosts, host => !IsHost(host)) is { } invalid
             ? throw new UsageException($"'{invalid}' is not an IP address or a host name; omit the scheme and the port")
             : [.. hosts.Select(host => host.Trim('[', ']'))];
@@ -43,6 +50,9 @@ internal sealed partial record Subject(string Name, string[] Hosts)
             : throw new UsageException(
                 $"'{name}' can't name a certificate; use up to 64 letters, digits and . _ - @, but not 'ca'"
             );
+
+    private static bool IsInMemberDomain(string host) =>
+        host.TrimEnd('.').EndsWith(CertificateAuthority.MemberDomain, StringComparison.OrdinalIgnoreCase);
 
     private static bool IsHost(string host) =>
         Uri.CheckHostName(host.StartsWith("*.", StringComparison.Ordinal) ? host[2..] : host)

@@ -25,15 +25,25 @@ internal static class TlsCommands
 
     private static readonly Argument<string[]> Subjects = new("NAME[=HOST,...]")
     {
-        Description = "A member with every address or host name at which others reach it, or the name of a user.",
+        Description = "The name of a user, with the addresses or host names at which it also serves.",
         Arity = ArgumentArity.OneOrMore,
     };
 
     private static readonly Argument<string[]> Names = new("NAME")
     {
         Description = "The name of a member or a user.",
-        Arity = ArgumentArity.OneOrMore,
+        Arity = ArgumentArity.ZeroOrMore,
     };
+
+    private static readonly Option<bool> Member = Symbols.Switch(
+        "--member",
+        "Create a member's certificate, whose holder can join the cluster and read all data."
+    );
+
+    private static readonly Option<bool> All = Symbols.Switch(
+        "--all",
+        "Renew every certificate in the directory that the CA has issued."
+    );
 
     internal static Command Create() =>
         CtlCommand.Group(
@@ -43,16 +53,16 @@ internal static class TlsCommands
                 "issue",
                 "Create certificates for users, or for a member with new addresses.",
                 Issue,
-                [Subjects, Folder, Days],
-                "Example: paxosctl tls issue alice n3=10.0.0.13,db3.example.com"
+                [Subjects, Member, Folder, Days],
+                "Examples:\n  paxosctl tls issue alice\n  paxosctl tls issue --member n3=10.0.0.13,db3.example.com"
             ),
             CtlCommand.Offline(
                 "renew",
                 "Extend certificates. Their keys and addresses stay the same.",
                 Renew,
-                [Names, Folder, Days],
-                $"Copy each new certificate to {Installation.ConfigDirectory}/tls on its host. A running member uses "
-                    + "it for the next connection."
+                [Names, All, Folder, Days],
+                $"Copy each member's new certificate to {Installation.ConfigDirectory}/tls on its host, and each "
+                    + "user's to its application. A running member uses it for the next connection."
             )
         );
 
@@ -62,21 +72,33 @@ internal static class TlsCommands
     {
         var directory = GetDirectory(session);
         var subjects = Subject.ParseAll(session.Get(Subjects));
+        var isMember = session.Get(Member);
+        if (isMember && subjects.Find(subject => subject.Hosts.Length == 0) is { } user)
+        {
+            throw new UsageException($"a member needs its address, such as {user.Name}=10.0.0.1");
+        }
+
         using var authority = CertificateAuthority.Open(directory);
         CertificateAuthority.RequireUnused(
             directory,
             subjects,
             "use 'paxosctl tls renew', or delete the files with this name first"
         );
-        Print(session, [.. subjects.Select(subject => authority.Issue(subject, GetDays(session)))]);
+        Print(session, [.. subjects.Select(subject => authority.Issue(subject, GetDays(session), isMember))]);
         return Task.FromResult(Ctl.Success);
     }
 
     private static Task<int> Renew(Session session)
     {
         string[] names = [.. session.Get(Names).Select(Subject.CheckName)];
+        if (session.Get(All) == (names.Length > 0))
+        {
+            throw new UsageException($"specify either names or {All.Name}");
+        }
+
         using var authority = CertificateAuthority.Open(GetDirectory(session));
-        Print(session, [.. names.Select(name => authority.Renew(name, GetDays(session)))]);
+        var renewed = session.Get(All) ? authority.ListIssued() : names;
+        Print(session, [.. renewed.Select(name => authority.Renew(name, GetDays(session)))]);
         return Task.FromResult(Ctl.Success);
     }
 
@@ -86,12 +108,20 @@ internal static class TlsCommands
             new("certificate", row => Path.GetFileName(row.Certificate)),
             new("key", row => Path.GetFileName(row.Key)),
             new("expires", row => $"{row.Expires:yyyy-MM-dd}"),
-            new("for", row =>
-                row.Hosts.Count > 0
-                    ? string.Join(", ", row.Hosts.Except([CertificateAuthority.MemberHost]))
-                    : $"the user {row.Name}{(row.Pkcs12 is null ? "" : $" (in a browser: {row.Name}.p12)")}"
-            )
+            new("for", DescribeHolder)
         );
+
+    private static string DescribeHolder(IssuedCertificate issued)
+    {
+        var hosts = string.Join(", ", issued.Hosts.Except([CertificateAuthority.MemberHost]));
+        return issued switch
+        {
+            _ when issued.Hosts.Contains(CertificateAuthority.MemberHost) => $"the member at {hosts}",
+            { Hosts.Count: > 0 } => $"the user {issued.Name}, and its server at {hosts}",
+            { Pkcs12: null } => $"the user {issued.Name}",
+            _ => $"the user {issued.Name} (in a browser: {issued.Name}.p12)",
+        };
+    }
 
     private static string GetDirectory(Session session) => Path.GetFullPath(session.Get(Folder) ?? HostFolder.TlsName);
 }

@@ -38,6 +38,8 @@ internal sealed class Endpoint(Uri address, HttpClient http) : IDisposable
 
     internal Load.LoadClient Load => new(_channel);
 
+    internal Report.ReportClient Report => new(_channel);
+
     public void Dispose() => _channel.Dispose();
 
     /// <summary>Records the result of an attempt, and returns whether it differs from the last one.</summary>

@@ -1,4 +1,3 @@
-using Google.Protobuf;
 using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
@@ -77,7 +76,7 @@ internal sealed class ClusterRecorder : IDisposable
     }
 
     /// <summary>Returns the samples, oldest first, and the events, newest first.</summary>
-    public (LoadSample[][] Samples, ClusterEvent[] Events) Read()
+    public (LoadSample[][] Samples, TimelineEntry[] Events) Read()
     {
         lock (_lock)
         {
@@ -87,18 +86,8 @@ internal sealed class ClusterRecorder : IDisposable
 
     public void Dispose() => _timer.Dispose();
 
-    private static LoadReport? ReportOf(MemberInfo member)
-    {
-        try
-        {
-            return member.IsUnreachable || member.Load.IsEmpty ? null : LoadReport.Parser.ParseFrom(member.Load.Span);
-        }
-        catch (InvalidProtocolBufferException)
-        {
-            // A peer's report must not stop this member. Its line has a gap instead.
-            return null;
-        }
-    }
+    private static LoadReport? ReportOf(MemberInfo member) =>
+        member.IsUnreachable ? null : HealthMonitor.ReadReport(member);
 
     private void Record()
     {
@@ -109,8 +98,8 @@ internal sealed class ClusterRecorder : IDisposable
 
         lock (_lock)
         {
-            var (status, view) = (_store.Status, _store.View);
-            _timeline.Observe(_time.GetUtcNow(), status, view.Alarms, view.Cluster.RestoreId);
+            var status = _store.Status;
+            _timeline.Observe(_time.GetUtcNow(), status);
             if (++_ticks % TicksPerSample != 0)
             {
                 return;

@@ -1,15 +1,20 @@
+using PaxosStore.Dashboard.Common;
+using PaxosStore.Formats;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Dashboard.Cluster;
 
 /// <summary>Something that happened to the cluster.</summary>
-/// <param name="At">When this member noticed it.</param>
+/// <param name="At">When it happened, or when this member noticed it.</param>
 /// <param name="Style">The CSS class of its severity.</param>
 /// <param name="Text">The description.</param>
-internal sealed record ClusterEvent(DateTimeOffset At, string Style, string Text);
+internal sealed record TimelineEntry(DateTimeOffset At, string Style, string Text);
 
-/// <summary>Turns successive observations of the cluster into events, and keeps the newest.</summary>
+/// <summary>
+/// Turns this member's observations of leaders, links, disks and backups into events, and keeps the newest. Membership
+/// changes, restores and alarms are part of the replicated state instead, and so survive a restart.
+/// </summary>
 internal sealed class ClusterTimeline
 {
     public const int MaxEvents = 100;
@@ -21,34 +26,57 @@ internal sealed class ClusterTimeline
     // The age of a peer's backup is extrapolated, so its time is not exactly the same in each observation.
     private static readonly TimeSpan BackupJitter = TimeSpan.FromSeconds(2);
 
-    private readonly List<ClusterEvent> _events = [];
+    private readonly List<TimelineEntry> _events = [];
     private Dictionary<ulong, DateTimeOffset> _backups = [];
     private Observation? _last;
 
     /// <summary>Gets the events, newest first.</summary>
-    public IReadOnlyList<ClusterEvent> Events => _events;
+    public IReadOnlyList<TimelineEntry> Events => _events;
 
-    public void Observe(DateTimeOffset now, StoreStatus status, IReadOnlyList<AlarmInfo> alarms, ulong restoreId)
+    /// <summary>Returns the observed and the replicated events, newest first.</summary>
+    public static TimelineEntry[] Merge(
+        IEnumerable<TimelineEntry> observed,
+        IEnumerable<ClusterEvent> replicated,
+        bool showsAuthors
+    ) =>
+        [
+            .. observed
+                .Concat(replicated.Reverse().Select(happened => Describe(happened, showsAuthors)))
+                .OrderByDescending(entry => entry.At),
+        ];
+
+    public void Observe(DateTimeOffset now, StoreStatus status)
     {
-        var next = new Observation(
-            status.LeaderId,
-            status.Members,
-            [.. alarms.Select(a => a.Kind).Distinct()],
-            restoreId
-        );
+        var next = new Observation(status.LeaderId, status.Members);
         if (_last is null)
         {
-            Add(new ClusterEvent(now, Good, $"{next.NameOf(status.MemberId)} started; its timeline begins here"));
+            Add(new TimelineEntry(now, Good, $"{next.NameOf(status.MemberId)} started"));
         }
 
         var healthy = status.Members.Select(member => member with { IsUnreachable = false, IsDiskFull = false });
-        foreach (var (style, text) in Compare(_last ?? new Observation(0, [.. healthy], [], restoreId), next))
+        foreach (var (style, text) in Compare(_last ?? new Observation(0, [.. healthy]), next))
         {
-            Add(new ClusterEvent(now, style, text));
+            Add(new TimelineEntry(now, style, text));
         }
 
         _last = next;
         ObserveBackups(now, status.Members);
+    }
+
+    private static TimelineEntry Describe(ClusterEvent happened, bool showsAuthor)
+    {
+        var (style, text) = happened.Kind switch
+        {
+            ClusterEventKind.MemberJoined => (Good, $"{happened.Subject} joined"),
+            ClusterEventKind.MemberRemoved => (Notable, $"{happened.Subject} was removed"),
+            ClusterEventKind.AlarmRaised => (Bad, $"The alarm {happened.Subject} was raised"),
+            ClusterEventKind.AlarmEnded => (Good, $"The alarm {happened.Subject} ended"),
+            ClusterEventKind.Restored => (Notable, "A restore replaced the data"),
+            ClusterEventKind.Switched => (Notable, "The cluster took etcd's place"),
+            _ => (Bad, "The cluster was retired"),
+        };
+        var author = showsAuthor && happened.Author is { } known ? $" ({Format.Author(known)})" : "";
+        return new TimelineEntry(Units.Time(happened.UnixMs), style, text + author);
     }
 
     private static IEnumerable<(string Style, string Text)> Compare(Observation last, Observation next)
@@ -57,11 +85,6 @@ internal sealed class ClusterTimeline
         {
             var name = ClusterReport.NameOf(member);
             var before = last.Members.FirstOrDefault(other => other.Id == member.Id);
-            if (before is null)
-            {
-                yield return (Good, $"{name} was added");
-            }
-
             if (member.IsUnreachable != (before?.IsUnreachable ?? false))
             {
                 yield return member.IsUnreachable ? (Bad, $"{name} became unreachable") : (Good, $"{name} is back");
@@ -75,31 +98,11 @@ internal sealed class ClusterTimeline
             }
         }
 
-        foreach (var gone in last.Members.ExceptBy(next.Members.Select(member => member.Id), member => member.Id))
-        {
-            yield return (Notable, $"{ClusterReport.NameOf(gone)} was removed");
-        }
-
         if (next.LeaderId != last.LeaderId)
         {
             yield return next.LeaderId == 0
                 ? (Bad, "The cluster lost its leader")
                 : (Notable, $"{next.NameOf(next.LeaderId)} became the leader");
-        }
-
-        foreach (var kind in next.Alarms.Except(last.Alarms))
-        {
-            yield return (Bad, $"The alarm {kind.ToString().ToUpperInvariant()} was raised");
-        }
-
-        foreach (var kind in last.Alarms.Except(next.Alarms))
-        {
-            yield return (Good, $"The alarm {kind.ToString().ToUpperInvariant()} ended");
-        }
-
-        if (next.RestoreId != last.RestoreId)
-        {
-            yield return (Notable, "A restore replaced the data");
         }
     }
 
@@ -116,14 +119,14 @@ internal sealed class ClusterTimeline
             backups[member.Id] = now - age;
             if (now - age - _backups.GetValueOrDefault(member.Id) > BackupJitter)
             {
-                Add(new ClusterEvent(now - age, Good, $"{ClusterReport.NameOf(member)} took a backup"));
+                Add(new TimelineEntry(now - age, Good, $"{ClusterReport.NameOf(member)} took a backup"));
             }
         }
 
         _backups = backups;
     }
 
-    private void Add(ClusterEvent happened)
+    private void Add(TimelineEntry happened)
     {
         _events.Insert(_events.Count(other => other.At > happened.At), happened);
         if (_events.Count > MaxEvents)
@@ -132,12 +135,7 @@ internal sealed class ClusterTimeline
         }
     }
 
-    private sealed record Observation(
-        ulong LeaderId,
-        IReadOnlyList<MemberInfo> Members,
-        AlarmKind[] Alarms,
-        ulong RestoreId
-    )
+    private sealed record Observation(ulong LeaderId, IReadOnlyList<MemberInfo> Members)
     {
         public string NameOf(ulong id) =>
             Members.FirstOrDefault(member => member.Id == id) is { } found ? ClusterReport.NameOf(found) : $"{id:x}";

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
-using System.Diagnostics.Metrics;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Components.Authorization;
 using Microsoft.AspNetCore.Components.Server;
@@ -40,10 +39,6 @@ internal static class DashboardApp
         services.AddSingleton<SignIns>();
         services.AddSingleton<CircuitLimit>();
         services.AddSingleton<RequestHandler>();
-        services.AddSingleton(provider => new CertificateMonitor(
-            server.GetRequiredService<IMeterFactory>(),
-            provider.GetRequiredService<TimeProvider>()
-        ));
         services.AddScoped(provider => Visitor.Of(provider.GetRequiredService<AuthenticationStateProvider>()));
         services.AddScoped<KeySource>();
         services.AddScoped<ZnodeSource>();
@@ -81,6 +76,7 @@ internal static class DashboardApp
             typeof(TimeProvider),
             typeof(IKvStore),
             typeof(GuardedStore),
+            typeof(HealthMonitor),
             typeof(IOptions<EtcdApiOptions>),
         ];
         foreach (var type in shared)

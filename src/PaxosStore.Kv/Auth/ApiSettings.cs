@@ -34,8 +34,34 @@ public sealed record ApiSettings(string ConsulRoot, bool ClosesConsul = false, b
     /// <summary>Returns whether a root is empty, or ends with a slash and so contains none of its siblings.</summary>
     public static bool IsValidRoot(string root) => root is "" or ({ Length: <= MaxRootLength } and [.., '/']);
 
+    /// <summary>See <see cref="AuthState.IsOpen"/>.</summary>
+    public bool IsOpen(ClientApi api, bool isEnabled) =>
+        !isEnabled
+        || (api == ClientApi.Consul && !ClosesConsul && ConsulRoot.Length > 0)
+        || (api == ClientApi.ZooKeeper && !ClosesZooKeeper);
+
     /// <summary>Returns the user key under which a key of the Consul API is stored.</summary>
     public byte[] UnderRoot(ReadOnlySpan<byte> consulKey) => [.. Encoding.UTF8.GetBytes(ConsulRoot), .. consulKey];
+
+    /// <summary>
+    /// Returns the settings for a restored state, with every API closed that these settings close. Returns null if the
+    /// restore would still open something: if it disables authentication, or gives an open Consul API other keys.
+    /// </summary>
+    /// <param name="isEnabled">Whether authentication is enabled before the restore.</param>
+    /// <param name="restored">The users and settings of the restored state.</param>
+    public ApiSettings? KeepClosed(bool isEnabled, AuthState restored)
+    {
+        ArgumentNullException.ThrowIfNull(restored);
+        var root = restored.Apis.ConsulRoot;
+        var stopsSharing = isEnabled && ConsulRoot.Length == 0 && root.Length > 0;
+        var kept = new ApiSettings(
+            root,
+            ClosesConsul || stopsSharing || restored.Apis.ClosesConsul,
+            ClosesZooKeeper || restored.Apis.ClosesZooKeeper
+        );
+        var opensOtherKeys = !kept.ClosesConsul && root.Length > 0 && root != ConsulRoot;
+        return isEnabled && (!restored.Enabled || opensOtherKeys) ? null : kept;
+    }
 
     internal static ApiSettings Read(ref ByteReader reader) => new(reader.Text(), reader.Flag(), reader.Flag());
 

@@ -116,10 +116,7 @@ public sealed class AuthState
     /// store, so no other API is closed while it is open. Without a root of its own, the Consul API reaches the same
     /// keys, so it closes at the same time.
     /// </summary>
-    public bool IsOpen(ClientApi api) =>
-        !Enabled
-        || (api == ClientApi.Consul && !Apis.ClosesConsul && Apis.ConsulRoot.Length > 0)
-        || (api == ClientApi.ZooKeeper && !Apis.ClosesZooKeeper);
+    public bool IsOpen(ClientApi api) => Apis.IsOpen(api, Enabled);
 
     /// <summary>Returns a token, or null if it does not exist or has expired.</summary>
     public AuthToken? Token(string id, TimeSpan logTime) =>

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
@@ -55,13 +56,15 @@ public enum ConsulVerb : byte
 /// <param name="Flags">An opaque client value that is stored with the key.</param>
 /// <param name="Index">The expected mod revision.</param>
 /// <param name="Session">The session for lock operations.</param>
+/// <param name="LockIndex">The lock index that a set or a check-and-set writes. Only a migration gives one.</param>
 public sealed record ConsulKvOp(
     ConsulVerb Verb,
     ReadOnlyMemory<byte> Key,
     ReadOnlyMemory<byte> Value = default,
     ulong Flags = 0,
     long Index = 0,
-    long Session = 0
+    long Session = 0,
+    long LockIndex = 0
 ) : ConsulOp(Verb)
 {
     internal override bool Puts => Verb <= ConsulVerb.Unlock;
@@ -82,11 +85,19 @@ public sealed record ConsulKvOp(
             reader.Bytes(),
             reader.Unsigned(),
             reader.Signed(),
+            reader.Signed(),
             reader.Signed()
         );
 
     internal override void Write(ByteWriter writer) =>
-        writer.Byte((byte)Verb).Bytes(Key.Span).Bytes(Value.Span).Unsigned(Flags).Signed(Index).Signed(Session);
+        writer
+            .Byte((byte)Verb)
+            .Bytes(Key.Span)
+            .Bytes(Value.Span)
+            .Unsigned(Flags)
+            .Signed(Index)
+            .Signed(Session)
+            .Signed(LockIndex);
 
     internal override bool MayWrite(CatalogEdit edit) => !Reads;
 
@@ -177,7 +188,7 @@ public sealed record ConsulKvOp(
             case ConsulVerb.Cas when Index != (current is null ? 0 : edit.Keys.Revisions(key).Mod):
                 return Failure(ConsulError.StaleIndex);
             case ConsulVerb.Set or ConsulVerb.Cas:
-                lockIndex = 0;
+                lockIndex = Math.Clamp(LockIndex, 0, RestoreOffer.MaxCounter);
                 break;
             case ConsulVerb.Lock when edit.Session(Session) is null:
                 return Failure(ConsulError.InvalidSession);

@@ -72,6 +72,7 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
             view.Reader.ChargeVisits(1);
             var isSelected =
                 (filter.Space is null || change.Space is null || filter.Space == change.Space)
+                && (change.Deleted > 0 || !filter.OnlyDeletes)
                 && (filter.Matches(change.Prefix) || change.Range.Contains(filter.Name.Span));
             if (isSelected && change.UnixMs >= sinceUnixMs && MayRead(change))
             {
@@ -341,7 +342,7 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
     /// <summary>Returns the name of a selected version that the caller may read; otherwise, null.</summary>
     private ReadOnlyMemory<byte>? Select(KeyVersion version, EntryFilter filter)
     {
-        if (filter.Space is { } space && space != version.Space)
+        if ((filter.Space is { } space && space != version.Space) || !filter.MatchesKind(version))
         {
             return null;
         }

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.History;
@@ -14,6 +15,20 @@ public sealed record EntryFilter(KeySpace? Space, ReadOnlyMemory<byte> Name, boo
 
     /// <summary>Gets the selected names as a range of user keys.</summary>
     public KeyRange Range => IsPrefix ? KeyRange.Prefix(Name) : KeyRange.SingleKey(Name);
+
+    /// <summary>Gets whether only deletions are selected.</summary>
+    public bool OnlyDeletes { get; init; }
+
+    /// <summary>Gets whether to omit heartbeats: writes that keep an entry's value, or its lease or session.</summary>
+    public bool OmitsHeartbeats { get; init; }
+
+    internal bool MatchesKind(KeyVersion version) =>
+        version.IsTombstone || (!OnlyDeletes && !(OmitsHeartbeats && IsHeartbeat(version)));
+
+    private static bool IsHeartbeat(KeyVersion version) =>
+        version.Previous is { IsTombstone: false } previous
+        && previous.Lease == version.Lease
+        && (version.Lease != 0 || previous.Value.Span.SequenceEqual(version.Value.Span));
 
     internal bool Matches(ReadOnlySpan<byte> name) =>
         IsPrefix ? name.StartsWith(Name.Span) : name.SequenceEqual(Name.Span);

@@ -71,8 +71,11 @@ public sealed record ClusterMetadata
     /// <summary>How far this store is in taking the place of another one.</summary>
     public MovePhase Move { get; internal init; }
 
-    /// <summary>Whether the store waits for the end of a move; see <see cref="MovePhase"/>.</summary>
-    public bool IsStandby => Move is MovePhase.Waiting or MovePhase.Copied;
+    /// <summary>Whether the store leaves the clients to another one; see <see cref="MovePhase"/>.</summary>
+    public bool IsStandby => Move is MovePhase.Waiting or MovePhase.Copied or MovePhase.Retired;
+
+    /// <summary>The newest membership changes, restores and alarms, oldest first.</summary>
+    public ImmutableArray<ClusterEvent> Timeline { get; internal init; } = [];
 
     /// <summary>The settings in effect.</summary>
     public ClusterSettings Settings { get; internal init; } = new() { FeatureLevel = FeatureLevel.Initial };
@@ -95,9 +98,8 @@ public sealed record ClusterMetadata
         && Published.IsEmpty
         && !IsFull
         && !AwaitsRevisionJump
-        && !HasImported;
-
-    private bool HasImported => RestoreId != 0 || IndexFloor != 0 || Move != MovePhase.None;
+        && Timeline.IsEmpty
+        && (RestoreId, IndexFloor, Move) is (0, 0, MovePhase.None);
 
     /// <summary>Returns the highest feature level that all <paramref name="members"/> understand.</summary>
     public int SupportedLevel(IEnumerable<ulong> members) => CommonLevel(members, member => member.SupportedLevel);
@@ -160,11 +162,12 @@ public sealed record ClusterMetadata
         return new ClusterMetadata
         {
             Incarnation = incarnation,
-            MovedFrom = reader.Remaining > 0 ? reader.Fixed64() : 0,
-            AwaitsRevisionJump = reader.Remaining > 0 && reader.Flag(),
-            RestoreId = reader.Remaining > 0 ? reader.Fixed64() : 0,
-            IndexFloor = reader.Remaining > 0 ? reader.Signed() : 0,
-            Move = reader.Remaining > 0 ? reader.Enum<MovePhase>() : MovePhase.None,
+            MovedFrom = reader.Fixed64(),
+            AwaitsRevisionJump = reader.Flag(),
+            RestoreId = reader.Fixed64(),
+            IndexFloor = reader.Signed(),
+            Move = reader.Enum<MovePhase>(),
+            Timeline = reader.List(ClusterEvent.Read),
             Settings = settings,
             RequiredFreeBytes = requiredFreeBytes,
             Published = published,
@@ -180,15 +183,8 @@ public sealed record ClusterMetadata
             member.Write(writer.Fixed64(id));
         }
 
-        if (MovedFrom != 0 || AwaitsRevisionJump || HasImported)
-        {
-            writer.Fixed64(MovedFrom).Flag(AwaitsRevisionJump);
-        }
-
-        if (HasImported)
-        {
-            writer.Fixed64(RestoreId).Signed(IndexFloor).Byte((byte)Move);
-        }
+        writer.Fixed64(MovedFrom).Flag(AwaitsRevisionJump).Fixed64(RestoreId).Signed(IndexFloor).Byte((byte)Move);
+        writer.List(Timeline, static (writer, happened) => happened.Write(writer));
     }
 
     private int CommonLevel(IEnumerable<ulong> members, Func<MemberSettings, int> level)

@@ -26,6 +26,7 @@ public sealed class KvView
         Cluster = state.Cluster;
         UsedBytes = state.Quota.UsedBytes;
         ChargedBytes = state.Quota.ChargedBytes;
+        MaxRestoreBytes = state.Quota.MaxRestoreBytes;
         Work = state.Work;
         _sum = store.Sum + store.Leases.Sum + state.Auth.Sum;
         Auth = state.Auth;
@@ -89,11 +90,8 @@ public sealed class KvView
     /// <summary>The part of <see cref="UsedBytes"/> that counts against the quota.</summary>
     public long ChargedBytes { get; }
 
-    /// <summary>The largest <see cref="RestoreOffer.ReservedBytes"/> that the quota has room for.</summary>
-    public long RestoreRoomBytes =>
-        Cluster.Settings.QuotaBytes > 0
-            ? Math.Max(0, Cluster.Settings.QuotaBytes - ChargedBytes + (Restore?.Offer.ReservedBytes ?? 0))
-            : long.MaxValue;
+    /// <summary>The largest <see cref="RestoreOffer.Bytes"/> that the store accepts.</summary>
+    public long MaxRestoreBytes { get; }
 
     /// <summary>
     /// A counter of applied work: one unit for each visited record and each 16 written bytes. Only the difference
@@ -136,6 +134,9 @@ public sealed class KvView
 
     /// <inheritdoc cref="KvState.Restore"/>
     internal StagedRestore? Restore { get; }
+
+    /// <summary>The memory of the state, and of the pieces and the state of an unfinished restore.</summary>
+    internal long MemoryBytes => UsedBytes + (Restore is { Offer: var offer } ? offer.Length + offer.StateBytes : 0);
 
     internal MvccReader Reader => _reader;
 

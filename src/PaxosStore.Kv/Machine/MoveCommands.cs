@@ -6,29 +6,43 @@ namespace PaxosStore.Kv.Machine;
 /// Puts an unused store on standby, or withdraws the copy of one that is on standby. After this command no
 /// <see cref="SwitchCommand"/> for an earlier copy succeeds, so the other store may take writes again.
 /// </summary>
-public sealed record StandbyCommand : KvCommand
+/// <param name="Retires">Whether the store retires instead, whatever it holds, so that its data can move away.</param>
+public sealed record StandbyCommand(bool Retires = false) : KvCommand
 {
     internal const byte Tag = 114;
 
     internal override bool RunsOnStandby => true;
 
-    internal override void Write(ByteWriter writer) => writer.Byte(Tag);
+    internal static StandbyCommand Read(ref ByteReader reader) => new(reader.Flag());
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Flag(Retires);
 
     internal override KvResult Apply(KvState state)
     {
         var isUnused = state.Store.DataBytes == 0 && state.Store.Leases.Table.IsEmpty;
-        if (!state.Cluster.IsStandby && !(state.Cluster.Move == MovePhase.None && isUnused))
+        var refusal = (Retires, state.Cluster.Move) switch
         {
-            return new RefusedResult(KvErrorCode.StoreInUse);
+            // A switch would later serve a copy that was never completed, or was withdrawn.
+            (true, MovePhase.Waiting or MovePhase.Copied) => KvErrorCode.Standby,
+            (true, _) or (false, MovePhase.Waiting or MovePhase.Copied) => KvErrorCode.None,
+            (false, MovePhase.None) when isUnused => KvErrorCode.None,
+            _ => KvErrorCode.StoreInUse,
+        };
+        if (refusal != KvErrorCode.None)
+        {
+            return new RefusedResult(refusal);
         }
 
         state.DropRestore();
-        state.Cluster = state.Cluster with { Move = MovePhase.Waiting };
+        state.Cluster = state.Cluster with { Move = Retires ? MovePhase.Retired : MovePhase.Waiting };
         return new DoneResult();
     }
 }
 
-/// <summary>Ends the standby, and restarts all leases. It is the last step of a move, and is idempotent.</summary>
+/// <summary>
+/// Makes the store serve in the place of another one, which has stopped. It ends a standby, and then restarts all
+/// leases. It is idempotent.
+/// </summary>
 /// <param name="RestoreId">The restore that brought the copy.</param>
 public sealed record SwitchCommand(ulong RestoreId) : KvCommand
 {
@@ -45,18 +59,20 @@ public sealed record SwitchCommand(ulong RestoreId) : KvCommand
 
     internal override KvResult Apply(KvState state)
     {
-        if (state.Cluster.RestoreId != RestoreId || state.Cluster.Move is MovePhase.None or MovePhase.Waiting)
+        var hasCopy =
+            state.Cluster.Move == MovePhase.None ? state.Store.DataBytes > 0 : state.Cluster.Move != MovePhase.Waiting;
+        if (state.Cluster.RestoreId != RestoreId || !hasCopy)
         {
             return new RefusedResult(KvErrorCode.RestoreNotFound);
         }
 
-        if (state.Cluster.Move == MovePhase.Copied)
+        if (state.Cluster.IsStandby)
         {
             state.Budget.Record(state.Store.Leases.Table.Count);
             state.Store.Leases.Restart(state.LogTime + LeaseGrace);
-            state.Cluster = state.Cluster with { Move = MovePhase.Switched };
         }
 
+        state.Cluster = state.Cluster with { Move = MovePhase.Switched };
         return new DoneResult();
     }
 }

@@ -31,7 +31,7 @@ internal readonly struct Quota(KvState state)
     private const long MinCacheBytes = 4 << 20;
     private const long MaxCacheBytes = 32 << 20;
 
-    /// <summary>The size of live keys, leases, users, roles, readable history and an unfinished restore.</summary>
+    /// <summary>The size of live keys, leases, users, roles and readable history.</summary>
     public long UsedBytes => LiveBytes + HistoryBytes;
 
     /// <summary>The size that counts against the quota. With automatic compaction, history does not.</summary>
@@ -49,6 +49,13 @@ internal readonly struct Quota(KvState state)
     /// <summary>The bytes that one command may write.</summary>
     public long WriteLimitBytes => GetWriteLimit(state.Cluster);
 
+    /// <summary>
+    /// The largest state that a restore may bring: whatever a store with this quota, or this store, can hold. It
+    /// arrives beside the quota, in the memory that each member reserves for a second copy of the state.
+    /// </summary>
+    public long MaxRestoreBytes =>
+        Limit + Math.Min(Math.Max(Math.Max(Limit / 8, 2 * MinReserveBytes), LiveBytes - Limit), long.MaxValue - Limit);
+
     /// <summary>Whether the store is within its quota plus a reserve of one sixteenth of the quota.</summary>
     public bool HasReserve => -FreeBytes <= Math.Max(Limit / 16, MinReserveBytes);
 
@@ -63,10 +70,7 @@ internal readonly struct Quota(KvState state)
     private bool CompactsAutomatically => state.Cluster.Settings.Retention.IsAutomatic;
 
     private long LiveBytes =>
-        state.Store.DataBytes
-        + ((long)state.Store.Leases.Table.Count * LeaseBytes)
-        + state.Auth.Bytes
-        + (state.Restore?.Offer.ReservedBytes ?? 0);
+        state.Store.DataBytes + ((long)state.Store.Leases.Table.Count * LeaseBytes) + state.Auth.Bytes;
 
     private long HistoryBytes => state.Store.SupersededBytes + state.Store.LastTombstoneBytes;
 

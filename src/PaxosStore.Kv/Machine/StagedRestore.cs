@@ -10,7 +10,16 @@ namespace PaxosStore.Kv.Machine;
 /// <param name="IsMove">
 /// Whether the state comes from a frozen store, and keeps its revisions and leases. See <see cref="MovePhase"/>.
 /// </param>
-public readonly record struct RestoreOffer(ulong Id, long Length, long StateBytes, bool IsMove)
+/// <param name="MayOpenAccess">
+/// Whether the state's access settings apply even if they open an API that is closed.
+/// </param>
+public readonly record struct RestoreOffer(
+    ulong Id,
+    long Length,
+    long StateBytes,
+    bool IsMove,
+    bool MayOpenAccess = false
+)
 {
     /// <summary>The longest list in a catalog record or a znode.</summary>
     internal const int MaxItems = 1 << 18;
@@ -20,15 +29,16 @@ public readonly record struct RestoreOffer(ulong Id, long Length, long StateByte
 
     private const long MaxBytes = 1L << 50;
 
-    /// <summary>The part of the quota that the restore takes until it ends: its pieces and their state.</summary>
-    public long ReservedBytes => Length + StateBytes;
+    /// <summary>The size that must not exceed <see cref="KvView.MaxRestoreBytes"/>.</summary>
+    public long Bytes => Math.Max(Length, StateBytes);
 
     internal bool IsValid => Id != 0 && Length is > 0 and <= MaxBytes && StateBytes is >= 0 and <= MaxBytes;
 
     internal static RestoreOffer Read(ref ByteReader reader) =>
-        new(reader.Fixed64(), reader.Signed(), reader.Signed(), reader.Flag());
+        new(reader.Fixed64(), reader.Signed(), reader.Signed(), reader.Flag(), reader.Flag());
 
-    internal ByteWriter Write(ByteWriter writer) => writer.Fixed64(Id).Signed(Length).Signed(StateBytes).Flag(IsMove);
+    internal ByteWriter Write(ByteWriter writer) =>
+        writer.Fixed64(Id).Signed(Length).Signed(StateBytes).Flag(IsMove).Flag(MayOpenAccess);
 }
 
 /// <summary>
@@ -74,8 +84,9 @@ internal interface IRestoreLoader : IDisposable
 }
 
 /// <summary>
-/// How far a store is in taking the place of another one. In the phases <see cref="Waiting"/> and <see cref="Copied"/>
-/// it is on <em>standby</em>: it refuses writes and linearizable reads of keys, and none of its leases expires.
+/// How far a store is in taking the place of another one. In the phases <see cref="Waiting"/>, <see cref="Copied"/>
+/// and <see cref="Retired"/> it is on <em>standby</em>: it refuses writes and linearizable reads of keys, and none of
+/// its leases expires.
 /// </summary>
 public enum MovePhase : byte
 {
@@ -88,6 +99,9 @@ public enum MovePhase : byte
     /// <summary>The store holds a copy of the other store, which is frozen.</summary>
     Copied = 2,
 
-    /// <summary>The other store has stopped, and this one serves in its place. This phase is final.</summary>
+    /// <summary>The other store has stopped, and this one serves in its place.</summary>
     Switched = 3,
+
+    /// <summary>The data has moved to another store, which may serve. Only a switch ends this phase.</summary>
+    Retired = 4,
 }

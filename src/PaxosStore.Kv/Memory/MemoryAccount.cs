@@ -44,6 +44,11 @@ public sealed class MemoryAccount
     /// <summary>The size of the data and its readable history.</summary>
     internal long StateBytes => Volatile.Read(ref _stateBytes);
 
+    /// <summary>
+    /// A restore into a full store also keeps its pieces. They take the room of the holders meanwhile.
+    /// </summary>
+    private long ExcessStateBytes => Math.Clamp(StateBytes - (2 * MaxQuotaBytes), 0, CapacityBytes / 3 * 2);
+
     private long UsableBytes => Math.Max(LimitBytes - WorkingBytes, LimitBytes / 4);
 
     /// <summary>Records the state after a batch. Only the apply thread calls it.</summary>
@@ -53,7 +58,11 @@ public sealed class MemoryAccount
     {
         Volatile.Write(ref _stateBytes, stateBytes);
         Volatile.Write(ref _discardedBytes, _discardedBytes + discardedBytes);
-        if (HeldBytes > CapacityBytes || _discardedBytes - _checkedAtBytes >= CheckIntervalBytes)
+        if (
+            HeldBytes > CapacityBytes
+            || ExcessStateBytes > 0
+            || _discardedBytes - _checkedAtBytes >= CheckIntervalBytes
+        )
         {
             _checkedAtBytes = _discardedBytes;
             MakeRoom(requester: null);
@@ -129,7 +138,7 @@ public sealed class MemoryAccount
         var discardedBytes = _holders.Select(holder => holder.DiscardedBytes).DefaultIfEmpty().Max();
         var retainedBytes = Math.Min(discardedBytes, _holders.Sum(holder => holder.RetainedBytes));
         var unusedQuotaBytes = Math.Max(0, MaxQuotaBytes - StateBytes);
-        Volatile.Write(ref _retainedBytes, Math.Max(0, retainedBytes - unusedQuotaBytes));
+        Volatile.Write(ref _retainedBytes, Math.Max(0, retainedBytes - unusedQuotaBytes) + ExcessStateBytes);
     }
 
     /// <summary>

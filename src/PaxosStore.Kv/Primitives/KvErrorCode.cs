@@ -175,8 +175,13 @@ public enum KvErrorCode
     /// <summary>Another store cannot move into this one, because this one has been used.</summary>
     StoreInUse = 112,
 
-    /// <summary>The store waits for the end of a move, and serves no clients yet.</summary>
+    /// <summary>The store waits for the end of a move, or was retired, and serves no clients.</summary>
     Standby = 113,
+
+    /// <summary>
+    /// The restore would open data to callers without credentials, and its sender has not allowed that.
+    /// </summary>
+    RestoreOpensAccess = 114,
 
     /// <summary>An entry has changed since the sender of a revert read it.</summary>
     EntryChanged = 120,

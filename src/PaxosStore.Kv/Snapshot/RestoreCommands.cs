@@ -11,12 +11,12 @@ public abstract record RestoreStepCommand : KvCommand
 {
     internal sealed override bool RunsOnStandby => true;
 
-    /// <summary>A restore reserves all its space when it begins, and each piece is measured against that.</summary>
+    /// <summary>A restore declares its size when it begins, and each piece is measured against that.</summary>
     internal sealed override QuotaRule QuotaRule => QuotaRule.Exempt;
 }
 
 /// <summary>
-/// Begins a restore and reserves its part of the quota. It replaces an unfinished restore, whose sender may have died.
+/// Begins a restore. It replaces an unfinished restore, whose sender may have died.
 /// </summary>
 public sealed record RestoreBeginCommand(RestoreOffer Offer) : RestoreStepCommand
 {
@@ -38,13 +38,18 @@ public sealed record RestoreBeginCommand(RestoreOffer Offer) : RestoreStepComman
             return new DoneResult();
         }
 
+        if (state.Cluster.Move == MovePhase.Retired)
+        {
+            return new RefusedResult(KvErrorCode.Standby);
+        }
+
         if (Offer.IsMove && state.Cluster.Move != MovePhase.Waiting)
         {
             return new RefusedResult(KvErrorCode.StoreInUse);
         }
 
         // A restore that is too large must not mark the store as full.
-        if (!state.Quota.Fits(Offer.ReservedBytes - (state.Restore?.Offer.ReservedBytes ?? 0)))
+        if (Offer.Bytes > state.Quota.MaxRestoreBytes)
         {
             return new RefusedResult(KvErrorCode.NoSpace);
         }
@@ -151,6 +156,16 @@ public sealed record RestoreCommitCommand(ulong Id) : RestoreStepCommand
         if (restore.Offer.IsMove && restored.Store.Revision < state.Store.Revision)
         {
             return new RefusedResult(KvErrorCode.StoreInUse);
+        }
+
+        if (!restore.Offer.MayOpenAccess)
+        {
+            if (state.Auth.Apis.KeepClosed(state.Auth.Enabled, restored.Auth) is not { } apis)
+            {
+                return new RefusedResult(KvErrorCode.RestoreOpensAccess);
+            }
+
+            restored.Auth = restored.Auth.With(apis);
         }
 
         state.ReplaceData(restored, restore.Offer);

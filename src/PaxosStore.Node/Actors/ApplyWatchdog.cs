@@ -45,8 +45,8 @@ internal sealed class ApplyFailedException(LogBatch batch, Exception cause)
                     ? "Raise the memory limit and start the member again."
                     : "If a newer version wrote it, run that version."
             )
-            + " Otherwise save the state before it with 'paxosctl log export FILE --data-dir "
-            + $"DIR --slot {batch.Slot - 1}' and give FILE to 'paxosctl snapshot restore'",
+            + " Otherwise save the state before it with 'paxosctl offline export FILE --data-dir "
+            + $"DIR --slot {batch.Slot - 1}' and give FILE to 'paxosctl offline restore'",
         cause
     )
 {

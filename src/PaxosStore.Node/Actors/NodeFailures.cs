@@ -20,7 +20,7 @@ internal static class NodeFailures
         new(
             $"the log or state of member {node.Self} ('{node.Settings.Name}') differs from that of the other members "
                 + $"at slot {slot}, so it stops. Keep {node.Settings.DataDirectory}: it may hold the only copy of "
-                + "acknowledged writes. Save them with 'paxosctl log export FILE --data-dir "
+                + "acknowledged writes. Save them with 'paxosctl offline export FILE --data-dir "
                 + $"{node.Settings.DataDirectory}', and compare them with the cluster's data. Then start the member on "
                 + "a new directory, where it replaces itself, and run 'paxosctl alarm disarm'"
         );

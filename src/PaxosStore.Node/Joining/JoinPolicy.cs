@@ -121,7 +121,8 @@ internal sealed record JoinPolicy
         {
             return (
                 JoinVerdict.Undecided,
-                $"'{Name}' has no leader (if a majority has lost its data, run 'paxosctl recover' on a survivor)"
+                $"'{Name}' has no leader (if a majority has lost its data, run 'paxosctl offline recover' on a "
+                    + "survivor)"
             );
         }
 

@@ -43,7 +43,7 @@ internal sealed record DirectoryIdentity(NodeIdentity Node, string Name, LogBase
     /// <summary>The version of the configuration with which the member entered its cluster.</summary>
     public long JoinedAt { get; init; }
 
-    /// <summary>Whether <c>paxosctl recover</c> created a new cluster from this member's data.</summary>
+    /// <summary>Whether <c>paxosctl offline recover</c> created a new cluster from this member's data.</summary>
     public bool Recovered { get; init; }
 
     /// <summary>Whether the journal is known to have a durable write.</summary>

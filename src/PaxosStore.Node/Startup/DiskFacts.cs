@@ -47,12 +47,12 @@ internal sealed record DiskFacts
     /// <summary>The part of the log that the newest usable snapshot replaces.</summary>
     public LogBase? Snapshot { get; init; }
 
-    /// <summary>The backup that <c>paxosctl snapshot restore</c> left, if it is usable.</summary>
+    /// <summary>The backup that <c>paxosctl offline restore</c> left, if it is usable.</summary>
     public BackupPosition? Backup { get; init; }
 
-    /// <summary>Why the files that <c>paxosctl snapshot restore</c> left are unusable.</summary>
+    /// <summary>Why the files that <c>paxosctl offline restore</c> left are unusable.</summary>
     public string? BackupError { get; init; }
 
-    /// <summary>Whether <c>paxosctl recover</c> asks for a new cluster.</summary>
+    /// <summary>Whether <c>paxosctl offline recover</c> asks for a new cluster.</summary>
     public bool RecoverRequested { get; init; }
 }

@@ -6,7 +6,7 @@ internal static class Refusals
     private const string Replace =
         "If the other members are a majority, move the directory away and start this member again: it replaces itself.";
 
-    private const string Restore = "restore a backup into an empty directory (paxosctl snapshot restore)";
+    private const string Restore = "restore a backup into an empty directory (paxosctl offline restore)";
     private const string ReplaceOrRestore = $"{Replace} Otherwise {Restore}";
 
     public static StartRefusal NoPeerToJoin { get; } =
@@ -48,8 +48,8 @@ internal static class Refusals
     public static StartRefusal IdentityLost(StartFlags flags) =>
         new(
             $"{flags.Directory} holds data, but its file 'identity' is missing or damaged. {Replace} "
-                + $"Otherwise make a new cluster from the data (paxosctl recover --data-dir {flags.Directory}), or "
-                + $"{Restore}"
+                + $"Otherwise make a new cluster from the data (paxosctl offline recover --data-dir "
+                + $"{flags.Directory}), or {Restore}"
         );
 
     public static StartRefusal JournalMissing(DirectoryIdentity identity) =>
@@ -69,7 +69,7 @@ internal static class Refusals
     public static StartRefusal Damaged(StartFlags flags, string damage) =>
         new(
             $"{flags.Directory} is damaged ({damage}), and no other member is known to have the lost data: {Restore}. "
-                + $"'paxosctl log export' creates a backup of the data before the damage. {Replace}"
+                + $"'paxosctl offline export' creates a backup of the data before the damage. {Replace}"
         );
 
     public static StartRefusal DatabaseInUse(StartFlags flags) =>
@@ -82,7 +82,7 @@ internal static class Refusals
     public static StartRefusal BackupUnusable(StartFlags flags, string error) =>
         new(
             $"the backup in {flags.Directory} can't be used ({error}): "
-                + "run 'paxosctl snapshot restore' again into an empty directory"
+                + "run 'paxosctl offline restore' again into an empty directory"
         );
 
     public static StartRefusal BackupInUsedDirectory(StartFlags flags) =>
@@ -94,7 +94,7 @@ internal static class Refusals
     public static StartRefusal CannotRecover(StartFlags flags, string why) =>
         new(
             $"{flags.Directory} can't become a new cluster, because {why}: delete recover.json there, and run "
-                + $"'paxosctl recover' on another member that survived, or {Restore}"
+                + $"'paxosctl offline recover' on another member that survived, or {Restore}"
         );
 
     public static StartRefusal NestedStore(StartFlags flags, string nested) =>
@@ -106,7 +106,7 @@ internal static class Refusals
     public static StartRefusal ForeignData(StartFlags flags, ForeignStore store) =>
         new(
             store == ForeignStore.Etcd
-                ? $"{flags.Directory} holds the data of etcd. Import it with 'paxosctl snapshot restore "
+                ? $"{flags.Directory} holds the data of etcd. Import it with 'paxosctl offline restore "
                     + $"{flags.Directory} --data-dir {flags.Directory}.paxosstore', then start with that --data-dir"
                 : $"{flags.Directory} holds the data of {store}, whose files PaxosStore can't read: start with "
                     + $"an empty --data-dir, then copy the data from the running {store}"

@@ -56,6 +56,8 @@ internal static class ServerApp
             common.AuthToken = options.Get(OptionTable.AuthToken);
             common.AuthTokenTtl = TimeSpan.FromSeconds(options.Get(OptionTable.AuthTokenTtl));
             common.SlowRequestTime = options.Get(OptionTable.SlowRequestTime);
+            common.MemberName = options.Node.Name;
+            common.TakeOverUrls = options.Get(OptionTable.TakeOverUrls);
             common.ServedApis =
             [
                 ClientApi.Etcd,
@@ -70,7 +72,6 @@ internal static class ServerApp
             api.MaxRequestBytes = options.MaxRequestBytes ?? api.MaxRequestBytes;
             api.WatchProgressInterval = options.Get(OptionTable.WatchProgressInterval);
         });
-        builder.Services.AddLoadReports();
         AddAuditLog(builder.Services, options);
         AddConsul(builder.Services, options);
         AddZooKeeper(builder.Services, options);
@@ -169,12 +170,16 @@ internal static class ServerApp
 
         foreach (var url in Cleartext(CrossChecks.GetHttp1Urls(options)))
         {
-            kestrel.Listen(Ports.Address(url), url.Port, port => port.Protocols = HttpProtocols.Http1);
+            kestrel.Listen(Ports.Address(url), url.Port, SharedPort.UseHttp1);
         }
 
         foreach (var url in CrossChecks.GetTlsUrls(options).Except(options.ZooKeeperUrls))
         {
-            kestrel.Listen(GetEndPoint(url), tls.Use);
+            kestrel.Listen(GetEndPoint(url), port =>
+            {
+                tls.Use(port);
+                port.UseRequestRepair();
+            });
         }
 
         foreach (var url in options.ZooKeeperUrls)

@@ -144,7 +144,7 @@ internal static class EtcdFlags
         Switch("force-new-cluster", "it is off") with
         {
             ErrorMessage =
-                "to create a single-member cluster from this data, stop the member and run: paxosctl recover "
+                "to create a single-member cluster from this data, stop the member and run: paxosctl offline recover "
                 + "--data-dir {data-dir}; then start the member without the flag",
         },
     ];

@@ -19,7 +19,8 @@ public class CheckProbeTests(CheckTarget target) : IClassFixture<CheckTarget>
     [InlineData("'HTTP':'http://localhost:$http/'", "passing .*Host=localhost:")]
     [InlineData("'HTTP':'http://0.0.0.0:$http/'", "passing")]
     [InlineData("'HTTP':'http://:$http/','Body':'abcdef','OutputMaxSize':2", "passing .*Output: ef$")]
-    [InlineData("'HTTP':'http://:$http?a=b'", "passing")]
+    [InlineData("'HTTP':'http://:$http?a=b'", @"passing .*Output: GET /\?a=b ")]
+    [InlineData(@"'HTTP':'http://:$http/a b\r\nX: y'", "(?s)passing .*Output: GET /a%20b%0D%0AX:%20y ")]
     [InlineData("'HTTP':'https://localhost:$tls/'", "critical (?!.*NameMismatch).*UntrustedRoot")]
     [InlineData("'HTTP':'https://[::1]:$tls/','TLSServerName':'a.test','TLSSkipVerify':true", "passing .*SNI=a.test;")]
     [InlineData("'HTTP':'http://localhost:$http/redirect?to=/','DisableRedirects':true", "critical .*302")]
@@ -106,6 +107,7 @@ public class CheckProbeTests(CheckTarget target) : IClassFixture<CheckTarget>
         string[] checks =
         [
             "'HTTP':'http://u:p%40@127.0.0.2:$http/'",
+            "'HTTP':'http://127.0.0.2:$http/a/../%7Eb?c=%7E#d'",
             "'HTTP':'http://u:p@127.0.0.2:$http/redirect?to=/','Method':'POST','Body':'b'",
             "'HTTP':'http://127.0.0.2:$http/','Method':'PUT','Body':'b','Header':{'Content-Type':['a/b']}",
             "'HTTP':'https://127.0.0.2:$tls/','TLSSkipVerify':true,'Header':{'Host':['h'],'User-Agent':['me']}",

@@ -7,6 +7,7 @@ using System.Text;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Testing;
@@ -103,11 +104,12 @@ public sealed class CheckTarget : IAsyncLifetime, IDisposable
                     )
                     .Select(header => $"{header.Key}={header.Value};")
                     .Order(StringComparer.Ordinal);
+                var target = http.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget;
                 var serverName = http.Features.Get<SslStream>()?.TargetHostName;
                 using (var body = new StreamReader(http.Request.Body))
                 {
                     await http.Response.WriteAsync(
-                        $"{http.Request.Method} {string.Concat(headers)} SNI={serverName}; "
+                        $"{http.Request.Method} {target} {string.Concat(headers)} SNI={serverName}; "
                             + $"{await body.ReadToEndAsync()}"
                     );
                 }

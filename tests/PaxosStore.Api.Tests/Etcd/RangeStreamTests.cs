@@ -94,7 +94,7 @@ public sealed class RangeStreamTests : IAsyncLifetime
         await AssertRejectedAsync(
             StatusCode.Unimplemented,
             "RangeStream does not support custom sort orders",
-            new RangeRequest { Key = Bytes("k"), SortTarget = RangeRequest.Types.SortTarget.Mod }
+            new RangeRequest { Key = Bytes("k"), SortOrder = RangeRequest.Types.SortOrder.Descend }
         );
         await AssertRejectedAsync(
             StatusCode.Unimplemented,
@@ -107,6 +107,25 @@ public sealed class RangeStreamTests : IAsyncLifetime
             "etcdserver: mvcc: required revision is a future revision",
             new RangeRequest { Key = Bytes("k"), Revision = 5000 }
         );
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(20)]
+    public async Task A_sort_target_without_an_order_gives_the_keys_of_Range(long limit)
+    {
+        await _api.Client.PutAsync("k000", "newest");
+        var request = new RangeRequest
+        {
+            Key = Bytes("k"),
+            RangeEnd = Bytes("l"),
+            Limit = limit,
+            SortTarget = RangeRequest.Types.SortTarget.Mod,
+        };
+
+        var chunks = await StreamAsync(request);
+
+        Assert.Equal((await _api.Client.Kv.RangeAsync(request)).Kvs, chunks.SelectMany(chunk => chunk.Kvs));
     }
 
     private Task AssertRejectedAsync(StatusCode code, string text, RangeRequest request) =>

@@ -58,7 +58,7 @@ public class AlertTests
             }
 
             others[0].Kill();
-            await FiringAsync("etcdMembersDown");
+            await FiringAsync("etcdMembersDown", "paxosstoreProblem");
 
             others[1].Kill();
             await Alerts.WaitFiringAsync(
@@ -67,7 +67,8 @@ public class AlertTests
                 Timeout,
                 "etcdInsufficientMembers",
                 "etcdMembersDown",
-                "etcdNoLeader"
+                "etcdNoLeader",
+                "paxosstoreProblem"
             );
 
             // One member reports lost members that Prometheus does not scrape.
@@ -76,13 +77,14 @@ public class AlertTests
                 () => Task.Delay(ScrapeInterval),
                 Timeout,
                 "etcdMembersDown",
-                "etcdNoLeader"
+                "etcdNoLeader",
+                "paxosstoreProblem"
             );
         });
     }
 
     [SkippableTheory]
-    [InlineData("16777216", "etcdDatabaseQuotaLowSpace")]
+    [InlineData("16777216", "etcdDatabaseQuotaLowSpace", "paxosstoreProblem")]
     [InlineData("-1")]
     public async Task The_low_space_alert_fires_until_history_is_compacted(string quota, params string[] alerts)
     {

@@ -40,6 +40,14 @@ public sealed class DoctorTests : IDisposable
             planted.Add(new("certificates", "--peer-cert-file of n2 expires in 5 days", "paxosctl tls renew"));
             await ExpectAsync([.. planted]);
 
+            // A client's certificate counts until the client has shown a new one.
+            await CtlAsync("tls", "issue", "app", "--days=3", "--dir", At("tls"));
+            string[] asApplication = ["member", "list", "--cert", At("tls/app.crt"), "--key", At("tls/app.key")];
+            await CtlAsync(asApplication);
+            await ExpectAsync([.. planted, new("certificates", "(CN=app at 127.0.0.1) expires in 3 days", "--all")]);
+            await CtlAsync("tls", "renew", "app", "--dir", At("tls"));
+            await CtlAsync(asApplication);
+
             // The link now leads to a path at which no directory can exist.
             Assert.Equal(
                 0,
@@ -49,7 +57,7 @@ public sealed class DoctorTests : IDisposable
             await ExpectAsync([.. planted]);
 
             Assert.Equal(0, (await RunAsync(["put", "large"], new string('x', 900_000))).ExitCode);
-            planted.Add(new("space", "of a quota of 1 MiB", "paxosctl compact"));
+            planted.Add(new("space", "of a quota of 1 MiB", "The largest parts are large ("));
             await ExpectAsync([.. planted]);
 
             var third = cluster.Nodes[2];
@@ -77,18 +85,67 @@ public sealed class DoctorTests : IDisposable
             );
             var refused = await RunAsync(["put", "more", "--timeout=50"], new string('x', 900_000));
             Assert.Contains("space exceeded", refused.Error, StringComparison.Ordinal);
-            planted.Add(new("quorum", "n3 has no leader", "peer ports"));
-            planted.Add(new("lag", "n3 is", "connection to the leader"));
-            planted.Add(new("alarms", "NOSPACE", "raise the quota"));
+            planted.RemoveAll(problem => problem.Check == "versions");
+            planted.Add(new("quorum", "n3 does not answer on its peer port", "the network"));
+            planted.Add(new("alarms", "NOSPACE", "raise --quota-backend-bytes"));
             await ExpectAsync([.. planted]);
 
             cluster.Nodes[1].Kill();
-            await ExpectAmongAsync(new Problem("quorum", "the cluster has no quorum", "paxosctl recover"));
+            await ExpectAmongAsync(new Problem("quorum", "the cluster has no quorum", "paxosctl offline recover"));
 
             // Without a quorum, an empty directory gets no place.
             Directory.Delete(cluster.Nodes[1].DataDirectory, recursive: true);
             cluster.Nodes[1].Start();
             await ExpectAmongAsync(new Problem("quorum", "n2 cannot vote yet", "waits for a place"));
+        });
+    }
+
+    [SkippableFact]
+    public async Task Doctor_names_the_member_that_is_not_ready()
+    {
+        Skip.If(Target.UnderTest.IsEtcd, "etcd has no health report");
+        using var network = new PeerNetwork(new FaultCounts());
+        await using var cluster = TestCluster.Prepare(new ClusterPlan("doctor-faults", 3) { Ports = network.NewPorts });
+        network.Serve(() => cluster.Nodes);
+        await cluster.RunAsync(async () =>
+        {
+            await cluster.StartAllAsync();
+            var leader = await cluster.LeaderAsync(Timeout);
+            var victim = cluster.Nodes[(leader + 1) % 3];
+            _environment["PAXOSCTL_ENDPOINTS"] = cluster.Nodes[leader].ClientUrl;
+
+            victim.Pause();
+            await ExpectFaultAsync();
+            victim.Resume();
+            await ExpectHealthAsync();
+
+            // A partition, and each half of it.
+            foreach (var (outgoing, incoming) in ((bool, bool)[])[(true, true), (true, false), (false, true)])
+            {
+                var stall = new LinkRule { Stalled = true };
+                using (network.Impose(stall, node => outgoing && node == victim, node => node != victim))
+                using (network.Impose(stall, node => node != victim, node => incoming && node == victim))
+                {
+                    await ExpectFaultAsync();
+                }
+
+                await ExpectHealthAsync();
+            }
+
+            async Task ExpectFaultAsync()
+            {
+                await ExpectAmongAsync(
+                    new Problem("quorum", $"member {victim.Name} ", ""),
+                    new Problem("quorum", "the cluster tolerates no further failure", "")
+                );
+                await Poll.UntilAsync("the member is not ready", async () => !await cluster.IsReadyAsync(victim));
+            }
+
+            async Task ExpectHealthAsync()
+            {
+                await WaitForReportAsync([], allowsOthers: false, ["--skip", "flush", "access", "backup"]);
+                await Poll.UntilAsync("the member is ready", () => cluster.IsReadyAsync(victim));
+            }
         });
     }
 

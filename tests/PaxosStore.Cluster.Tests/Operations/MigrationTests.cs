@@ -45,7 +45,7 @@ public sealed class MigrationTests
                 {
                     await RunAsync(
                         Target.ControlProgram(),
-                        "snapshot",
+                        "offline",
                         "restore",
                         toPaxos,
                         "--data-dir",
@@ -149,7 +149,7 @@ public sealed class MigrationTests
                 Programs.RunAsync(
                     Target.ControlProgram(),
                     [
-                        "snapshot",
+                        "offline",
                         "restore",
                         node.DataDirectory,
                         "--data-dir",

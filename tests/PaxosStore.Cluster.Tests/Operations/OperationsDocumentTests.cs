@@ -1,12 +1,16 @@
 using System.Text.Json;
+using PaxosStore.Cluster.Tests.Patroni;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Operations;
 
-/// <summary>Installs three hosts as docs/operate/install.md says, and runs all other procedures on them.</summary>
+/// <summary>
+/// Installs three hosts as docs/operate/install.md says, and runs all other procedures on them. Those for certificates,
+/// restores and migration run under Patroni, and each also with one step left out.
+/// </summary>
 [Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
-public class OperationsDocumentTests
+public partial class OperationsDocumentTests
 {
     private const int MaxInstallCommands = 15;
     private const string N1 = "10.0.0.1";
@@ -27,21 +31,33 @@ public class OperationsDocumentTests
     public async Task Every_procedure_works_on_the_documented_installation()
     {
         Skip.If(Target.UnderTest.IsEtcd, "the pages install PaxosStore");
-        foreach (var program in (string[])["openssl", "curl", "etcdctl"])
+        foreach (var program in (string[])["openssl", "curl", "etcdctl", $"{EtcdPrograms}/etcdutl"])
         {
             Programs.Require(program);
         }
 
-        await DocumentRunner.RunAsync(Pages, async runner =>
-        {
-            await InstallAsync(runner);
-            await UseCertificatesAsync(runner);
-            await ChangeMembersAsync(runner);
-            await MaintainAsync(runner);
-            await RestoreAsync(runner);
-            await LoseMajorityAsync(runner);
-            Assert.Empty(runner.Unused);
-        });
+        PatroniCluster.RequirePrograms();
+
+        // Both runs mostly wait, so they share the time.
+        var unused = await Task.WhenAll(
+            DocumentRunner.RunAsync(Pages, OperateAsync),
+            DocumentRunner.RunAsync(Pages, MigrateAsync)
+        );
+
+        Assert.Empty(unused[0].Intersect(unused[1]));
+    }
+
+    private static async Task OperateAsync(DocumentRunner runner)
+    {
+        await InstallAsync(runner);
+        await UseCertificatesAsync(runner);
+        await ChangeMembersAsync(runner);
+        await MaintainAsync(runner);
+        var patroni = await StartPatroniAsync(runner);
+        await RenewAsync(runner, patroni);
+        await RestoreAsync(runner, patroni);
+        await RestoreWithoutMajorityAsync(runner, patroni);
+        await LoseMajorityAsync(runner);
     }
 
     private static async Task InstallAsync(DocumentRunner runner)
@@ -74,7 +90,20 @@ public class OperationsDocumentTests
         await runner.FollowAsync("auth");
         await runner.FollowAsync("certificates");
         await AssertFailsAsync(runner, "paxosctl --cert tls/app.crt --key tls/app.key get first", "permission denied");
+    }
 
+    private static async Task<PatroniHosts> StartPatroniAsync(DocumentRunner runner)
+    {
+        await runner.ShellAsync("export PAXOSCTL_NEW_PASSWORD=patroni-secret");
+        await runner.FollowAsync("patroni-user");
+        await runner.ShellAsync("unset PAXOSCTL_NEW_PASSWORD; paxosctl tls renew patroni --days 5");
+        var patroni = new PatroniHosts(runner, N1, N3);
+        await patroni.StartAsync("tls", "patroni-secret");
+        return patroni;
+    }
+
+    private static async Task RenewAsync(DocumentRunner runner, PatroniHosts patroni)
+    {
         const string Served = $"""
             openssl s_client -connect {N1}:2379 -cert tls/root.crt -key tls/root.key </dev/null 2>/dev/null |
               openssl x509 -noout -serial
@@ -83,6 +112,13 @@ public class OperationsDocumentTests
         await runner.FollowAsync("renew");
         await Poll.UntilAsync("n1 serves the new certificate", async () => await runner.ShellAsync(Served) != before);
         await runner.FollowAsync("use");
+
+        // The operator has forgotten the application.
+        await AssertFailsAsync(runner, "paxosctl doctor", $"a client (CN=patroni at {N1}) expires in 5 days");
+        await patroni.CopyCertificatesAsync("tls");
+        await runner.ShellAsync("systemctl restart patroni", patroni.Replica);
+        await patroni.AssertFailsOverAsync();
+        await runner.ShellAsync("until paxosctl doctor --skip flush; do :; done");
     }
 
     private static async Task ChangeMembersAsync(DocumentRunner runner)
@@ -107,13 +143,34 @@ public class OperationsDocumentTests
         await AssertFailsAsync(runner, "paxosctl --user root:first-secret get first", "invalid user ID or password");
     }
 
-    private static async Task RestoreAsync(DocumentRunner runner)
+    private static async Task RestoreAsync(DocumentRunner runner, PatroniHosts patroni)
     {
         await runner.FollowAsync("backup");
         await runner.ShellAsync("paxosctl put later 2");
+
+        // The operator has not stopped the replica.
+        var (primary, replica) = (patroni.Primary, patroni.Replica);
+        await AssertFailsAsync(runner, "paxosctl restore today.snapshot", $"/service/demo/members/host-{replica}");
+
+        await runner.FollowAsync("stop-replicas", replica);
         await runner.FollowAsync("restore");
         await AssertRestoredAsync(runner, N2);
+        await runner.FollowAsync("start-replicas", replica);
+        await patroni.WaitForOnePrimaryAsync();
+        Assert.Equal(primary, patroni.Primary);
+        await patroni.AssertFailsOverAsync();
+        foreach (var host in Hosts)
+        {
+            await runner.ShellAsync(
+                """journalctl -u paxosstore | grep 'a restore replaced the data .* user="root"'""",
+                host
+            );
+        }
+    }
 
+    private static async Task RestoreWithoutMajorityAsync(DocumentRunner runner, PatroniHosts patroni)
+    {
+        await runner.FollowAsync("stop-replicas", patroni.Replica);
         await runner.ShellAsync($"paxosctl put later 2; destroy {N2}; boot {N2}");
         await runner.FollowAsync("reinstall");
         await runner.ShellAsync("[ ! -e /var/lib/paxosstore/data ]", N2);
@@ -126,6 +183,8 @@ public class OperationsDocumentTests
         }
 
         await AssertVotersAsync(runner, "n1", "n2", "n3");
+        await runner.FollowAsync("start-replicas", patroni.Replica);
+        await patroni.AssertFailsOverAsync();
     }
 
     private static async Task LoseMajorityAsync(DocumentRunner runner)
@@ -142,7 +201,10 @@ public class OperationsDocumentTests
     private static async Task AssertRestoredAsync(DocumentRunner runner, string host)
     {
         var keys = await runner.ShellAsync($"paxosctl --endpoints {host}:2379 get '' --prefix --keys-only");
-        Assert.Equal(["/app/greeting", "first"], keys.Split('\n'));
+        Assert.Equal(
+            ["/app/greeting", "first"],
+            keys.Split('\n').Where(key => !key.StartsWith("/service/", StringComparison.Ordinal))
+        );
         await AssertFailsAsync(runner, $"paxosctl --endpoints {host}:2379 get first --rev 4", "has been compacted");
     }
 

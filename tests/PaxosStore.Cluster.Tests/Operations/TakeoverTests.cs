@@ -12,7 +12,7 @@ namespace PaxosStore.Cluster.Tests.Operations;
 public sealed class TakeoverTests
 {
     [SkippableFact]
-    public async Task Clients_keep_their_address_across_a_migration_and_a_restart()
+    public async Task Clients_keep_their_address_across_a_migration_and_a_restart_until_the_cluster_retires()
     {
         await using var etcd = await RealEtcd.StartAsync(Programs.Require(Target.SystemEtcd.Executable), []);
         var key = ByteString.CopyFromUtf8("key");
@@ -40,18 +40,31 @@ public sealed class TakeoverTests
             await cluster.StartAllAsync();
             await AssertServesAsync(version: 2);
 
+            // A retired member leaves the port to etcd, also after a restart.
+            await CtlAsync("migrate", "back", Path.Combine(cluster.Directory, "back.db"), "--yes");
+            await Poll.UntilAsync("the member has released the port", async () => !await IsOpenAsync(freePort));
+            Assert.Equal(0, await member.StopAsync(TimeSpan.FromSeconds(30)));
+            member.Start();
+            await Poll.UntilAsync("the member has caught up", async () =>
+                (await RunAsync("status")).Output.Contains("retired", StringComparison.Ordinal)
+            );
+            Assert.Contains("standby", (await RunAsync("put", "key", "3")).Error, StringComparison.Ordinal);
+            Assert.False(await IsOpenAsync(freePort));
+
+            await CtlAsync("migrate", "switch", etcd.Endpoint, "--yes");
+            await AssertServesAsync(version: 3);
+
+            Task<ProgramResult> RunAsync(params string[] arguments) =>
+                Programs.RunAsync(Target.ControlProgram(), [.. arguments, $"--endpoints={member.ClientUrl}"]);
+
+            async Task CtlAsync(params string[] arguments)
+            {
+                var run = await RunAsync(arguments);
+                Assert.True(run.ExitCode == 0, run.ToString());
+            }
+
             Task<ProgramResult> MigrateAsync(string stop) =>
-                Programs.RunAsync(
-                    Target.ControlProgram(),
-                    [
-                        "migrate",
-                        "etcd",
-                        etcd.Endpoint,
-                        $"--endpoints={member.ClientUrl}",
-                        "--yes",
-                        $"--stop-command={stop}",
-                    ]
-                );
+                RunAsync("migrate", "etcd", etcd.Endpoint, "--yes", $"--stop-command={stop}");
         });
 
         async Task AssertServesAsync(long version)

@@ -41,14 +41,14 @@ public class TlsTests
             }
 
             await AssertClientsAreRefusedAsync(certificates, cluster.Nodes[0]);
-            var status = await Programs.RunAsync(
+            var members = await Programs.RunAsync(
                 Target.ControlProgram(),
-                ["status", "--endpoints", cluster.Nodes[0].ClientUrl, .. certificates.ClientArguments]
+                ["member", "list", "--endpoints", cluster.Nodes[0].ClientUrl, .. certificates.ClientArguments]
             );
             Assert.True(
-                status.ExitCode == 0
-                    && status.Output.Contains(new Uri(cluster.Nodes[0].ClientUrl).Authority, StringComparison.Ordinal),
-                status.ToString()
+                members.ExitCode == 0
+                    && members.Output.Contains(new Uri(cluster.Nodes[0].ClientUrl).Authority, StringComparison.Ordinal),
+                members.ToString()
             );
 
             // Skip etcd: the nodes share their certificate files, so running etcd members would also use the untrusted

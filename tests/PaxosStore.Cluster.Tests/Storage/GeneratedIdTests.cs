@@ -26,7 +26,7 @@ public sealed class GeneratedIdTests
                 Directory.Delete(node.Process.DataDirectory, recursive: true);
                 if (restores)
                 {
-                    await PaxosctlAsync("snapshot", "restore", backup, "--data-dir", node.Process.DataDirectory);
+                    await PaxosctlAsync("offline", "restore", backup, "--data-dir", node.Process.DataDirectory);
                 }
 
                 await node.Cluster.StartAllAsync();

@@ -1,5 +1,6 @@
 using Etcdserverpb;
 using Google.Protobuf;
+using Grpc.Core;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
@@ -58,10 +59,16 @@ public sealed class OnlineRestoreTests(ITestOutputHelper output)
         Assert.True(saved.ExitCode == 0, saved.ToString());
     }
 
+    private static bool IsClosedByRestore(Exception error) =>
+        error is RpcException { StatusCode: StatusCode.Unavailable };
+
     private static async Task<int> ReadStateAsync(NodeClient member)
     {
         var all = new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
-        var reply = await member.Kv.RangeAsync(all, deadline: NodeClient.Within(Limit));
+        var reply = await Poll.RetryAsync(
+            () => member.Kv.RangeAsync(all, deadline: NodeClient.Within(Limit)).ResponseAsync,
+            IsClosedByRestore
+        );
         Assert.Equal(Keys, reply.Count);
         return Assert.Single(reply.Kvs.Select(pair => pair.Value[^1]).Distinct());
     }
@@ -82,7 +89,7 @@ public sealed class OnlineRestoreTests(ITestOutputHelper output)
             .. cluster.Nodes.Where((_, i) => i != leader && !onlyThroughLeader),
         ];
         var restore = PaxosctlAsync(endpoints, "restore", FileOf(cluster, wanted), "--yes", "--no-save");
-        while (!restore.IsCompleted && await AppliedAsync() < killAt)
+        while (!restore.IsCompleted && await Poll.RetryAsync(AppliedAsync, IsClosedByRestore) < killAt)
         {
             // The status request paces this loop.
         }

@@ -38,7 +38,7 @@ public sealed class StoredFormatTests
 
                 Wipe(node);
                 var backup = Path.Combine(fixture, "backup.snapshot");
-                await PaxosctlAsync("snapshot", "restore", backup, "--data-dir", node.Process.DataDirectory);
+                await PaxosctlAsync("offline", "restore", backup, "--data-dir", node.Process.DataDirectory);
                 await AssertDataAsync(node, hasLeases: false);
             });
         }
@@ -60,7 +60,7 @@ public sealed class StoredFormatTests
             Wipe(node);
 
             var newest = backups.GetFiles("*.snapshot").Max(file => file.FullName)!;
-            await PaxosctlAsync("snapshot", "restore", newest, "--data-dir", node.Process.DataDirectory);
+            await PaxosctlAsync("offline", "restore", newest, "--data-dir", node.Process.DataDirectory);
             await AssertDataAsync(node, hasLeases: false);
 
             // The restored member rotates its own backups, and leaves those of its predecessor.

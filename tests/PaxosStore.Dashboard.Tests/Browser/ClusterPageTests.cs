@@ -23,8 +23,9 @@ public class ClusterPageTests(Chromium chromium)
         await page.SetViewportSizeAsync(1280, 1020);
         var verdict = page.Locator(".verdict");
         var third = page.Having(".members tr", "n3").Locator(".state");
-        await Expect(verdict).ToContainTextAsync("The cluster is healthy");
+        await Expect(verdict).ToContainTextAsync("The cluster works, but its setup is unsafe");
         await Expect(verdict).ToContainTextAsync("1 member may fail");
+        await Expect(page.Locator(".problem")).ToContainTextAsync(["Authentication is disabled"]);
         await Expect(page.Locator("#loading")).ToHaveCountAsync(0);
         await Expect(third).ToHaveCSSAsync("color", "rgb(21, 128, 61)");
         await Expect(page.Having(".tiles .card", "Last backup")).ToContainTextAsync("every 1 h");
@@ -68,13 +69,13 @@ public class ClusterPageTests(Chromium chromium)
         await Expect(page.Locator("#offline")).ToBeVisibleAsync();
         await cluster.Cluster.StartAllAsync();
         await Expect(page.Locator("#offline")).ToBeHiddenAsync();
-        await Expect(verdict).ToContainTextAsync("The cluster is healthy");
+        await Expect(verdict).ToContainTextAsync("The cluster works, but its setup is unsafe");
 
         await cluster.Grpc.Maintenance.AlarmAsync(
             new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace }
         );
         await Expect(verdict).ToContainTextAsync("The cluster refuses writes");
-        await Expect(page.Having(".problem", "NOSPACE")).ToContainTextAsync("paxosctl compact");
+        await Expect(page.Having(".problem", "NOSPACE")).ToContainTextAsync("paxosctl alarm disarm");
         await Expect(page.Locator(".timeline")).ToContainTextAsync("The alarm NOSPACE was raised");
         await page.CaptureAsync("dashboard-alarm");
     }

@@ -34,7 +34,7 @@ public class ApplyWatchdogTests
             ApplyFailedException.ApplyOrThrow(new KvStateMachine(), Batch)
         );
 
-        Assert.Matches(@"^slot 1 \(1 CompactCommand, 1 undecodable\).*log export .* --slot 0", failure.Message);
+        Assert.Matches(@"^slot 1 \(1 CompactCommand, 1 undecodable\).*offline export .* --slot 0", failure.Message);
     }
 
     [Fact]

@@ -170,7 +170,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         );
         Sys.ActorSelection(supervisor.Path / "learner").Tell(TestNode.MessageToSelf(_node, garbage));
         Assert.Contains(
-            "paxosctl log export",
+            "paxosctl offline export",
             await reason.WaitAsync(TimeSpan.FromSeconds(10)),
             StringComparison.Ordinal
         );

@@ -80,7 +80,7 @@ public sealed class JoinTests
         RunMembers(Voters("a", "b", "c", "d", "e"), "e", policy => policy with { Leader = null });
         var attempt = Attempt(First, "b", "c", "d", "e");
         Run(attempt);
-        Assert.Contains("paxosctl recover", attempt.Describe(_now), StringComparison.Ordinal);
+        Assert.Contains("paxosctl offline recover", attempt.Describe(_now), StringComparison.Ordinal);
 
         _peers.Clear();
         RunEmpty("b", "c", "d");

@@ -187,7 +187,7 @@ public sealed class DisasterScenarios
         Damage(fleet, "a", "k20");
         var reason = Assert.Throws<NodeStartupException>(() => fleet.Start("a", ["a"])).Message;
         Assert.Contains("is damaged", reason, StringComparison.Ordinal);
-        Assert.Contains("paxosctl snapshot restore", reason, StringComparison.Ordinal);
+        Assert.Contains("paxosctl offline restore", reason, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -215,7 +215,7 @@ public sealed class DisasterScenarios
         await fleet.StopAsync("a");
         DamageSnapshots(fleet, "a", newestOnly: false);
         var reason = Assert.Throws<NodeStartupException>(() => fleet.Start("a", ["a"])).Message;
-        Assert.Contains("paxosctl snapshot restore", reason, StringComparison.Ordinal);
+        Assert.Contains("paxosctl offline restore", reason, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -277,7 +277,7 @@ public sealed class DisasterScenarios
         await Assert.ThrowsAsync<KvException>(() => read);
         await Assert.ThrowsAsync<KvException>(() => write);
         Assert.Contains($"Keep {fleet.DirectoryOf("a")}", advice, StringComparison.Ordinal);
-        Assert.Contains("paxosctl log export", advice, StringComparison.Ordinal);
+        Assert.Contains("paxosctl offline export", advice, StringComparison.Ordinal);
         await fleet.StopAsync("a");
         var kept = OfflineLog.Read(fleet.DirectoryOf("a"), long.MaxValue).Replay(fleet.End).View;
         Assert.Equal("new", Commands.Text(kept.Range(Commands.Range("k"))));
@@ -358,7 +358,7 @@ public sealed class DisasterScenarios
         }
     }
 
-    /// <summary>Prepares a data directory as <c>paxosctl snapshot restore</c> does, and starts a node on it.</summary>
+    /// <summary>Prepares a data directory as <c>paxosctl offline restore</c> does, and starts a node on it.</summary>
     private static async Task RestoreAsync(Fleet fleet, string name, byte[] backup)
     {
         Directory.CreateDirectory(fleet.DirectoryOf(name));

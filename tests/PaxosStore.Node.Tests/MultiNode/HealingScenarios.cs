@@ -45,7 +45,7 @@ public sealed class HealingScenarios
 
         foreach (var name in Three[1..])
         {
-            await fleet.LogsAsync(name, "run 'paxosctl recover' on a survivor");
+            await fleet.LogsAsync(name, "run 'paxosctl offline recover' on a survivor");
             Assert.False(PaxosNode.HasMember(fleet.DirectoryOf(name)));
         }
 

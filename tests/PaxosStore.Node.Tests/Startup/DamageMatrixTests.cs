@@ -14,7 +14,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
 
     // Expected outcomes: the node serves, or its startup error contains one of the other strings.
     private const string Serves = "serves";
-    private const string Restore = "paxosctl snapshot restore";
+    private const string Restore = "paxosctl offline restore";
     private const string Replace = "it replaces itself";
     private const string Upgrade = "start the version that wrote it";
 
@@ -182,7 +182,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
             ("spare" or "lock" or "older snapshot", _) => Serves,
             (_, "newer") => Upgrade,
             ("newest snapshot", _) => Serves,
-            ("identity", not "foreign") => size == 1 ? "paxosctl recover" : Serves,
+            ("identity", not "foreign") => size == 1 ? "paxosctl offline recover" : Serves,
             (not "every snapshot", "foreign") => size == 1 ? Restore : Replace,
             _ => size == 1 ? Restore : Serves,
         };

@@ -59,19 +59,19 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         await _fleet.FillAsync("a", "k", 100);
         await _fleet.StopAsync("a");
         DiskDamage.Flip(DiskDamage.Segments(Home)[1]);
-        await RefusedAsync("paxosctl snapshot restore");
+        await RefusedAsync("paxosctl offline restore");
     }
 
     [Theory]
-    [InlineData("member/snap/db", "paxosctl snapshot restore {0} --data-dir")]
+    [InlineData("member/snap/db", "paxosctl offline restore {0} --data-dir")]
     [InlineData("n1/identity", "--data-dir {0}/n1")]
     [InlineData("default.etcd/member/snap/db", "--data-dir {0}/default.etcd")]
     [InlineData("snap/db", "the data of etcd")]
     [InlineData("raft/raft.db", "Consul")]
     [InlineData("version-2/log.1", "ZooKeeper")]
     [InlineData("journal.damaged-1/0000000000000001.log", "'identity' is missing")]
-    [InlineData("restore.snapshot", "'paxosctl snapshot restore' again")]
-    [InlineData("restore.json", "'paxosctl snapshot restore' again")]
+    [InlineData("restore.snapshot", "'paxosctl offline restore' again")]
+    [InlineData("restore.json", "'paxosctl offline restore' again")]
     [InlineData("recover.json", "on another member")]
     public async Task A_directory_with_existing_data_does_not_bootstrap_a_cluster(string file, string step)
     {
@@ -90,7 +90,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     {
         await StartAsync();
         await RestoreAsync(request);
-        await RefusedAsync("'paxosctl snapshot restore' again");
+        await RefusedAsync("'paxosctl offline restore' again");
     }
 
     [Fact]
@@ -324,7 +324,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     /// <summary>
-    /// Backs up the running node, then replaces its data directory as <c>paxosctl snapshot restore</c> does.
+    /// Backs up the running node, then replaces its data directory as <c>paxosctl offline restore</c> does.
     /// </summary>
     private async Task RestoreAsync(string request = """{"revisionBump":1000}""")
     {

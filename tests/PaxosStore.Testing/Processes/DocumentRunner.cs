@@ -37,13 +37,11 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
         )!;
     }
 
-    /// <summary>Gets the procedures that have not run.</summary>
-    public IReadOnlyCollection<string> Unused => _unused;
-
     /// <summary>
     /// Runs a scenario with the procedures of pages in docs. If it fails, the exception has the members' logs.
     /// </summary>
-    public static async Task RunAsync(string[] pages, Func<DocumentRunner, Task> scenario)
+    /// <returns>The procedures that have not run.</returns>
+    public static async Task<IReadOnlyCollection<string>> RunAsync(string[] pages, Func<DocumentRunner, Task> scenario)
     {
         Programs.Require(OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess, "root");
         foreach (var program in (string[])["systemctl", "unshare", "ip", "pgrep"])
@@ -69,6 +67,7 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
         }
 
         Programs.ThrowIfCodeIsMissing((await runner.ShellAsync("print_journals")).Split('\n'));
+        return runner._unused;
     }
 
     /// <summary>Returns the commands of a procedure.</summary>

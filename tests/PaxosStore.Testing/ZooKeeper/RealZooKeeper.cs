@@ -24,6 +24,9 @@ public sealed class RealZooKeeper : IAsyncDisposable
     /// <summary>Gets the port for clients, on loopback.</summary>
     public int Port { get; }
 
+    /// <summary>Gets the directory with the snapshots and logs.</summary>
+    public string DataDirectory => _folder;
+
     /// <summary>Skips or fails the test if the server is not installed.</summary>
     public static void Require()
     {

@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
+using Microsoft.Extensions.DependencyInjection;
 
 namespace PaxosStore.Api.Common;
 
@@ -54,8 +55,13 @@ public abstract class ClientTls
                 var protocol = connection.Features.Get<ITlsApplicationProtocolFeature>()?.ApplicationProtocol
                     ?? default;
                 var isHttp2 = protocol.Span.SequenceEqual(SslApplicationProtocol.Http2.Protocol.Span);
-                var isClosed = isHttp2 && connection.Features.Get<ConnectionAccount>()?.ChargeHttp2() == false;
-                return isClosed ? Task.CompletedTask : next(connection);
+                if (isHttp2 && connection.Features.Get<ConnectionAccount>()?.ChargeHttp2() == false)
+                {
+                    return Task.CompletedTask;
+                }
+
+                var callers = port.ApplicationServices.GetService<CallerCertificates>();
+                return callers is null ? next(connection) : callers.ServeAsync(connection, next);
             }
         );
     }

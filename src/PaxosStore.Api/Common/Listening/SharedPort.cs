@@ -35,7 +35,15 @@ public static class SharedPort
     {
         ArgumentNullException.ThrowIfNull(kestrel);
         kestrel.Listen(new SharedEndPoint(port, HttpProtocols.Http2), listen => listen.Protocols = HttpProtocols.Http2);
-        kestrel.Listen(new SharedEndPoint(port, HttpProtocols.Http1), listen => listen.Protocols = HttpProtocols.Http1);
+        kestrel.Listen(new SharedEndPoint(port, HttpProtocols.Http1), UseHttp1);
+    }
+
+    /// <summary>Dedicates a cleartext port to HTTP/1.</summary>
+    public static void UseHttp1(this ListenOptions port)
+    {
+        ArgumentNullException.ThrowIfNull(port);
+        port.Protocols = HttpProtocols.Http1;
+        port.UseRequestRepair();
     }
 }
 

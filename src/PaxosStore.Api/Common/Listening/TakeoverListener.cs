@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
@@ -18,7 +19,8 @@ public sealed class TakeoverEndPoint(EndPoint port) : EndPoint
 
 /// <summary>
 /// Binds a port once the store has <see cref="MovePhase.Switched"/> and the port is free. A free port alone is no
-/// reason: etcd may only be restarting, and its clients would find an empty or an outdated store.
+/// reason: etcd may only be restarting, and its clients would find an empty or an outdated store. The port is
+/// released when the store retires, so that etcd can return.
 /// </summary>
 internal sealed class TakeoverListener(
     TakeoverEndPoint endpoint,
@@ -29,13 +31,17 @@ internal sealed class TakeoverListener(
 ) : IConnectionListener
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan ReleaseInterval = TimeSpan.FromMilliseconds(200);
 
     private readonly CancellationTokenSource _unbound = new();
     private readonly Lock _gate = new();
+    private readonly ConcurrentQueue<IConnectionListener> _bound = new();
     private Task<IConnectionListener?>? _binding;
 
     /// <inheritdoc/>
     public EndPoint EndPoint => endpoint.Port;
+
+    private bool IsDue => store.HasState && store.View.Cluster.Move == MovePhase.Switched;
 
     private Task<IConnectionListener?> Binding
     {
@@ -49,8 +55,23 @@ internal sealed class TakeoverListener(
     }
 
     /// <inheritdoc/>
-    public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default) =>
-        await Binding.WaitAsync(cancellationToken) is { } port ? await port.AcceptAsync(cancellationToken) : null;
+    public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
+    {
+        while (await Binding.WaitAsync(cancellationToken) is { } port)
+        {
+            if (await port.AcceptAsync(cancellationToken) is { } connection)
+            {
+                return connection;
+            }
+
+            lock (_gate)
+            {
+                _binding = null;
+            }
+        }
+
+        return null;
+    }
 
     /// <inheritdoc/>
     public async ValueTask UnbindAsync(CancellationToken cancellationToken = default)
@@ -66,7 +87,8 @@ internal sealed class TakeoverListener(
     public async ValueTask DisposeAsync()
     {
         await _unbound.CancelAsync();
-        if (await Binding is { } port)
+        await Binding;
+        while (_bound.TryDequeue(out var port))
         {
             await port.DisposeAsync();
         }
@@ -74,18 +96,39 @@ internal sealed class TakeoverListener(
         _unbound.Dispose();
     }
 
+    private async Task ReleaseWhenRetiredAsync(IConnectionListener port)
+    {
+        while (!_unbound.IsCancellationRequested)
+        {
+            if (!IsDue)
+            {
+                await port.UnbindAsync();
+                logger.TakeoverEnded(EndPoint);
+                return;
+            }
+
+            await Task.Delay(ReleaseInterval, time);
+        }
+    }
+
     private async Task<IConnectionListener?> BindWhenDueAsync()
     {
-        logger.TakeoverWaits(EndPoint);
+        if (_bound.IsEmpty)
+        {
+            logger.TakeoverWaits(EndPoint);
+        }
+
         var hasWarned = false;
         while (!_unbound.IsCancellationRequested)
         {
             try
             {
-                if (store.HasState && store.View.Cluster.Move == MovePhase.Switched)
+                if (IsDue)
                 {
                     var port = await ports.BindAsync(EndPoint);
                     logger.TookOver(EndPoint);
+                    _bound.Enqueue(port);
+                    _ = ReleaseWhenRetiredAsync(port);
                     return port;
                 }
             }

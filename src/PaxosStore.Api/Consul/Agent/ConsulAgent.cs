@@ -28,7 +28,8 @@ public static class ConsulAgent
             {
                 kestrel.AddServerHeader = false;
                 kestrel.Limits.MaxRequestBodySize = MaxBodyBytes;
-                kestrel.Listen(options.HttpEndPoint);
+                kestrel.Limits.MaxRequestLineSize = ServerLimits.MaxRequestLineBytes;
+                kestrel.Listen(options.HttpEndPoint, SharedPort.UseHttp1);
             });
 
         // YARP warns of each abandoned blocking query. The agent reports failed servers itself.

@@ -27,7 +27,7 @@ internal sealed partial class HttpProbe(ProbeConnector connector, CheckDefinitio
         // Follow redirects manually. The handler would drop the credentials and refuse redirects from HTTPS to HTTP.
         for (var sent = 0; sent < MaxRequests; sent++)
         {
-            using var request = CreateRequest(url, keepsMethod);
+            using var request = CreateRequest(sent == 0 ? GetUrlAsWritten() : url, keepsMethod);
             request.Headers.Referrer ??= referrer;
             using var response = await client.SendAsync(request, cancellation);
             var code = (int)response.StatusCode;
@@ -45,6 +45,17 @@ internal sealed partial class HttpProbe(ProbeConnector connector, CheckDefinitio
         }
 
         return new ProbeResult(CheckStatus.Critical, $"stopped after {MaxRequests} redirects");
+    }
+
+    /// <summary>Keeps the dot segments and escapes that <see cref="Uri"/> would rewrite.</summary>
+    private Uri GetUrlAsWritten()
+    {
+        var target = Target().Match(definition.HTTP.Trim()).Groups["target"].Value;
+        var escaped = UnsafeCharacters().Replace(target, match => Uri.EscapeDataString(match.Value));
+        return new Uri(
+            _url.GetLeftPart(UriPartial.Authority) + (escaped.StartsWith('/') ? escaped : "/" + escaped),
+            new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true }
+        );
     }
 
     private HttpRequestMessage CreateRequest(Uri url, bool keepsMethod)
@@ -134,4 +145,11 @@ internal sealed partial class HttpProbe(ProbeConnector connector, CheckDefinitio
 
     [GeneratedRegex(@"(?<=^https?://)(?=:\d+([/?#]|$))")]
     private static partial Regex EmptyHost();
+
+    [GeneratedRegex("^[^/]*//[^/?#]*(?<target>[^#]*)")]
+    private static partial Regex Target();
+
+    // None of these may reach the request line: a space or a line break would end it.
+    [GeneratedRegex("[^!-~]+")]
+    private static partial Regex UnsafeCharacters();
 }

@@ -39,7 +39,7 @@ internal sealed class AgentServiceEndpoint(ConsulStore store, ClientNodes nodes)
             }
         }
 
-        call.SetHeader("X-Consul-ContentHash", service.ContentHash);
+        call.SetHeader("X-Consul-Contenthash", service.ContentHash);
         await call.WriteJsonAsync(service);
     }
 

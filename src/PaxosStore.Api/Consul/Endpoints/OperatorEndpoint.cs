@@ -1,16 +1,20 @@
+using System.Collections.Immutable;
 using Microsoft.AspNetCore.Http;
 using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Endpoints;
 
 /// <summary><c>/v1/status/</c> and <c>/v1/operator/</c>: the leader, the members and their health.</summary>
-internal sealed class OperatorEndpoint(ConsulStore store) : IConsulEndpoint
+internal sealed class OperatorEndpoint(ConsulStore store, ConsulOptions options) : IConsulEndpoint
 {
+    private const int MaxImportedKeys = 128;
+
     public IEnumerable<ConsulRoute> Routes =>
         [
             new("GET", "/v1/status/leader", GetLeaderAsync),
@@ -18,6 +22,7 @@ internal sealed class OperatorEndpoint(ConsulStore store) : IConsulEndpoint
             new("GET", "/v1/operator/raft/configuration", GetConfigurationAsync),
             new("GET", "/v1/operator/autopilot/health", GetHealthAsync),
             new("PUT", "/v1/operator/index", RaiseIndexAsync),
+            new("PUT", "/v1/operator/keys", ImportKeysAsync),
         ];
 
     /// <summary>Agents choose a server by this route, so a member that is still catching up names no leader.</summary>
@@ -65,6 +70,43 @@ internal sealed class OperatorEndpoint(ConsulStore store) : IConsulEndpoint
     {
         var index = call.Number("above") ?? throw ConsulException.BadRequest("Invalid value for ?above");
         await store.ExecuteAsync(call, new RaiseIndexCommand(long.CreateSaturating(index)));
+        await call.WriteJsonAsync(true);
+    }
+
+    /// <summary>
+    /// Not one of Consul's routes: <c>paxosctl migrate</c> writes keys with their lock index. Each gets a revision of
+    /// its own, so that they keep their order of creation.
+    /// </summary>
+    private async Task ImportKeysAsync(ConsulCall call)
+    {
+        var (view, caller) = await store.ReadAsync(call, ReadConsistency.Linearizable);
+        GuardedStore.ThrowIfError(view.Auth.CheckAdmin(caller));
+
+        // A value near the limit exceeds it in base64.
+        await call.ReadBodyAsync(2 * options.MaxRequestBytes);
+        var keys = await call.ReadJsonAsync<ImportedKey[]>();
+        if (keys.Length > MaxImportedKeys || Array.Exists(keys, key => key is not { Key: [not '/', ..] }))
+        {
+            throw ConsulException.BadRequest($"Send at most {MaxImportedKeys} keys, whose names begin with no slash");
+        }
+
+        if (Array.Find(keys, key => key.Value.Length > options.MaxRequestBytes) is { } large)
+        {
+            throw ConsulException.TooLarge($"The value of {large.Key} is too large; raise --max-request-bytes");
+        }
+
+        ImmutableArray<KvCommand> rest = [.. keys.Select(key => new ConsulTxnCommand([key.ToOp()]))];
+        while (!rest.IsEmpty)
+        {
+            var results = ((SequenceResult)await store.ExecuteAsync(call, new SequenceCommand(rest))).Results;
+            if (results.Any(result => result.OrThrow(store.View) is not ConsulTxnResult { Failures.IsEmpty: true }))
+            {
+                throw ConsulException.Forbidden(ConsulException.Denied);
+            }
+
+            rest = rest[results.Length..];
+        }
+
         await call.WriteJsonAsync(true);
     }
 

@@ -36,6 +36,7 @@ internal sealed class SnapshotRestoreEndpoint(ConsulStore store) : IConsulEndpoi
         }
 
         await AuthorizeAsync(call);
+        call.SpareConnection();
         await store.ExecuteAsync(call, new RestoreCommitCommand(image.Offer.Id));
         await call.WriteEmptyAsync();
     }
@@ -52,6 +53,14 @@ internal sealed class SnapshotRestoreEndpoint(ConsulStore store) : IConsulEndpoi
                 "Permission denied: a restore replaces the data of the other APIs too. Extract "
                     + $"{SnapshotEndpoint.StateFile} and run 'paxosctl restore', or enable authentication and sign "
                     + "in as root"
+            );
+        }
+
+        if (restored is not null && view.Auth.Apis.KeepClosed(view.Auth.Enabled, restored.Auth) is null)
+        {
+            throw ConsulException.Forbidden(
+                "Permission denied: the snapshot would open data to callers without credentials. Extract "
+                    + $"{SnapshotEndpoint.StateFile} and run 'paxosctl restore --allow-open-access'"
             );
         }
 

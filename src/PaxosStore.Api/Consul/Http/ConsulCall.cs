@@ -203,6 +203,9 @@ internal sealed partial class ConsulCall
         return isEmpty ? null : RequestDecoder.Decode(json, ConsulJson.Contract<T>(), errorPrefix);
     }
 
+    /// <inheritdoc cref="RestoreMonitor.Connection.Spare"/>
+    internal void SpareConnection() => _http.Features.Get<RestoreMonitor.Connection>()?.Spare();
+
     private string Authorization(string prefix)
     {
         var header = Headers.Authorization.ToString();

@@ -50,6 +50,7 @@ namespace PaxosStore.Api.Consul.Model;
 [JsonSerializable(typeof(TokenInfo[]))]
 [JsonSerializable(typeof(TxnOperation[]))]
 [JsonSerializable(typeof(TxnReply))]
+[JsonSerializable(typeof(ImportedKey[]))]
 [JsonSerializable(typeof(UserEvent[]))]
 internal sealed partial class ConsulJsonContext : JsonSerializerContext;
 

@@ -194,8 +194,8 @@ internal sealed class ConsulStore(
     internal void SetLeaderHeaders(ConsulCall call, ReadConsistency consistency)
     {
         var status = store.Status;
-        call.SetHeader("X-Consul-KnownLeader", status.LeaderId != 0 ? "true" : "false");
-        call.SetHeader("X-Consul-LastContact", $"{(long)GetStaleness(status, consistency).TotalMilliseconds}");
+        call.SetHeader("X-Consul-Knownleader", status.LeaderId != 0 ? "true" : "false");
+        call.SetHeader("X-Consul-Lastcontact", $"{(long)GetStaleness(status, consistency).TotalMilliseconds}");
     }
 
     /// <summary>

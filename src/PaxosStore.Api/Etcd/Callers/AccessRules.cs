@@ -74,6 +74,8 @@ internal static class AccessRules
             .. Service("paxosstorepb.Restore", AccessRule.Root, "Summary", "Step"),
             .. Service("paxosstorepb.History", AccessRule.ByContent, "Changes", "Versions", "List", "Revert"),
             .. Service("paxosstorepb.Load", AccessRule.LocalRoot, "Top"),
+            // A request without names passes no rule; see CallInterceptor.
+            .. Service("paxosstorepb.Report", AccessRule.LocalRoot, "Health"),
             .. Service("v3lockpb.Lock", AccessRule.ByContent, "Lock", "Unlock"),
             .. Service(
                 "v3electionpb.Election",

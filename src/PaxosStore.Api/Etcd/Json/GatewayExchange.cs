@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using System.Text.Unicode;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Connections.Features;
@@ -17,6 +18,9 @@ internal sealed class GatewayExchange(
     int maxMessageBytes
 )
 {
+    // Eight hexadecimal digits and the end of the line.
+    private const int ChunkHeadBytes = 10;
+
     // A message near the size limit is less than twice as large in JSON as in protobuf.
     private readonly JsonValueSplitter _values = new(input, 2L * maxMessageBytes);
 
@@ -24,6 +28,7 @@ internal sealed class GatewayExchange(
     private readonly ReplyBuffer _reply = new(RequestAccount.Current);
 
     private bool _isBroken;
+    private bool _writesChunks;
 
     internal GatewayCall Call { get; } = call;
 
@@ -109,6 +114,23 @@ internal sealed class GatewayExchange(
 
         // Without this header, nginx holds back the events of a watch.
         http.Response.Headers["X-Accel-Buffering"] = "no";
+
+        // Clients such as etcd3gw parse each chunk as one message. With this header, Kestrel leaves the framing to us.
+        _writesChunks = HttpProtocol.IsHttp11(http.Request.Protocol);
+        if (_writesChunks)
+        {
+            http.Response.Headers.TransferEncoding = "chunked";
+        }
+    }
+
+    /// <summary>Ends the body of a stream whose messages have all been sent.</summary>
+    internal async Task FinishAsync()
+    {
+        if (_writesChunks)
+        {
+            output.Write("0\r\n\r\n"u8);
+            await output.FlushAsync(Call.CancellationToken);
+        }
     }
 
     /// <summary>Gets whether the response stream has started.</summary>
@@ -120,9 +142,11 @@ internal sealed class GatewayExchange(
         Begin();
         Buffer(reply, (to, reply) =>
         {
+            var start = BeginMessage(to);
             to.Write("{\"result\":"u8);
             write(to, reply);
-            to.Write("}\n"u8);
+            to.Write("}"u8);
+            EndMessage(to, start);
         });
     }
 
@@ -135,9 +159,11 @@ internal sealed class GatewayExchange(
             await FlushAsync(Call.CancellationToken);
         }
 
-        GatewayErrors.WriteStream(output, status);
-        output.Write("\n"u8);
-        await FlushAsync(Call.CancellationToken);
+        var error = new ReplyBuffer(account: null);
+        var start = BeginMessage(error);
+        GatewayErrors.WriteStream(error, status);
+        EndMessage(error, start);
+        await error.SendAsync(output, Call.CancellationToken);
     }
 
     /// <summary>
@@ -168,8 +194,26 @@ internal sealed class GatewayExchange(
         }
     }
 
+    /// <summary>Reserves the head of a message's chunk, whose size is known only at its end.</summary>
+    private (Memory<byte> Head, long Offset) BeginMessage(ReplyBuffer to)
+    {
+        var head = _writesChunks ? to.GetMemory(ChunkHeadBytes)[..ChunkHeadBytes] : default;
+        to.Advance(head.Length);
+        return (head, to.Length);
+    }
+
+    private void EndMessage(ReplyBuffer to, (Memory<byte> Head, long Offset) start)
+    {
+        to.Write("\n"u8);
+        if (_writesChunks)
+        {
+            Utf8.TryWrite(start.Head.Span, $"{to.Length - start.Offset:x8}\r\n", out _);
+            to.Write("\r\n"u8);
+        }
+    }
+
     /// <summary>A failure discards the earlier unsent replies too, because the call ends with it.</summary>
-    private void Buffer<TReply>(TReply reply, Action<IBufferWriter<byte>, TReply> write)
+    private void Buffer<TReply>(TReply reply, Action<ReplyBuffer, TReply> write)
     {
         try
         {

@@ -179,6 +179,8 @@ internal sealed class GatewayMethods : ServiceBinderBase
         {
             await exchange.FailAsync(e.Status);
         }
+
+        await exchange.FinishAsync();
     }
 
     /// <summary>

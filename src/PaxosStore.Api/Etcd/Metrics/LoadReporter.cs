@@ -1,4 +1,3 @@
-using System.Diagnostics.Metrics;
 using Google.Protobuf;
 using Microsoft.Extensions.Hosting;
 using PaxosStore.Api.Etcd.Services;
@@ -7,22 +6,22 @@ using Paxosstorepb;
 
 namespace PaxosStore.Api.Etcd.Metrics;
 
-/// <summary>Summarizes this member's load for its peers, so that each dashboard can show the whole cluster.</summary>
-internal sealed class LoadReporter(IKvStore store, RequestMonitor monitor, IMeterFactory meters, TimeProvider time)
-    : BackgroundService
+/// <summary>Summarizes this member's load and health for its peers, so that each can show the whole cluster.</summary>
+internal sealed class LoadReporter(
+    IKvStore store,
+    RequestMonitor monitor,
+    HealthMonitor health,
+    SelfObserver self,
+    TimeProvider time
+) : BackgroundService
 {
     private const int MaxClients = 8;
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
-    private long _flushes;
-    private long _flushMicroseconds;
+    private (long Count, double Seconds) _reportedFlushes;
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        using var listener = new MeterListener { InstrumentPublished = Subscribe };
-        listener.SetMeasurementEventCallback<double>((_, seconds, _, _) => OnFlush(seconds));
-        listener.Start();
-
         using var timer = new PeriodicTimer(Interval, time);
         using var stop = stoppingToken.Register(timer.Dispose);
         while (await timer.WaitForNextTickAsync(CancellationToken.None))
@@ -46,31 +45,20 @@ internal sealed class LoadReporter(IKvStore store, RequestMonitor monitor, IMete
         {
             Top = LoadService.ToWire(duration, busiest),
             RequestsPerSecond = total.Requests / duration.TotalSeconds,
+            Self = health.Sample(),
         };
         if (total.Timed > 0)
         {
             report.RequestMs = total.Time.TotalMilliseconds / total.Timed;
         }
 
-        if (Interlocked.Exchange(ref _flushes, 0) is > 0 and var flushes)
+        var flushes = self.FlushTotals;
+        if (flushes.Count - _reportedFlushes.Count is > 0 and var count)
         {
-            report.FlushMs = Interlocked.Exchange(ref _flushMicroseconds, 0) / 1e3 / flushes;
+            report.FlushMs = (flushes.Seconds - _reportedFlushes.Seconds) * 1e3 / count;
         }
 
+        _reportedFlushes = flushes;
         return report;
-    }
-
-    private void Subscribe(Instrument instrument, MeterListener listener)
-    {
-        if (instrument.Name == "etcd_disk_wal_fsync_duration_seconds" && instrument.Meter.Scope == meters)
-        {
-            listener.EnableMeasurementEvents(instrument);
-        }
-    }
-
-    private void OnFlush(double seconds)
-    {
-        Interlocked.Add(ref _flushMicroseconds, (long)(seconds * 1e6));
-        Interlocked.Increment(ref _flushes);
     }
 }

@@ -23,7 +23,11 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options, TimeProvi
     public override async Task<ChangesReply> Changes(ChangesRequest request, ServerCallContext context)
     {
         var (view, reader) = await ReadAsync(context, demanded: null);
-        var filter = new EntryFilter(Space: null, request.Prefix.Memory);
+        var filter = new EntryFilter(Space: null, request.Prefix.Memory)
+        {
+            OnlyDeletes = request.OnlyDeletes,
+            OmitsHeartbeats = request.OmitsHeartbeats,
+        };
         var since = request.SinceUnixMs;
         var reply = new ChangesReply { CompactRevision = view.CompactRevision };
         foreach (var change in reader.Newest(filter, since).Concat(reader.Past(filter, since)))

@@ -1,6 +1,7 @@
 using Grpc.Core;
 using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Kv;
+using PaxosStore.Kv.History;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
@@ -10,8 +11,10 @@ using StepKind = Paxosstorepb.RestoreStepRequest.StepOneofCase;
 namespace PaxosStore.Api.Etcd.Services;
 
 /// <summary>Passes the steps of a restore or a move to the log. See <c>restore.proto</c>.</summary>
-internal sealed class RestoreService(IKvStore store) : Restore.RestoreBase
+internal sealed class RestoreService(IKvStore store, RestoreMonitor monitor) : Restore.RestoreBase
 {
+    private const int MaxLeasedNames = 30;
+
     /// <inheritdoc/>
     public override async Task<RestoreStatus> Status(RestoreStatusRequest request, ServerCallContext context) =>
         Describe(await store.ReadAsync(ReadConsistency.Linearizable, context.CancellationToken));
@@ -31,7 +34,12 @@ internal sealed class RestoreService(IKvStore store) : Restore.RestoreBase
                 Leases = view.LeaseCount,
                 Users = view.Auth.Users.Count,
                 AuthEnabled = view.Auth.Enabled,
-                RoomBytes = view.RestoreRoomBytes,
+                MaxBytes = view.MaxRestoreBytes,
+                ConsulRoot = view.Auth.Apis.ConsulRoot,
+                ClosesConsul = view.Auth.Apis.ClosesConsul,
+                ClosesZookeeper = view.Auth.Apis.ClosesZooKeeper,
+                LeasedNames = { Inventory.ListLeased(view).Take(MaxLeasedNames).Order(StringComparer.Ordinal) },
+                LeasedEntries = Inventory.ListLeased(view).LongCount(),
             }
         );
     }
@@ -39,7 +47,13 @@ internal sealed class RestoreService(IKvStore store) : Restore.RestoreBase
     /// <inheritdoc/>
     public override async Task<RestoreStatus> Step(RestoreStepRequest request, ServerCallContext context)
     {
+        if (request.StepCase is StepKind.Commit or StepKind.Retire)
+        {
+            context.Http().Features.Get<RestoreMonitor.Connection>()?.Spare();
+        }
+
         await context.Store().ExecuteAsync(ToCommand(request), context.CancellationToken);
+        monitor.Check();
         return Describe(store.View);
     }
 
@@ -51,7 +65,8 @@ internal sealed class RestoreService(IKvStore store) : Restore.RestoreBase
                     request.RestoreId,
                     request.Begin.Length,
                     request.Begin.StateBytes,
-                    request.Begin.IsMove
+                    request.Begin.IsMove,
+                    request.Begin.MayOpenAccess
                 )
             ),
             StepKind.Piece when request.Piece.Data.Length <= RestorePieceCommand.MaxBytes => new RestorePieceCommand(
@@ -62,6 +77,7 @@ internal sealed class RestoreService(IKvStore store) : Restore.RestoreBase
             StepKind.Commit => new RestoreCommitCommand(request.RestoreId),
             StepKind.Cancel => new RestoreCancelCommand(request.RestoreId),
             StepKind.Standby => new StandbyCommand(),
+            StepKind.Retire => new StandbyCommand(Retires: true),
             StepKind.Switch => new SwitchCommand(request.RestoreId),
             _ => throw new KvException(KvErrorCode.RestoreInvalid),
         };

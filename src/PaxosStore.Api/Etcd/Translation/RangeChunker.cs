@@ -51,7 +51,9 @@ internal sealed class RangeChunker(KvView first, RangeOp op, int chunkBytes)
             {
                 Range = range,
                 Revision = _revision,
-                Limit = Math.Min(_keysPerChunk, _remainingKeys),
+
+                // Only the order of keys can be continued, so any other takes one chunk.
+                Limit = op.Target == SortTarget.Key ? Math.Min(_keysPerChunk, _remainingKeys) : op.Limit,
             }
         );
         _remainingKeys -= chunk.Kvs.Length;

@@ -21,13 +21,15 @@ internal static class RequestChecks
         }
     }
 
-    /// <summary>Checks that a streamed range is sorted by key and has no revision filters.</summary>
+    /// <summary>
+    /// Checks that a streamed range asks for no other order than by key, and has no revision filters.
+    /// </summary>
     internal static void CheckStream(RangeRequest request)
     {
-        if (
-            request.SortTarget != RangeRequest.Types.SortTarget.Key
-            || request.SortOrder == RangeRequest.Types.SortOrder.Descend
-        )
+        var isByKey =
+            request is
+            { SortTarget: RangeRequest.Types.SortTarget.Key, SortOrder: RangeRequest.Types.SortOrder.Ascend };
+        if (request.SortOrder != RangeRequest.Types.SortOrder.None && !isByKey)
         {
             throw EtcdErrors.StreamSort;
         }

@@ -1,6 +1,6 @@
 using PaxosStore.Kv;
 
-namespace PaxosStore.Dashboard.Cluster;
+namespace PaxosStore.Api.Common;
 
 /// <summary>
 /// Estimates how far members are behind. Their progress arrives with their pings, so comparing it with the current slot

@@ -1,0 +1,207 @@
+using PaxosStore.Formats;
+using PaxosStore.Kv.Machine;
+using Paxosstorepb;
+using static PaxosStore.Api.Common.Diagnosis;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>Checks disks, the quota, alarms, moves and backups.</summary>
+internal static class StorageChecks
+{
+    /// <summary>The number of intervals after which a scheduled backup is overdue.</summary>
+    public const int MissedBackups = 2;
+
+    // A few slow flushes, as during a start, are normal.
+    private const int MinSlowFlushes = 3;
+    private const long JournalBytes = 64 << 20;
+    private const double AlmostFull = 0.8;
+
+    public static IEnumerable<Finding> CheckFlushes(Diagnosis cluster)
+    {
+        // A long uptime dilutes the share, so a disk that is slow right now counts too.
+        var problems =
+            from member in cluster.Reporting
+            let flushes = member.Self.Flushes
+            where flushes is { Slow: >= MinSlowFlushes } && (flushes.Slow > flushes.Count / 100 || flushes.IsSlowNow)
+            select Problem(
+                $"{flushes.Slow} of {flushes.Count} flushes on {member.Name} since its start took more than "
+                    + Units.Duration(SelfObserver.SlowFlushSeconds),
+                "Every write waits for a flush. Move its data directory to a local SSD that no busy program shares.",
+                member
+            );
+        var slowest = cluster.Reporting.Max(member => member.Self.Flushes?.MeanSeconds) ?? 0;
+        return problems
+            .Concat(cluster.NotChecked(self => self.Flushes is not null))
+            .DefaultIfEmpty(Ok($"a flush takes {Units.Duration(slowest)} on average on the slowest disk"));
+    }
+
+    public static IEnumerable<Finding> CheckSpace(Diagnosis cluster)
+    {
+        if (cluster.View is not { } view)
+        {
+            return [WithoutState()];
+        }
+
+        // A member needs room for its next snapshot and the log until then.
+        var needed = (2 * view.UsedBytes) + JournalBytes;
+        var disks = cluster.Reporting.Where(member => member.Self.HasFreeBytes).ToList();
+        var findings = disks
+            .Where(member => member.Self.FreeBytes < needed)
+            .Select(member =>
+                Problem(
+                    $"the disk of {member.Name} has only {Units.Size(member.Self.FreeBytes)} free",
+                    $"Free at least {Units.Size(needed - member.Self.FreeBytes)} on the disk of its data directory.",
+                    member
+                )
+            )
+            .Concat(cluster.NotChecked(self => self.HasFreeBytes));
+        var usage =
+            $"the data takes {Units.Size(view.ChargedBytes)}"
+            + (
+                view.Cluster.Settings.QuotaBytes is > 0 and var quota
+                    ? $" of a quota of {Units.Size(quota)}"
+                    : " and has no quota"
+            );
+        if (IsAlmostFull(view))
+        {
+            findings = findings.Prepend(cluster.NeedsQuorum(AdviseOnSpace(cluster, view, usage)));
+        }
+
+        var leastFree = disks.Min(member => (long?)member.Self.FreeBytes) ?? 0;
+        return findings.DefaultIfEmpty(Ok($"{usage}; every disk has at least {Units.Size(leastFree)} free"));
+    }
+
+    public static IEnumerable<Finding> CheckAlarms(Diagnosis cluster)
+    {
+        if (cluster.View is not { } view)
+        {
+            return [WithoutState()];
+        }
+
+        Finding?[] stops = [ExplainStandby(view), .. view.Alarms.Select(alarm => Explain(alarm, cluster, view))];
+        return stops
+            .OfType<Finding>()
+            .Select(problem => new Finding(problem) { StopsWrites = true })
+            .Concat(CheckTakeover(cluster, view))
+            .Select(cluster.NeedsQuorum)
+            .DefaultIfEmpty(Ok("no alarm is active"));
+    }
+
+    public static IEnumerable<Finding> CheckBackups(Diagnosis cluster)
+    {
+        var scheduled = cluster.Reporting.Where(member => member.HasBackupIntervalSeconds).ToList();
+        var findings = scheduled
+            .Select(member => CheckBackup(member, cluster))
+            .OfType<Finding>()
+            .Concat(cluster.NotChecked());
+        if (scheduled.MinBy(member => member.BackupAgeSeconds) is { } newest)
+        {
+            var age = Units.Duration(newest.BackupAgeSeconds);
+            return findings.DefaultIfEmpty(Ok($"the newest verified backup is {age} old, on {newest.Name}"));
+        }
+
+        var problem = Problem(
+            "no member has a backup schedule",
+            "Start the members with --backup-dir, or run 'paxosctl snapshot save' regularly."
+        );
+        return findings.DefaultIfEmpty(new Finding(problem) { IsSetup = true });
+    }
+
+    private static bool IsAlmostFull(KvView view) =>
+        view.Cluster.Settings.QuotaBytes is > 0 and var quota && view.ChargedBytes > quota * AlmostFull;
+
+    /// <summary>A compaction ends all undo, so only a store that it would help gets that advice.</summary>
+    private static Finding AdviseOnSpace(Diagnosis cluster, KvView view, string message)
+    {
+        var historyBytes = view.Cluster.Settings.Retention.IsAutomatic ? 0 : view.UsedBytes - view.DataBytes;
+        if (historyBytes > view.ChargedBytes * (1 - AlmostFull))
+        {
+            var advice =
+                $"The history takes {Units.Size(historyBytes)}. Raise --quota-backend-bytes on every member, or "
+                + "compact it.";
+            return new Finding(Problem(message, advice)) { Command = $"paxosctl compact {view.Revision}" };
+        }
+
+        var largest = cluster
+            .FindLargest?.Invoke(view)
+            .Select(part => $"{part.Name} ({Units.Size(part.Bytes)})")
+            .ToList();
+        var where = largest is [_, ..]
+            ? $"The largest parts are {string.Join(", ", largest)}."
+            : "The user root sees the largest prefixes here.";
+        return Problem(message, $"Delete keys, or raise --quota-backend-bytes on every member. {where}");
+    }
+
+    private static Finding Explain(AlarmInfo alarm, Diagnosis cluster, KvView view)
+    {
+        const string NoSpace = "alarm NOSPACE: the store refuses new data";
+        if (alarm.Kind == AlarmKind.NoSpace && IsAlmostFull(view))
+        {
+            return AdviseOnSpace(cluster, view, NoSpace);
+        }
+
+        var member = cluster.Report.Members.FirstOrDefault(member => member.Id == alarm.MemberId);
+        var problem =
+            alarm.Kind == AlarmKind.NoSpace
+                ? Problem(
+                    NoSpace,
+                    "The quota has room, so a client raised the alarm or one large write did not fit. Disarm it."
+                )
+                : Problem(
+                    $"alarm CORRUPT: the state of {member?.Name ?? "a member"} differs from the others",
+                    "If alarms name a majority, restore the last good backup. Otherwise keep that member's directory, "
+                        + "start it on a new one, and disarm the alarm.",
+                    member
+                );
+        return new Finding(problem) { Command = "paxosctl alarm disarm" };
+    }
+
+    private static Finding? ExplainStandby(KvView view) =>
+        view.Cluster.Move switch
+        {
+            MovePhase.Waiting or MovePhase.Copied => Problem(
+                "the cluster is on standby for a migration from etcd",
+                "If no migration is running, run 'paxosctl migrate etcd' again. After a crash of paxosctl, 'paxosctl "
+                    + "migrate thaw' returns to etcd, and 'paxosctl migrate switch' ends the move."
+            ),
+            MovePhase.Retired => Problem(
+                "the cluster was retired by 'paxosctl migrate back'",
+                "Stop and disable its members. To use it again instead, stop etcd and run 'paxosctl migrate switch'."
+            ),
+            _ => null,
+        };
+
+    /// <summary>A cluster that was created from a backup does not know that it has replaced etcd.</summary>
+    private static IEnumerable<Finding> CheckTakeover(Diagnosis cluster, KvView view) =>
+        from member in cluster.Reporting
+        where view is { Cluster.Move: MovePhase.None, DataBytes: > 0 } && member.Self.TakeOverUrls.Count > 0
+        select Problem(
+            $"member {member.Name} does not listen on {member.Self.TakeOverUrls[0]}, where etcd's clients connect",
+            "If this cluster has replaced etcd, run 'paxosctl migrate switch' with etcd's addresses.",
+            member
+        );
+
+    private static Finding? CheckBackup(MemberCondition member, Diagnosis cluster)
+    {
+        if (member.HasBackupAgeSeconds && member.BackupAgeSeconds <= MissedBackups * member.BackupIntervalSeconds)
+        {
+            return null;
+        }
+
+        if (!member.HasBackupAgeSeconds && member.Self.AwaitsFirstBackup)
+        {
+            return Unknown($"member {member.Name} has not finished its first backup", mayPass: true);
+        }
+
+        var problem = Problem(
+            member.HasBackupAgeSeconds
+                ? $"the last backup of {member.Name} is {Units.Duration(member.BackupAgeSeconds)} old, but its "
+                    + $"interval is {Units.Duration(member.BackupIntervalSeconds)}"
+                : $"member {member.Name} has no backup yet",
+            "Its log gives the reason after 'a scheduled backup failed'. Check that --backup-dir is writable and has "
+                + "room. Until then, save one yourself.",
+            member
+        );
+        return cluster.NeedsQuorum(new Finding(problem) { Command = "paxosctl snapshot save FILE" });
+    }
+}

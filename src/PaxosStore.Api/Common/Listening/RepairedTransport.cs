@@ -1,0 +1,122 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using System.Net.Security;
+using System.Runtime.CompilerServices;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>Makes a port accept the HTTP/1 requests that Go's server accepts.</summary>
+public static class RequestRepairExtensions
+{
+    /// <summary>Passes the port's HTTP/1 connections through a <see cref="RequestRepair"/>. Add TLS first.</summary>
+    public static void UseRequestRepair(this ListenOptions port)
+    {
+        ArgumentNullException.ThrowIfNull(port);
+        port.Use(next => connection => IsHttp2(connection) ? next(connection) : ServeAsync(connection, next));
+    }
+
+    private static bool IsHttp2(ConnectionContext connection) =>
+        connection.Features.Get<ITlsApplicationProtocolFeature>() is { } tls
+        && tls.ApplicationProtocol.Span.SequenceEqual(SslApplicationProtocol.Http2.Protocol.Span);
+
+    private static async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
+    {
+        var transport = connection.Transport;
+        var repaired = new RepairedTransport(transport, connection.Features.Get<IMemoryPoolFeature>()?.MemoryPool);
+        connection.Transport = repaired;
+        try
+        {
+            await next(connection);
+        }
+        finally
+        {
+            connection.Transport = transport;
+            repaired.ReleaseBuffer();
+        }
+    }
+}
+
+/// <summary>
+/// A transport whose input has passed a <see cref="RequestRepair"/>. It reads only when its reader has examined all
+/// earlier input, so backpressure reaches the client.
+/// </summary>
+internal sealed class RepairedTransport(IDuplexPipe inner, MemoryPool<byte>? pool) : PipeReader, IDuplexPipe
+{
+    private readonly RequestRepair _repair = new();
+    private readonly Pipe _buffer = new(new PipeOptions(pool, pauseWriterThreshold: 0, resumeWriterThreshold: 0));
+
+    public PipeReader Input => this;
+
+    public PipeWriter Output => inner.Output;
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
+    {
+        ReadResult result;
+        while (!_buffer.Reader.TryRead(out result))
+        {
+            Take(await inner.Input.ReadAsync(cancellationToken));
+        }
+
+        return result;
+    }
+
+    public override bool TryRead(out ReadResult result)
+    {
+        if (_buffer.Reader.TryRead(out result))
+        {
+            return true;
+        }
+
+        if (!inner.Input.TryRead(out var received))
+        {
+            return false;
+        }
+
+        Take(received);
+        return _buffer.Reader.TryRead(out result);
+    }
+
+    public override void AdvanceTo(SequencePosition consumed) => _buffer.Reader.AdvanceTo(consumed);
+
+    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) =>
+        _buffer.Reader.AdvanceTo(consumed, examined);
+
+    public override void CancelPendingRead() => inner.Input.CancelPendingRead();
+
+    public override void Complete(Exception? exception = null) => inner.Input.Complete(exception);
+
+    /// <summary>Returns the buffer's blocks to the pool, once nobody reads.</summary>
+    public void ReleaseBuffer()
+    {
+        _buffer.Writer.Complete();
+        _buffer.Reader.Complete();
+    }
+
+    private void Take(ReadResult received)
+    {
+        foreach (var segment in received.Buffer)
+        {
+            _repair.Copy(segment.Span, _buffer.Writer);
+        }
+
+        inner.Input.AdvanceTo(received.Buffer.End);
+        if (received.IsCanceled)
+        {
+            _buffer.Reader.CancelPendingRead();
+        }
+
+        if (received.IsCompleted)
+        {
+            _buffer.Writer.Complete();
+            return;
+        }
+
+        // The buffer never pauses its writer, so the flush has ended when it returns.
+        _ = _buffer.Writer.FlushAsync().AsTask();
+    }
+}

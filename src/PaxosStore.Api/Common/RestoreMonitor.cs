@@ -1,0 +1,106 @@
+using System.Collections.Concurrent;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Formats;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>
+/// Logs a restore or a retirement, and makes it look like a restart: it closes all client connections. Clients know no
+/// other restore, and some would keep their cache of the old data for as long as their stream stays open.
+/// </summary>
+internal sealed class RestoreMonitor(IKvStore store, TimeProvider time, ILogger<RestoreMonitor> logger)
+    : BackgroundService
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(200);
+
+    private readonly ConcurrentDictionary<Connection, bool> _connections = new();
+    private readonly Lock _gate = new();
+    private bool _hasState;
+    private ClusterEvent? _last;
+
+    /// <summary>Serves a connection with a <see cref="Connection"/> among its features.</summary>
+    public async Task ServeAsync(ConnectionContext context, ConnectionDelegate next)
+    {
+        // A connection that follows a restore has seen nothing of the old data, and stays open.
+        Check();
+        var connection = new Connection(context);
+        context.Features.Set(connection);
+        _connections[connection] = true;
+        try
+        {
+            await next(context);
+        }
+        finally
+        {
+            _connections.TryRemove(connection, out _);
+        }
+    }
+
+    /// <summary>
+    /// Closes the connections if the member has applied a restore or a retirement since the last call.
+    /// </summary>
+    public void Check()
+    {
+        lock (_gate)
+        {
+            if (!store.HasState)
+            {
+                return;
+            }
+
+            // No request is answered before the member has its state, so the first one ends no connection.
+            var isFirst = !_hasState;
+            _hasState = true;
+            var last = store.View.Cluster.Timeline.LastOrDefault(happened =>
+                happened.Kind is ClusterEventKind.Restored or ClusterEventKind.Retired
+            );
+            if (last is null || last == _last)
+            {
+                return;
+            }
+
+            _last = last;
+            var change =
+                last.Kind == ClusterEventKind.Restored ? "a restore replaced the data" : "the cluster was retired";
+            var at = Units.Time(last.UnixMs);
+            logger.DataReplaced(change, at, last.Author?.User ?? "", last.Author?.Address ?? "");
+            foreach (var connection in isFirst ? [] : _connections.Keys)
+            {
+                connection.Close();
+            }
+        }
+    }
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        using var timer = new PeriodicTimer(Interval, time);
+        using var stop = stoppingToken.Register(timer.Dispose);
+        while (await timer.WaitForNextTickAsync(CancellationToken.None))
+        {
+            Check();
+        }
+    }
+
+    /// <summary>A client's connection on any port.</summary>
+    internal sealed class Connection(ConnectionContext context)
+    {
+        private bool _isSpared;
+
+        /// <summary>
+        /// Keeps the connection open once, because its client sends the restore and awaits the reply.
+        /// </summary>
+        public void Spare() => Volatile.Write(ref _isSpared, true);
+
+        public void Close()
+        {
+            if (!Interlocked.Exchange(ref _isSpared, false))
+            {
+                context.Abort(new ConnectionAbortedException("The data that the client has seen is gone."));
+            }
+        }
+    }
+}

@@ -1,0 +1,12 @@
+using Grpc.Core;
+using Paxosstorepb;
+
+namespace PaxosStore.Api.Etcd.Services;
+
+/// <summary>Serves the result of the <see cref="HealthMonitor"/>. See <c>report.proto</c>.</summary>
+internal sealed class ReportService(HealthMonitor monitor) : Report.ReportBase
+{
+    /// <inheritdoc/>
+    public override Task<HealthReport> Health(HealthRequest request, ServerCallContext context) =>
+        Task.FromResult(monitor.Examine(request.WithNames));
+}

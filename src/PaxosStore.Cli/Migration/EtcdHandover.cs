@@ -1,0 +1,153 @@
+using System.CommandLine;
+using System.Net;
+using System.Net.Sockets;
+using System.Security.Cryptography.X509Certificates;
+using PaxosStore.Cli.Connections;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Node.Options;
+using Paxosstorepb;
+
+namespace PaxosStore.Cli.Migration;
+
+/// <summary>
+/// Checks, before anything changes, that etcd's clients will reach the cluster where and how they reach etcd.
+/// </summary>
+internal sealed class EtcdHandover(Session session, EtcdSource etcd)
+{
+    internal static readonly Option<bool> ClientsMove = Symbols.Switch(
+        "--clients-move",
+        "Do not check etcd's ports and certificates, because a DNS name or a load balancer moves the clients."
+    );
+
+    private const string Prepare = "prepare the members with 'paxosctl init --from-etcd'";
+
+    /// <summary>Returns the line of the plan that says how the clients follow.</summary>
+    /// <exception cref="CtlException">A client could not follow.</exception>
+    internal async Task<string> CheckAsync(IEnumerable<EtcdMember> theirs)
+    {
+        if (session.Get(ClientsMove))
+        {
+            return "no client: you must lead them to the cluster's addresses, and they must accept its certificates";
+        }
+
+        var answers = await HealthAnswer.AskAllMembersAsync(session);
+        Uri[] urls = [.. theirs.SelectMany(member => member.Urls)];
+        foreach (var url in urls)
+        {
+            var successor = await FindSuccessorAsync(url, answers)
+                ?? throw new CtlException(
+                    $"no member that answers takes over {url.OriginalString}, so etcd's clients would find nobody "
+                        + $"there: start all members, or {Prepare}. If the clients get another address, add "
+                        + $"{ClientsMove.Name}"
+                );
+            await CheckTlsAsync(url, successor);
+        }
+
+        return $"the clients at {string.Join(", ", urls.Select(url => url.Authority))}, where members take over";
+    }
+
+    private static X509Certificate2? Keep(X509Certificate? certificate) =>
+        certificate is null ? null : X509CertificateLoader.LoadCertificate(certificate.GetRawCertData());
+
+    private async Task<HealthAnswer?> FindSuccessorAsync(Uri url, HealthAnswer[] answers)
+    {
+        var addresses = await ResolveAsync(url);
+        foreach (var answer in answers.Where(answer => answer.Member is not null))
+        {
+            var takenOver = answer.Member!.Self.TakeOverUrls.Select(text => new Uri(text));
+            foreach (var taken in takenOver.Where(taken => (taken.Scheme, taken.Port) == (url.Scheme, url.Port)))
+            {
+                var host = OptionValue.IsWildcard(taken)
+                    ? HealthAnswer.GetEndpoint(answer.Member) ?? answer.Endpoint
+                    : taken;
+                if (addresses.Intersect(await ResolveAsync(host)).Any())
+                {
+                    return answer;
+                }
+            }
+        }
+
+        return null;
+    }
+
+    private async Task<IPAddress[]> ResolveAsync(Uri url)
+    {
+        try
+        {
+            return await Dns.GetHostAddressesAsync(url.DnsSafeHost, session.Cancellation);
+        }
+        catch (SocketException e)
+        {
+            throw new CtlException($"can't resolve {url.Host} ({e.Message}): run the command where etcd's clients run");
+        }
+    }
+
+    /// <summary>A member has one TLS configuration, so its own port shows what it will present on etcd's.</summary>
+    private async Task CheckTlsAsync(Uri url, HealthAnswer successor)
+    {
+        var name = successor.Member!.Name;
+        if (HealthAnswer.GetEndpoint(successor.Member) is { } advertised && advertised.Scheme != url.Scheme)
+        {
+            throw Refuse($"{name} advertises {advertised.Scheme}, which clients that read the member list would try");
+        }
+
+        if (url.Scheme != Uri.UriSchemeHttps)
+        {
+            return;
+        }
+
+        var own =
+            successor.Endpoint.Scheme == url.Scheme ? successor.Endpoint : HealthAnswer.GetEndpoint(successor.Member)!;
+        using var theirs = await CallAsync(url, withCertificate: true);
+        using var ours = await CallAsync(own, withCertificate: true)
+            ?? throw Refuse($"{name} refuses the client certificate that etcd accepts");
+        if (ours.Issuer != theirs?.Issuer)
+        {
+            throw Refuse($"the certificate of {name} is from {ours.Issuer}, but that of etcd from {theirs?.Issuer}");
+        }
+
+        if (!ours.MatchesHostname(url.DnsSafeHost))
+        {
+            throw Refuse($"the certificate of {name} is not valid for {url.Host}");
+        }
+
+        using var theirsWithout = await CallAsync(url, withCertificate: false);
+        using var oursWithout = await CallAsync(own, withCertificate: false);
+        if (theirsWithout is not null && oursWithout is null)
+        {
+            throw Refuse($"{name} requires a client certificate, and etcd does not");
+        }
+
+        CtlException Refuse(string reason) =>
+            new($"the clients of {url.OriginalString} could not follow, because {reason}: {Prepare}");
+    }
+
+    /// <summary>
+    /// Calls a server as a client of etcd would. Returns its certificate, or null if it refuses the call.
+    /// </summary>
+    private async Task<X509Certificate2?> CallAsync(Uri url, bool withCertificate)
+    {
+        X509Certificate2? presented = null;
+        using var handler = new SocketsHttpHandler { UseProxy = false };
+
+        // The request holds no secret, and the caller judges the certificate.
+        handler.SslOptions.RemoteCertificateValidationCallback = (_, certificate, _, _) =>
+            (presented = Keep(certificate)) is not null;
+        handler.SslOptions.ClientCertificateContext = withCertificate ? etcd.Access.Tls.ClientCertificateContext : null;
+        using var http = new HttpClient(handler) { Timeout = etcd.Access.Timeout };
+        try
+        {
+            using var reply = await http.GetAsync(new Uri(url, "/version"), session.Cancellation);
+            return presented;
+        }
+        catch (HttpRequestException)
+        {
+            presented?.Dispose();
+            return null;
+        }
+        catch (TaskCanceledException) when (!session.Cancellation.IsCancellationRequested)
+        {
+            throw new CtlException($"{url.Authority} did not reply in time: increase --timeout");
+        }
+    }
+}

@@ -1,0 +1,147 @@
+using System.CommandLine;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Tls;
+using PaxosStore.Formats;
+
+namespace PaxosStore.Cli.Setup;
+
+/// <summary>
+/// The etcd whose place the members will take. Its clients must notice no change, so they get its port and TLS.
+/// </summary>
+/// <param name="Port">etcd's client port.</param>
+/// <param name="TlsDirectory">The directory with etcd's certificates; null if its clients use no TLS.</param>
+internal sealed record EtcdSite(int Port, string? TlsDirectory)
+{
+    /// <summary>The file that trusts both etcd's CA and that of <c>init</c>.</summary>
+    internal const string Authorities = "etcd-ca.crt";
+
+    /// <summary>The name of the server certificate in a host's folder.</summary>
+    internal const string Server = "etcd-server";
+
+    /// <summary>The name of the certificate with which paxosctl calls etcd.</summary>
+    internal const string Client = "etcd-client";
+
+    private const int DefaultPort = 2379;
+
+    private static readonly string[] Extensions = [".crt", ".key"];
+
+    private static readonly Option<bool> FromEtcd = Symbols.Switch(
+        "--from-etcd",
+        "Prepare 'paxosctl migrate etcd': each member runs beside one of etcd, and later takes its client port."
+    );
+    private static readonly Option<long?> EtcdPort = Symbols.Integer(
+        "--etcd-port",
+        "PORT",
+        $"etcd's client port (default {DefaultPort}).",
+        min: 1024,
+        max: 65_535
+    );
+    private static readonly Option<string> EtcdTls = Symbols.Text(
+        "--etcd-tls",
+        "DIR",
+        "If etcd serves TLS: its ca.crt, NAME.crt and NAME.key for each member's host, and client.crt and client.key "
+            + "if it requires certificates of its clients."
+    );
+
+    internal static Option[] Options => [FromEtcd, EtcdPort, EtcdTls];
+
+    /// <summary>Gets whether etcd's clients show certificates.</summary>
+    internal bool HasClientCertificates { get; } =
+        TlsDirectory is not null && File.Exists(Path.Combine(TlsDirectory, "client.crt"));
+
+    /// <summary>Reads the options and checks the files. Returns null without <c>--from-etcd</c>.</summary>
+    internal static EtcdSite? Read(Session session, IEnumerable<Subject> members)
+    {
+        if (!session.Get(FromEtcd))
+        {
+            return session.Get(EtcdPort) is null && session.Get(EtcdTls) is null
+                ? null
+                : throw new UsageException($"{EtcdPort.Name} and {EtcdTls.Name} need {FromEtcd.Name}");
+        }
+
+        var site = new EtcdSite((int)(session.Get(EtcdPort) ?? DefaultPort), session.Get(EtcdTls));
+        if (site.TlsDirectory is not null)
+        {
+            site.CheckFiles(members);
+        }
+
+        return site;
+    }
+
+    /// <summary>Writes the files that paxosctl needs into the CA's directory.</summary>
+    internal void WriteOperatorFiles(string tls)
+    {
+        if (TlsDirectory is null)
+        {
+            return;
+        }
+
+        var authorities =
+            $"{File.ReadAllText(At("ca.crt")).TrimEnd()}\n{File.ReadAllText(Path.Combine(tls, "ca.crt"))}";
+        Durable.WriteFile(Path.Combine(tls, Authorities), authorities);
+        if (HasClientCertificates)
+        {
+            Copy("client", Path.Combine(tls, Client));
+        }
+    }
+
+    /// <summary>Writes a member's files into its folder, so that a lost host comes back with them.</summary>
+    internal void WriteHostFiles(string tls, Subject member, string hostTls)
+    {
+        if (TlsDirectory is not null)
+        {
+            Durable.WriteFile(Path.Combine(hostTls, Authorities), File.ReadAllBytes(Path.Combine(tls, Authorities)));
+            Copy(member.Name, Path.Combine(hostTls, Server));
+        }
+    }
+
+    private void CheckFiles(IEnumerable<Subject> members)
+    {
+        Load("ca", withKey: false).Dispose();
+        if (HasClientCertificates)
+        {
+            Load("client", withKey: true).Dispose();
+        }
+
+        foreach (var member in members)
+        {
+            using var certificate = Load(member.Name, withKey: true);
+            if (!certificate.MatchesHostname(member.Hosts[0]))
+            {
+                throw new CtlException(
+                    $"{At(member.Name + ".crt")} is not valid for {member.Hosts[0]}, so nothing was written: copy the "
+                        + "certificate of the etcd on that host, or begin with an address that it contains"
+                );
+            }
+        }
+    }
+
+    private X509Certificate2 Load(string name, bool withKey)
+    {
+        try
+        {
+            return withKey
+                ? X509Certificate2.CreateFromPemFile(At(name + ".crt"), At(name + ".key"))
+                : X509Certificate2.CreateFromPem(File.ReadAllText(At(name + ".crt")));
+        }
+        catch (Exception e) when (e is CryptographicException or ArgumentException or IOException)
+        {
+            throw new CtlException(
+                $"can't load {At(name + ".crt")} ({e.Message}), so nothing was written: see {EtcdTls.Name} in "
+                    + "'paxosctl init --help'"
+            );
+        }
+    }
+
+    private void Copy(string name, string target)
+    {
+        foreach (var extension in Extensions)
+        {
+            Durable.WriteFile(target + extension, File.ReadAllBytes(At(name + extension)));
+        }
+    }
+
+    private string At(string name) => Path.Combine(TlsDirectory!, name);
+}

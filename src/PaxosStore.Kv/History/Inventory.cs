@@ -1,0 +1,90 @@
+using System.Text;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.History;
+
+/// <summary>Tells an administrator what a store holds. It checks no permission.</summary>
+public static class Inventory
+{
+    private const int MaxNameBytes = 256;
+    private const int MaxDepth = 4;
+
+    /// <summary>
+    /// Enumerates the names of the keys and znodes that end with a lease or a session, such as locks.
+    /// </summary>
+    public static IEnumerable<string> ListLeased(KvView view)
+    {
+        ArgumentNullException.ThrowIfNull(view);
+        return from lease in view.Leases.Values
+            from key in lease.Keys
+            where key[0] != (byte)KeySpace.Catalog
+            let name = EntryNames.Of(view.Find(key)!)
+            where name is not null
+            select Show(name.Value.Span);
+    }
+
+    /// <summary>Returns the parts of the live data that take the most space, largest first. Reads all keys.</summary>
+    public static (string Name, long Bytes)[] FindLargest(KvView view, int count)
+    {
+        ArgumentNullException.ThrowIfNull(view);
+        var keys = view.Under([(byte)KeySpace.User]);
+        (string Name, long Bytes)[] parts =
+        [
+            .. Split(keys, new Part(0, keys.Count, PrefixLength: 0, Bytes: 0))
+                .OrderByDescending(part => part.Bytes)
+                .Take(count)
+                .Select(part => Narrow(keys, part))
+                .Select(part => (Show(keys[part.Start].Name.Span[..part.PrefixLength]), part.Bytes)),
+            ("Consul's catalog", view.Under([(byte)KeySpace.Catalog]).Sum(record => record.LiveBytes)),
+            ("ZooKeeper's znodes", view.Under([(byte)KeySpace.Znodes]).Sum(record => record.LiveBytes)),
+        ];
+        return [.. parts.Where(part => part.Bytes > 0).OrderByDescending(part => part.Bytes).Take(count)];
+    }
+
+    private static string Show(ReadOnlySpan<byte> name) =>
+        Encoding.UTF8.GetString(name[..Math.Min(name.Length, MaxNameBytes)]);
+
+    /// <summary>Descends while one longer prefix has most of the bytes.</summary>
+    private static Part Narrow(List<KeyVersion> keys, Part part)
+    {
+        for (var depth = 1; depth < MaxDepth; depth++)
+        {
+            var largest = Split(keys, part).MaxBy(child => child.Bytes);
+            part = largest.Bytes > part.Bytes / 2 ? largest : part;
+        }
+
+        return part;
+    }
+
+    /// <summary>Groups adjacent keys by their next level. A slash at the start of a level belongs to it.</summary>
+    private static IEnumerable<Part> Split(List<KeyVersion> keys, Part parent)
+    {
+        for (var start = parent.Start; start < parent.End; )
+        {
+            var prefix = GetPrefix(keys[start].Name, parent.PrefixLength);
+            var end = start;
+            var bytes = 0L;
+            for (
+                ;
+                end < parent.End && GetPrefix(keys[end].Name, parent.PrefixLength).Span.SequenceEqual(prefix.Span);
+                end++
+            )
+            {
+                bytes += keys[end].LiveBytes;
+            }
+
+            yield return new Part(start, end, prefix.Length, bytes);
+            start = end;
+        }
+    }
+
+    private static ReadOnlyMemory<byte> GetPrefix(ReadOnlyMemory<byte> name, int parentLength)
+    {
+        var from = Math.Min(parentLength + 1, name.Length);
+        return name.Span[from..].IndexOf((byte)'/') is >= 0 and var slash ? name[..(from + slash + 1)] : name;
+    }
+
+    private readonly record struct Part(int Start, int End, int PrefixLength, long Bytes);
+}

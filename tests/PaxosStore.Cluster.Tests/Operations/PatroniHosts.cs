@@ -1,0 +1,111 @@
+using PaxosStore.Cluster.Tests.Patroni;
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.Cluster.Tests.Operations;
+
+/// <summary>Debian's Patroni service on two machines of a <see cref="DocumentRunner"/>.</summary>
+internal sealed class PatroniHosts(DocumentRunner runner, string first, string second)
+{
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
+
+    private bool _isSecondPrimary;
+
+    public string Primary => _isSecondPrimary ? second : first;
+
+    public string Replica => _isSecondPrimary ? first : second;
+
+    /// <summary>Starts both. The section for the store is that of docs/use/patroni.md.</summary>
+    /// <param name="tls">The operator's directory with ca.crt, patroni.crt and patroni.key.</param>
+    /// <param name="password">The password of the user patroni; null if the store has no users.</param>
+    public async Task StartAsync(string tls, string? password)
+    {
+        await CopyCertificatesAsync(tls);
+        await runner.ShellAsync(FormatInstallation(first, password), first);
+        await Poll.UntilAsync("the first is the primary", () => HoldsLockAsync(first), Timeout);
+        await runner.ShellAsync(FormatInstallation(second, password), second);
+        await WaitForOnePrimaryAsync();
+    }
+
+    public async Task CopyCertificatesAsync(string tls)
+    {
+        foreach (var host in (string[])[first, second])
+        {
+            await runner.ShellAsync(
+                $"""
+                ssh root@{host} mkdir -p /etc/patroni
+                scp {tls}/ca.crt {tls}/patroni.crt {tls}/patroni.key root@{host}:/etc/patroni
+                ssh root@{host} chown -R postgres: /etc/patroni
+                """
+            );
+        }
+    }
+
+    /// <summary>Waits until one holds the lock and the other streams from it. Fails if both take writes.</summary>
+    public Task WaitForOnePrimaryAsync() =>
+        Poll.UntilAsync(
+            "one primary with its replica",
+            async () =>
+            {
+                var states = await Task.WhenAll(
+                    QueryAsync(first, "pg_is_in_recovery()"),
+                    QueryAsync(second, "pg_is_in_recovery()")
+                );
+                Assert.False(states is ["f", "f"], "both machines are primaries");
+                _isSecondPrimary = states[1] == "f";
+                return await HoldsLockAsync(Primary)
+                    && await QueryAsync(Primary, "count(*) FROM pg_stat_replication WHERE state = 'streaming'") == "1";
+            },
+            Timeout
+        );
+
+    /// <summary>Stops the primary. The replica takes over only if its watch shows that the lock is gone.</summary>
+    public async Task AssertFailsOverAsync()
+    {
+        await WaitForOnePrimaryAsync();
+        var (former, successor) = (Primary, Replica);
+        await runner.ShellAsync("systemctl stop patroni", former);
+        await Poll.UntilAsync("the replica takes over", () => HoldsLockAsync(successor), Timeout);
+        await runner.ShellAsync("systemctl start patroni", former);
+        await WaitForOnePrimaryAsync();
+        Assert.Equal(successor, Primary);
+    }
+
+    private static string FormatInstallation(string host, string? password) =>
+        $$"""
+            cat >/etc/patroni/config.yml <<'EOF'
+            scope: demo
+            name: host-{{host}}
+            restapi: { listen: "{{host}}:8008", connect_address: "{{host}}:8008" }
+            etcd3:
+              hosts: 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379
+              protocol: https
+              cacert: /etc/patroni/ca.crt
+              cert: /etc/patroni/patroni.crt
+              key: /etc/patroni/patroni.key
+              {{(password is null ? "" : $"username: patroni\n  password: {password}")}}
+            bootstrap:
+              dcs: { ttl: 30, loop_wait: 1, retry_timeout: 10 }
+              initdb: [no-sync]
+              pg_hba: [local all all trust, host all all all trust, host replication all all trust]
+            postgresql:
+              listen: {{host}}:5432
+              connect_address: {{host}}:5432
+              data_dir: /var/lib/postgresql/demo
+              bin_dir: {{PatroniMember.Programs}}
+              authentication: { superuser: { username: postgres }, replication: { username: replicator, password: x } }
+              parameters: { unix_socket_directories: /tmp, fsync: "off", shared_buffers: 16MB }
+            EOF
+            systemctl start patroni
+            """;
+
+    private async Task<bool> HoldsLockAsync(string host) =>
+        await runner.ShellAsync($"curl -s -m 5 -o /dev/null -w '%{{http_code}}' {host}:8008/primary || true", host)
+        == "200";
+
+    /// <summary>Returns the value, or nothing if PostgreSQL does not answer.</summary>
+    private Task<string> QueryAsync(string host, string expression) =>
+        runner.ShellAsync(
+            $"{PatroniMember.Programs}/psql -h /tmp -U postgres -AtXc \"SELECT {expression}\" || true",
+            host
+        );
+}
