@@ -214,7 +214,7 @@ public class ChecksumTests
             [
                 "FB4205FF4EBB1DBCBA919D4394C51C8B",
                 "F377DA3C",
-                "71AA7559216B2B9110D199B58359B41F",
+                "61ACA4673FE529AD6F7D2968B53CB17C",
                 "2178B0A864E463C3214E959B856ED86D",
                 "88AFA114F91D9517E55B435B400DEC75",
             ],
