@@ -526,6 +526,10 @@ internal static class AuthMatrix
             c.History.RevertAsync(new() { Entries = { new Paxosstorepb.WireEntry { Name = key.Name } } }, m)
         );
         yield return Row("/paxosstorepb.Load/Top", RootReads, (c, m) => c.Load.TopAsync(new(), m));
+        yield return Row("/paxosstorepb.Report/Health", Everybody, (c, m) => c.Report.HealthAsync(new(), m));
+        yield return new AuthRow("/paxosstorepb.Report/Health", "with names", RootReads, async (c, m) =>
+            await c.Report.HealthAsync(new() { WithNames = true }, m)
+        );
         yield return Row("/grpc.health.v1.Health/Check", Everybody, (c, m) =>
             c.Health.CheckAsync(new HealthCheckRequest(), m)
         );

@@ -26,6 +26,7 @@ public sealed class AuthMatrixTests
         "/paxosstorepb.History/List",
         "/paxosstorepb.History/Revert",
         "/paxosstorepb.Load/Top",
+        "/paxosstorepb.Report/Health",
         "/grpc.health.v1.Health/Check",
         "/grpc.health.v1.Health/Watch",
     ];
