@@ -84,11 +84,9 @@ on() {
 
 # Ends a machine at once, and loses its disk.
 destroy() {
-  local parent
-  parent=$(cat "$machines/$1/parent")
   ip link delete "host${1##*.}"
   kill -KILL "$(init_of "$1")"
-  while [ -e "/proc/$parent/ns/mnt" ]; do sleep 0.05; done
+  until grep --quiet 'populated 0' "$machines/cgroup/$1/cgroup.events"; do sleep 0.05; done
   ip netns delete "$1"
   find "$machines/cgroup/$1" -depth -type d -delete
   rm -rf "${machines:?}/$1"
