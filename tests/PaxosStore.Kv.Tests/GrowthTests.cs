@@ -24,7 +24,7 @@ public sealed class GrowthTests(ITestOutputHelper output)
     private const int RequestBytes = MiB;
     private const int Callers = 16;
 
-    // What the documentation promises for this quota: a batch ends at 16 MiB, and its last command adds an eighth.
+    // The documented limit for this quota: a batch ends at 16 MiB, and its last command adds an eighth.
     private const int MaxBatchBytes = (16 * MiB) + (QuotaBytes / 8);
 
     // Garbage measures work. A batch has four shares, and the last command of each may use a whole work budget.

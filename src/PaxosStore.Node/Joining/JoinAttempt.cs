@@ -48,6 +48,7 @@ internal sealed class JoinAttempt
     private readonly HashSet<ulong> _clusters = [];
     private TimeSpan? _startedAt;
     private TimeSpan _lastPeerAddedAt;
+    private TimeSpan _askedAllAt;
     private TimeSpan? _refusedSince;
 
     // The first founder's list of the other founders' directories, and when it began to have the list confirmed.
@@ -245,8 +246,15 @@ internal sealed class JoinAttempt
             return isFinal ? new JoinStep.GiveUp(refusal.Reason) : Ask(now);
         }
 
-        // A peer that has just become known gets time to object: it may hear the member that this node would replace.
         _refusedSince = null;
+
+        // A request for a change goes only to peers that have answered, and the leader may not be among them.
+        if (now - _askedAllAt >= _options.ElectionTimeout)
+        {
+            return Ask(now);
+        }
+
+        // A peer that has just become known gets time to object: it may hear the member that this node would replace.
         return HasConsent(answers) && now - _lastPeerAddedAt >= _options.ElectionTimeout
             ? RequestChange(answers[0].Cluster!, now)
             : Ask(now);
@@ -298,6 +306,9 @@ internal sealed class JoinAttempt
         return consenting >= members.QuorumSize && !answers.Exists(a => a.Verdict == JoinVerdict.Occupied);
     }
 
-    private JoinStep.Ask Ask(TimeSpan now) =>
-        new(_request with { SentAt = now, FoundingRound = _round }, [.. _answers.Keys]);
+    private JoinStep.Ask Ask(TimeSpan now)
+    {
+        _askedAllAt = now;
+        return new JoinStep.Ask(_request with { SentAt = now, FoundingRound = _round }, [.. _answers.Keys]);
+    }
 }

@@ -9,7 +9,7 @@ using PaxosStore.Node.Actors;
 namespace PaxosStore.Node.Maintenance;
 
 /// <summary>
-/// Disables authentication once a majority of the voters asks for it. Whoever can write to those directories could
+/// Disables authentication once a majority of the voters asks for it. Write access to those directories can
 /// replace the data anyway. A request lives only in memory and only briefly, so that it can't add up with a later one.
 /// </summary>
 internal sealed class AuthOffRequest(NodeContext node, IKvStore store, ILogger log)

@@ -146,6 +146,21 @@ public sealed class JoinTests
     }
 
     [Fact]
+    public void A_node_that_has_missed_the_leader_asks_it_again_after_a_majority_has_agreed()
+    {
+        var members = Voters("a", "b", "c", "d", "e");
+        RunMembers(members, "bde");
+        var attempt = Attempt(Founder);
+        Run(attempt);
+        Assert.Empty(_changes);
+
+        RunMembers(members, "a");
+        Run(attempt);
+
+        Assert.NotEmpty(_changes);
+    }
+
+    [Fact]
     public void A_delayed_request_changes_nothing()
     {
         var leader = Policy(Voters("a", "b", "c").With(Id("c"), MemberKind.Voter), "a");
