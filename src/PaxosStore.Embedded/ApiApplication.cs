@@ -8,6 +8,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Etcd;
+using PaxosStore.Formats;
 using PaxosStore.Node;
 
 namespace PaxosStore.Embedded;
@@ -78,7 +79,7 @@ internal sealed class ApiApplication : IAsyncDisposable
         foreach (var url in settings.ListenClientUrls)
         {
             var address = url.Host == "localhost" ? IPAddress.Loopback : IPAddress.Parse(url.DnsSafeHost);
-            kestrel.ListenShared(address, url.Port);
+            kestrel.ListenShared(DualStack.Widen(address), url.Port);
         }
     }
 

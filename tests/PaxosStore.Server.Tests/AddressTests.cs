@@ -183,9 +183,9 @@ public sealed class AddressTests
 
     [Theory]
     [InlineData("http://127.0.0.1:2379,http://0.0.0.0:2379", "http://0.0.0.0:2379/")]
-    [InlineData("http://0.0.0.0:2379,http://[::]:2379,http://[::1]:2379", "http://[::]:2379/")]
+    [InlineData("http://[::]:2379,http://0.0.0.0:2379,http://[::1]:2379", "http://[::]:2379/")]
     [InlineData("http://localhost:2379,http://127.0.0.1:2379/", "http://localhost:2379/")]
-    [InlineData("http://0.0.0.0:2379,http://[::1]:2379", "http://0.0.0.0:2379/", "http://[::1]:2379/")]
+    [InlineData("http://127.0.0.1:2379,http://[::1]:2379", "http://127.0.0.1:2379/", "http://[::1]:2379/")]
     public void An_address_that_another_one_covers_is_not_listened_on_twice(string flag, params string[] listened) =>
         Assert.Equal(
             listened,

@@ -80,6 +80,7 @@ public sealed class ReachableAddressTests : IDisposable
         Skip.IfNot(HasIPv6(), "this machine has no IPv6 address on its loopback interface");
         var ports = FreePorts.Take(4);
         var cluster = $"n1=http://[::1]:{ports[0]},n2=http://[::1]:{ports[1]}";
+        string[] wildcards = ["[::]", "0.0.0.0"];
         string[] Flags(int i) =>
             [
                 "--name",
@@ -89,11 +90,13 @@ public sealed class ReachableAddressTests : IDisposable
                 "--data-dir",
                 Path.Combine(_directory, $"n{i}"),
                 "--listen-client-urls",
-                $"http://[::]:{ports[i + 1]}",
+                $"http://{wildcards[i - 1]}:{ports[i + 1]}",
                 "--advertise-client-urls",
                 $"http://[::1]:{ports[i + 1]}",
                 "--listen-peer-urls",
-                $"http://[::]:{ports[i - 1]}",
+                $"http://{wildcards[i - 1]}:{ports[i - 1]}",
+                "--audit-log",
+                Path.Combine(_directory, $"n{i}.audit"),
             ];
 
         await using var first = ServerProcess.Start([], Flags(1));
@@ -114,6 +117,10 @@ public sealed class ReachableAddressTests : IDisposable
         );
         Assert.Equal(0, health.Code);
         Assert.Contains($"http://[::1]:{ports[3]} is healthy", health.Output, StringComparison.Ordinal);
+
+        Assert.Equal(0, await first.StopAsync());
+        var audit = await File.ReadAllTextAsync(Path.Combine(_directory, "n1.audit"));
+        Assert.Contains("\"127.0.0.1", audit, StringComparison.Ordinal);
     }
 
     private static bool HasIPv6()

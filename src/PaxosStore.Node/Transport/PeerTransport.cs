@@ -53,7 +53,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
     // Akka.Remote handles a failed task, but hangs at startup if this method throws.
     public override async Task<(Address, TaskCompletionSource<IAssociationEventListener>)> Listen()
     {
-        var address = Resolve(Config.GetString("hostname"));
+        var address = DualStack.Widen(Resolve(Config.GetString("hostname")));
         _listener = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
         if (address.Equals(IPAddress.IPv6Any))
         {
@@ -278,7 +278,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
     {
         try
         {
-            var caller = (IPEndPoint)socket.RemoteEndPoint!;
+            var caller = (IPEndPoint)DualStack.Unmap(socket.RemoteEndPoint)!;
             _handshakes.Add(socket);
             _ = OwnThread.RunAsync(() => HandleInbound(socket, caller, associations), CancellationToken.None);
         }

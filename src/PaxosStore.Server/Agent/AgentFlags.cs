@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using PaxosStore.Api.Consul.Agent;
+using PaxosStore.Formats;
 using PaxosStore.Node;
 using PaxosStore.Node.Tls;
 using PaxosStore.Server.Options;
@@ -127,8 +128,8 @@ internal static class AgentFlags
         var name = GetOptional(values, NodeName)
             ?? ParseNodeName(Dns.GetHostName())
             ?? throw new NodeStartupException("the host name is not a valid node name: set one with --node");
-        var address = GetOptional(values, Advertise) ?? ExternalAddress.Find(ipv6: true);
-        var client = values.Get(Client);
+        var address = GetOptional(values, Advertise) ?? ExternalAddress.Find();
+        var client = DualStack.Widen(values.Get(Client));
         return new AgentOptions(name, address, values.Get(Servers))
         {
             HttpEndPoint = new IPEndPoint(client, values.Get(HttpPort)),

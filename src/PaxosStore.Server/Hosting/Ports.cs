@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using PaxosStore.Formats;
 using PaxosStore.Node;
 
 namespace PaxosStore.Server.Hosting;
@@ -9,7 +10,7 @@ internal static class Ports
 {
     /// <summary>Returns the IP address to bind. <c>localhost</c> maps to the IPv4 loopback address.</summary>
     internal static IPAddress Address(Uri url) =>
-        url.DnsSafeHost == "localhost" ? IPAddress.Loopback : IPAddress.Parse(url.DnsSafeHost);
+        url.DnsSafeHost == "localhost" ? IPAddress.Loopback : DualStack.Widen(IPAddress.Parse(url.DnsSafeHost));
 
     /// <summary>Returns the TCP port or Unix socket to bind.</summary>
     internal static EndPoint GetEndPoint(Uri url) =>

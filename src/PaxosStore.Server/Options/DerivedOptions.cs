@@ -58,10 +58,7 @@ internal static class DerivedOptions
             specificUrls.Length > 0 && specificUrls.Length == listenUrls.Count
                 ? specificUrls[0]
                 : specificUrls.Append(explicitUrl).FirstOrDefault(other => other is { IsLoopback: false });
-        var host = known?.Host
-            ?? ExternalAddress
-                .Find(ipv6: listenUrls.Append(url).Any(other => other.HostNameType == UriHostNameType.IPv6))
-                .ToString();
+        var host = known?.Host ?? ExternalAddress.Find().ToString();
         return new UriBuilder(url.Scheme, host, url.Port).Uri;
     }
 

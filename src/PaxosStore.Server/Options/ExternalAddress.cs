@@ -18,16 +18,11 @@ internal static class ExternalAddress
     /// Returns the source address of the default route. Without one, as in an internal container network, falls back to
     /// the first interface address and then to loopback. IPv4 is preferred.
     /// </summary>
-    /// <param name="ipv6">Whether the address may be IPv6.</param>
-    internal static IPAddress Find(bool ipv6)
+    internal static IPAddress Find()
     {
-        AddressFamily[] families = ipv6
-            ? [AddressFamily.InterNetwork, AddressFamily.InterNetworkV6]
-            : [AddressFamily.InterNetwork];
         var candidates = RouteProbeTargets.Select(GetSourceAddress).Concat(GetInterfaceAddresses()).OfType<IPAddress>();
-        return candidates.FirstOrDefault(address =>
-            families.Contains(address.AddressFamily) && !address.IsIPv6LinkLocal && !IPAddress.IsLoopback(address)
-        ) ?? IPAddress.Loopback;
+        return candidates.FirstOrDefault(address => !address.IsIPv6LinkLocal && !IPAddress.IsLoopback(address))
+            ?? IPAddress.Loopback;
     }
 
     /// <summary>Connects a datagram socket, which looks up the route and sends nothing.</summary>

@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
+using PaxosStore.Formats;
 
 namespace PaxosStore.Api.Common;
 
@@ -32,6 +33,14 @@ public static class ServerLimits
         kestrel.ConfigureEndpointDefaults(port =>
         {
             var services = port.ApplicationServices;
+            port.Use(next =>
+                connection =>
+                {
+                    connection.RemoteEndPoint = DualStack.Unmap(connection.RemoteEndPoint);
+                    connection.LocalEndPoint = DualStack.Unmap(connection.LocalEndPoint);
+                    return next(connection);
+                }
+            );
             port.Use(next => connection => services.GetRequiredService<RestoreMonitor>().ServeAsync(connection, next));
             port.Use(next =>
                 connection =>

@@ -70,7 +70,7 @@ internal sealed class DnsListener(
             received.Response = await responder.RespondAsync(
                 query,
                 received.TransportProtocol,
-                received.RemoteEndpoint.Address
+                ((IPEndPoint)DualStack.Unmap(received.RemoteEndpoint)!).Address
             );
         }
         catch (Exception e)

@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Net;
 using System.Net.Sockets;
 using ARSoft.Tools.Net.Dns;
+using PaxosStore.Formats;
 
 namespace PaxosStore.Api.Consul.Dns;
 
@@ -77,7 +78,7 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs, ClientA
 
         public IServerTransport Transport => transport;
 
-        public IPEndPoint RemoteEndPoint { get; } = (IPEndPoint)socket.RemoteEndPoint!;
+        public IPEndPoint RemoteEndPoint { get; } = (IPEndPoint)DualStack.Unmap(socket.RemoteEndPoint)!;
 
         public IPEndPoint LocalEndPoint { get; } = (IPEndPoint)socket.LocalEndPoint!;
 
