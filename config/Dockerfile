@@ -11,9 +11,9 @@ RUN mkdir /opt/paxosstore \
     && tar -xzf /archives/paxosstore-*-"$runtime".tar.gz --strip-components=1 -C /opt/paxosstore
 
 FROM debian:12-slim
-# The programs load OpenSSL. Health checks use curl.
+# The programs load OpenSSL. Health checks use curl, and the Helm chart also uses bash and openssl.
 RUN apt-get update \
-    && apt-get install -y --no-install-recommends ca-certificates curl libssl3 \
+    && apt-get install -y --no-install-recommends ca-certificates curl libssl3 openssl \
     && rm -rf /var/lib/apt/lists/*
 RUN useradd --uid 10001 --user-group --home-dir /var/lib/paxosstore --shell /usr/sbin/nologin paxosstore \
     && install -d -o paxosstore -g paxosstore -m 700 /var/lib/paxosstore /var/backups/paxosstore \

@@ -4,4 +4,4 @@ description: A coordination store for the clients of etcd, Consul and ZooKeeper
 type: application
 version: 0.1.0
 appVersion: 0.1.0
-kubeVersion: ">=1.21.0-0"
+kubeVersion: ">=1.23.0-0"

@@ -1,45 +1,71 @@
+# docs/operate/containers.md has the procedures. NAME below is the name of the StatefulSet.
+
 image:
   # Required. No public image exists: build config/Dockerfile and push the image to your registry.
   repository: ""
   # Defaults to the chart's appVersion.
   tag: ""
+  # Such as sha256:0123...; it takes the place of the tag.
+  digest: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# 3 members tolerate one failure, and 5 tolerate two. The number is fixed at installation, because scaling a StatefulSet
-# does not change the membership.
+# 1, 3, 5 or 7. Three members tolerate one failure, and five tolerate two. An upgrade may change the number.
 members: 3
 
-clusterDomain: cluster.local
+# The quota of the store, in Mi or Gi. The memory and the volumes follow from it.
+size: 256Mi
 
-# Each member's data volume. It needs six times the quota, which is 2 GiB by default.
+# The pods found no empty cluster, and wait until you give them a backup.
+waitForBackup: false
+
 persistence:
-  size: 16Gi
+  # Defaults to 12 times the size: a member needs half of that, and keeps data that it has set aside in the rest.
+  size: ""
   storageClass: ""
-
-# TLS for clients and between members. Peer TLS can't be enabled or disabled after installation.
-tls:
-  # A Secret with tls.crt, tls.key and ca.crt, as cert-manager makes it. Empty disables TLS. The certificate needs the
-  # usages server auth and client auth, and the names FULLNAME.NAMESPACE.svc and
-  # *.FULLNAME-members.NAMESPACE.svc.CLUSTERDOMAIN.
-  secretName: ""
-  # Another Secret of that form for the peer port. Set it if the CA also issues certificates to clients, because every
-  # holder of such a certificate could pose as a member.
-  peerSecretName: ""
-  # Requires a certificate of that CA from each client.
-  clientCertAuth: false
 
 backups:
-  enabled: false
+  enabled: true
   interval: 1h
   keep: 24
-  # A ReadWriteMany claim that all members share. Without it each member gets a volume of its own, which Kubernetes
-  # can add only at installation.
+  # A ReadWriteMany claim that all members share. Without it each member gets a volume of its own.
   existingClaim: ""
-  size: 64Gi
+  # Defaults to twice the size for each backup.
+  size: ""
   storageClass: ""
 
-# The dashboard, at /ui/ on the client port. Without TLS, open it through "kubectl port-forward".
+auth:
+  # The pods add the user root and enable authentication. They change the members as root, so set this to false only
+  # for a store without users.
+  enabled: true
+  # A Secret with root's password under the key "password". Without it the chart generates the Secret NAME-root.
+  existingSecret: ""
+
+tls:
+  # TLS on the client port. Peers always use TLS.
+  enabled: true
+  # A Secret with tls.crt, tls.key and ca.crt, as cert-manager makes it, for the names NAME.NAMESPACE.svc and
+  # *.NAME-members.NAMESPACE.svc.CLUSTERDOMAIN. Without it the chart generates the Secret NAME-tls.
+  secretName: ""
+  # Requires a certificate of that Secret's CA from each client. The Secret's own then needs the usage client auth too.
+  clientCertAuth: false
+  # The same for the peer port, with the usages server auth and client auth; the default is the generated NAME-peer-tls.
+  # Its CA must issue no other certificates, because every holder could pose as a member.
+  peerSecretName: ""
+
+networkPolicy:
+  # Only members reach the peer port.
+  enabled: true
+  # The "from" of the rule for the other ports. Empty admits everybody.
+  clients: []
+  # More rules, such as for a port that extraArgs opens.
+  extraIngress: []
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+# The dashboard, at /ui/ on the client port.
 ui:
   enabled: false
 
@@ -51,15 +77,43 @@ consul:
 zookeeper:
   enabled: false
 
-# More flags of paxosstore, such as --auto-compaction-retention=1h.
-extraArgs: []
+# Both need the Prometheus operator, and the rules need the PodMonitor. Set the labels that your Prometheus selects.
+monitoring:
+  podMonitor: false
+  alertRules: false
+  labels: {}
 
-# A member needs six times its quota, and at least 512 MB.
+# With OnDelete an upgrade restarts no pod: you delete them, in the order that you choose.
+updateStrategy: RollingUpdate
+
+# How long a pod still serves after it has left the service.
+stopPauseSeconds: 5
+
+# The request and the limit of memory default to six times the size plus 128Mi, and at least 512Mi.
 resources:
   requests:
-    cpu: 250m
-    memory: 512Mi
+    cpu: 100m
 
+# On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+
+# More flags of paxosstore, such as --auto-compaction-retention=1h.
+extraArgs: []
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+clusterDomain: cluster.local
 podAnnotations: {}
 nodeSelector: {}
 tolerations: []

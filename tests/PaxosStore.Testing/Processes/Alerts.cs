@@ -13,7 +13,8 @@ internal static class Alerts
     private const int Minutes = 60;
     private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(5) };
 
-    private static string Rules => Path.Combine(Repository.Root, "config", "prometheus-alerts.yml");
+    private static string Rules =>
+        Path.Combine(Repository.Root, "config", "helm", "paxosstore", "files", "prometheus-alerts.yml");
 
     /// <summary>
     /// Retries until exactly the <paramref name="expected"/> alerts fire. A busy machine can briefly trigger other

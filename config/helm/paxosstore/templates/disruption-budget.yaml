@@ -4,9 +4,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ include "paxosstore.fullname" . }}
-  namespace: {{ .Release.Namespace | quote }}
-  labels:
-    {{- include "paxosstore.labels" . | nindent 4 }}
+  {{- include "paxosstore.metadata" . | nindent 2 }}
 spec:
   maxUnavailable: 1
   selector:

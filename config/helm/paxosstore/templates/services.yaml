@@ -2,9 +2,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "paxosstore.fullname" . }}-members
-  namespace: {{ .Release.Namespace | quote }}
-  labels:
-    {{- include "paxosstore.labels" . | nindent 4 }}
+  {{- include "paxosstore.metadata" . | nindent 2 }}
 spec:
   clusterIP: None
   # A member becomes ready only after it has reached the others by name.
@@ -20,19 +18,11 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "paxosstore.fullname" . }}
-  namespace: {{ .Release.Namespace | quote }}
-  labels:
-    {{- include "paxosstore.labels" . | nindent 4 }}
+  annotations: {{ toJson .Values.service.annotations }}
+  {{- include "paxosstore.metadata" . | nindent 2 }}
 spec:
+  type: {{ .Values.service.type }}
   selector:
     {{- include "paxosstore.selector" . | nindent 4 }}
   ports:
-    - { name: client, port: 2379 }
-    {{- if .Values.consul.enabled }}
-    - { name: consul, port: 8500 }
-    - { name: dns-tcp, port: 8600 }
-    - { name: dns-udp, port: 8600, protocol: UDP }
-    {{- end }}
-    {{- if .Values.zookeeper.enabled }}
-    - { name: zookeeper, port: 2181 }
-    {{- end }}
+    {{- include "paxosstore.clientPorts" . | nindent 4 }}

@@ -1,30 +1,27 @@
 {{- $name := include "paxosstore.fullname" . }}
 {{- $client := include "paxosstore.clientScheme" . }}
-{{- $peerSecret := .Values.tls.peerSecretName | default .Values.tls.secretName }}
-{{- $repository := required "Set image.repository to your build of config/Dockerfile." .Values.image.repository }}
-{{- if lt (int .Values.members) 1 }}
-{{- fail "Set members to 1, 3 or 5." }}
-{{- end }}
-{{- if and .Values.tls.clientCertAuth (not .Values.tls.secretName) }}
-{{- fail "tls.clientCertAuth needs TLS: set tls.secretName." }}
-{{- end }}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-{{- if and .spec.replicas (ne (int .spec.replicas) (int $.Values.members)) }}
-{{- fail (printf "Scaling does not change the membership: keep members at %v." .spec.replicas) }}
-{{- end }}
+{{- $quota := include "paxosstore.quotaMi" . }}
+{{- $memory := dict "memory" (printf "%dMi" (max 512 (add 128 (mul 6 $quota)))) }}
+{{- $requests := .Values.resources.requests | default dict | deepCopy }}
+{{- $limits := merge (.Values.resources.limits | default dict | deepCopy) (pick $requests "memory") $memory }}
+{{- $requests = merge $requests (pick $limits "memory") }}
+{{- if and .Values.tls.clientCertAuth (not (and .Values.tls.enabled .Values.tls.secretName)) }}
+{{- fail "tls.clientCertAuth needs a CA that can issue certificates: set tls.enabled and tls.secretName." }}
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace | quote }}
-  labels:
-    {{- include "paxosstore.labels" . | nindent 4 }}
+  annotations:
+    paxosstore/volumes: {{ include "paxosstore.volumes" . | quote }}
+  {{- include "paxosstore.metadata" . | nindent 2 }}
 spec:
   serviceName: {{ $name }}-members
   replicas: {{ int .Values.members }}
   # No member is ready before the others run.
   podManagementPolicy: Parallel
+  updateStrategy:
+    type: {{ .Values.updateStrategy }}
   selector:
     matchLabels:
       {{- include "paxosstore.selector" . | nindent 6 }}
@@ -37,55 +34,50 @@ spec:
         {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      automountServiceAccountToken: false
-      # The server reads variables that begin with PAXOSSTORE_ or ETCD_, and services of these names would set some.
-      enableServiceLinks: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: { type: RuntimeDefault }
+      {{- include "paxosstore.pod" . | nindent 6 }}
+      serviceAccountName: {{ $name }}
+      # A member that leaves the cluster needs the time after the pause.
+      terminationGracePeriodSeconds: {{ add .Values.stopPauseSeconds 55 }}
       containers:
         - name: paxosstore
-          image: "{{ $repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "paxosstore.container" . | nindent 10 }}
           env:
-            - name: POD_NAME
+            {{- include "paxosstore.memberEnv" . | nindent 12 }}
+            - name: CHART_POD
               valueFrom:
                 fieldRef: { fieldPath: metadata.name }
-            # The defaults of paxosctl, for "kubectl exec". The certificate lacks the loopback address.
+            - name: CHART_WAIT_FOR_BACKUP
+              valueFrom:
+                configMapKeyRef: { name: {{ $name }}, key: waitForBackup }
             - name: PAXOSCTL_ENDPOINTS
-              value: {{ $client }}://$(POD_NAME).{{ include "paxosstore.domain" . }}:2379
-            {{- if .Values.tls.secretName }}
-            - { name: PAXOSCTL_CACERT, value: /run/paxosstore/client-tls/ca.crt }
+              value: {{ $client }}://$(CHART_POD).$(CHART_DOMAIN):2379
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
             {{- end }}
-            {{- if .Values.tls.clientCertAuth }}
-            - { name: PAXOSCTL_CERT, value: /run/paxosstore/client-tls/tls.crt }
-            - { name: PAXOSCTL_KEY, value: /run/paxosstore/client-tls/tls.key }
-            {{- end }}
+          command: [/chart/member, start]
+          lifecycle:
+            preStop:
+              exec:
+                command: [/chart/member, stop, "{{ int .Values.stopPauseSeconds }}"]
           args:
-            - --name=$(POD_NAME)
+            - --name=$(CHART_POD)
             - --data-dir=/var/lib/paxosstore/data
+            - --quota-backend-bytes={{ mul $quota 1048576 }}
             - --listen-client-urls={{ $client }}://0.0.0.0:2379
-            - --advertise-client-urls={{ $client }}://$(POD_NAME).{{ include "paxosstore.domain" . }}:2379
-            - --listen-peer-urls={{ include "paxosstore.peerScheme" . }}://0.0.0.0:2380
+            - --advertise-client-urls=$(PAXOSCTL_ENDPOINTS)
             - --listen-metrics-urls=http://0.0.0.0:2381
-            - --initial-cluster={{ include "paxosstore.initialCluster" . }}
-            {{- if .Values.tls.secretName }}
+            - --listen-peer-urls=https://0.0.0.0:2380
+            - --peer-cert-file=/run/paxosstore/peer-tls/tls.crt
+            - --peer-key-file=/run/paxosstore/peer-tls/tls.key
+            - --peer-trusted-ca-file=/run/paxosstore/peer-tls/ca.crt
+            - --peer-client-cert-auth
+            {{- if .Values.tls.enabled }}
             - --cert-file=/run/paxosstore/client-tls/tls.crt
             - --key-file=/run/paxosstore/client-tls/tls.key
             {{- end }}
             {{- if .Values.tls.clientCertAuth }}
             - --trusted-ca-file=/run/paxosstore/client-tls/ca.crt
             - --client-cert-auth
-            {{- end }}
-            {{- if $peerSecret }}
-            - --peer-cert-file=/run/paxosstore/peer-tls/tls.crt
-            - --peer-key-file=/run/paxosstore/peer-tls/tls.key
-            - --peer-trusted-ca-file=/run/paxosstore/peer-tls/ca.crt
-            - --peer-client-cert-auth
             {{- end }}
             {{- if .Values.backups.enabled }}
             - --backup-dir=/var/backups/paxosstore
@@ -121,39 +113,31 @@ spec:
             failureThreshold: 6
           readinessProbe:
             httpGet: { path: /readyz, port: metrics }
-            periodSeconds: 5
+            periodSeconds: 2
             timeoutSeconds: 5
           resources:
-            {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
+            requests: {{ toJson $requests }}
+            limits: {{ toJson $limits }}
           volumeMounts:
+            {{- include "paxosstore.memberMounts" . | nindent 12 }}
+            - { name: peer-tls, mountPath: /run/paxosstore/peer-tls }
             - { name: data, mountPath: /var/lib/paxosstore }
-            - { name: tmp, mountPath: /tmp }
             {{- if .Values.backups.enabled }}
             - { name: backups, mountPath: /var/backups/paxosstore }
             {{- end }}
-            {{- if .Values.tls.secretName }}
-            - { name: client-tls, mountPath: /run/paxosstore/client-tls, readOnly: true }
-            {{- end }}
-            {{- if $peerSecret }}
-            - { name: peer-tls, mountPath: /run/paxosstore/peer-tls, readOnly: true }
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
             {{- end }}
       volumes:
-        - { name: tmp, emptyDir: {} }
+        {{- include "paxosstore.memberVolumes" . | nindent 8 }}
+        - name: peer-tls
+          secret: { secretName: {{ include "paxosstore.peerSecret" . | quote }}, defaultMode: 0440 }
         {{- if and .Values.backups.enabled .Values.backups.existingClaim }}
         - name: backups
           persistentVolumeClaim: { claimName: {{ .Values.backups.existingClaim | quote }} }
         {{- end }}
-        {{- with .Values.tls.secretName }}
-        - name: client-tls
-          secret: { secretName: {{ . | quote }}, defaultMode: 0440 }
-        {{- end }}
-        {{- with $peerSecret }}
-        - name: peer-tls
-          secret: { secretName: {{ . | quote }}, defaultMode: 0440 }
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
         {{- end }}
       affinity:
         {{- if .Values.affinity }}
@@ -168,26 +152,16 @@ spec:
                   matchLabels:
                     {{- include "paxosstore.selector" . | nindent 20 }}
         {{- end }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
   volumeClaimTemplates:
+    {{- range $volume, $claim := include "paxosstore.claims" . | fromYaml }}
     - metadata:
-        name: data
+        name: {{ $volume }}
       spec:
-        {{- include "paxosstore.claim" .Values.persistence | nindent 8 }}
-    {{- if and .Values.backups.enabled (not .Values.backups.existingClaim) }}
-    - metadata:
-        name: backups
-      spec:
-        {{- include "paxosstore.claim" .Values.backups | nindent 8 }}
+        accessModes: [ReadWriteOnce]
+        {{- with $claim.class }}
+        storageClassName: {{ . | quote }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ $claim.size }}
     {{- end }}

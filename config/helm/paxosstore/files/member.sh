@@ -1,0 +1,191 @@
+
+# Ties a member to its pod, as /chart/member. The chart runs "start", "stop" and "verify". An operator runs "recover",
+# "restore" and "reset-password", which leave a request for the pod's next start.
+
+volume=/var/lib/paxosstore
+data=$volume/data
+backups=/var/backups/paxosstore
+pod=${CHART_POD:-}
+ordinal=${pod##*-}
+
+peer_url() { echo "https://$CHART_NAME-$1.$CHART_DOMAIN:2380"; }
+
+# The service leads only to members that have a quorum.
+cluster() { paxosctl --endpoints "$CHART_SERVICE_URL" "$@"; }
+
+# Prints the ordinal, the ID and the vote of each member that belongs to a pod.
+list_members() {
+  cluster --timeout 5 member list |
+    sed -nE "s|^ *([0-9a-f]+) .*https://$CHART_NAME-([0-9]+)\.$CHART_DOMAIN:2380 .* (\w+) +\w+ *\$|\2 \1 \3|p"
+}
+
+# find_id ORDINAL
+# Prints nothing if the pod has no member, and fails if the cluster does not answer.
+find_id() { list_members | awk -v ordinal="$1" '$1 == ordinal { print $2 }'; }
+
+set_aside() {
+  [ -e $data ] || return 0
+  local target
+  target=$volume/$1-$(date --utc +%Y%m%dT%H%M%SZ)
+  mv --no-target-directory $data "$target"
+  say "moved the old data to $target"
+}
+
+add_self() {
+  local id
+  id=$(find_id "$ordinal") || return
+  [ -n "$id" ] || cluster member add "$(peer_url "$ordinal")" >/dev/null
+}
+
+remove_self() {
+  local id
+  id=$(find_id "$ordinal") || return
+  [ -z "$id" ] || cluster member remove "$id"
+}
+
+# remove_absent MEMBERS
+# Removes the surplus members that can't leave by themselves, because they do not run.
+remove_absent() {
+  local members other id _
+  members=$(list_members) || return
+  while read -r other id _; do
+    if [ "$other" -ge "$1" ] && ! passes "$other" livez; then
+      cluster member remove "$id" || return
+    fi
+  done <<<"$members"
+}
+
+auth_is() { [[ $(paxosctl auth status) == "authentication is $1"* ]]; }
+
+enable_auth() {
+  auth_is enabled && return
+  export PAXOSCTL_NEW_PASSWORD=$PAXOSCTL_PASSWORD
+  { paxosctl user add root || paxosctl user passwd root; } && paxosctl user grant-role root root && paxosctl auth enable
+}
+
+# secure IS-RESET
+# Runs beside the member. If authentication is disabled, it gives root the password of the Secret and enables it.
+secure() {
+  until curl --fail --silent --max-time 3 --output /dev/null http://localhost:2381/readyz; do sleep 1; done
+
+  # The member drops its request after ten minutes. Another pod may have done everything by then.
+  if $1 && ! retry 610 auth_is disabled 2>/dev/null; then
+    return
+  fi
+  until retry 60 enable_auth; do say "authentication is still disabled; trying again"; done
+}
+
+take_request() { [ -e "$volume/$1.request" ] && rm "$volume/$1.request"; }
+
+start() {
+  local id other peers='' is_reset=false may_found=true
+  [ "$ordinal" -lt "$CHART_MEMBERS" ] ||
+    fail "the release has $CHART_MEMBERS members, and $pod is not one of them: scale the StatefulSet back to" \
+      "$CHART_MEMBERS, and change the value 'members' instead"
+
+  # A recovery that the member has refused must not block every later start.
+  rm -f $data/recover.json
+  if [ -d $volume/restore.request ]; then
+    set_aside before-restore
+    mv $volume/restore.request $data
+  elif take_request recover; then
+    cp -a $data "$volume/before-recovery-$(date --utc +%Y%m%dT%H%M%SZ)"
+    paxosctl offline recover --i-accept-data-loss >/dev/null 2>/tmp/recover.log || fail "$(cat /tmp/recover.log)"
+  elif [ ! -e $data/restore.json ] && id=$(find_id "$ordinal" 2>/dev/null); then
+    may_found=false
+    if [ -z "$id" ]; then
+      say "the cluster has no member for this pod: adding one"
+      set_aside removed
+      retry 60 add_self
+    fi
+  fi
+  if take_request reset-password; then
+    paxosctl offline auth-off >/dev/null
+    is_reset=true
+  fi
+
+  # A backup of this pod proves that there was a cluster, whose clients must not find an empty store.
+  if [ ! -e $data/identity ] && [ ! -e $data/restore.json ]; then
+    if $may_found && { $CHART_WAIT_FOR_BACKUP || compgen -G "$backups/$pod-*.snapshot" >/dev/null; }; then
+      say "this pod has no data, and founds no empty cluster because it has backups or waitForBackup is set. It waits" \
+        "for the other members, or for a backup: see 'Found a cluster from a backup' in docs/operate/containers.md"
+      may_found=false
+      if [ "$CHART_MEMBERS" = 1 ]; then
+        trap exit TERM
+        while sleep 1; do :; done
+      fi
+    fi
+    $may_found || set -- --initial-cluster-state=existing "$@"
+  fi
+
+  # Founding needs all of these pods to be empty. So new pods can't found a second cluster beside an old pod.
+  for ((other = 0; other < CHART_MEMBERS; other++)); do
+    peers+=${peers:+,}$CHART_NAME-$other=$(peer_url $other)
+  done
+  if [ -n "${PAXOSCTL_PASSWORD:-}" ]; then
+    secure $is_reset &
+  fi
+  exec paxosstore --initial-cluster="$peers" "$@"
+}
+
+leave() { remove_absent "$1" && remove_self; }
+
+# stop PAUSE
+# The ConfigMap has the number that the release wants now. "kubectl scale" does not change it, so it removes no member.
+stop() {
+  local members
+  sleep "$1"
+  members=$(read_string api/v1 "configmaps/$CHART_NAME" members)
+  if [ -n "$members" ] && [ "$ordinal" -ge "$members" ]; then
+    retry 40 leave "$members"
+  fi
+}
+
+is_complete() {
+  local members
+  remove_absent "$CHART_MEMBERS" && members=$(list_members) || return
+  if [ "$(cut -d ' ' -f 1,3 <<<"$members" | sort -n)" != "$(seq -f '%g yes' 0 $((CHART_MEMBERS - 1)))" ]; then
+    cluster member list
+    return 1
+  fi
+  [ -z "${PAXOSCTL_PASSWORD:-}" ] || { auth_is enabled && cluster user list >/dev/null; }
+}
+
+verify() {
+  retry 240 is_complete ||
+    fail "the release is applied, but the cluster does not have $CHART_MEMBERS voters, or root can't sign in with the" \
+      "Secret's password: run 'kubectl get pods', and 'paxosctl doctor' in a pod"
+  say "the cluster has $CHART_MEMBERS voters"
+}
+
+request() {
+  [ -e $data/identity ] || fail "$pod has no data: choose a pod that has"
+  touch "$volume/$1.request"
+  say "$pod $2 at its next start. To cancel, delete $volume/$1.request"
+}
+
+recover() {
+  ! passes "$ordinal" readyz || fail "$pod has a quorum, so there is nothing to recover from"
+  request recover "becomes a new cluster, without the writes that it lacks,"
+}
+
+reset_password() {
+  [ -n "${PAXOSCTL_PASSWORD:-}" ] || fail "the release has no Secret for the password: set auth.enabled"
+  request reset-password "asks for the password of the Secret"
+}
+
+restore() {
+  ! passes "$ordinal" readyz || fail "$pod has a quorum: use 'paxosctl restore' in a running cluster"
+  rm -rf $volume/restore.part $volume/restore.request
+  trap 'rm -f $volume/restore.input' EXIT
+  cat >$volume/restore.input
+  paxosctl offline restore $volume/restore.input --data-dir $volume/restore.part >/dev/null
+  mv $volume/restore.part $volume/restore.request
+  say "$pod founds a cluster from the backup at its next start. To cancel, delete $volume/restore.request"
+}
+
+case ${1:-} in
+  start | stop | verify | recover | restore) "$@" ;;
+  reset-password) reset_password ;;
+  *) fail "usage: /chart/member recover | reset-password | restore <BACKUP" ;;
+esac

@@ -1,0 +1,286 @@
+# shellcheck shell=bash
+# The scenarios of kubernetes.sh. Each starts in an empty namespace, and in an empty directory with a link to config/.
+
+chart=config/helm/paxosstore
+
+# page PROCEDURE [SED-SCRIPT]
+# Runs a marked block of the page.
+page() {
+  local commands
+  commands=$(sed -n "/^<!-- procedure: $1 -->/,/^\`\`\`$/p" "$repo/docs/operate/containers.md" |
+    sed "1,2d; \$d; s/REGISTRY/localhost/; ${2:-}")
+  [ -n "$commands" ] || fail "the page has no procedure '$1'"
+  timeout 400 bash -euxo pipefail -c "$commands"
+}
+
+install() { page install "s/^helm install.*/& ${1:+--set $1}/"; }
+upgrade() { helm upgrade paxosstore $chart --reuse-values --set "$1"; }
+render() { helm template paxosstore $chart --set "image.repository=localhost/paxosstore,$1"; }
+ctl() { kubectl exec "paxosstore-$1" -- paxosctl "${@:2}"; }
+pod_field() { kubectl get pod "paxosstore-$1" --output jsonpath="{$2}"; }
+pod_ids() { kubectl get pods "${@/#/paxosstore-}" --output jsonpath='{.items[*].metadata.uid}'; }
+member_id() { ctl 0 member list | awk -v name="paxosstore-$1" '$2 == name { print $1 }'; }
+service_address() { kubectl get service paxosstore --output jsonpath='{.spec.clusterIP}'; }
+logs_contain() { grep "$2" <(kubectl logs "$1"); }
+is_ready() { [ "$(pod_field "$1" '.status.containerStatuses[0].ready')" = true ]; }
+is_unready() { [ "$(pod_field "$1" '.status.containerStatuses[0].ready')" = false ]; }
+has_restarted() { [ "$(pod_field "$1" '.status.containerStatuses[0].restartCount')" -gt 0 ]; }
+has_backup() { compgen -G "$(volume_of "backups-paxosstore-$1")/*.snapshot"; }
+
+volume_of() {
+  echo "$work/run/volumes/$(kubectl get pvc "$1" --output jsonpath='{.spec.volumeName}')"
+}
+
+# expect DESCRIPTION ACTUAL EXPECTED
+expect() { [ "$2" = "$3" ] || fail "$1: '$2' instead of '$3'"; }
+
+# refused MESSAGE COMMAND...
+refused() {
+  local output
+  ! output=$("${@:2}" 2>&1) || fail "this should have failed: ${*:2}"
+  echo "$output"
+  [[ $output == *"$1"* ]] || fail "'$1' is not in the output of: ${*:2}"
+}
+
+# The cluster has exactly this many members, all of them vote, and there are as many pods, all ready.
+has_size() {
+  [ "$(kubectl get pods --selector app.kubernetes.io/name=paxosstore --no-headers | awk '{ print $2, $3 }' | uniq -c |
+    xargs)" = "$1 1/1 Running" ] &&
+    [ "$(ctl 0 member list --write-out json | jq -c 'map(.votes) | [length, all]')" = "[$1,true]" ]
+}
+
+kill_member() {
+  local container
+  container=$(pod_field "$1" '.status.containerStatuses[0].containerID')
+  ctr --namespace k8s.io tasks kill --signal KILL "${container#*//}"
+}
+
+# lose_volumes ORDINAL...
+lose_volumes() {
+  kubectl delete pvc "${@/#/data-paxosstore-}" --wait=false
+  kubectl delete pod "${@/#/paxosstore-}"
+}
+
+# start_writer [MAX-GAP-SECONDS]
+start_writer() {
+  page credentials
+  rm -f writing
+  python3 "$repo/scripts/kubernetes/writer.py" "$(service_address)" "paxosstore.$namespace.svc" ca.crt "$(<password)" \
+    "${1:-10}" >writer.out &
+  writer=$!
+  eventually test -e writing
+}
+
+# stop_writer DESCRIPTION
+stop_writer() {
+  kill $writer
+  wait $writer || fail "$1: $(<writer.out)"
+  ok "$1: $(<writer.out)"
+}
+
+scenario_install() {
+  local options=consul.enabled=true,zookeeper.enabled=true,ui.enabled=true,service.type=NodePort
+  helm lint --strict $chart --set "image.repository=x,$options,monitoring.podMonitor=true,monitoring.alertRules=true"
+  refused "'member' not allowed" render member=5
+  refused /members render members=2
+
+  install
+  has_size 3
+  refused 'authentication is enabled' kubectl exec paxosstore-0 -- env -u PAXOSCTL_USER paxosctl get /key
+  for ordinal in 0 1 2; do eventually has_backup $ordinal; done
+  eventually page doctor
+  kubectl exec paxosstore-0 -- curl --fail --silent 'http://[::1]:2381/readyz'
+  ok "one command gives TLS, users and backups; doctor finds no problem; IPv6 answers"
+
+  start_writer
+  leader=$(ctl 0 status --cluster --write-out json | jq -r '.[] | select(.role == "leader") | .name')
+  kill_member "${leader##*-}"
+  eventually has_restarted "${leader##*-}"
+  eventually has_size 3
+  stop_writer "a killed leader"
+
+  # Pod 0 is the one that a chart would most likely let found a cluster.
+  start_writer
+  before=$(member_id 0)
+  page replace-volume 's/paxosstore-2/paxosstore-0/'
+  eventually has_size 3
+  [ "$(member_id 0)" != "$before" ] || fail "the member has kept its ID"
+  stop_writer "a lost volume"
+
+  start_writer
+  before=$(pod_ids 0)
+  page upgrade "s/image.tag=TAG/$options/"
+  [ "$(pod_ids 0)" != "$before" ] || fail "the upgrade has restarted no pod"
+  stop_writer "an upgrade"
+  curl --fail --silent --cacert ca.crt --resolve "paxosstore:2379:$(service_address)" https://paxosstore:2379/ui/
+  curl --fail --silent "http://$(service_address):8500/v1/status/leader"
+}
+
+scenario_upgrade_with_a_pod_down() {
+  install
+  start_writer
+  data=$(volume_of data-paxosstore-0)/data
+  chmod 0 "$data"
+  kill_member 0
+  eventually has_restarted 0
+  before=$(pod_ids 1 2)
+  refused 'a pod that the quorum needs' upgrade resources.limits.memory=2Gi
+  refused 'must be ready before others leave' upgrade members=1
+  expect "the healthy pods" "$(pod_ids 1 2)" "$before"
+
+  chmod 700 "$data"
+  page upgrade-on-delete
+  expect "the memory" "$(pod_field 1 '.spec.containers[0].resources.limits.memory')" 2Gi
+  stop_writer "the upgrade is refused, and works with OnDelete"
+
+  start_writer
+  refused "can't change the volumes" upgrade size=512Mi
+  page resize
+  expect "the quota" "$(ctl 0 status --write-out json | jq '.[0].quota')" $((512 << 20))
+  stop_writer "a larger size"
+}
+
+scenario_scale() {
+  install members=1
+  first=$(pod_ids 0)
+  for members in 3 5 3 5 1; do
+    start_writer
+    page scale "s/members=5/members=$members/"
+    eventually has_size $members
+    stop_writer "helm upgrade to $members members"
+  done
+  expect "the first pod" "$(pod_ids 0)" "$first"
+}
+
+scenario_template() {
+  render members=1 | kubectl apply --filename -
+  eventually has_size 1
+  eventually kubectl wait jobs --all --for condition=Complete --timeout 5s
+  secrets=$(kubectl get secrets --output json | jq '.items[].data')
+
+  # The new pods start while the only member is away.
+  start_writer 180
+  data=$(volume_of data-paxosstore-0)/data
+  chmod 0 "$data"
+  kill_member 0
+  render members=3 | kubectl apply --filename -
+  for ordinal in 1 2; do eventually logs_contain paxosstore-$ordinal 'has an empty directory too'; done
+  is_unready 1
+  chmod 700 "$data"
+  kubectl delete pod paxosstore-0
+  eventually has_size 3
+  stop_writer "1 to 3 members while the first is down"
+
+  start_writer 180
+  before=$(member_id 2)
+  kubectl scale statefulset paxosstore --replicas 5
+  eventually logs_contain paxosstore-4 'is not one of them'
+  kubectl scale statefulset paxosstore --replicas 1
+  kubectl wait pod/paxosstore-{1,2} --for delete --timeout 2m
+  kubectl scale statefulset paxosstore --replicas 3
+  eventually has_size 3
+  expect "the third member" "$(member_id 2)" "$before"
+  stop_writer "kubectl scale to 5, 1 and 3"
+
+  start_writer
+  render members=1,backups.interval=1h | kubectl apply --filename -
+  eventually has_size 1
+  stop_writer "3 to 1 members"
+  expect "the Secrets" "$(kubectl get secrets --output json | jq '.items[].data')" "$secrets"
+}
+
+scenario_lost_majority() {
+  install
+  refused 'has a quorum' kubectl exec paxosstore-2 -- /chart/member recover
+  start_writer 300
+  lose_volumes 0 1
+  for ordinal in 0 1; do eventually logs_contain paxosstore-$ordinal 'has no leader'; done
+  refused 'has no data' kubectl exec paxosstore-0 -- /chart/member recover
+  page lost-majority
+  eventually has_size 3
+  compgen -G "$(volume_of data-paxosstore-2)/before-recovery-*/identity"
+  stop_writer "recovered from the survivor"
+}
+
+scenario_lost_password() {
+  page own-password
+  install auth.existingSecret=paxosstore-root
+  ctl 0 put /key value
+  kubectl exec paxosstore-0 -- env PAXOSCTL_NEW_PASSWORD=forgotten paxosctl user passwd root
+  refused 'password' ctl 0 get /key
+  page reset-password
+  expect "the key" "$(ctl 0 get /key)" value
+  refused 'authentication is enabled' kubectl exec paxosstore-0 -- env -u PAXOSCTL_USER paxosctl get /key
+  ok "root has the password of the Secret again"
+}
+
+scenario_restore() {
+  local count='get /full/ --prefix --count-only'
+  install size=64Mi
+  kubectl exec paxosstore-0 -- bash -ec \
+    'for key in $(seq 58); do head -c 786000 /dev/urandom | base64 -w 0 | paxosctl put /full/$key; done'
+  percent=$(ctl 0 status --write-out json | jq '.[0] | 100 * .size / .quota | floor')
+  [ "$percent" -ge 90 ] || fail "the store is only $percent % full"
+  page save
+  ctl 0 del /full/1
+  page restore
+  expect "the keys" "$(ctl 1 $count)" 58
+  expect "the restarts" "$(pod_field 0 '.status.containerStatuses[0].restartCount')" 0
+  ok "a restore into the running cluster at $percent % of the quota"
+
+  lose_volumes 0 1 2
+  for ordinal in 0 1 2; do eventually logs_contain paxosstore-$ordinal 'founds none'; done
+  refused 'backup' kubectl exec -i paxosstore-0 -- /chart/member restore <<<'no backup'
+  page found
+  expect "the keys" "$(ctl 1 $count)" 58
+  start_writer
+  stop_writer "all data volumes lost: no empty cluster, and a new one from the backup"
+
+  helm uninstall paxosstore
+  enter restore-new
+  kubectl create secret generic paxosstore-root --from-file password
+  page install-from-backup 's/^helm install.*/& --set size=64Mi/'
+  for ordinal in 0 1 2; do eventually logs_contain paxosstore-$ordinal 'founds none'; done
+  page found
+  expect "the keys" "$(ctl 1 $count)" 58
+  ok "a new installation from the backup"
+}
+
+# The node enforces no NetworkPolicy, so the certificates alone must keep these pods out.
+scenario_strangers() {
+  install
+  start_writer
+  ctl 0 put /secret value
+  members=$(ctl 0 member list)
+  kubectl create namespace hostile
+  kubectl label namespace hostile scenario="$scenario"
+  eventually kubectl --namespace hostile run intruder --image "localhost/paxosstore:$version" --restart Never -- \
+    --name intruder --listen-peer-urls https://0.0.0.0:2380 --peer-auto-tls \
+    --join "https://paxosstore-0.paxosstore-members.$namespace.svc.cluster.local:2380"
+  eventually logs_contain paxosstore-0 'not issued by a CA in the trusted CA file'
+  refused 'user name is empty' kubectl --namespace hostile exec intruder -- curl --fail-with-body --silent --insecure \
+    "https://paxosstore.$namespace.svc:2379/v3/kv/range" --data "{\"key\": \"$(printf /secret | base64)\"}"
+  expect "the members" "$(ctl 0 member list)" "$members"
+  kubectl --namespace hostile delete pod intruder
+  stop_writer "a hostile pod neither joins nor reads"
+
+  # The copy gets the objects and the volumes, as from a tool that backs up namespaces.
+  start_writer
+  kubectl get serviceaccount/paxosstore {role,rolebinding,configmap,service,statefulset}/paxosstore \
+    service/paxosstore-members secret/paxosstore-{root,tls,peer-tls} pvc/data-paxosstore-{0,1,2} --output json |
+    jq '.items[] | .metadata |= {name} | del(.status, .spec.volumeName, .spec.clusterIPs) |
+      del(.spec.clusterIP | select(. != "None"))' >objects.json
+  for ordinal in 0 1 2; do volumes[ordinal]=$(volume_of data-paxosstore-$ordinal); done
+  enter copy
+  jq 'select(.kind == "PersistentVolumeClaim")' objects.json | kubectl create --filename -
+  kubectl wait pvc --all --for jsonpath='{.status.phase}'=Bound --timeout 1m
+  for ordinal in 0 1 2; do eventually cp -a "${volumes[ordinal]}/data" "$(volume_of data-paxosstore-$ordinal)"; done
+  jq 'select(.kind != "PersistentVolumeClaim")' objects.json | kubectl create --filename -
+  for ordinal in 0 1 2; do eventually logs_contain paxosstore-$ordinal 'belongs to member'; done
+  kubectl config set-context --current --namespace strangers
+  expect "the members" "$(ctl 0 member list)" "$members"
+  for ordinal in 0 1 2; do
+    ! logs_contain paxosstore-$ordinal 'claims\? to be' || fail "a copy has called the original"
+  done
+  stop_writer "the copies in another namespace refuse to start"
+}
