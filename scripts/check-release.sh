@@ -1,26 +1,24 @@
 #!/usr/bin/env bash
-# Checks the output of "dotnet cake --target=Release", the compose file and the Helm chart, without a container engine.
-#   sudo scripts/check-release.sh [archive] [alone] [hosts] [tools] [compose] [helm]     (default: all)
+# Checks the output of "dotnet cake --target=Release" and the compose file, without a container engine.
+#   sudo scripts/check-release.sh [archive] [alone] [hosts] [tools] [compose]     (default: all)
 # Network namespaces stand in for containers, and /etc/hosts for their DNS. The script runs in namespaces of its own, so
 # it uses no port of the machine and leaves no process behind.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 release=$root/artifacts/release
-[ $# -gt 0 ] || set -- archive alone hosts tools compose helm
+[ $# -gt 0 ] || set -- archive alone hosts tools compose
 
 die() { echo "check-release.sh: $*" >&2; exit 1; }
 
 if [ $$ != 1 ]; then
   [ "$(id -u)" = 0 ] || die "run this script as root, because it creates namespaces"
   [ -f "$release/SHA256SUMS" ] || die "there is no release; run 'dotnet cake --target=Release' first"
-  programs=(dotnet ip unshare setpriv openssl curl python3)
+  programs=(dotnet ip unshare setpriv openssl curl)
   [[ " $* " != *" hosts "* ]] || programs+=(systemctl)
-  [[ " $* " != *" helm "* ]] || programs+=(helm)
-  [[ " $* " != *" compose "* ]] || programs+=(docker-compose)
+  [[ " $* " != *" compose "* ]] || programs+=(docker-compose jq)
   for program in "${programs[@]}"; do
     command -v "$program" >/dev/null || die "$program is not on the PATH; install it"
   done
-  python3 -c 'import yaml' || die "install PyYAML (Debian: python3-yaml)"
   exec unshare --net --mount --pid --fork --kill-child --mount-proc bash "$0" "$@"
 fi
 
@@ -179,33 +177,34 @@ wipe_member() {
   done <"$deployment/$1.mounts"
 }
 
-probe() { curl -fsS --max-time 10 "http://10.77.0.${addresses[$1]}:$probe_port$2"; }
+probe() { curl -fsS --max-time 10 "http://10.77.0.${addresses[$1]}:2379$2"; }
 all_ready() { probe 0 /readyz && probe 1 /readyz && probe 2 /readyz; }
 all_connected() {
   local i
   for i in 0 1 2; do [ "$(probe $i /metrics | grep -c '^etcd_network_active_peers{.*} 1$')" = 2 ] || return 1; done
 }
-member_round_trip() { round_trip "$scheme://${hosts[$1]}:2379" "$scheme://${hosts[$2]}:2379"; }
+member_round_trip() { round_trip "http://${hosts[$1]}:2379" "http://${hosts[$2]}:2379"; }
 all_have_backups() { [ "$(find "$deployment" -path '*backups*' -name '*.snapshot' | wc -l)" = 3 ]; }
 
-# exec_in_member <index> <command>...; as "kubectl exec" does.
-exec_in_member() {
-  # shellcheck disable=SC2046
-  nsenter --target "${pids[$1]}" --mount --net --setuid "$user" --setgid "$user" \
-    env -i -C /var/lib/paxosstore $(tr '\0' ' ' <"/proc/${pids[$1]}/environ") "${@:2}"
+# Writes the members' names to "hosts". Member i gets "i.command" with its variables, program and arguments, and
+# "i.mounts" with a source and a target directory on each line.
+read_compose_file() {
+  local i services
+  mkdir "$deployment"
+  services=$(docker-compose -f "$root/config/compose.yaml" config --format json | jq '.services | to_entries')
+  jq -r '.[].key' <<<"$services" >"$deployment/hosts"
+  for i in 0 1 2; do
+    jq -r ".[$i].value"' | (.environment | to_entries[] | "\(.key)=\(.value)"), "paxosstore", .command[]' \
+      <<<"$services" >"$deployment/$i.command"
+    jq -r --arg base "$deployment" ".[$i].value"' | .volumes[] | "\($base)/\(.source) \(.target)"' \
+      <<<"$services" >"$deployment/$i.mounts"
+  done
 }
 
-# The first scheduled backup is from before the first write.
-restore_first_backup() {
-  local backups=("/proc/${pids[1]}/root"/var/backups/paxosstore/*.snapshot)
-  exec_in_member 1 paxosctl restore "${backups[0]#/proc/*/root}" --yes &&
-    grep 'does not exist' <(exec_in_member 2 paxosctl get k 2>&1)
-}
-
-# check_deployment <compose|helm> <scheme of the client port> <port of the probes>; reads the rendered files from stdin.
-check_deployment() {
-  local i deployment=$work/$1 scheme=$2 probe_port=$3
-  python3 "$root/scripts/deployment-members.py" "$1" "$deployment"
+check_compose() {
+  local i deployment=$work/compose
+  read_compose_file
+  echo "ok: docker-compose config"
   mapfile -t hosts <"$deployment/hosts"
   addresses=()
   publish_names
@@ -220,7 +219,7 @@ check_deployment() {
   eventually "the members form a cluster by name" all_ready
   eventually "one reads what another wrote" member_round_trip 0 2
   eventually "each has a backup" all_have_backups
-  eventually "the dashboard answers" curl -fsS "${credentials[@]}" -H 'Host: localhost' "$scheme://${hosts[0]}:2379/ui/"
+  eventually "the dashboard answers" curl -fsS -H 'Host: localhost' "http://${hosts[0]}:2379/ui/"
 
   lose_member 2
   eventually "two members serve" member_round_trip 0 1
@@ -247,38 +246,12 @@ check_deployment() {
   publish_names
   eventually "the first replaces itself after it has lost its volume" all_ready
   eventually "it reads what another wrote" member_round_trip 1 0
-  [ "$1" != helm ] || eventually "paxosctl restores a backup from inside a pod" restore_first_backup
   lose_member 0
 
   lose_member 1
   lose_member 2
   pids=()
   show_dotnet
-}
-
-check_compose() {
-  docker-compose -f "$root/config/compose.yaml" config --format json >"$work/compose.json"
-  echo "ok: docker-compose config"
-  check_deployment compose http 2379 <"$work/compose.json"
-}
-
-check_helm() {
-  local chart=$root/config/helm/paxosstore secret=$work/helm/secret
-  local values=(--set image.repository=paxosstore)
-  helm lint --strict "$chart" "${values[@]}"
-  values+=(--set 'tls.secretName=tls,tls.clientCertAuth=true,backups.enabled=true,ui.enabled=true')
-  values+=(--set 'consul.enabled=true,zookeeper.enabled=true')
-  helm lint --strict "$chart" "${values[@]}"
-  helm template demo "$chart" --namespace store "${values[@]}" >"$work/helm.yaml"
-
-  mkdir -p "$secret"
-  local request=(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1)
-  "${request[@]}" -subj /CN=authority -keyout "$work/ca.key" -out "$secret/ca.crt" 2>/dev/null
-  "${request[@]}" -subj /CN=member -keyout "$secret/tls.key" -out "$secret/tls.crt" \
-    -CA "$secret/ca.crt" -CAkey "$work/ca.key" -addext basicConstraints=CA:FALSE \
-    -addext 'subjectAltName=DNS:*.demo-paxosstore-members.store.svc.cluster.local' 2>/dev/null
-  local credentials=(--cacert "$secret/ca.crt" --cert "$secret/tls.crt" --key "$secret/tls.key")
-  check_deployment helm https 2381 <"$work/helm.yaml"
 }
 
 chmod 755 "$work"
@@ -300,8 +273,8 @@ echo "ok: checksums; $(env -i "$work/install/paxosstore" --version | sed -n 1p)"
 for check; do
   echo "== $check"
   case $check in
-    archive | alone | hosts | tools | compose | helm) "check_$check" ;;
-    *) die "unknown check '$check'; choose from archive, alone, hosts, tools, compose and helm" ;;
+    archive | alone | hosts | tools | compose) "check_$check" ;;
+    *) die "unknown check '$check'; choose from archive, alone, hosts, tools and compose" ;;
   esac
 done
 echo "All checks passed."
