@@ -171,7 +171,6 @@ YAML
 start_node() {
   export HOME=$PWD TMPDIR=$PWD/tmp KUBECONFIG=$PWD/super-admin.conf
   mkdir tmp
-  protect_machine
   create_network
   start_runtime
   start_control_plane

@@ -58,6 +58,7 @@ clean_up() {
 cd "$work/run"
 started=$SECONDS
 trap 'echo "FAILED  the node did not start; see $work/run/log" >&3' EXIT
+protect_machine
 start_node >log/node.log 2>&1
 trap - EXIT
 ok "$(kubelet --version) runs, with Helm $(helm version --short)"

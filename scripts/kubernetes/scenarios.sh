@@ -18,13 +18,14 @@ upgrade() { helm upgrade paxosstore $chart --reuse-values --set "$1"; }
 render() { helm template paxosstore $chart --set "image.repository=localhost/paxosstore,$1"; }
 ctl() { kubectl exec "paxosstore-$1" -- paxosctl "${@:2}"; }
 pod_field() { kubectl get pod "paxosstore-$1" --output jsonpath="{$2}"; }
-pod_ids() { kubectl get pods "${@/#/paxosstore-}" --output jsonpath='{.items[*].metadata.uid}'; }
+pod_ids() { kubectl get pods "${@/#/paxosstore-}" --output custom-columns=:.metadata.uid; }
 member_id() { ctl 0 member list | awk -v name="paxosstore-$1" '$2 == name { print $1 }'; }
 service_address() { kubectl get service paxosstore --output jsonpath='{.spec.clusterIP}'; }
 logs_contain() { grep "$2" <(kubectl logs "$1"); }
 is_ready() { [ "$(pod_field "$1" '.status.containerStatuses[0].ready')" = true ]; }
 is_unready() { [ "$(pod_field "$1" '.status.containerStatuses[0].ready')" = false ]; }
 has_restarted() { [ "$(pod_field "$1" '.status.containerStatuses[0].restartCount')" -gt 0 ]; }
+has_quota() { [ "$(ctl 0 status --write-out json | jq '.[0].quota')" = "$1" ]; }
 has_backup() { compgen -G "$(volume_of "backups-paxosstore-$1")/*.snapshot"; }
 
 volume_of() {
@@ -136,7 +137,8 @@ scenario_upgrade_with_a_pod_down() {
   start_writer
   refused "can't change the volumes" upgrade size=512Mi
   page resize
-  expect "the quota" "$(ctl 0 status --write-out json | jq '.[0].quota')" $((512 << 20))
+  expect "the memory" "$(pod_field 0 '.spec.containers[0].resources.limits.memory')" 3200Mi
+  eventually has_quota $((512 << 20))
   stop_writer "a larger size"
 }
 
@@ -183,7 +185,7 @@ scenario_template() {
   stop_writer "kubectl scale to 5, 1 and 3"
 
   start_writer
-  render members=1,backups.interval=1h | kubectl apply --filename -
+  render members=1 | kubectl apply --filename -
   eventually has_size 1
   stop_writer "3 to 1 members"
   expect "the Secrets" "$(kubectl get secrets --output json | jq '.items[].data')" "$secrets"
@@ -192,6 +194,15 @@ scenario_template() {
 scenario_lost_majority() {
   install
   refused 'has a quorum' kubectl exec paxosstore-2 -- /chart/member recover
+
+  # This request is left over from an outage that has ended.
+  before=$(member_id 2)
+  touch "$(volume_of data-paxosstore-2)/recover.request"
+  kill_member 2
+  eventually logs_contain paxosstore-2 'drops its request'
+  eventually has_size 3
+  expect "the third member" "$(member_id 2)" "$before"
+
   start_writer 300
   lose_volumes 0 1
   for ordinal in 0 1; do eventually logs_contain paxosstore-$ordinal 'has no leader'; done

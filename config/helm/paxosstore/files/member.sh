@@ -77,6 +77,14 @@ secure() {
 
 take_request() { [ -e "$volume/$1.request" ] && rm "$volume/$1.request"; }
 
+has_quorum() {
+  local other
+  for ((other = 0; other < CHART_MEMBERS; other++)); do
+    ! passes $other readyz || return 0
+  done
+  return 1
+}
+
 start() {
   local id other peers='' is_reset=false may_found=true
   [ "$ordinal" -lt "$CHART_MEMBERS" ] ||
@@ -85,6 +93,13 @@ start() {
 
   # A recovery that the member has refused must not block every later start.
   rm -f $data/recover.json
+
+  # The lost members may have returned since a request. It would then create a second cluster, or stop this member.
+  if [[ -e $volume/recover.request || -e $volume/restore.request ]] && has_quorum; then
+    say "the cluster has a quorum again, so this pod drops its request to recover or restore"
+    rm -rf $volume/{recover,restore}.request
+  fi
+
   if [ -d $volume/restore.request ]; then
     set_aside before-restore
     mv $volume/restore.request $data
@@ -165,7 +180,7 @@ request() {
 }
 
 recover() {
-  ! passes "$ordinal" readyz || fail "$pod has a quorum, so there is nothing to recover from"
+  ! has_quorum || fail "the cluster has a quorum, so there is nothing to recover from"
   request recover "becomes a new cluster, without the writes that it lacks,"
 }
 
@@ -175,7 +190,7 @@ reset_password() {
 }
 
 restore() {
-  ! passes "$ordinal" readyz || fail "$pod has a quorum: use 'paxosctl restore' in a running cluster"
+  ! has_quorum || fail "the cluster has a quorum: use 'paxosctl restore'"
   rm -rf $volume/restore.part $volume/restore.request
   trap 'rm -f $volume/restore.input' EXIT
   cat >$volume/restore.input
