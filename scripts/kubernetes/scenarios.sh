@@ -113,8 +113,9 @@ scenario_install() {
   page upgrade "s/image.tag=TAG/$options/"
   [ "$(pod_ids 0)" != "$before" ] || fail "the upgrade has restarted no pod"
   stop_writer "an upgrade"
-  curl --fail --silent --cacert ca.crt --resolve "paxosstore:2379:$(service_address)" https://paxosstore:2379/ui/
-  curl --fail --silent "http://$(service_address):8500/v1/status/leader"
+  for url in https://paxosstore:{2379/ui/,8500/v1/status/leader}; do
+    curl --fail --no-progress-meter --cacert ca.crt --connect-to "::$(service_address):" --output /dev/null "$url"
+  done
 }
 
 scenario_upgrade_with_a_pod_down() {
