@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 
 namespace PaxosStore.Kv.Mvcc;
 
@@ -79,6 +80,7 @@ internal struct StateHash
         Add(BinaryPrimitives.ReadUInt64LittleEndian(rest), BinaryPrimitives.ReadUInt64LittleEndian(rest[8..]));
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Add(ulong x, ulong y)
     {
         _a = Fold(x ^ _a, y ^ K0);
@@ -87,5 +89,13 @@ internal struct StateHash
 
     public readonly UInt128 End() => new(Fold(_a ^ K1, _b ^ K2), Fold(_b ^ K3, _a ^ K0));
 
-    private static ulong Fold(ulong x, ulong y) => Math.BigMul(x, y, out var low) ^ low;
+    // The two halves of the 128-bit product, combined. A portable native build does not inline Math.BigMul.
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static ulong Fold(ulong x, ulong y)
+    {
+        var first = ((x >> 32) * (uint)y) + (((ulong)(uint)x * (uint)y) >> 32);
+        var second = ((uint)x * (y >> 32)) + (uint)first;
+        var high = ((x >> 32) * (y >> 32)) + (first >> 32) + (second >> 32);
+        return high ^ (x * y);
+    }
 }

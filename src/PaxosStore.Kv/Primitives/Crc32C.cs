@@ -6,12 +6,31 @@ namespace PaxosStore.Kv.Primitives;
 /// <summary>The CRC-32C (Castagnoli) checksum.</summary>
 public static class Crc32C
 {
+    private const uint Polynomial = 0x82F63B78;
+
+    // The polynomial 1, with the bits reflected.
+    private const uint One = 1u << 31;
+    private const int LaneBytes = 4 << 10;
+
+    // Multiplying by this factor has the same effect as a lane of zeros.
+    private static readonly uint LaneFactor = Update(One, new byte[LaneBytes]);
+
     /// <summary>Computes the checksum of a byte sequence.</summary>
     /// <param name="bytes">The bytes.</param>
     /// <param name="previous">The checksum of the preceding bytes, or 0 at the start.</param>
     public static uint Compute(ReadOnlySpan<byte> bytes, uint previous = 0)
     {
         var crc = ~previous;
+        for (; bytes.Length >= 3 * LaneBytes; bytes = bytes[(3 * LaneBytes)..])
+        {
+            crc = UpdateThreeLanes(crc, bytes);
+        }
+
+        return ~Update(crc, bytes);
+    }
+
+    private static uint Update(uint crc, ReadOnlySpan<byte> bytes)
+    {
         for (; bytes.Length >= sizeof(ulong); bytes = bytes[sizeof(ulong)..])
         {
             crc = BitOperations.Crc32C(crc, BinaryPrimitives.ReadUInt64LittleEndian(bytes));
@@ -22,6 +41,40 @@ public static class Crc32C
             crc = BitOperations.Crc32C(crc, value);
         }
 
-        return ~crc;
+        return crc;
+    }
+
+    /// <summary>
+    /// A processor overlaps three independent CRC instructions. The CRC is linear, so the lanes add up.
+    /// </summary>
+    private static uint UpdateThreeLanes(uint crc, ReadOnlySpan<byte> bytes)
+    {
+        var lanes = bytes[..(3 * LaneBytes)];
+        var second = 0u;
+        var third = 0u;
+        for (var at = 0; at < LaneBytes; at += sizeof(ulong))
+        {
+            crc = BitOperations.Crc32C(crc, Read(lanes, at));
+            second = BitOperations.Crc32C(second, Read(lanes, at + LaneBytes));
+            third = BitOperations.Crc32C(third, Read(lanes, at + (2 * LaneBytes)));
+        }
+
+        return SkipLane(SkipLane(crc) ^ second) ^ third;
+
+        static ulong Read(ReadOnlySpan<byte> bytes, int at) =>
+            BinaryPrimitives.ReadUInt64LittleEndian(bytes.Slice(at, sizeof(ulong)));
+    }
+
+    /// <summary>Multiplies by <see cref="LaneFactor"/>, modulo the polynomial.</summary>
+    private static uint SkipLane(uint crc)
+    {
+        var product = 0u;
+        for (var factor = LaneFactor; factor != 0; factor <<= 1)
+        {
+            product ^= crc * (factor >> 31);
+            crc = (crc >> 1) ^ (Polynomial * (crc & 1));
+        }
+
+        return product;
     }
 }

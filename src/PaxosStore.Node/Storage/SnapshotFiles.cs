@@ -7,6 +7,7 @@ using PaxosStore.Formats;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
+using PaxosStore.Node.Hosting;
 
 namespace PaxosStore.Node.Storage;
 
@@ -53,7 +54,8 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
     /// <exception cref="SnapshotCorruptException">The piece is missing or damaged.</exception>
     public byte[] ReadPiece(SnapshotManifest manifest, int index)
     {
-        var piece = new byte[Math.Min(PieceBytes, manifest.Bytes - ((long)index * PieceBytes))];
+        var length = (int)Math.Min(PieceBytes, manifest.Bytes - ((long)index * PieceBytes));
+        var piece = GC.AllocateUninitializedArray<byte>(length);
         ReadPiece(GetFileName(manifest.Slot), manifest, index, piece);
         return piece;
     }
@@ -166,6 +168,9 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
 /// <summary>Writes one snapshot file. Disposing it before <see cref="Complete"/> deletes the file.</summary>
 internal sealed class SnapshotWriter : IDisposable
 {
+    // The disk writes while the content is still being produced, so the final flush has little left to do.
+    private const int FlushBytes = 32 << 20;
+
     private readonly string _part;
     private readonly string _name;
     private readonly FileStream _file;
@@ -173,6 +178,8 @@ internal sealed class SnapshotWriter : IDisposable
     private uint _checksum;
     private int _inPiece;
     private bool _isComplete;
+    private Task _flush = Task.CompletedTask;
+    private long _flushedBytes;
 
     internal SnapshotWriter(string part, string name)
     {
@@ -204,6 +211,13 @@ internal sealed class SnapshotWriter : IDisposable
                 EndPiece();
             }
         }
+
+        if (Bytes - _flushedBytes >= FlushBytes && _flush.IsCompletedSuccessfully)
+        {
+            var handle = _file.SafeFileHandle;
+            _flushedBytes = Bytes;
+            _flush = OwnThread.RunAsync(() => Durable.FlushContent(handle, _part), CancellationToken.None);
+        }
     }
 
     /// <summary>
@@ -228,6 +242,9 @@ internal sealed class SnapshotWriter : IDisposable
         var encoded = manifest.Encode();
         _file.Write(encoded);
         _file.Write(SnapshotFiles.Footer(encoded));
+
+        // The system reports a failed write only to one flush.
+        _flush.GetAwaiter().GetResult();
         Durable.Flush(_file);
         var buffer = new byte[SnapshotFiles.PieceBytes];
         if (source is null)

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Binary;
 using System.Net.Sockets;
 using Akka.Actor;
@@ -42,13 +43,19 @@ internal sealed class PeerConnection : AssociationHandle
     private const int LargeBufferBytes = 256 << 10;
     private const int StackBytes = 256 << 10;
 
+    // The pool keeps the buffers for snapshot pieces and batches, but none for the rare larger messages.
+    private static readonly ArrayPool<byte> Pool = ArrayPool<byte>.Create(2 << 20, maxArraysPerBucket: 1);
+
     private readonly Socket _socket;
     private readonly Stream _stream;
     private readonly Action<PeerConnection> _closed;
     private readonly Lock _gate = new();
     private readonly DataQueue _data = new();
-    private readonly List<byte[]> _receivedPieces = [];
+
+    // The pieces of the message that is arriving, in a pooled buffer.
+    private byte[] _received = [];
     private int _receivedBytes;
+
     private byte[] _waiting = [];
     private byte[] _written = [];
     private int _length;
@@ -324,36 +331,41 @@ internal sealed class PeerConnection : AssociationHandle
             return;
         }
 
-        // Count tiny pieces as larger ones, so that their number is bounded too.
-        _receivedBytes += Math.Max(frame.Length, SmallBufferBytes);
-        if (_receivedBytes > MaxMessageBytes)
+        var isLast = (header & LastPieceFlag) != 0;
+        if (isLast && _receivedBytes == 0)
+        {
+            DataReceived?.Invoke(frame);
+            return;
+        }
+
+        AppendPiece(frame);
+        if (isLast)
+        {
+            DataReceived?.Invoke(_received.AsSpan(0, _receivedBytes));
+            Pool.Return(_received);
+            _received = [];
+            _receivedBytes = 0;
+        }
+    }
+
+    private void AppendPiece(ReadOnlySpan<byte> piece)
+    {
+        var end = _receivedBytes + piece.Length;
+        if (end > MaxMessageBytes)
         {
             throw new IOException("The message is too large.");
         }
 
-        if ((header & LastPieceFlag) == 0)
+        if (end > _received.Length)
         {
-            _receivedPieces.Add(frame.ToArray());
-            return;
+            var larger = Pool.Rent(Math.Clamp(_received.Length * 4, end, MaxMessageBytes));
+            _received.AsSpan(0, _receivedBytes).CopyTo(larger);
+            Pool.Return(_received);
+            _received = larger;
         }
 
-        DataReceived?.Invoke(_receivedPieces.Count == 0 ? frame : JoinPieces(frame));
-        _receivedPieces.Clear();
-        _receivedBytes = 0;
-    }
-
-    private byte[] JoinPieces(ReadOnlySpan<byte> last)
-    {
-        var message = GC.AllocateUninitializedArray<byte>(_receivedPieces.Sum(piece => piece.Length) + last.Length);
-        var at = 0;
-        foreach (var piece in _receivedPieces)
-        {
-            piece.CopyTo(message, at);
-            at += piece.Length;
-        }
-
-        last.CopyTo(message.AsSpan(at));
-        return message;
+        piece.CopyTo(_received.AsSpan(_receivedBytes));
+        _receivedBytes = end;
     }
 
     private static bool IsConnectionError(Exception e) =>

@@ -88,6 +88,17 @@ public sealed class JournalCodecTests
     [Fact]
     public void The_checksum_is_Crc32C() => Assert.Equal(0xE3069283u, Crc32C.Compute("123456789"u8));
 
+    [Fact]
+    public void The_checksum_of_a_long_input_equals_that_of_its_small_parts()
+    {
+        var bytes = new byte[100_003];
+        new Random(1).NextBytes(bytes);
+
+        var inParts = bytes.Chunk(100).Aggregate(7u, (checksum, part) => Crc32C.Compute(part, checksum));
+
+        Assert.Equal(inParts, Crc32C.Compute(bytes, 7));
+    }
+
     private static byte[] Wrap(byte[] entry)
     {
         var wire = new WireJournalBatch();
