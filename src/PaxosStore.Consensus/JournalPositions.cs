@@ -104,8 +104,9 @@ internal sealed class JournalPositions(NodeId self, ulong run)
             return m.Position > _start && !_receipts.ContainsKey(from);
         }
 
+        // A virtual machine that is reverted with its memory continues the same run.
         _receipts[from] = m.Position;
-        return false;
+        return m.Position > _lastWrite;
     }
 
     /// <summary>Queues the positions that the journal lacks. They normally share a write with a vote.</summary>

@@ -64,6 +64,18 @@ public class JournalPositionsTests
     }
 
     [Fact]
+    public void A_machine_that_is_reverted_with_its_memory_stops()
+    {
+        _cluster.Write("confirmed by the peers");
+        var receipts = Reports.Select(sent => sent.Message.Message).OfType<JournalReceipt>();
+        var last = receipts.Last(receipt => receipt.Member == ReplicaCluster.Id(2));
+
+        Tell(last with { Position = last.Position + 1 });
+
+        Assert.Equal(StopReason.Outdated, _cluster[2].Stop);
+    }
+
+    [Fact]
     public void An_idle_cluster_stops_reporting_and_writing()
     {
         _cluster.Write("only");

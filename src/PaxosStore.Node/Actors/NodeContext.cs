@@ -272,7 +272,9 @@ internal sealed class NodeContext
             && Moved.AddressOf(member) != message.SenderUrl
         )
         {
+            // The position of a copy's journal would make the original look outdated.
             Links?.OnOtherAddress(member, message.SenderUrl);
+            return message.Message is not JournalReport;
         }
 
         return true;

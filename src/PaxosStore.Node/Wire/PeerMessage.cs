@@ -22,9 +22,9 @@ internal sealed record PeerMessage(ulong ClusterId, NodeId From, Message Message
 
     /// <summary>
     /// Returns whether a message carries <see cref="SenderUrl"/>. A node repeats these to a peer that does not answer,
-    /// so the frequent messages need none.
+    /// so the frequent messages need none. The receiver of a report checks where it comes from.
     /// </summary>
-    public static bool NeedsSenderUrl(Message message) => message is Probe or Prepare or Fetch or Ping;
+    public static bool NeedsSenderUrl(Message message) => message is Probe or Prepare or Fetch or Ping or JournalReport;
 }
 
 /// <summary>

@@ -51,6 +51,20 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         Assert.Equal(new Slot(1), ((Learned)acceptor.ExpectMsg<PeerMessage>().Message).Through);
     }
 
+    [Theory]
+    [InlineData("http://127.0.0.1:1", true)]
+    [InlineData("http://127.0.0.1:2", false)]
+    public void A_copy_at_another_address_can_not_report_a_position_for_the_original(string sender, bool isAccepted)
+    {
+        var peer = new Member(new NodeId(77), MemberKind.Voter, "http://127.0.0.1:1");
+        _node.Connect(Sys);
+        _node.SetConfigurations(LogBase.Initial(_node.Newest.With([.. _node.Newest.Members, peer], 1)).Configurations);
+        var report = new JournalReport(Run: 1, Start: 9, Current: 9);
+
+        Assert.True(PeerMessage.NeedsSenderUrl(report));
+        Assert.Equal(isAccepted, _node.Accepts(new(_node.ClusterId, peer.Id, report) { SenderUrl = sender }));
+    }
+
     [Fact]
     public void An_obsolete_snapshot_transfer_is_dropped()
     {
