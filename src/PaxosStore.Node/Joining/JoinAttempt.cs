@@ -273,7 +273,8 @@ internal sealed class JoinAttempt
 
     /// <summary>
     /// Returns the recent answers of the members that know the newest configuration. Survivors of a former cluster may
-    /// answer too, so the cluster of the configured peers comes first, and then one that has a leader.
+    /// answer too, and another cluster may run at a stale address. A cluster of the configured peers comes first, then
+    /// one that lists this node, and then one that has a leader.
     /// </summary>
     private List<JoinAnswer> GetCurrentAnswers(TimeSpan now) =>
         Answers
@@ -282,6 +283,8 @@ internal sealed class JoinAttempt
             .MaxBy(cluster =>
                 (
                     cluster.Any(a => _configured.Contains(a.PeerUrl)),
+                    cluster.Any(a => FindPlace(a)?.Directory is not null),
+                    cluster.Any(a => FindPlace(a) is not null),
                     cluster.Any(a => a.Verdict != JoinVerdict.Undecided),
                     cluster.Key
                 )
@@ -290,6 +293,9 @@ internal sealed class JoinAttempt
             .MaxBy(version => version.Key)
             ?.ToList()
         ?? [];
+
+    private Member? FindPlace(JoinAnswer answer) =>
+        answer.Cluster!.Newest.Members.FirstOrDefault(member => member.Address == _request.PeerUrl);
 
     private bool IsRecent(JoinAnswer answer, TimeSpan now) =>
         now - answer.SentAt <= AnswerAgeInElections * _options.ElectionTimeout;

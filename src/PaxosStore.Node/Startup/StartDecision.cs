@@ -269,8 +269,8 @@ internal static class StartDecision
     }
 
     /// <summary>
-    /// Plans the start of a damaged directory as an empty one that founds no cluster. Returns null if no other voter
-    /// is known.
+    /// Plans the start of a damaged directory as an empty one that founds no cluster. Returns null if nothing names
+    /// another member.
     /// </summary>
     private static StartOutcome? Replace(
         DirectoryIdentity former,
@@ -284,9 +284,9 @@ internal static class StartDecision
         var self = members.Find(former.Node.Self);
         var peers = members.Members.Where(member => member != self).ToList();
 
-        // A start that was interrupted while it moved the data aside has its place already, and its peers will call.
-        var wasInterrupted = disk is { Joining.Founding: null, Journal.Exists: false, HasSnapshotFiles: false };
-        if (!flags.JoinsByUrl && !wasInterrupted && !peers.Exists(peer => peer.Kind == MemberKind.Voter))
+        // A directory that has begun to replace itself has peers, even if it has moved their addresses aside.
+        var hasBegun = disk.Joining is { Founding: null };
+        if (peers.Count == 0 && !flags.HasPeers && !hasBegun)
         {
             return null;
         }

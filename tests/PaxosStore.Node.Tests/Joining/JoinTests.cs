@@ -309,6 +309,17 @@ public sealed class JoinTests
         Assert.Equal(Id("c"), _changes[0].Previous?.Id);
     }
 
+    [Fact]
+    public void Another_cluster_at_a_stale_address_does_not_prevent_a_replacement()
+    {
+        RunMembers(Voters("d"), "d", policy => policy with { ClusterId = ClusterId + 1, Leader = Id("d") });
+        RunMembers(Voters("a", "b", "c"), "ab");
+
+        Assert.IsType<JoinStep.Ask>(Run(Attempt(Founder, "a", "b", "d")));
+
+        Assert.Equal(Id("c"), _changes[0].Previous?.Id);
+    }
+
     private static NodeId Id(string name) => new((ulong)(name[0] - 'a' + 1));
 
     private static Configuration Voters(params string[] names) =>

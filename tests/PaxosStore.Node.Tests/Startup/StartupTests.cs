@@ -52,6 +52,29 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         Assert.Contains("never received the cluster's data", refusal.Reason, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    public void A_damaged_former_sole_member_replaces_itself_if_it_has_a_sign_of_peers(bool hasPeers, bool hasBegun)
+    {
+        var node = new NodeIdentity(ClusterId: 1, new(1), DirectoryId: 1);
+        var identity = new DirectoryIdentity(node, "a", Consensus.LogBase.Initial(new([node.Self])))
+        {
+            Extent = new JournalExtent { LastWrite = 1 },
+        };
+        var disk = new DiskFacts
+        {
+            Identity = identity,
+            Joining = hasBegun ? new JoiningDirectory(2) : null,
+            WasUsed = true,
+            HasSnapshotFiles = true,
+        };
+
+        var outcome = StartDecision.Decide(disk, new StartFlags("data", identity, 1) { HasPeers = hasPeers });
+
+        Assert.Equal(StartAction.Join, Assert.IsType<StartPlan>(outcome).Action);
+    }
+
     [Fact]
     public async Task A_single_node_with_a_corrupt_journal_never_starts_empty()
     {
