@@ -102,7 +102,7 @@ public sealed partial class Acceptor
             case Prepare m:
                 OnPrepare(from, m);
                 break;
-            case Accept m when from != _self && MustCatchUpTo(m.Chosen):
+            case Accept m when MustCatchUpTo(m.Chosen):
                 _dropped = (m.Ballot, m.Chosen);
                 break;
             case Accept m:

@@ -59,6 +59,10 @@ internal sealed class Leadership
     // The highest configuration version whose change is known to be done; see Confirm.
     private long _doneVersion = -1;
 
+    // A change waits until nothing is in flight. Its slot then follows a chosen one, so the next leader adopts or
+    // overwrites it at once. A vote in a later slot could otherwise be adopted long after the request has failed.
+    private Configuration? _waitingChange;
+
     private readonly CommandQueue _queue;
     private bool _isNoOpRequested;
 
@@ -328,7 +332,7 @@ internal sealed class Leadership
     }
 
     /// <summary>Proposes another configuration; see <see cref="SafetyRules.MayReconfigure"/>.</summary>
-    /// <returns>The reason for the rejection, or null if the configuration was proposed.</returns>
+    /// <returns>The reason for the rejection, or null if the leader proposes the configuration.</returns>
     public Rejection? TryReconfigure(Configuration next, Instant now, Effects effects)
     {
         // A leader cannot remove its own vote. It must first transfer leadership to a remaining voter.
@@ -339,7 +343,7 @@ internal sealed class Leadership
 
         if (
             !_rules.MayReconfigure(
-                next.Version == LatestConfiguration.Version + 1,
+                next.Version == LatestConfiguration.Version + 1 && _waitingChange is null,
                 _doneVersion == LatestConfiguration.Version,
                 _chosenSlot >= FirstOwnSlot
             )
@@ -353,7 +357,7 @@ internal sealed class Leadership
             return Rejection.UnsafeChange;
         }
 
-        if (next.Voters.Any(v => !LatestConfiguration.IsVoter(v) && !HasCaughtUp(v)))
+        if (next.Voters.Any(v => !LatestConfiguration.IsVoter(v) && !HasCaughtUp(v, now.Elapsed)))
         {
             return Rejection.NotCaughtUp;
         }
@@ -365,17 +369,12 @@ internal sealed class Leadership
 
         // Clients would wait for the laggards, and the change would not be done before they have caught up.
         var removesVoter = next.Voters.Length < LatestConfiguration.Voters.Length;
-        if (removesVoter && !_rules.StandsAlone(next.Voters.Count(v => v == _self || HasCaughtUp(v)), next))
+        if (removesVoter && !_rules.StandsAlone(next.Voters.Count(v => HasCaughtUp(v, now.Elapsed)), next))
         {
             return Rejection.TooFewCaughtUp;
         }
 
-        if (!HasRoom)
-        {
-            return Rejection.Overloaded;
-        }
-
-        Propose(CreateValue([], now, next), now, effects);
+        _waitingChange = next;
         Flush(now, effects);
         return null;
     }
@@ -384,7 +383,7 @@ internal sealed class Leadership
     {
         foreach (var member in LatestConfiguration.Members)
         {
-            if (member.Kind != MemberKind.Candidate || !HasCaughtUp(member.Id))
+            if (member.Kind != MemberKind.Candidate || !HasCaughtUp(member.Id, now.Elapsed))
             {
                 continue;
             }
@@ -394,7 +393,15 @@ internal sealed class Leadership
         }
     }
 
-    private bool HasCaughtUp(NodeId node) => _rules.HasCaughtUp(_followers.Lag(node));
+    /// <summary>
+    /// Returns whether a member is close to the leader and can write. It learns and answers heartbeats even while its
+    /// disk is full or stalled, so it must also owe no vote for an election timeout.
+    /// </summary>
+    private bool HasCaughtUp(NodeId node, TimeSpan now) =>
+        node == _self
+            ? KeepsUp(node)
+            : _rules.HasCaughtUp(_followers.Lag(node))
+                && !(now - _windows.GetValueOrDefault(node)?.WaitsSince > _options.ElectionTimeout);
 
     /// <summary>
     /// Rejects the pending reads. Queued and in-flight commands have an unknown outcome, and their senders retry.
@@ -511,7 +518,8 @@ internal sealed class Leadership
     private Slot NextSlot => _chosenSlot + _inFlight.Count + 1;
 
     private bool HasRoom =>
-        _inFlight.Count < _options.PipelineWindow
+        _waitingChange is null
+        && _inFlight.Count < _options.PipelineWindow
         && _inFlightBytes < _options.PipelineBytes
         && _rules.KnowsVoters(NextSlot, _chosenSlot, LatestConfiguration.Alpha);
 
@@ -521,6 +529,12 @@ internal sealed class Leadership
     /// </summary>
     private void Flush(Instant now, Effects effects)
     {
+        if (_waitingChange is { } next && _inFlight.Count == 0)
+        {
+            _waitingChange = null;
+            Propose(CreateValue([], now, next), now, effects);
+        }
+
         while (HasRoom && (NextSlot <= _fillThrough || (HasPendingWork && IsBatchReady(now.Elapsed))))
         {
             _isNoOpRequested = false;

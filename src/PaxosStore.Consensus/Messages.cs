@@ -280,7 +280,7 @@ public enum Rejection
     /// </summary>
     NotNext,
 
-    /// <summary>A node to be promoted has not caught up.</summary>
+    /// <summary>A node to be promoted has not caught up, or can't write.</summary>
     NotCaughtUp,
 
     /// <summary>Too few voters of the new configuration are alive.</summary>
@@ -292,7 +292,7 @@ public enum Rejection
     /// </summary>
     UnsafeChange,
 
-    /// <summary>Too few voters of the new configuration have caught up.</summary>
+    /// <summary>Too few voters of the new configuration have caught up and can write.</summary>
     TooFewCaughtUp,
 }
 

@@ -16,6 +16,38 @@ public class MembershipTests
     }
 
     [Fact]
+    public void A_removal_is_refused_while_a_remaining_voter_can_not_write()
+    {
+        var cluster = new ReplicaCluster(3);
+        cluster.Lead(1);
+        cluster[2].IsDiskStalled = true;
+        cluster.Write("not stored by the second");
+
+        Assert.Equal(Rejection.TooFewCaughtUp, cluster.Remove(3));
+        Assert.Null(cluster.Remove(2));
+    }
+
+    [Fact]
+    public void An_interrupted_removal_does_not_return_after_another_leader_has_served()
+    {
+        var cluster = new ReplicaCluster(3, new PaxosOptions { EagerSlots = 8 });
+        cluster.Lead(1);
+        cluster.Drops = message => message.Message is Accept;
+        Assert.False(cluster.TryWrite("first"));
+        Assert.False(cluster.TryWrite("second"));
+        Assert.Null(cluster.Remove(3));
+        cluster.Stop(1);
+        cluster.Drops = _ => false;
+        cluster.Run();
+        Assert.NotNull(cluster.Leader);
+
+        cluster.Start(1);
+        cluster.Lead(1);
+
+        Assert.Equal(3, cluster.Members.Voters.Length);
+    }
+
+    [Fact]
     public void Shrinking_from_five_voters_to_three_and_losing_a_disk_loses_no_write()
     {
         var cluster = ReturnWithoutCatchingUp(size: 5, missed: 3, 2, 3);
@@ -99,6 +131,24 @@ public class MembershipTests
         Assert.Contains($"{written, 1000}", cluster[3].Applied);
 
         int CountValues() => cluster.Sent.Count(message => message.Message.Message is Accept);
+    }
+
+    [Fact]
+    public void A_leader_whose_learner_lags_does_not_fill_its_memory()
+    {
+        var cluster = new ReplicaCluster(1, new PaxosOptions { LogMemoryBytes = 4_000, PipelineBytes = 2_000 });
+        cluster.Delays = message => message.Role == Role.Learner;
+
+        for (var i = 0; i < 20; i++)
+        {
+            Assert.False(cluster.TryWrite($"{i, 1000}"));
+        }
+
+        Assert.InRange(cluster.Leading.Acceptor.UnchosenBytes, 4_000, 6_000);
+
+        cluster.Delays = _ => false;
+        cluster.Run();
+        Assert.Equal(20, cluster[1].Applied.Count);
     }
 
     [Fact]

@@ -8,6 +8,7 @@ internal sealed class ReplicaCluster
     private readonly PaxosOptions _options;
     private readonly Dictionary<int, Node> _nodes = [];
     private readonly Queue<(NodeId From, Outgoing Message)> _messages = new();
+    private readonly Queue<(NodeId From, Outgoing Message)> _delayed = new();
     private Instant _now;
     private ulong _runs;
     private long _requests;
@@ -27,6 +28,11 @@ internal sealed class ReplicaCluster
 
     /// <summary>Gets or sets which messages between nodes get lost.</summary>
     public Func<Outgoing, bool> Drops { get; set; } = _ => false;
+
+    /// <summary>
+    /// Gets or sets which messages within a node wait. They arrive in order once they no longer match.
+    /// </summary>
+    public Func<Outgoing, bool> Delays { get; set; } = _ => false;
 
     /// <summary>Gets every message that was sent.</summary>
     public List<(NodeId From, Outgoing Message)> Sent { get; } = [];
@@ -144,10 +150,19 @@ internal sealed class ReplicaCluster
 
     private void Deliver()
     {
+        while (_delayed.TryPeek(out var oldest) && !Delays(oldest.Message))
+        {
+            _messages.Enqueue(_delayed.Dequeue());
+        }
+
         while (_messages.TryDequeue(out var next))
         {
             var (to, role, message) = next.Message;
-            if (role != Role.Facade && (to == next.From || !Drops(next.Message)))
+            if (to == next.From && Delays(next.Message))
+            {
+                _delayed.Enqueue(next);
+            }
+            else if (role != Role.Facade && (to == next.From || !Drops(next.Message)))
             {
                 var replica = _nodes.GetValueOrDefault((int)to.Value)?.Replica;
                 Perform((int)to.Value, replica?.Step(role, next.From, message, _now));
@@ -183,7 +198,7 @@ internal sealed class ReplicaCluster
             node.Stop = output.Stop;
             node.Replica = null;
         }
-        else if (!output.RecordsToWrite.IsEmpty)
+        else if (!output.RecordsToWrite.IsEmpty && !node.IsDiskStalled)
         {
             node.Journal.Add(new JournalWrite(node.Journal.Count + 1, output.RecordsToWrite));
             Perform(id, node.Replica!.OnWritten());
@@ -199,6 +214,9 @@ internal sealed class ReplicaCluster
         public Replica? Replica { get; set; }
 
         public StopReason Stop { get; set; }
+
+        /// <summary>Gets or sets whether the next write never completes.</summary>
+        public bool IsDiskStalled { get; set; }
 
         public List<string> Applied { get; } = [];
 

@@ -110,7 +110,7 @@ internal sealed class ChangeTracker(TimeSpan requestTimeout, TimeSpan repeatAfte
                 break;
             default:
                 change.Attempts--;
-                break; // NotLeader or Overloaded: this attempt had no effect, and a later tick retries.
+                break; // NotLeader: this attempt had no effect, and a later tick retries.
         }
     }
 

@@ -64,7 +64,7 @@ internal sealed class LoadChecker(Plan plan)
     }
 
     /// <summary>
-    /// Checks the memory of a follower's votes that are not chosen: its limit, and a window beyond it.
+    /// Checks the memory of a member's votes that are not chosen: its limit, and a window beyond it.
     /// </summary>
     public void OnVoted(int node, long unchosenBytes)
     {

@@ -43,8 +43,8 @@ internal sealed partial class ProtocolChecker
     /// <summary>Notes a change that an operator requests.</summary>
     public void OnChangeRequested(Configuration next) => _requestedChanges[next.Change] = next;
 
-    /// <summary>Returns whether a node has ever been the only voter.</summary>
-    public bool WasSoleVoter(NodeId node) => _governing.Any(g => g.Configuration.Voters.SequenceEqual([node]));
+    /// <summary>Returns whether a node has ever been the only member.</summary>
+    public bool WasSoleMember(NodeId node) => _governing.Any(g => g.Configuration.Nodes.SequenceEqual([node]));
 
     /// <summary>Returns whether a node has been a voter since the cluster was founded.</summary>
     public bool WasAlwaysVoter(NodeId node) => _governing.All(g => g.Configuration.IsVoter(node));
@@ -94,6 +94,7 @@ internal sealed partial class ProtocolChecker
             "change before an own entry is chosen",
             $"{next} at {slot} under {m.Ballot}"
         );
+        Check(slot <= _watermark.Next, "change beyond a gap", $"{next} at {slot} could outlast the next leader");
         OnCalledDone(next.Version - 1);
         var answered = GetNodeMask(n => n.MinLag.ContainsKey(m.Ballot)) | (1UL << ((int)m.Ballot.Node.Value - 1));
         Check(

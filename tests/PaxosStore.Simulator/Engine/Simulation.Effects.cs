@@ -26,7 +26,7 @@ internal sealed partial class Simulation
         {
             node.AddRoutes(node.Learner.ActiveConfigurations);
         }
-        else if (role == Role.Acceptor && !node.WasLeading)
+        else if (role == Role.Acceptor)
         {
             _loadChecker?.OnVoted(node.Index, node.Acceptor.UnchosenBytes);
         }

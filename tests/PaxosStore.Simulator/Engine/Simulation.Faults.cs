@@ -59,6 +59,7 @@ internal sealed partial class Simulation
             case FaultKind.Pause when node.Up:
                 Counters.Pauses++;
                 node.Paused = true;
+                _guarantees.OnPaused(_now + fault.For);
                 After(fault.For, new Event(EventKind.Resume, Node: node.Index, Incarnation: node.Incarnation));
                 break;
             case FaultKind.Isolate

@@ -332,7 +332,7 @@ internal sealed partial class Simulation
                 StopAttempt(host, fault.For);
                 return true;
             case FaultKind.JournalDamage or FaultKind.SnapshotDamage or FaultKind.OldImage:
-                // Only an empty directory founds a cluster, so the first founder must not be damaged while it is alone.
+                // Founders that have not entered count as lost, so the only one that has must stay intact.
                 return host.Member is null
                     || !HasSpareNode
                     || _nodes.Count(n => n is { Identity: not null, Retired: false }) < 2;

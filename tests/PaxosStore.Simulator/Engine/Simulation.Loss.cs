@@ -100,7 +100,7 @@ internal sealed partial class Simulation
             throw new ViolationException("damage unnoticed", $"n{node.Index + 1} starts with {outcome}");
         }
 
-        if (outcome is StartRefusal && !_checker.WasSoleVoter(node.Id))
+        if (outcome is StartRefusal && !_checker.WasSoleMember(node.Id))
         {
             throw new ViolationException("start refused", $"n{node.Index + 1}: {outcome}");
         }

@@ -57,7 +57,7 @@ internal sealed partial class Simulation
         _initialConfiguration = new Configuration(0, plan.Extras.Alpha, founders);
         _nodes = [.. Enumerable.Range(0, plan.Nodes).Select(i => new SimNode(i, plan, defects))];
         _checker = new ProtocolChecker(plan, _initialConfiguration) { ChecksDisksWhenDone = !defects.HidesUntilOutage };
-        _guarantees = new Guarantees(_checker);
+        _guarantees = new Guarantees(_checker, () => _now);
         _loadChecker = plan.Load == Load.None ? null : new LoadChecker(plan);
         _workload = plan.Steps is null
             ? new Clients(this, plan, defects, _nodes, _checker)

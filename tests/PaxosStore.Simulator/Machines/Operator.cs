@@ -62,7 +62,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
         }
 
         simulation.Counters.Refused++;
-        if (m.Reason is not (Rejection.NotLeader or Rejection.Overloaded) && _random.Below(3) > 0)
+        if (m.Reason != Rejection.NotLeader && _random.Below(3) > 0)
         {
             _targetConfiguration = null;
         }
