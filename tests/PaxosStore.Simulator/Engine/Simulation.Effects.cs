@@ -8,13 +8,13 @@ namespace PaxosStore.Simulator;
 /// </summary>
 internal sealed partial class Simulation
 {
-    private void Perform(SimNode node, Role role, ReplicaOutput ready)
+    public void Perform(SimNode node, Role role, ReplicaOutput ready)
     {
         if (role == Role.Proposer)
         {
             RecordLeadership(node);
             ScheduleDeadline(node);
-            _workload.OnProposer(node);
+            Workload.OnProposer(node);
         }
 
         if (role == Role.Acceptor && node.Acceptor.Evicted > node.Acceptor.Base)
@@ -66,7 +66,7 @@ internal sealed partial class Simulation
 
         if (ready.DeleteThroughWrite > 0)
         {
-            DeleteWrites(node, ready.DeleteThroughWrite);
+            Storage.DeleteWrites(node, ready.DeleteThroughWrite);
         }
 
         if (ready.EntriesToServe is { } read && node.Journal.Serve(read) is { } entries)
@@ -78,13 +78,13 @@ internal sealed partial class Simulation
         if (ready.PieceToServe is var (to, request))
         {
             node.State.Serving(request);
-            Send(node, Role.Learner, new Outgoing(to, Role.Learner, ReadSnapshotChunk(node, request)));
+            Send(node, Role.Learner, new Outgoing(to, Role.Learner, Storage.ReadSnapshotChunk(node, request)));
         }
 
         if (ready.PieceToStore is { } piece)
         {
             After(
-                DrawStorageDelay(node, 1) + (_defects.Flow == FlowDefect.PiecesWaitForTick ? TickInterval : 0),
+                Storage.DrawStorageDelay(node, 1) + (Defects.Flow == FlowDefect.PiecesWaitForTick ? TickInterval : 0),
                 new Event(EventKind.PieceStored, Node: node.Index, Incarnation: node.Incarnation, Message: piece)
             );
         }
@@ -95,7 +95,7 @@ internal sealed partial class Simulation
         }
         else if (ready.ValuesToApply.Count > 0)
         {
-            TakeSnapshotIfDue(node);
+            Storage.TakeSnapshotIfDue(node);
         }
     }
 
@@ -107,7 +107,7 @@ internal sealed partial class Simulation
             node.Tenure = ++_tenures;
             Counters.Leaderships++;
             _loadChecker?.OnElected(_now);
-            _trace.Note(_now, node.Index, $"leads under {node.Proposer.Ballot}");
+            Trace.Note(_now, node.Index, $"leads under {node.Proposer.Ballot}");
         }
 
         node.WasLeading = leading;
@@ -118,8 +118,8 @@ internal sealed partial class Simulation
         node.State.Apply(chosen, _checker);
         node.SinceSnapshot++;
         _checker.OnApplied(node.Index, chosen, node.State, node.ExternalConfigurationVersion, _now);
-        _trace.RecordApplied(_now, node.Index, chosen, node.State.Chain);
-        _workload.OnApplied(node, chosen);
+        Trace.RecordApplied(_now, node.Index, chosen, node.State.Chain);
+        Workload.OnApplied(node, chosen);
         if (chosen.Next is { } next && !HasHosts)
         {
             ExpectJoiners(next);
@@ -135,12 +135,12 @@ internal sealed partial class Simulation
             _checker.CheckSubmittedRecord(node.Index, record);
         }
 
-        node.WriteInProgress = _defects.BaseWithoutPromise
+        node.WriteInProgress = Defects.BaseWithoutPromise
             ? [.. records.Select(r => r is BaseRecord b ? b with { Promised = Ballot.None } : r)]
             : records;
         var latency = 20 + (long)(-Math.Log(1 - _diskRandom.NextUnit()) * _plan.DiskMean);
         latency = (long)(latency * _plan.Extras.DiskFactors[node.Index]);
-        if (_now < node.DiskSlowUntil && !_healed)
+        if (_now < node.DiskSlowUntil && !End.HasBegun)
         {
             latency += node.DiskSlowUntil - _now;
         }
@@ -179,13 +179,13 @@ internal sealed partial class Simulation
         catch (IOException)
         {
             node.Journal.IsBroken = false;
-            if (!_defects.WriteErrorIgnored)
+            if (!Defects.WriteErrorIgnored)
             {
                 Crash(node, Plan.ElectionTimeout);
             }
 
             node.WriteInProgress = [];
-            return _defects.WriteErrorIgnored;
+            return Defects.WriteErrorIgnored;
         }
 
         OnDurable(node, node.WriteInProgress);
@@ -198,7 +198,7 @@ internal sealed partial class Simulation
         foreach (var record in records)
         {
             _checker.OnDurable(node.Index, record, _now);
-            _trace.RecordDurable(_now, node.Index, record);
+            Trace.RecordDurable(_now, node.Index, record);
         }
     }
 
@@ -238,7 +238,7 @@ internal sealed partial class Simulation
 
     private void SendRemotely(int from, int to, Role role, Message message)
     {
-        if (message is Accept && _now < _valuesLostUntil && !_healed)
+        if (message is Accept && _now < _valuesLostUntil && !End.HasBegun)
         {
             return;
         }
@@ -249,8 +249,8 @@ internal sealed partial class Simulation
         }
 
         Span<long> delays = stackalloc long[2];
-        var copies = _network.Route(PlaceOf(from), PlaceOf(to), delays);
-        if (_network.HasBandwidth)
+        var copies = Network.Route(Hosts.PlaceOf(from), Hosts.PlaceOf(to), delays);
+        if (Network.HasBandwidth)
         {
             if (copies > 0 && _nodes[to].Up)
             {
@@ -275,20 +275,20 @@ internal sealed partial class Simulation
 
     private void Transmit(int from, int to, Role role, Message message, long delay)
     {
-        var isOrdered = (_defects.Flow, message) switch
+        var isOrdered = (Defects.Flow, message) switch
         {
             (FlowDefect.PingsOvertakeData, Ping or Pong) or (FlowDefect.WatermarksOvertakeData, ChosenUpTo) => false,
             (FlowDefect.HeartbeatsWaitForData, _) => true,
             _ => Lanes.IsOrdered(message),
         };
-        var (arrival, queuedBytes) = _network.Transmit(from, to, isOrdered, Lanes.GetDataBytes(message), delay, _now);
+        var (arrival, queuedBytes) = Network.Transmit(from, to, isOrdered, Lanes.GetDataBytes(message), delay, _now);
         _loadChecker?.OnSent(from, to, message, queuedBytes, arrival, _now);
         var sender = isOrdered ? _nodes[from].Incarnation : 0;
         At(arrival, new Event(EventKind.Deliver, to, from, role, _nodes[to].Incarnation, sender, message));
     }
 
     private bool IsDroppedByDefect(Message message) =>
-        (_defects.Flow, message)
+        (Defects.Flow, message)
             is
                 (FlowDefect.ElectionHasDeadline, Confirm { Number: 0 })
                 or
@@ -298,9 +298,7 @@ internal sealed partial class Simulation
     private void ReportDown(SimNode node, NodeId peer, long delay)
     {
         Message report =
-            _defects.Flow == FlowDefect.FalseAlarmSkipsProbe
-                ? new TakeOver(node.Acceptor.Promised)
-                : new PeerDown(peer);
+            Defects.Flow == FlowDefect.FalseAlarmSkipsProbe ? new TakeOver(node.Acceptor.Promised) : new PeerDown(peer);
         After(
             delay,
             new Event(EventKind.Deliver, node.Index, node.Index, Role.Proposer, node.Incarnation, Message: report)
@@ -328,7 +326,7 @@ internal sealed partial class Simulation
         node.DiesAfterChange = -1;
     }
 
-    private bool CrashIfScheduled(SimNode node)
+    public bool CrashIfScheduled(SimNode node)
     {
         if (node.DiesAfter < 0)
         {
@@ -361,18 +359,18 @@ internal sealed partial class Simulation
         return _faultRandom.Below(3) == 0 ? Ending.PowerFailure : Ending.Kill;
     }
 
-    private void Die(SimNode node, bool tears = false)
+    public void Die(SimNode node, bool tears = false)
     {
         var inProgress = node.WriteInProgress;
         var kept = node.Journal.Die(node.WriteInProgress, _faultRandom, DrawEnding(tears));
         Counters.RecordsLost += inProgress.Length - kept.Length;
-        _trace.Note(
+        Trace.Note(
             _now,
             node.Index,
             $"dies, {kept.Length} of {inProgress.Length} records that were not durable survive"
         );
         node.Stop();
-        _network.Disconnect(node.Index);
+        Network.Disconnect(node.Index);
 
         // A process closes its connections when it ends, but a machine that fails does not.
         if (_faultRandom.Below(2) == 0)
@@ -383,9 +381,9 @@ internal sealed partial class Simulation
             }
         }
 
-        _workload.OnStopped(node);
+        Workload.OnStopped(node);
         OnDurable(node, kept);
-        if (_defects.JournalLostAtRestart)
+        if (Defects.JournalLostAtRestart)
         {
             _checker[node.Index].IsLost = true;
             node.Journal.Replace([]);

@@ -9,7 +9,7 @@ internal sealed partial class Simulation
 
     private void InjectFault(Fault fault)
     {
-        if (_healed)
+        if (End.HasBegun)
         {
             return;
         }
@@ -21,11 +21,11 @@ internal sealed partial class Simulation
         }
 
         var node = _nodes[target];
-        _trace.Note(_now, target, $"fault {fault.Kind}");
+        Trace.Note(_now, target, $"fault {fault.Kind}");
         if (HasHosts)
         {
-            var host = fault.Node >= 0 ? _hosts[target] : _hostOf[target];
-            if (InjectHostFault(host, fault))
+            var host = fault.Node >= 0 ? Hosts[target] : Hosts.Of(target);
+            if (Hosts.InjectFault(host, fault))
             {
                 return;
             }
@@ -69,8 +69,8 @@ internal sealed partial class Simulation
             or FaultKind.Split
             or FaultKind.Corner:
                 Counters.Partitions++;
-                var links = _network.Links(fault, target);
-                _network.Cut(links, 1);
+                var links = Network.Links(fault, target);
+                Network.Cut(links, 1);
                 After(fault.For, new Event(EventKind.Heal, Node: target, Arg: (long)links));
                 break;
             case FaultKind.LoseValues:
@@ -81,7 +81,7 @@ internal sealed partial class Simulation
                 ReportDown(node, leader, 0);
                 break;
             case FaultKind.SlowFollower:
-                _network.DivideBandwidth((target + 1) % _plan.Voters, fault.Arg);
+                Network.DivideBandwidth((target + 1) % _plan.Voters, fault.Arg);
                 break;
             case FaultKind.DiskStall:
                 Counters.DiskFaults++;
@@ -100,7 +100,7 @@ internal sealed partial class Simulation
                 node.WallOffset += fault.Arg;
                 break;
             case FaultKind.JournalDamage or FaultKind.SnapshotDamage or FaultKind.Wipe or FaultKind.OldImage:
-                InjectStorageFault(node, fault);
+                Directories.Inject(node, fault);
                 break;
             case FaultKind.DiskCopy when node.Up && _checker[node.Index].DurablePromise > Ballot.None:
                 node.Journal.TakeImage();
@@ -111,10 +111,10 @@ internal sealed partial class Simulation
     /// <summary>Drops all messages from a node for the given time (in microseconds).</summary>
     public void Mute(SimNode node, long time)
     {
-        _trace.Note(_now, node.Index, "is muted");
+        Trace.Note(_now, node.Index, "is muted");
         Counters.Partitions++;
-        var links = _network.Links(new Fault(0, FaultKind.Mute, node.Index, -1, 0, 0), node.Index);
-        _network.Cut(links, 1);
+        var links = Network.Links(new Fault(0, FaultKind.Mute, node.Index, -1, 0, 0), node.Index);
+        Network.Cut(links, 1);
         After(time, new Event(EventKind.Heal, Node: node.Index, Arg: (long)links));
     }
 
@@ -138,7 +138,7 @@ internal sealed partial class Simulation
         return best;
     }
 
-    private void Resume(SimNode node, int incarnation)
+    public void Resume(SimNode node, int incarnation)
     {
         if (!node.Up || !node.Paused || node.Incarnation != incarnation)
         {
@@ -146,7 +146,7 @@ internal sealed partial class Simulation
         }
 
         node.Paused = false;
-        _trace.Note(_now, node.Index, $"goes on, {node.Held.Count} messages wait");
+        Trace.Note(_now, node.Index, $"goes on, {node.Held.Count} messages wait");
         while (node.Up && !node.Paused && node.Incarnation == incarnation && node.Held.TryDequeue(out var e))
         {
             if (e.Kind == EventKind.WriteDone)
@@ -159,6 +159,6 @@ internal sealed partial class Simulation
             }
         }
 
-        _workload.OnResumed(node);
+        Workload.OnResumed(node);
     }
 }

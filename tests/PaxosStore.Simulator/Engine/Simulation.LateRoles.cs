@@ -8,7 +8,7 @@ namespace PaxosStore.Simulator;
 /// </summary>
 internal sealed partial class Simulation
 {
-    private bool HasStarted(SimNode node, Role role) => _healed || _now >= node.RoleStartsAt[(int)role];
+    public bool HasStarted(SimNode node, Role role) => End.HasBegun || _now >= node.RoleStartsAt[(int)role];
 
     private void DrawLateStarts(SimNode node)
     {
@@ -43,7 +43,7 @@ internal sealed partial class Simulation
         }
         catch (InvariantViolationException x) when (hasGap)
         {
-            _trace.Note(_now, node.Index, $"stops: {x.Message}");
+            Trace.Note(_now, node.Index, $"stops: {x.Message}");
             Crash(node, Plan.Heartbeat);
             return;
         }
@@ -61,7 +61,7 @@ internal sealed partial class Simulation
     }
 
     /// <summary>Restarts the nodes whose roles missed a message that the learner does not repeat.</summary>
-    private void EndLateStarts()
+    public void EndLateStarts()
     {
         foreach (var node in _nodes.Where(n => n.Up && (n.MissedSlots || n.MissedConfigurations)))
         {

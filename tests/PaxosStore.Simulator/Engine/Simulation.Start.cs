@@ -12,21 +12,21 @@ internal sealed partial class Simulation
     /// <summary>
     /// Starts a member of the first configuration. In an old cluster it has a snapshot, as after a restore.
     /// </summary>
-    private void StartFoundingMember(SimNode node)
+    public void StartFoundingMember(SimNode node)
     {
         var origin = new Slot(_plan.Extras.Origin);
-        var start = new LogBase(origin, default, [new EffectiveConfiguration(origin.Next, _initialConfiguration)]);
+        var start = new LogBase(origin, default, [new EffectiveConfiguration(origin.Next, _founders)]);
         node.Identity = new Identity(node.Id.Value, start);
         if (origin > Slot.Zero)
         {
-            StoreSnapshot(node, Snapshot.Make(start, node.State.CreateOld(origin.Number)));
+            Storage.StoreSnapshot(node, Snapshot.Make(start, node.State.CreateOld(origin.Number)));
             _checker[node.Index].Base = origin;
         }
 
         Start(node);
     }
 
-    private void Start(SimNode node)
+    public void Start(SimNode node)
     {
         try
         {
@@ -38,16 +38,16 @@ internal sealed partial class Simulation
         }
 
         node.Gone = StopReason.None;
-        _processes[node.Id] = new MemberProcess(_now, _checker.AppliedAnywhere);
+        Hosts.OnStarted(node);
         Counters.TornWrites += node.Journal.HasUnreadableTail ? 1 : 0;
-        _trace.Note(
+        Trace.Note(
             _now,
             node.Index,
             $"starts, promised {node.Acceptor.Promised}, chosen {node.Acceptor.Chosen}, base "
                 + $"{node.Acceptor.Base}, applied #{node.State.Applied}"
         );
         DrawLateStarts(node);
-        _workload.OnStarted(node);
+        Workload.OnStarted(node);
         var startedIncarnation = node.Incarnation;
         Perform(node, Role.Acceptor, node.Replica.Begin());
         foreach (var ready in node.Replica.BeginLearner(node.Instant(_now)))
@@ -71,14 +71,14 @@ internal sealed partial class Simulation
 
     private void StopPermanently(SimNode node, StopReason reason)
     {
-        _trace.Note(_now, node.Index, $"stops for good: {reason}");
+        Trace.Note(_now, node.Index, $"stops for good: {reason}");
         _checker.OnStopped(node.Index, reason, node.Identity!.JoinedAt);
         Die(node);
         if (reason == StopReason.Outdated)
         {
             Counters.Outdated++;
             var note = new JoiningDirectory(ulong.MaxValue, IsOutdated: true);
-            SetAside(node, new JournalContents { Writes = node.Journal.Writes }, Plan.Heartbeat, note);
+            Directories.SetAside(node, new JournalContents { Writes = node.Journal.Writes }, Plan.Heartbeat, note);
             return;
         }
 
@@ -86,7 +86,7 @@ internal sealed partial class Simulation
         node.Gone = reason;
 
         // A service manager may restart the node. The node must then stop again.
-        if (!_healed && _storageRandom.Below(3) == 0)
+        if (!End.HasBegun && _storageRandom.Below(3) == 0)
         {
             After(
                 _storageRandom.Below(2 * (int)Plan.ElectionTimeout),
@@ -112,7 +112,7 @@ internal sealed partial class Simulation
     /// <summary>
     /// Starts a new node with the configurations received from a member. Retries later if no member knows the node yet.
     /// </summary>
-    private void Join(SimNode node)
+    public void Join(SimNode node)
     {
         if (node.Identity is not null || _checker.Proposed.Append(_checker.Newest).All(c => c.Find(node.Id) is null))
         {

@@ -16,12 +16,8 @@ internal sealed partial class Simulation
     private const long MaxBytesPerStep = 8 << 20;
 
     private readonly Plan _plan;
-    private readonly Defects _defects;
     private readonly EventQueue _queue = new();
     private readonly SimNode[] _nodes;
-    private readonly IWorkload _workload;
-    private readonly Operator? _operator;
-    private readonly Network _network;
     private readonly ProtocolChecker _checker;
     private readonly Guarantees _guarantees;
     private readonly LoadChecker? _loadChecker;
@@ -29,8 +25,7 @@ internal sealed partial class Simulation
     private readonly SplitMix _localRandom;
     private readonly SplitMix _faultRandom;
     private readonly SplitMix _storageRandom;
-    private readonly Trace _trace;
-    private readonly Configuration _initialConfiguration;
+    private readonly Configuration _founders;
 
     private long _now;
     private long _tenures;
@@ -38,13 +33,13 @@ internal sealed partial class Simulation
     public Simulation(Plan plan, Defects defects, Trace trace)
     {
         _plan = plan;
-        _defects = defects;
-        _trace = trace;
+        Defects = defects;
+        Trace = trace;
         _diskRandom = new SplitMix(Plan.Mix(plan.Seed, 3));
         _localRandom = new SplitMix(Plan.Mix(plan.Seed, 4));
         _faultRandom = new SplitMix(Plan.Mix(plan.Seed, 5));
         _storageRandom = new SplitMix(Plan.Mix(plan.Seed, 8));
-        _network = new Network(plan, Counters);
+        Network = new Network(plan, Counters);
         var founders = Enumerable
             .Range(0, plan.FirstNodes)
             .Select(i =>
@@ -54,18 +49,22 @@ internal sealed partial class Simulation
                 )
             )
             .Select((member, i) => HasHosts ? member with { Address = Host.AddressOf(i) } : member);
-        _initialConfiguration = new Configuration(0, plan.Extras.Alpha, founders);
+        _founders = new Configuration(0, plan.Extras.Alpha, founders);
         _nodes = [.. Enumerable.Range(0, plan.Nodes).Select(i => new SimNode(i, plan, defects))];
-        _checker = new ProtocolChecker(plan, _initialConfiguration) { ChecksDisksWhenDone = !defects.HidesUntilOutage };
+        _checker = new ProtocolChecker(plan, _founders) { ChecksDisksWhenDone = !defects.HidesUntilOutage };
         _guarantees = new Guarantees(_checker, () => _now);
         _loadChecker = plan.Load == Load.None ? null : new LoadChecker(plan);
-        _workload = plan.Steps is null
+        Storage = new Storage(this, plan, _checker, _loadChecker, _storageRandom);
+        Hosts = new Hosts(this, plan, _nodes, _founders, _checker, _guarantees, _storageRandom);
+        Directories = new DirectoryFaults(this, _nodes, _checker, _guarantees, _storageRandom);
+        End = new EndChecks(this, plan, _nodes, _checker, _guarantees, _faultRandom);
+        Workload = plan.Steps is null
             ? new Clients(this, plan, defects, _nodes, _checker)
             : new FullSystem.StoreWorkload(this, plan, defects, _nodes, _checker);
-        _checker.Asked = _workload.Asked;
+        _checker.Asked = Workload.Asked;
         if (plan.Extras.Churn != Churn.None)
         {
-            _operator = new Operator(this, plan, _nodes, _checker);
+            Operator = new Operator(this, plan, _nodes, _checker);
         }
     }
 
@@ -73,10 +72,30 @@ internal sealed partial class Simulation
 
     public long Now => _now;
 
+    public Defects Defects { get; }
+
+    public Trace Trace { get; }
+
+    public Network Network { get; }
+
+    public Storage Storage { get; }
+
+    public Hosts Hosts { get; }
+
+    public DirectoryFaults Directories { get; }
+
+    public IWorkload Workload { get; }
+
+    public Operator? Operator { get; }
+
+    public EndChecks End { get; }
+
+    public bool HasHosts => _plan.Hosts > 0;
+
     /// <summary>Runs the plan: first the faults, then a healed core that must make progress.</summary>
     public void Run()
     {
-        StartHosts();
+        Hosts.Start();
         foreach (var node in _nodes.Take(HasHosts ? 0 : _plan.FirstNodes))
         {
             StartFoundingMember(node);
@@ -87,12 +106,12 @@ internal sealed partial class Simulation
             At(_plan.Faults[i].At, new Event(EventKind.Fault, Arg: i));
         }
 
-        _workload.Begin();
-        _operator?.Begin();
+        Workload.Begin();
+        Operator?.Begin();
         RunUntil(_plan.FaultsEnd);
         _loadChecker?.Finish();
-        HealCore();
-        CheckProgress();
+        End.HealCore();
+        End.CheckProgress();
         Counters.Chosen = _checker.Chosen;
         (Counters.Changes, Counters.Void) = _checker.Changes;
     }
@@ -121,7 +140,7 @@ internal sealed partial class Simulation
         return done();
     }
 
-    private void RunUntil(long end, Func<bool>? done = null)
+    public void RunUntil(long end, Func<bool>? done = null)
     {
         while (_queue.TryTake(end, out _now, out var e))
         {
@@ -142,29 +161,29 @@ internal sealed partial class Simulation
                 InjectFault(_plan.Faults[(int)e.Arg]);
                 return;
             case EventKind.Heal:
-                if (!_healed)
+                if (!End.HasBegun)
                 {
-                    _network.Cut((ulong)e.Arg, -1);
+                    Network.Cut((ulong)e.Arg, -1);
                 }
 
                 return;
             case EventKind.ClientTurn:
-                _workload.Turn(e.Node, e.Arg);
+                Workload.Turn(e.Node, e.Arg);
                 return;
             case EventKind.OperatorTurn:
-                _operator!.Turn(e.Arg);
+                Operator!.Turn(e.Arg);
                 return;
             case EventKind.Join:
                 Join(_nodes[e.Node]);
                 return;
             case EventKind.HostTick:
-                TickHost(_hosts[e.Node]);
+                Hosts.Tick(Hosts[e.Node]);
                 return;
             case EventKind.HostMessage:
-                DeliverToHost(_hosts[e.Node], _hosts[e.From], ((HostMessage)e.Message!).Content);
+                Hosts.Deliver(Hosts[e.Node], Hosts[e.From], ((HostMessage)e.Message!).Content);
                 return;
             case EventKind.Restart:
-                if (!_nodes[e.Node].Up && _nodes[e.Node].Incarnation == e.Incarnation && !IsPermanentlyDown(e.Node))
+                if (!_nodes[e.Node].Up && _nodes[e.Node].Incarnation == e.Incarnation && !End.IsPermanentlyDown(e.Node))
                 {
                     Start(_nodes[e.Node]);
                 }
@@ -175,7 +194,7 @@ internal sealed partial class Simulation
                 return;
         }
 
-        var node = FindReceiver(e);
+        var node = Hosts.FindReceiver(e);
         if (!node.Up || (e.Incarnation != 0 && e.Incarnation != node.Incarnation))
         {
             return;
@@ -222,13 +241,13 @@ internal sealed partial class Simulation
                     Perform(node, Role.Proposer, node.Replica.Tick(Role.Proposer, node.Instant(_now)));
                     break;
                 case EventKind.SnapshotDone:
-                    OnSnapshotDone(node);
+                    Storage.OnSnapshotDone(node);
                     break;
                 case EventKind.PieceStored:
-                    OnChunkStored(node, (SnapshotPiece)e.Message!);
+                    Storage.OnChunkStored(node, (SnapshotPiece)e.Message!);
                     break;
                 case EventKind.IncomingSnapshotDone:
-                    OnIncomingSnapshotDone(node);
+                    Storage.OnIncomingSnapshotDone(node);
                     break;
                 default:
                     Tick(node, e);
@@ -253,20 +272,20 @@ internal sealed partial class Simulation
 
         // The operator's last requests get lost, so that only the changes that have begun need a majority.
         if (
-            (_healed && !HasHosts && message is Reconfigure)
-            || IsHeldBack(node, e.From, e.Role, message)
+            (End.HasBegun && !HasHosts && message is Reconfigure)
+            || Directories.IsHeldBack(node, e.From, e.Role, message)
             || !Accepts(node, e.From, message)
         )
         {
             return;
         }
 
-        _trace.RecordDelivered(_now, e, message);
+        Trace.RecordDelivered(_now, e, message);
         var from = new NodeId((ulong)e.From + 1);
         if (e.Role == Role.Facade)
         {
-            _workload.OnMessage(node, from, message);
-            _operator?.OnMessage(message);
+            Workload.OnMessage(node, from, message);
+            Operator?.OnMessage(message);
             return;
         }
 
@@ -303,12 +322,12 @@ internal sealed partial class Simulation
     /// <summary>Learns the address of an unknown sender, as <see cref="NodeContext.Accepts"/> does.</summary>
     private bool Accepts(SimNode node, int from, Message message)
     {
-        if (PeerMessage.NeedsSenderUrl(message) && !_defects.IgnoresUnknownMembers)
+        if (PeerMessage.NeedsSenderUrl(message) && !Defects.IgnoresUnknownMembers)
         {
             node.Routes |= 1UL << from;
         }
 
-        return !_defects.IgnoresUnknownMembers || from == node.Index || (node.Routes & (1UL << from)) != 0;
+        return !Defects.IgnoresUnknownMembers || from == node.Index || (node.Routes & (1UL << from)) != 0;
     }
 
     private void Tick(SimNode node, in Event e)
@@ -321,7 +340,7 @@ internal sealed partial class Simulation
 
         if (IsStill(node, e))
         {
-            _workload.OnTick(node);
+            Workload.OnTick(node);
         }
 
         if (IsStill(node, e) && HasStarted(node, Role.Acceptor))
@@ -354,5 +373,5 @@ internal sealed partial class Simulation
 
     private static bool IsStill(SimNode node, in Event e) => node.Up && node.Incarnation == e.Incarnation;
 
-    private SimNode Node(NodeId id) => _nodes[(int)id.Value - 1];
+    public SimNode Node(NodeId id) => _nodes[(int)id.Value - 1];
 }

@@ -132,7 +132,7 @@ internal sealed partial class StoreWorkload : IWorkload
 
     private void Begin(Client client, Step step)
     {
-        if (PickNode(client == Probe ? _simulation.ProbeHome() : step.Home) is not { } node)
+        if (PickNode(client == Probe ? _simulation.End.ProbeHome() : step.Home) is not { } node)
         {
             Schedule(client, Plan.Heartbeat);
             return;
@@ -607,7 +607,7 @@ internal sealed partial class StoreWorkload : IWorkload
 
     public void Settle()
     {
-        var core = _nodes.Where(n => _simulation.InCore(n.Index) && n.Up).ToArray();
+        var core = _nodes.Where(n => _simulation.End.InCore(n.Index) && n.Up).ToArray();
         var began = _simulation.Now;
         var lapsed = _simulation.RunFor(12_000_000, () => !GetShortLeases().Any());
         HistoryChecker.Check(
@@ -620,7 +620,7 @@ internal sealed partial class StoreWorkload : IWorkload
             AwaitContainers();
         }
 
-        _simulation.CheckCoreCatchesUp();
+        _simulation.End.CheckCoreCatchesUp();
         _simulation.RunFor(8 * (long)_requestTimeout.TotalMicroseconds, () =>
             core.All(n => _facades[n.Index] is not { Calls.Count: > 0 })
         );

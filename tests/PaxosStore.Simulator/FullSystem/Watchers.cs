@@ -266,7 +266,7 @@ internal sealed class Watchers(
     private IEnumerable<ActiveWatch> GetLaggingWatches() =>
         _watches.Where(w =>
             !w.Ended
-            && simulation.InCore(w.Node!.Index)
+            && simulation.End.InCore(w.Node!.Index)
             && w.Node.Up
             && w.Record!.Bookmark < MachineOf(w.Node).View.Revision
         );

@@ -127,7 +127,7 @@ internal sealed class Clients : IWorkload
 
         if (client == Probe && lost)
         {
-            client.Home = _simulation.ProbeHome();
+            client.Home = _simulation.End.ProbeHome();
         }
 
         Attempt(client);

@@ -8,7 +8,15 @@ namespace PaxosStore.Simulator;
 /// and members answer with its <see cref="JoinPolicy"/>. Messages go to addresses, so a new member also receives those
 /// for the one that it replaces.
 /// </summary>
-internal sealed partial class Simulation
+internal sealed class Hosts(
+    Simulation sim,
+    Plan plan,
+    SimNode[] nodes,
+    Configuration founders,
+    ProtocolChecker checker,
+    Guarantees guarantees,
+    SplitMix random
+)
 {
     private const ulong Founding = 1;
     private const long MinSilence = 2 * Plan.ElectionTimeout;
@@ -25,52 +33,71 @@ internal sealed partial class Simulation
     private ulong _runs;
     private ulong _joinChanges;
 
-    private bool HasHosts => _plan.Hosts > 0;
+    /// <summary>Gets the members whose data is on the hosts' disks.</summary>
+    public IEnumerable<SimNode> Members => _hosts.Select(host => host.Member).OfType<SimNode>();
+
+    /// <summary>Gets whether a host can't become a member again, because the run has used all member IDs.</summary>
+    public bool LacksIds => _hosts.Any(host => host.Member is null && FindNextMember(host) is null);
 
     private IEnumerable<SimNode> UnusedNodes =>
-        _nodes.Where(n => n.Identity is null && !_checker.WasMember(n.Id, long.MaxValue));
+        nodes.Where(n => n.Identity is null && !checker.WasMember(n.Id, long.MaxValue));
 
-    private int PlaceOf(int node) => HasHosts && _hostOf.TryGetValue(node, out var host) ? host.Index : node;
+    public int PlaceOf(int node) => sim.HasHosts && _hostOf.TryGetValue(node, out var host) ? host.Index : node;
 
-    private TimeSpan HostClock => TimeSpan.FromMicroseconds(_now);
+    private TimeSpan HostClock => TimeSpan.FromMicroseconds(sim.Now);
 
-    private void StartHosts()
+    public Host this[int index] => _hosts[index];
+
+    /// <summary>Returns the host on which a member runs.</summary>
+    public Host Of(int node) => _hostOf[node];
+
+    public void OnStarted(SimNode node) => _processes[node.Id] = new MemberProcess(sim.Now, checker.AppliedAnywhere);
+
+    /// <summary>Returns what the hosts without a member wait for.</summary>
+    public string DescribeWaiting() =>
+        string.Join(" | ", _hosts.Where(h => h.Attempt is not null).Select(h => h.Attempt!.Describe(HostClock)));
+
+    /// <summary>Gives a damaged member's host a new directory. After a refusal, the operator sets --join.</summary>
+    public void SetAside(SimNode node, long downFor, IReadOnlyList<string>? formerPeers) =>
+        ReplaceDirectory(_hostOf[node.Index], downFor, formerPeers ?? [.. _hosts.Select(host => host.Address)]);
+
+    public void Start()
     {
-        _clusterId = _plan.Extras.Fresh ? 0UL : 1;
-        for (var i = 0; i < _plan.Hosts; i++)
+        _clusterId = plan.Extras.Fresh ? 0UL : 1;
+        for (var i = 0; i < plan.Hosts; i++)
         {
             var host = new Host(i) { Directory = (ulong)i + 1 };
             _hosts.Add(host);
-            After(_storageRandom.Below((int)Plan.Heartbeat), new Event(EventKind.HostTick, Node: i));
-            host.StartsAt = _storageRandom.Below(Plan.Pick(_storageRandom, 1, 1, 6) * (int)Plan.ElectionTimeout);
-            if (i >= _plan.Voters)
+            sim.After(random.Below((int)Plan.Heartbeat), new Event(EventKind.HostTick, Node: i));
+            host.StartsAt = random.Below(Plan.Pick(random, 1, 1, 6) * (int)Plan.ElectionTimeout);
+            if (i >= plan.Voters)
             {
                 continue;
             }
 
             _hostOf[i] = host;
-            if (!_plan.Extras.Fresh)
+            if (!plan.Extras.Fresh)
             {
-                host.Member = _nodes[i];
-                _publishedAt[_nodes[i].Id] = 0;
-                StartFoundingMember(_nodes[i]);
+                host.Member = nodes[i];
+                _publishedAt[nodes[i].Id] = 0;
+                sim.StartFoundingMember(nodes[i]);
             }
         }
     }
 
-    private void TickHost(Host host)
+    public void Tick(Host host)
     {
-        After(Plan.Heartbeat, new Event(EventKind.HostTick, Node: host.Index));
-        if (host.Member is not { Up: true, Paused: false } || _network.IsCutAnywhere(host.Index))
+        sim.After(Plan.Heartbeat, new Event(EventKind.HostTick, Node: host.Index));
+        if (host.Member is not { Up: true, Paused: false } || sim.Network.IsCutAnywhere(host.Index))
         {
-            host.TroubledAt = _now;
+            host.TroubledAt = sim.Now;
         }
 
         if (host.Member is { Up: true, Paused: false } member)
         {
             ReportStatus(host, member);
         }
-        else if (host.Member is null && _now >= host.StartsAt)
+        else if (host.Member is null && sim.Now >= host.StartsAt)
         {
             host.Attempt ??= CreateAttempt(host);
             Take(host, host.Attempt.Tick(HostClock));
@@ -84,22 +111,22 @@ internal sealed partial class Simulation
     /// </summary>
     private void Administer(Host host)
     {
-        var newest = _checker.Newest;
+        var newest = checker.Newest;
         var member = newest.Members.FirstOrDefault(m => m.Address == host.Address);
-        if (host.Index < _plan.Voters || LeaderIndex() is not (>= 0 and var leader))
+        if (host.Index < plan.Voters || sim.LeaderIndex() is not (>= 0 and var leader))
         {
             return;
         }
 
-        if (member is { Kind: MemberKind.NonVoting } && !_guarantees.IsLost(member))
+        if (member is { Kind: MemberKind.NonVoting } && !guarantees.IsLost(member))
         {
-            Request(_nodes[leader], newest.With(member.Id, MemberKind.Voter));
+            Request(nodes[leader], newest.With(member.Id, MemberKind.Voter));
         }
         else if (member is null && !JoinsByItself(host) && FindNextMember(host) is { } spare)
         {
             _hostOf[spare.Index] = host;
             var added = new Member(spare.Id, MemberKind.Candidate, host.Address);
-            Request(_nodes[leader], newest.With(newest.Members.Add(added), change: 0));
+            Request(nodes[leader], newest.With(newest.Members.Add(added), change: 0));
         }
     }
 
@@ -109,23 +136,26 @@ internal sealed partial class Simulation
     {
         // The server draws a new ID for each attempt, which also identifies the change.
         next = new Configuration(next.Version, next.Alpha, next.Members, ++_joinChanges);
-        _checker.OnChangeRequested(next);
-        SendFromClient(leader, leader.Id, new Reconfigure(0, next));
+        checker.OnChangeRequested(next);
+        sim.SendFromClient(leader, leader.Id, new Reconfigure(0, next));
     }
 
     private void ReportStatus(Host host, SimNode member)
     {
         if (GetLeader(member) is not null)
         {
-            _publishedAt.TryAdd(member.Id, _checker.AppliedAnywhere + 1);
+            _publishedAt.TryAdd(member.Id, checker.AppliedAnywhere + 1);
         }
 
         Span<long> delays = stackalloc long[2];
         foreach (var other in _hosts)
         {
-            if (other.Member is { Up: true, Paused: false } peer && _network.Route(host.Index, other.Index, delays) > 0)
+            if (
+                other.Member is { Up: true, Paused: false } peer
+                && sim.Network.Route(host.Index, other.Index, delays) > 0
+            )
             {
-                _processes[peer.Id].HeardAt[member.Id] = _now;
+                _processes[peer.Id].HeardAt[member.Id] = sim.Now;
             }
         }
     }
@@ -135,15 +165,15 @@ internal sealed partial class Simulation
 
     private JoinAttempt CreateAttempt(Host host)
     {
-        var isFounder = host.Index < _plan.Voters;
+        var isFounder = host.Index < plan.Voters;
         var request = new JoinRequest("token", host.Name, host.Address, host.Directory, ++_runs)
         {
             Founding = isFounder && host.FormerPeers is null ? Founding : null,
             AllowsChange = true,
             WantsToBeAdded = !isFounder && JoinsByItself(host),
         };
-        var peers = _hosts.Take(_plan.Voters).Select(peer => peer.Address).Concat(host.FormerPeers ?? []);
-        return new JoinAttempt(request, peers, _plan.Options) { ListenTime = 3 * _plan.Options.HeartbeatInterval };
+        var peers = _hosts.Take(plan.Voters).Select(peer => peer.Address).Concat(host.FormerPeers ?? []);
+        return new JoinAttempt(request, peers, plan.Options) { ListenTime = 3 * plan.Options.HeartbeatInterval };
     }
 
     private void Take(Host host, JoinStep step)
@@ -163,11 +193,11 @@ internal sealed partial class Simulation
             case JoinStep.Enter place when place.Cluster.Id != _clusterId:
                 throw new ViolationException("two clusters", $"{host.Address} enters one that another has replaced");
             case JoinStep.Enter place:
-                Counters.Joined++;
-                StartOn(host, Node(place.Member), place.Cluster.Start);
+                sim.Counters.Joined++;
+                StartOn(host, sim.Node(place.Member), place.Cluster.Start);
                 break;
             case JoinStep.GiveUp refusal:
-                _trace.Note(_now, -1, $"{host.Address} gives up: {refusal.Reason}");
+                sim.Trace.Note(sim.Now, -1, $"{host.Address} gives up: {refusal.Reason}");
                 StopAttempt(host, Plan.ElectionTimeout);
                 break;
         }
@@ -178,24 +208,24 @@ internal sealed partial class Simulation
     /// </summary>
     private void Found(Host host, JoinStep.Found founding)
     {
-        if (_nodes.Any(n => n.Identity is not null && !n.Retired) || _checker.Chosen > 0)
+        if (nodes.Any(n => n.Identity is not null && !n.Retired) || checker.Chosen > 0)
         {
             throw new ViolationException("two clusters", $"{host.Address} founds one although the first has members");
         }
 
         // The simulator has no cluster IDs in its messages, so a founder that has run gets a new member ID.
-        var self = _nodes[host.Index].Identity is null ? _nodes[host.Index] : UnusedNodes.First();
+        var self = nodes[host.Index].Identity is null ? nodes[host.Index] : UnusedNodes.First();
         _hostOf[self.Index] = host;
-        var members = _initialConfiguration.Members.Select(m =>
+        var members = founders.Members.Select(m =>
             m with
             {
                 Id = m.Address == host.Address ? self.Id : m.Id,
                 Directory = founding.Directories[m.Address],
             }
         );
-        var first = new Configuration(0, _initialConfiguration.Alpha, members);
+        var first = new Configuration(0, founders.Alpha, members);
         _clusterId++;
-        _checker.OnFounded(first);
+        checker.OnFounded(first);
         StartOn(host, self, LogBase.Initial(first));
     }
 
@@ -206,17 +236,17 @@ internal sealed partial class Simulation
             throw new ViolationException("identity used again", $"{host.Address} starts empty as n{node.Index + 1}");
         }
 
-        _trace.Note(_now, node.Index, $"begins on {host.Address}");
+        sim.Trace.Note(sim.Now, node.Index, $"begins on {host.Address}");
         host.Attempt = null;
         host.Member = node;
         node.Identity = new Identity(host.Directory, start);
-        Start(node);
+        sim.Start(node);
     }
 
     private void StopAttempt(Host host, long downFor)
     {
         host.Attempt = null;
-        host.StartsAt = _now + downFor;
+        host.StartsAt = sim.Now + downFor;
     }
 
     // Messages.
@@ -224,13 +254,13 @@ internal sealed partial class Simulation
     private void SendToHost(Host from, Host to, object content)
     {
         Span<long> delays = stackalloc long[2];
-        foreach (var delay in delays[.._network.Route(from.Index, to.Index, delays)])
+        foreach (var delay in delays[..sim.Network.Route(from.Index, to.Index, delays)])
         {
-            After(delay, new Event(EventKind.HostMessage, to.Index, from.Index, Message: new HostMessage(content)));
+            sim.After(delay, new Event(EventKind.HostMessage, to.Index, from.Index, Message: new HostMessage(content)));
         }
     }
 
-    private void DeliverToHost(Host host, Host from, object content)
+    public void Deliver(Host host, Host from, object content)
     {
         if (content is JoinAnswer answer)
         {
@@ -250,12 +280,12 @@ internal sealed partial class Simulation
     }
 
     /// <summary>Returns the member that receives a message for another one, because it runs at that address.</summary>
-    private SimNode FindReceiver(in Event e)
+    public SimNode FindReceiver(in Event e)
     {
         var isRemote = e is { Kind: EventKind.Deliver, Incarnation: 0, Role: not Role.Facade };
-        return HasHosts && isRemote && _hostOf.GetValueOrDefault(e.Node)?.Member is { } member
+        return sim.HasHosts && isRemote && _hostOf.GetValueOrDefault(e.Node)?.Member is { } member
             ? member
-            : _nodes[e.Node];
+            : nodes[e.Node];
     }
 
     private JoinPolicy CreatePolicy(Host host, SimNode member, JoinRequest request)
@@ -272,14 +302,16 @@ internal sealed partial class Simulation
             AllowsChange = true,
             DistrustsPeers = false,
             MaxNonVoting = 1,
-            Governing = _defects.EntersByAddress ? [governing[^1] with { Configuration = NameDirectory() }] : governing,
+            Governing = sim.Defects.EntersByAddress
+                ? [governing[^1] with { Configuration = NameDirectory() }]
+                : governing,
             Leader = GetLeader(member),
             NameOf = id =>
                 _publishedAt.TryGetValue(id, out var slot) && slot <= member.State.Applied
-                    ? _hostOf[Node(id).Index].Name
+                    ? _hostOf[sim.Node(id).Index].Name
                     : null,
             SilenceOf = id =>
-                TimeSpan.FromMicroseconds(_now - process.HeardAt.GetValueOrDefault(id, process.StartedAt)),
+                TimeSpan.FromMicroseconds(sim.Now - process.HeardAt.GetValueOrDefault(id, process.StartedAt)),
             MinSilence = TimeSpan.FromMicroseconds(MinSilence),
         };
 
@@ -301,8 +333,13 @@ internal sealed partial class Simulation
         }
 
         _hostOf[spare.Index] = host;
-        var isCurrent = next.Version > _checker.Newest.Version;
-        if (isCurrent && host.Member is { } living && living.Id == previous?.Id && _now - host.TroubledAt > MinSilence)
+        var isCurrent = next.Version > checker.Newest.Version;
+        if (
+            isCurrent
+            && host.Member is { } living
+            && living.Id == previous?.Id
+            && sim.Now - host.TroubledAt > MinSilence
+        )
         {
             throw new ViolationException("living member displaced", $"a late request replaces n{living.Index + 1}");
         }
@@ -317,16 +354,16 @@ internal sealed partial class Simulation
     // Faults.
 
     /// <summary>Applies a fault that concerns a host. Returns false if the fault is one for its member.</summary>
-    private bool InjectHostFault(Host host, Fault fault)
+    public bool InjectFault(Host host, Fault fault)
     {
         switch (fault.Kind)
         {
             case FaultKind.Wipe when MayWipe(host):
                 EmptyDisk(host, fault.For);
                 return true;
-            case FaultKind.WipeTwo when _plan.Voters > 1 && AreHostsHealed() && UnusedNodes.Count() >= 2:
+            case FaultKind.WipeTwo when plan.Voters > 1 && AreHealed() && UnusedNodes.Count() >= 2:
                 EmptyDisk(host, fault.For);
-                EmptyDisk(_hosts[(host.Index + 1) % _plan.Hosts], fault.For);
+                EmptyDisk(_hosts[(host.Index + 1) % plan.Hosts], fault.For);
                 return true;
             case FaultKind.Crash when host.Member is null:
                 StopAttempt(host, fault.For);
@@ -335,7 +372,7 @@ internal sealed partial class Simulation
                 // Founders that have not entered count as lost, so the only one that has must stay intact.
                 return host.Member is null
                     || !HasSpareNode
-                    || _nodes.Count(n => n is { Identity: not null, Retired: false }) < 2;
+                    || nodes.Count(n => n is { Identity: not null, Retired: false }) < 2;
             default:
                 return fault.Kind is FaultKind.Wipe or FaultKind.WipeTwo;
         }
@@ -348,17 +385,17 @@ internal sealed partial class Simulation
     {
         var isTolerated =
             _clusterId == 0
-                ? 2 * _wipedBeforeFounding.Append(host).Distinct().Count() < _plan.Voters
-                : MayLose(host.Directory);
-        return isTolerated && HasSpareNode && !(_plan.Voters == 1 && host.Index == 0);
+                ? 2 * _wipedBeforeFounding.Append(host).Distinct().Count() < plan.Voters
+                : sim.Directories.MayLose(host.Directory);
+        return isTolerated && HasSpareNode && !(plan.Voters == 1 && host.Index == 0);
     }
 
     private void EmptyDisk(Host host, long downFor)
     {
-        Counters.Wiped++;
+        sim.Counters.Wiped++;
         if (host.Member is { } node)
         {
-            Retire(node);
+            sim.Directories.Retire(node);
         }
 
         _wipedBeforeFounding.Add(host);
@@ -367,75 +404,19 @@ internal sealed partial class Simulation
 
     private void ReplaceDirectory(Host host, long downFor, IReadOnlyList<string>? formerPeers)
     {
-        _guarantees.OnLost(host.Directory);
+        guarantees.OnLost(host.Directory);
         host.Member = null;
         host.Directory = ++_lastDirectory;
         host.FormerPeers = formerPeers;
         StopAttempt(host, downFor);
     }
 
-    // Liveness.
-
-    /// <summary>
-    /// Sometimes stops the voters that the guarantees don't need for good, and restarts the others. The founders must
-    /// all have entered, and an old image must be noticed first.
-    /// </summary>
-    private void KeepOnlyMajorityOfHosts()
-    {
-        var isFormed = HasHosts && _checker.Newest.Members.Length == _plan.Hosts && _checker.Chosen > 0;
-        if (
-            !isFormed
-            || !_guarantees.Hold
-            || _nodes.Any(n => n is { HasOldImage: true, Retired: false })
-            || _faultRandom.Below(2) == 0
-        )
-        {
-            return;
-        }
-
-        var core = DrawCore();
-        foreach (var node in _hosts.Select(host => host.Member).OfType<SimNode>().Where(n => !n.Retired))
-        {
-            if ((core & Bit(node.Id)) == 0 && _checker.Newest.IsVoter(node.Id))
-            {
-                _core &= ~Bit(node.Id);
-                Retire(node);
-            }
-            else if (node.Up)
-            {
-                Die(node);
-                Start(node);
-            }
-        }
-    }
-
-    /// <summary>Checks that each host gets a voter again. Returns false if the run has no node left for one.</summary>
-    private bool CheckHostsHeal()
-    {
-        RunFor(10 * Plan.ElectionTimeout, AreHostsHealed);
-        RunWhileApplying(60 * Plan.ElectionTimeout, () => AreHostsHealed() || LacksNodes());
-        if (AreHostsHealed())
-        {
-            return true;
-        }
-
-        if (LacksNodes())
-        {
-            return false;
-        }
-
-        var waiting = _hosts.Where(h => h.Attempt is not null).Select(h => h.Attempt!.Describe(HostClock));
-        throw new ViolationException("not healed", $"{_checker.Newest}: {string.Join(" | ", waiting)}");
-
-        bool LacksNodes() => _hosts.Any(host => host.Member is null && FindNextMember(host) is null);
-    }
-
-    private bool AreHostsHealed() =>
-        _checker.DoneVersion == _checker.Newest.Version
-        && _checker.Newest.Members.Length == _plan.Hosts
+    public bool AreHealed() =>
+        checker.DoneVersion == checker.Newest.Version
+        && checker.Newest.Members.Length == plan.Hosts
         && _hosts.All(host =>
             host.Member is { HasOldImage: false } member
             && (member.Up || member.Retired)
-            && _checker.Newest.IsVoter(member.Id)
+            && checker.Newest.IsVoter(member.Id)
         );
 }

@@ -2,88 +2,87 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>Takes, sends and installs snapshots.</summary>
-internal sealed partial class Simulation
+/// <summary>Takes, sends and installs snapshots, and truncates journals, as the actors of a member do.</summary>
+internal sealed class Storage(
+    Simulation sim,
+    Plan plan,
+    ProtocolChecker checker,
+    LoadChecker? loadChecker,
+    SplitMix random
+)
 {
-    private void TakeSnapshotIfDue(SimNode node)
+    public void TakeSnapshotIfDue(SimNode node)
     {
-        if (
-            _plan.Extras.SnapshotEvery == 0
-            || node.Writing is not null
-            || !node.State.WantsSnapshot(node.SinceSnapshot)
-        )
+        if (plan.Extras.SnapshotEvery == 0 || node.Writing is not null || !node.State.WantsSnapshot(node.SinceSnapshot))
         {
             return;
         }
 
         var covers = node.Learner.Base;
-        if (_defects.SnapshotAheadOfState)
+        if (sim.Defects.SnapshotAheadOfState)
         {
             covers = covers with { Through = covers.Through.Next };
         }
 
         node.Writing = (covers, node.State.Save());
         node.SinceSnapshot = 0;
-        After(
+        sim.After(
             DrawStorageDelay(node, 4),
             new Event(EventKind.SnapshotDone, Node: node.Index, Incarnation: node.Incarnation)
         );
-        if (_defects.CutBeforeDurable)
+        if (sim.Defects.CutBeforeDurable)
         {
-            SendLocally(node, Role.Learner, Role.Acceptor, new Truncate(covers));
+            sim.SendLocally(node, Role.Learner, Role.Acceptor, new Truncate(covers));
         }
     }
 
-    private long DrawStorageDelay(SimNode node, int times) =>
-        20
-        + (long)(
-            -Math.Log(1 - _storageRandom.NextUnit()) * _plan.DiskMean * times * _plan.Extras.DiskFactors[node.Index]
-        );
+    public long DrawStorageDelay(SimNode node, int times) =>
+        20 + (long)(-Math.Log(1 - random.NextUnit()) * plan.DiskMean * times * plan.Extras.DiskFactors[node.Index]);
 
-    private void OnSnapshotDone(SimNode node)
+    public void OnSnapshotDone(SimNode node)
     {
         var (covers, data) = node.Writing!.Value;
         node.Writing = null;
-        var snapshot = Simulator.Snapshot.Make(covers, data());
-        Counters.Snapshots++;
+        var snapshot = Snapshot.Make(covers, data());
+        sim.Counters.Snapshots++;
         StoreSnapshot(node, snapshot);
-        if (CrashIfScheduled(node))
+        if (sim.CrashIfScheduled(node))
         {
             return;
         }
 
         if (node.Snapshots.Older is { } older)
         {
-            SendLocally(node, Role.Learner, Role.Acceptor, new Truncate(older.Base));
+            sim.SendLocally(node, Role.Learner, Role.Acceptor, new Truncate(older.Base));
         }
 
         // The acceptor must refuse to truncate slots that are not chosen.
         var acceptor = node.Acceptor;
-        if (acceptor.Last <= acceptor.Chosen || _storageRandom.Below(4) > 0)
+        if (acceptor.Last <= acceptor.Chosen || random.Below(4) > 0)
         {
             return;
         }
 
         var unchosen = new Truncate(new LogBase(acceptor.Last, default, acceptor.Configurations));
-        Perform(node, Role.Acceptor, node.Replica.Step(Role.Acceptor, node.Id, unchosen, node.Instant(_now)));
+        sim.Perform(node, Role.Acceptor, node.Replica.Step(Role.Acceptor, node.Id, unchosen, node.Instant(sim.Now)));
     }
 
     /// <summary>Stores a durable snapshot and checks it.</summary>
-    private void StoreSnapshot(SimNode node, Snapshot snapshot)
+    public void StoreSnapshot(SimNode node, Snapshot snapshot)
     {
         node.Snapshots.Add(snapshot);
         RecordSnapshots(node);
-        _trace.Note(_now, node.Index, $"has a snapshot of {snapshot.Slot} on disk");
-        _checker.CheckSnapshot(node.Index, snapshot, node.State.Read(snapshot.Data));
+        sim.Trace.Note(sim.Now, node.Index, $"has a snapshot of {snapshot.Slot} on disk");
+        checker.CheckSnapshot(node.Index, snapshot, node.State.Read(snapshot.Data));
     }
 
-    private void RecordSnapshots(SimNode node) =>
-        _checker[node.Index].Snapshot = node.Snapshots.All.FirstOrDefault(s => s.Intact)?.Slot ?? Slot.Zero;
+    public void RecordSnapshots(SimNode node) =>
+        checker[node.Index].Snapshot = node.Snapshots.All.FirstOrDefault(s => s.Intact)?.Slot ?? Slot.Zero;
 
     /// <summary>Deletes old writes, or randomly skips the deletion. The next deletion then removes them.</summary>
-    private void DeleteWrites(SimNode node, long through)
+    public void DeleteWrites(SimNode node, long through)
     {
-        if (_storageRandom.Below(2) == 0)
+        if (random.Below(2) == 0)
         {
             return;
         }
@@ -91,22 +90,22 @@ internal sealed partial class Simulation
         var deleted = node.Journal.Delete(through).ToArray();
         if (deleted.Length > 0)
         {
-            Counters.Cuts++;
+            sim.Counters.Cuts++;
         }
 
         foreach (var record in deleted)
         {
-            _checker.Deleted(node.Index, record);
+            checker.Deleted(node.Index, record);
         }
     }
 
     // Snapshots sent to other nodes.
 
-    private Message ReadSnapshotChunk(SimNode node, SnapshotRequest m)
+    public Message ReadSnapshotChunk(SimNode node, SnapshotRequest m)
     {
         var snapshot =
             m.Slot == Slot.Zero ? node.Snapshots.Newest : node.Snapshots.All.FirstOrDefault(s => s.Slot == m.Slot);
-        var size = _plan.Extras.PieceBytes;
+        var size = plan.Extras.PieceBytes;
         var count = snapshot is null ? 0 : (snapshot.Data.Length + size - 1) / size;
         if (snapshot is null || snapshot.Slot <= m.Above || m.Index >= count)
         {
@@ -117,7 +116,7 @@ internal sealed partial class Simulation
         return new SnapshotPiece(snapshot.Base, count, m.Index, BitConverter.GetBytes(snapshot.Digest), data);
     }
 
-    private void OnChunkStored(SimNode node, SnapshotPiece piece)
+    public void OnChunkStored(SimNode node, SnapshotPiece piece)
     {
         if (piece.Index == 0)
         {
@@ -132,19 +131,19 @@ internal sealed partial class Simulation
 
         intake.Add(piece);
         var incarnation = node.Incarnation;
-        Perform(node, Role.Learner, node.Replica.OnPieceStored(node.Elapsed(_now)));
-        if (!node.Up || node.Incarnation != incarnation || (piece.Index + 1 < piece.Count && !_defects.InstallsPart))
+        sim.Perform(node, Role.Learner, node.Replica.OnPieceStored(node.Elapsed(sim.Now)));
+        if (!node.Up || node.Incarnation != incarnation || (piece.Index + 1 < piece.Count && !sim.Defects.InstallsPart))
         {
             return;
         }
 
-        After(
+        sim.After(
             DrawStorageDelay(node, 2),
             new Event(EventKind.IncomingSnapshotDone, Node: node.Index, Incarnation: node.Incarnation)
         );
     }
 
-    private void OnIncomingSnapshotDone(SimNode node)
+    public void OnIncomingSnapshotDone(SimNode node)
     {
         if (node.IncomingSnapshot is not { } intake)
         {
@@ -153,9 +152,9 @@ internal sealed partial class Simulation
 
         var whole = intake.Whole;
         node.IncomingSnapshot = null;
-        if (_defects.InstallsPart)
+        if (sim.Defects.InstallsPart)
         {
-            whole = Simulator.Snapshot.Make(whole.Base, whole.Data);
+            whole = Snapshot.Make(whole.Base, whole.Data);
         }
 
         if (!whole.Intact)
@@ -165,28 +164,28 @@ internal sealed partial class Simulation
         }
 
         StoreSnapshot(node, whole);
-        if (CrashIfScheduled(node))
+        if (sim.CrashIfScheduled(node))
         {
             return;
         }
 
         if (whole.Slot > node.Learner.LastDeliveredSlot)
         {
-            Counters.Installed++;
-            _loadChecker?.OnInstalled(node.Index, whole.Data.Length, _now);
+            sim.Counters.Installed++;
+            loadChecker?.OnInstalled(node.Index, whole.Data.Length, sim.Now);
             node.SinceSnapshot = 0;
             node.ExternalConfigurationVersion = whole.Base.Configurations[^1].Configuration.Version;
             node.State.Install(whole.Data);
-            _trace.Note(_now, node.Index, $"installs the snapshot of {whole.Slot}");
-            _checker.CheckSnapshot(node.Index, whole, node.State);
-            _workload.OnInstalled(node, whole.Base);
+            sim.Trace.Note(sim.Now, node.Index, $"installs the snapshot of {whole.Slot}");
+            checker.CheckSnapshot(node.Index, whole, node.State);
+            sim.Workload.OnInstalled(node, whole.Base);
         }
 
-        if (CrashIfScheduled(node))
+        if (sim.CrashIfScheduled(node))
         {
             return;
         }
 
-        Perform(node, Role.Learner, node.Replica.Install(whole.Base, node.Elapsed(_now)));
+        sim.Perform(node, Role.Learner, node.Replica.Install(whole.Base, node.Elapsed(sim.Now)));
     }
 }

@@ -5,25 +5,31 @@ using PaxosStore.Node.Startup;
 namespace PaxosStore.Simulator;
 
 /// <summary>Wipes and damages directories, and puts old copies back, as far as the guarantees allow.</summary>
-internal sealed partial class Simulation
+internal sealed class DirectoryFaults(
+    Simulation sim,
+    SimNode[] nodes,
+    ProtocolChecker checker,
+    Guarantees guarantees,
+    SplitMix random
+)
 {
     // A restarted node may write a few records on its own before a peer tells it that its journal is old.
     private const int MinWritesUndone = 5;
 
     /// <summary>An old copy is covered only while a peer can tell, so no further directory is lost meanwhile.</summary>
-    private bool MayLose(ulong directory) =>
-        _guarantees.Tolerate(directory) && !_nodes.Any(n => n is { HasOldImage: true, Retired: false });
+    public bool MayLose(ulong directory) =>
+        guarantees.Tolerate(directory) && !nodes.Any(n => n is { HasOldImage: true, Retired: false });
 
-    private void InjectStorageFault(SimNode node, Fault fault)
+    public void Inject(SimNode node, Fault fault)
     {
-        if (node.Identity is null || _checker[node.Index].IsLost || !MayLose(node.Identity.Directory))
+        if (node.Identity is null || checker[node.Index].IsLost || !MayLose(node.Identity.Directory))
         {
             return;
         }
 
         if (node.Up)
         {
-            Crash(node, fault.For);
+            sim.Crash(node, fault.For);
         }
 
         switch (fault.Kind)
@@ -38,7 +44,7 @@ internal sealed partial class Simulation
                 RestoreImage(node);
                 break;
             case FaultKind.Wipe:
-                Counters.Wiped++;
+                sim.Counters.Wiped++;
                 Retire(node);
                 break;
         }
@@ -47,13 +53,13 @@ internal sealed partial class Simulation
     private void DamageJournal(SimNode node, long downFor)
     {
         var intact = node.Journal.Writes.SelectMany(write => write.Records).ToArray();
-        if (!node.Journal.Damage(_storageRandom))
+        if (!node.Journal.Damage(random))
         {
             return;
         }
 
-        Counters.Damaged++;
-        if (_defects.Journal == JournalDefect.EndsAtDamage)
+        sim.Counters.Damaged++;
+        if (sim.Defects.Journal == JournalDefect.EndsAtDamage)
         {
             OnLost(node);
             node.Journal.Replace([.. intact[..(intact.Length / 2)]]);
@@ -71,13 +77,13 @@ internal sealed partial class Simulation
     {
         foreach (var snapshot in node.Snapshots.All.Take(all ? 2 : 1).Where(snapshot => snapshot.Intact))
         {
-            Counters.Damaged++;
+            sim.Counters.Damaged++;
             snapshot.Damage();
         }
 
         // An older snapshot and the log after it may still hold everything.
-        RecordSnapshots(node);
-        if (_checker[node.Index].Snapshot < _checker[node.Index].Base)
+        sim.Storage.RecordSnapshots(node);
+        if (checker[node.Index].Snapshot < checker[node.Index].Base)
         {
             SetAside(node, new JournalContents { Writes = node.Journal.Writes }, downFor);
         }
@@ -86,7 +92,7 @@ internal sealed partial class Simulation
     /// <summary>
     /// Checks that the start does not resume from a directory that has lost data, and retires its node.
     /// </summary>
-    private void SetAside(SimNode node, JournalContents journal, long downFor, JoiningDirectory? joining = null)
+    public void SetAside(SimNode node, JournalContents journal, long downFor, JoiningDirectory? joining = null)
     {
         var snapshot = node.Snapshots.All.FirstOrDefault(s => s.Intact)?.Base;
         var outcome = node.Decide(journal, snapshot, joining);
@@ -94,23 +100,21 @@ internal sealed partial class Simulation
         // A journal that is damaged in its first write has never voted, and simply begins again.
         if (
             outcome is StartPlan { Joining: not { Founding: null } }
-            && _checker[node.Index].DurablePromise > Ballot.None
+            && checker[node.Index].DurablePromise > Ballot.None
         )
         {
             throw new ViolationException("damage unnoticed", $"n{node.Index + 1} starts with {outcome}");
         }
 
-        if (outcome is StartRefusal && !_checker.WasSoleMember(node.Id))
+        if (outcome is StartRefusal && !checker.WasSoleMember(node.Id))
         {
             throw new ViolationException("start refused", $"n{node.Index + 1}: {outcome}");
         }
 
         Retire(node);
-        if (HasHosts)
+        if (sim.HasHosts)
         {
-            // After a refusal the operator gives the member --join.
-            var peers = (outcome as StartPlan)?.FormerPeers ?? [.. _hosts.Select(host => host.Address)];
-            ReplaceDirectory(_hostOf[node.Index], downFor, peers);
+            sim.Hosts.SetAside(node, downFor, (outcome as StartPlan)?.FormerPeers);
         }
     }
 
@@ -120,7 +124,7 @@ internal sealed partial class Simulation
     /// </summary>
     private void RestoreImage(SimNode node)
     {
-        var records = _nodes
+        var records = nodes
             .Where(peer => !peer.Retired)
             .SelectMany(peer => peer.Journal.Writes)
             .SelectMany(w => w.Records);
@@ -130,14 +134,14 @@ internal sealed partial class Simulation
             return;
         }
 
-        Counters.OldImages++;
+        sim.Counters.OldImages++;
         OnLost(node);
         node.Journal.RestoreImage();
         node.HasOldImage = true;
     }
 
     /// <summary>Returns whether to drop a message because its receiver has not heard of its old image.</summary>
-    private bool IsHeldBack(SimNode node, int from, Role role, Message message)
+    public bool IsHeldBack(SimNode node, int from, Role role, Message message)
     {
         if (!node.HasOldImage || node.HasHeardOfOldImage || role == Role.Facade)
         {
@@ -149,7 +153,7 @@ internal sealed partial class Simulation
             return role == Role.Acceptor ? message is not (Learned or Installed) : message is not Configured;
         }
 
-        if (!HasStarted(node, role) || receipt.Member != node.Id)
+        if (!sim.HasStarted(node, role) || receipt.Member != node.Id)
         {
             return false;
         }
@@ -164,11 +168,11 @@ internal sealed partial class Simulation
     }
 
     /// <summary>Ends a node for good, because its directory is gone.</summary>
-    private void Retire(SimNode node)
+    public void Retire(SimNode node)
     {
         if (node.Up)
         {
-            Die(node);
+            sim.Die(node);
         }
 
         node.Retired = true;
@@ -177,12 +181,12 @@ internal sealed partial class Simulation
 
     private void OnLost(SimNode node)
     {
-        _trace.Note(_now, node.Index, "has lost its directory");
-        _checker[node.Index].IsLost = true;
-        _guarantees.OnLost(node.Identity!.Directory);
-        if (_guarantees.Hold)
+        sim.Trace.Note(sim.Now, node.Index, "has lost its directory");
+        checker[node.Index].IsLost = true;
+        guarantees.OnLost(node.Identity!.Directory);
+        if (guarantees.Hold)
         {
-            _checker.CheckHeldBy(Mask(_guarantees.VoterSets.SelectMany(voters => voters)));
+            checker.CheckHeldBy(EndChecks.Mask(guarantees.VoterSets.SelectMany(voters => voters)));
         }
     }
 }
