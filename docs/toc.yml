@@ -60,6 +60,7 @@
   items:
     - { name: Architecture, href: internals/architecture.md }
     - { name: The protocol, href: ../src/PaxosStore.Consensus/README.md }
+    - { name: The protocol's rules, href: internals/protocol.md }
     - { name: The state machine, href: ../src/PaxosStore.Kv/README.md }
     - { name: A running member, href: ../src/PaxosStore.Node/README.md }
     - { name: The APIs, href: ../src/PaxosStore.Api/README.md }
