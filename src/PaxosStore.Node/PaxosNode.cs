@@ -57,8 +57,8 @@ public sealed class PaxosNode : IAsyncDisposable
         _store = new PaxosKvStore(_context, _state, _progress, () => directory.Bytes);
         _admin = new StoreAdmin(_context, _store, _progress);
 
-        _context.Links = new PeerLinks(_context, log);
-        _system = CreateSystem(_context.Links);
+        _context.Routes.Links = new PeerLinks(_context, log);
+        _system = CreateSystem(_context.Routes.Links);
         _ = FailOnTerminationAsync(_system);
         StartActors(_system, startup);
         _housekeeping = RunHousekeepingAsync();
@@ -89,7 +89,7 @@ public sealed class PaxosNode : IAsyncDisposable
     /// <summary>
     /// Whether the node has failed because its directory is outdated. A new start replaces the member.
     /// </summary>
-    public bool IsOutdated => _context.IsOutdated;
+    public bool IsOutdated => _context.Status.IsOutdated;
 
     /// <summary>Completes when a disposed node has released its directory and its peer port.</summary>
     public Task Released => Task.WhenAll(_released.Task, _system.WhenTerminated);
@@ -132,13 +132,13 @@ public sealed class PaxosNode : IAsyncDisposable
     /// </summary>
     public async Task HandOverAsync()
     {
-        _context.IsStopping = true;
+        _context.Status.IsStopping = true;
         if (!IsLeader || _context.Newest.Voters.Length == 1)
         {
             return;
         }
 
-        _context.Send(new Outgoing(_context.Self, Role.Proposer, new HandOver(null)));
+        _context.Routes.Send(new Outgoing(_context.Self, Role.Proposer, new HandOver(null)));
         for (var waited = TimeSpan.Zero; waited < _settings.ElectionTimeout; waited += HandOverPollInterval)
         {
             await Task.Delay(HandOverPollInterval).ConfigureAwait(false);
@@ -175,7 +175,7 @@ public sealed class PaxosNode : IAsyncDisposable
 
     private void StartActors(ActorSystem system, NodeStart startup)
     {
-        _context.Connect(system);
+        _context.Routes.Connect(system);
         var services = new NodeServices(_state, _progress, _store, _directory, startup, _log, Fail, _stopping.Token);
         system.ActorOf(Props.Create(() => new NodeSupervisor(_context, services)), AkkaNames.RootActor);
         system.ActorOf(Props.Create(() => new PeerLinkLog(_log, new LogThrottle(TimeProvider.System))), "peer-links");
@@ -231,9 +231,9 @@ public sealed class PaxosNode : IAsyncDisposable
     {
         try
         {
-            if (_context.LastWrite > 0)
+            if (_context.Status.LastWrite > 0)
             {
-                _directory.RecordLastJournalWrite(_context.LastWrite);
+                _directory.RecordLastJournalWrite(_context.Status.LastWrite);
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -57,7 +57,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
     {
         if (message is RecoveryCompleted)
         {
-            _node.LastWrite = LastSequenceNr;
+            _node.Status.LastWrite = LastSequenceNr;
         }
     }
 
@@ -69,7 +69,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
                 _replica = m.Replica;
                 var journal = Journal;
                 _catchUp = Context.ActorOf(Props.Create(() => new CatchUpActor(_node, journal, _log)), "catch-up");
-                _node.MayVote = _replica.Acceptor.Configurations.IsVoterInAll(_node.Self);
+                _node.Status.MayVote = _replica.Acceptor.Configurations.IsVoterInAll(_node.Self);
                 Dispatch(_replica.Begin());
                 if (!_isWriting && _unwritten is null)
                 {
@@ -77,7 +77,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
                 }
 
                 break;
-            case PeerMessage m when _replica is not null && _node.Accepts(m):
+            case PeerMessage m when _replica is not null && _node.Routes.Accepts(m):
                 Dispatch(_replica.Step(Role.Acceptor, m.From, m.Message, _node.Now));
                 break;
             case PeerMessage m when _replica is not null && !_hasWarnedOfOtherCluster:
@@ -129,7 +129,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
             _parent.Tell(new JournalOutdated());
         }
 
-        _node.Send(output.MessagesToSend);
+        _node.Routes.Send(output.MessagesToSend);
         if (!output.RecordsToWrite.IsEmpty)
         {
             // The identity must survive the deletion of all writes before the base.
@@ -154,15 +154,15 @@ internal sealed class AcceptorActor : UntypedPersistentActor
 
     private void PublishDoneVersion()
     {
-        _node.RecordDone(_replica!.Acceptor.DoneVersion);
+        _node.Status.RecordDone(_replica!.Acceptor.DoneVersion);
         if (
-            !_node.MayVote
+            !_node.Status.MayVote
             && _node.Newest is var newest
             && newest.IsVoter(_node.Self)
-            && newest.Version <= _node.DoneVersion
+            && newest.Version <= _node.Status.DoneVersion
         )
         {
-            _node.MayVote = true;
+            _node.Status.MayVote = true;
             _log.Votes();
         }
     }
@@ -195,7 +195,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
         {
             _node.Metrics.RecordJournalWrite(_node.Elapsed - startedAt);
             _isWriting = false;
-            _node.LastWrite = LastSequenceNr;
+            _node.Status.LastWrite = LastSequenceNr;
             NotifyStarted();
             Dispatch(_replica!.OnWritten());
         });

@@ -31,7 +31,7 @@ internal sealed class CatchUpActor(NodeContext node, IActorRef journal, ILogger 
                 _read?.Add(new JournalWrite(write.SequenceNr, batch.Records));
                 break;
             case RecoverySuccess when _read is { } read:
-                node.Send(read.Complete() ?? FallBackToSnapshot(read));
+                node.Routes.Send(read.Complete() ?? FallBackToSnapshot(read));
                 _read = null;
                 break;
             case ReplayMessagesFailure m when _read is { } read:
@@ -41,7 +41,7 @@ internal sealed class CatchUpActor(NodeContext node, IActorRef journal, ILogger 
                     log.JournalReadFailed(reason);
                 }
 
-                node.Send(FallBackToSnapshot(read));
+                node.Routes.Send(FallBackToSnapshot(read));
                 _read = null;
                 break;
         }
@@ -53,7 +53,7 @@ internal sealed class CatchUpActor(NodeContext node, IActorRef journal, ILogger 
         if (read.First > _snapshotRequestedAt)
         {
             _snapshotRequestedAt = read.Chosen;
-            node.Forward(new SnapshotNeeded(), Role.Learner);
+            node.Routes.Forward(new SnapshotNeeded(), Role.Learner);
         }
 
         return read.Fail();

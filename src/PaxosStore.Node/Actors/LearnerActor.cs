@@ -105,7 +105,7 @@ internal sealed class LearnerActor : UntypedActor
 
         switch (message)
         {
-            case PeerMessage m when _node.Accepts(m):
+            case PeerMessage m when _node.Routes.Accepts(m):
                 OnPeer(m);
                 break;
             case Tick:
@@ -162,7 +162,7 @@ internal sealed class LearnerActor : UntypedActor
         if (output.Stop == StopReason.Removed)
         {
             // A quorum has released this member, so the change is done. The delay lets its caller get that answer.
-            _node.RecordDone(_node.Newest.Version);
+            _node.Status.RecordDone(_node.Newest.Version);
             StopLater(HasSuccessor() ? new JournalOutdated() : NodeFailures.Removed(_node));
         }
 
@@ -192,7 +192,7 @@ internal sealed class LearnerActor : UntypedActor
         }
 
         _progress.RecordChosen(Learner.HighestChosenSlot.Number);
-        _node.Send(output.MessagesToSend);
+        _node.Routes.Send(output.MessagesToSend);
         if (output.ValuesToApply.Count > 0 && _snapshotTrigger.IsDue(_state.View.HistoryBytes))
         {
             StartSnapshot();
@@ -317,7 +317,7 @@ internal sealed class LearnerActor : UntypedActor
     private void CompareChecksums()
     {
         _checksums.Evaluate(_node.Newest, _progress.Leader is not 0 and var leader ? new NodeId(leader) : null);
-        _node.Send(_checksums.Outbox);
+        _node.Routes.Send(_checksums.Outbox);
         _checksums.Outbox.Clear();
         foreach (var (member, differsAt) in _checksums.Differences)
         {

@@ -35,10 +35,10 @@ internal sealed class NodeSupervisor : UntypedActor
         _files = services.Start.Files;
         _facade = Context.ActorOf(
             Props.Create(() => new KvFacadeActor(node, services.Store)),
-            NodeContext.GetActorName(Role.Facade)
+            Routes.GetActorName(Role.Facade)
         );
         services.Store.Attach(_facade);
-        node.Register(Role.Facade, _facade);
+        node.Routes.Register(Role.Facade, _facade);
         _ticks = node.StartTicks();
     }
 
@@ -90,7 +90,7 @@ internal sealed class NodeSupervisor : UntypedActor
                 Start(m);
                 break;
             case AcceptorStarted when !_services.Directory.Identity.HasJournal:
-                Task.Run(() => _services.Directory.RecordLastJournalWrite(_node.LastWrite))
+                Task.Run(() => _services.Directory.RecordLastJournalWrite(_node.Status.LastWrite))
                     .PipeTo(Self, failure: StartFailed);
                 break;
             case NodeFailure m:
@@ -121,7 +121,7 @@ internal sealed class NodeSupervisor : UntypedActor
     private NodeFailure MarkOutdated()
     {
         _services.Directory.WriteJoining(new JoiningDirectory(NodeIdentity.CreateRandomId(), IsOutdated: true));
-        _node.IsOutdated = true;
+        _node.Status.IsOutdated = true;
         return NodeFailures.Outdated(_node);
     }
 
@@ -166,12 +166,12 @@ internal sealed class NodeSupervisor : UntypedActor
         _node.SetConfigurations(acceptor.Configurations);
         _acceptor = Context.ActorOf(
             Props.Create(() => new AcceptorActor(_node, self, _services.Directory.HasRoom, _services.Log)),
-            NodeContext.GetActorName(Role.Acceptor)
+            Routes.GetActorName(Role.Acceptor)
         );
 
         // The learner starts last, because the other roles must receive all of its messages.
         _acceptor.Tell(new StartAcceptor(replica));
-        _node.Register(Role.Acceptor, _acceptor);
+        _node.Routes.Register(Role.Acceptor, _acceptor);
         Context.Watch(_acceptor);
         Register(
             Role.Proposer,
@@ -201,11 +201,11 @@ internal sealed class NodeSupervisor : UntypedActor
             )
         );
         _responder = new JoinResponder(_node, _services.Progress, log);
-        _node.HasStarted = true;
+        _node.Status.HasStarted = true;
     }
 
     private void Register(Role role, Props props) =>
-        _node.Register(role, Context.ActorOf(props, NodeContext.GetActorName(role)));
+        _node.Routes.Register(role, Context.ActorOf(props, Routes.GetActorName(role)));
 
     /// <summary>Raises the cluster-wide CORRUPT alarm for a member, and tries again until that succeeds.</summary>
     private void RaiseCorrupt(PeerDiffers difference)

@@ -27,7 +27,7 @@ internal sealed class PeerPings(NodeContext node, PaxosKvStore store) : UntypedA
     {
         switch (message)
         {
-            case Tick when node.HasStarted:
+            case Tick when node.Status.HasStarted:
                 SendPings();
                 break;
 
@@ -61,16 +61,16 @@ internal sealed class PeerPings(NodeContext node, PaxosKvStore store) : UntypedA
                 node.Metrics.RecordPingFailure(peer.Id);
             }
 
-            if (!Uri.TryCreate(node.Moved.AddressOf(peer), UriKind.Absolute, out var url))
+            if (!Uri.TryCreate(node.Routes.Moved.AddressOf(peer), UriKind.Absolute, out var url))
             {
                 continue;
             }
 
             // A node with an empty directory has no proposer, so it does not pass for the member at its address.
             _unanswered[peer.Id] = new Ping(++_last, now);
-            node.RoleAt(url, Role.Proposer).Tell(new Identify(_last), Self);
+            node.Routes.RoleAt(url, Role.Proposer).Tell(new Identify(_last), Self);
             status ??= new MemberStatus(node.Health.IsDiskFull(node.Self), store.CreateReport());
-            node.Send(new Outgoing(peer.Id, Role.Facade, status));
+            node.Routes.Send(new Outgoing(peer.Id, Role.Facade, status));
         }
     }
 

@@ -48,7 +48,7 @@ internal sealed class ProposerActor : UntypedActor
     {
         switch (message)
         {
-            case PeerMessage m when _node.Accepts(m):
+            case PeerMessage m when _node.Routes.Accepts(m):
                 var now = _node.Now;
                 Dispatch(_replica.Step(Role.Proposer, m.From, m.Message, now), now);
                 break;
@@ -72,7 +72,7 @@ internal sealed class ProposerActor : UntypedActor
 
     private void Dispatch(ReplicaOutput output, Instant now)
     {
-        _node.Send(output.MessagesToSend);
+        _node.Routes.Send(output.MessagesToSend);
 
         // A new reading of the clock would miss a deadline that has passed since the step.
         if (Proposer.GetTickDeadline(now) is { } deadline && deadline < _tickDeadline)
@@ -92,7 +92,7 @@ internal sealed class ProposerActor : UntypedActor
             {
                 _log.Leading(Proposer.Ballot.Round);
             }
-            else if (_phase == ProposerPhase.Leading && !_node.IsStopping)
+            else if (_phase == ProposerPhase.Leading && !_node.Status.IsStopping)
             {
                 _log.SteppedDown(Proposer.Ballot.Round);
             }
@@ -122,7 +122,7 @@ internal sealed class ProposerActor : UntypedActor
         {
             _log.Following(leader.ToString());
         }
-        else if (_leader is null && !_node.IsStopping)
+        else if (_leader is null && !_node.Status.IsStopping)
         {
             _log.NoLeader();
         }

@@ -185,7 +185,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         Add(manifest);
         if (_manifests.Count >= Generations)
         {
-            _node.Send(new Outgoing(_node.Self, Role.Acceptor, new Truncate(_manifests[Generations - 1].Base)));
+            _node.Routes.Send(new Outgoing(_node.Self, Role.Acceptor, new Truncate(_manifests[Generations - 1].Base)));
         }
     }
 
@@ -234,7 +234,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             || request.Index >= manifest.Pieces
         )
         {
-            _node.Send(new Outgoing(m.To, Role.Learner, new SnapshotGone(request.Slot)));
+            _node.Routes.Send(new Outgoing(m.To, Role.Learner, new SnapshotGone(request.Slot)));
             return;
         }
 
@@ -246,7 +246,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             {
                 var data = _files.ReadPiece(manifest, request.Index);
                 var piece = new SnapshotPiece(manifest.Base, manifest.Pieces, request.Index, manifest.Sha256, data);
-                _node.Send(new Outgoing(m.To, Role.Learner, piece));
+                _node.Routes.Send(new Outgoing(m.To, Role.Learner, piece));
             }
             catch (SnapshotCorruptException e)
             {
@@ -264,7 +264,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             Sender.Tell(new SnapshotNeeded());
         }
 
-        _node.Send(new Outgoing(m.Peer, Role.Learner, new SnapshotGone(new Slot(m.Manifest.Slot))));
+        _node.Routes.Send(new Outgoing(m.Peer, Role.Learner, new SnapshotGone(new Slot(m.Manifest.Slot))));
     }
 
     private void Receive(SnapshotPiece piece)

@@ -63,14 +63,14 @@ internal sealed class KvFacadeActor : UntypedActor
             case ConfigurationDecided m:
                 _changes.OnDecided(m);
                 break;
-            case PeerMessage { Message: ReconfigureRejected rejected } m when _node.Accepts(m):
+            case PeerMessage { Message: ReconfigureRejected rejected } m when _node.Routes.Accepts(m):
                 _changes.Step(rejected);
                 break;
-            case PeerMessage { Message: MemberStatus status } m when _node.Accepts(m) && _node.IsMember(m.From):
+            case PeerMessage { Message: MemberStatus status } m when _node.Routes.Accepts(m) && _node.IsMember(m.From):
                 _node.Health.SetDiskFull(m.From, status.IsDiskFull);
                 _node.Health.SetReport(m.From, status.Report, now);
                 break;
-            case PeerMessage m when _node.Accepts(m):
+            case PeerMessage m when _node.Routes.Accepts(m):
                 _requests.Step(m.Message, now);
                 break;
             case LeaderChange m:
@@ -103,7 +103,7 @@ internal sealed class KvFacadeActor : UntypedActor
 
     private void Send(List<Outgoing> outbox)
     {
-        _node.Send(outbox);
+        _node.Routes.Send(outbox);
         outbox.Clear();
     }
 

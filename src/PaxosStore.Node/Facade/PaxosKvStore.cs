@@ -99,7 +99,7 @@ internal sealed class PaxosKvStore : IKvStore
                 StorageBytes: own.StorageBytes,
                 StorageBytesInUse: view.ChargedBytes,
                 IsNonVoting: !isVoter,
-                LacksVote: isVoter && !_node.MayVote,
+                LacksVote: isVoter && !_node.Status.MayVote,
                 Members: [.. configuration.Members.Select(m => Member(m, view, own))]
             )
             {
@@ -121,7 +121,7 @@ internal sealed class PaxosKvStore : IKvStore
         return new MemberReport(AppliedView.AppliedSlot, GetStorageBytes(), backups)
         {
             Load = _load,
-            RequestsAuthOff = _node.RequestsAuthOff,
+            RequestsAuthOff = _node.Status.RequestsAuthOff,
         };
     }
 

@@ -198,7 +198,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
             }
 
             asked = node.Elapsed;
-            node.Send(new Outgoing(node.Self, Role.Proposer, new HandOver(new NodeId(target))));
+            node.Routes.Send(new Outgoing(node.Self, Role.Proposer, new HandOver(new NodeId(target))));
         }
     }
 
@@ -271,7 +271,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
     /// <summary>Waits until a quorum of a configuration's voters no longer needs the former ones.</summary>
     private async ValueTask WaitUntilDoneAsync(long version, TimeSpan deadline, CancellationToken cancellationToken)
     {
-        while (node.DoneVersion < version)
+        while (node.Status.DoneVersion < version)
         {
             if (node.Elapsed >= deadline)
             {

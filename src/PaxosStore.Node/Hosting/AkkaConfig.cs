@@ -117,8 +117,8 @@ internal static class AkkaConfig
                 # learner stays on the thread pool, because a long apply must not hold up heartbeats.
                 deployment {
                   "/{{AkkaNames.RootActor}}/{{AkkaNames.FacadeActor}}".dispatcher = akka.inline
-                  "/{{AkkaNames.RootActor}}/{{NodeContext.GetActorName(Role.Proposer)}}".dispatcher = akka.inline
-                  "/{{AkkaNames.RootActor}}/{{NodeContext.GetActorName(Role.Acceptor)}}".dispatcher = akka.inline
+                  "/{{AkkaNames.RootActor}}/{{Routes.GetActorName(Role.Proposer)}}".dispatcher = akka.inline
+                  "/{{AkkaNames.RootActor}}/{{Routes.GetActorName(Role.Acceptor)}}".dispatcher = akka.inline
                   # The journal's child, which passes on the results of writes.
                   "/akka.persistence.journal.files/*".dispatcher = akka.inline
                 }

@@ -39,7 +39,7 @@ internal sealed class JoinActor(NodeContext node, JoinAttempt attempt, ILogger l
 
     private void OnTick(TimeSpan now)
     {
-        foreach (var caller in node.Links?.Callers ?? [])
+        foreach (var caller in node.Routes.Links?.Callers ?? [])
         {
             attempt.AddPeer(caller, now);
         }
@@ -54,7 +54,7 @@ internal sealed class JoinActor(NodeContext node, JoinAttempt attempt, ILogger l
 
         foreach (var peer in ask.Peers)
         {
-            node.RootAt(new Uri(peer)).Tell(ask.Request, Self);
+            node.Routes.RootAt(new Uri(peer)).Tell(ask.Request, Self);
         }
 
         if (now >= _reportAt && attempt.Describe(now) is { Length: > 0 } status && status != _reported)

@@ -24,7 +24,7 @@ internal sealed class JoinResponder(NodeContext node, NodeProgress progress, ILo
         }
 
         // The node repeats its request, so a rejection needs no handling.
-        node.Send(new Outgoing(node.Self, Role.Proposer, new Reconfigure(0, change.Next)));
+        node.Routes.Send(new Outgoing(node.Self, Role.Proposer, new Reconfigure(0, change.Next)));
         if (change.Next.Version == _loggedVersion)
         {
             return;

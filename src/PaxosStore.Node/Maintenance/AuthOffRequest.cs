@@ -26,14 +26,14 @@ internal sealed class AuthOffRequest(NodeContext node, IKvStore store, ILogger l
     {
         var revision = store.View.Auth.Revision;
         var end = node.Elapsed + Lifetime;
-        node.RequestsAuthOff = true;
+        node.Status.RequestsAuthOff = true;
         while (store.View.Auth is { Enabled: true } auth && auth.Revision == revision && node.Elapsed < end)
         {
             await TrySwitchAsync(stopping).ConfigureAwait(false);
             await Task.Delay(node.Settings.HeartbeatInterval, stopping).ConfigureAwait(false);
         }
 
-        node.RequestsAuthOff = false;
+        node.Status.RequestsAuthOff = false;
         if (store.View.Auth.Enabled)
         {
             log.AuthOffEnded();

@@ -179,7 +179,7 @@ internal sealed class NodeStart
         {
             var log = new LogOutline(plan.Identity.Start, plan.Journal.SelectMany(w => w.Records), start.Snapshot);
             var published = (snapshots.State ?? new KvStateMachine()).View.Members;
-            node.Moved = MovedMembers.Find(Settings.InitialCluster, plan.Identity, published, log);
+            node.Routes.Moved = MovedMembers.Find(Settings.InitialCluster, plan.Identity, published, log);
         }
 
         return new StartupState(new Replica(start, Settings.Paxos), snapshots.State, snapshots.Usable);

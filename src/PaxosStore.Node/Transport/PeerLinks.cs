@@ -72,7 +72,7 @@ internal sealed class PeerLinks(NodeContext node, ILogger log)
         try
         {
             var message = WireCodec.FromWire(WirePeerMessage.Parser.ParseFrom(encoded));
-            node.Forward(message, GetReceiver(message.Message));
+            node.Routes.Forward(message, GetReceiver(message.Message));
         }
         catch (Exception e) when (e is InvalidProtocolBufferException or InvalidDataException)
         {
@@ -82,7 +82,7 @@ internal sealed class PeerLinks(NodeContext node, ILogger log)
     }
 
     /// <summary>Reports a peer that has closed its connection and accepts no new one.</summary>
-    public void OnPeerDown(Address peer) => node.OnPeerDown(peer);
+    public void OnPeerDown(Address peer) => node.Routes.OnPeerDown(peer);
 
     /// <summary>Reports a process that speaks as a member from another address. It gets no answers.</summary>
     public void OnOtherAddress(Member member, string senderUrl)

@@ -33,8 +33,8 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         _parent = CreateTestProbe();
         _proposer = CreateTestProbe();
         _learner = CreateTestProbe();
-        _node.Register(Role.Proposer, _proposer);
-        _node.Register(Role.Learner, _learner);
+        _node.Routes.Register(Role.Proposer, _proposer);
+        _node.Routes.Register(Role.Learner, _learner);
     }
 
     [Fact]
@@ -182,7 +182,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     public void The_backlog_is_bounded_on_a_full_disk_and_drains_when_space_is_freed()
     {
         var acceptor = Start();
-        _node.Register(Role.Acceptor, acceptor);
+        _node.Routes.Register(Role.Acceptor, acceptor);
         using var ticks = _node.StartTicks();
         Volatile.Write(ref _hasDiskSpace, false);
         var large = new byte[1 << 20];

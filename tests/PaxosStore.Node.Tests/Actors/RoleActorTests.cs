@@ -38,7 +38,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         var progress = _progress;
         var facade = CreateTestProbe();
         var acceptor = CreateTestProbe();
-        node.Register(Role.Acceptor, acceptor);
+        node.Routes.Register(Role.Acceptor, acceptor);
         var learner = Learner(facade);
         var open = CommandCodec.Encode(7, 1, 1, new OpenClientSessionCommand());
         learner.Tell(TestNode.MessageToSelf(node, new Entries(new Slot(1), [TestNode.Value(open)], new Slot(1))));
@@ -57,12 +57,12 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     public void A_copy_at_another_address_can_not_report_a_position_for_the_original(string sender, bool isAccepted)
     {
         var peer = new Member(new NodeId(77), MemberKind.Voter, "http://127.0.0.1:1");
-        _node.Connect(Sys);
+        _node.Routes.Connect(Sys);
         _node.SetConfigurations(LogBase.Initial(_node.Newest.With([.. _node.Newest.Members, peer], 1)).Configurations);
         var report = new JournalReport(Run: 1, Start: 9, Current: 9);
 
         Assert.True(PeerMessage.NeedsSenderUrl(report));
-        Assert.Equal(isAccepted, _node.Accepts(new(_node.ClusterId, peer.Id, report) { SenderUrl = sender }));
+        Assert.Equal(isAccepted, _node.Routes.Accepts(new(_node.ClusterId, peer.Id, report) { SenderUrl = sender }));
     }
 
     [Fact]
@@ -138,11 +138,11 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     {
         var progress = _progress;
         var replica = Replica(node, []);
-        node.Register(Role.Acceptor, acceptor);
+        node.Routes.Register(Role.Acceptor, acceptor);
         var proposer = Sys.ActorOf(
             Props.Create(() => new ProposerActor(node, replica, progress, facade.Ref, NullLogger.Instance))
         );
-        node.Register(Role.Proposer, proposer);
+        node.Routes.Register(Role.Proposer, proposer);
         var interval = node.Settings.HeartbeatInterval;
         Sys.Scheduler.ScheduleTellRepeatedly(interval, interval, proposer, Tick.Instance, ActorRefs.NoSender);
         var prepare = (Prepare)acceptor.ExpectMsg<PeerMessage>().Message;

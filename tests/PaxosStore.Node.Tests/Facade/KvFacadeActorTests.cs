@@ -27,14 +27,14 @@ public sealed class KvFacadeActorTests : LongTimeoutTestKit
     {
         _progress = new NodeProgress(_state.View);
         _proposer = CreateTestProbe();
-        _node.Register(Role.Proposer, _proposer);
+        _node.Routes.Register(Role.Proposer, _proposer);
         _progress.RecordCaughtUp();
         var node = _node;
         var store = new PaxosKvStore(_node, _state, _progress, () => 0);
         _facade = Sys.ActorOf(Props.Create(() => new KvFacadeActor(node, store)));
         _store = store;
         store.Attach(_facade);
-        _node.Register(Role.Facade, _facade);
+        _node.Routes.Register(Role.Facade, _facade);
         Sys.RegisterOnTermination(_node.StartTicks().Dispose);
         _facade.Tell(new ServingChange(MayServe: true));
         _facade.Tell(new LeaderChange(_node.Self));

@@ -319,7 +319,7 @@ internal sealed partial class Simulation
         }
     }
 
-    /// <summary>Learns the address of an unknown sender, as <see cref="NodeContext.Accepts"/> does.</summary>
+    /// <summary>Learns the address of an unknown sender, as <see cref="Routes.Accepts"/> does.</summary>
     private bool Accepts(SimNode node, int from, Message message)
     {
         if (PeerMessage.NeedsSenderUrl(message) && !Defects.IgnoresUnknownMembers)

@@ -1,0 +1,235 @@
+using System.Collections.Immutable;
+using Akka.Actor;
+using PaxosStore.Consensus;
+using PaxosStore.Node.Messages;
+using PaxosStore.Node.Options;
+using PaxosStore.Node.Startup;
+using PaxosStore.Node.Transport;
+using PaxosStore.Node.Wire;
+
+namespace PaxosStore.Node.Actors;
+
+/// <summary>
+/// Delivers messages to the roles of this node and of its peers. A route is an actor path without a UID, so it also
+/// reaches a restarted process. A role actor must never be recreated within one ActorSystem, because the receiver caches
+/// the resolved path.
+/// </summary>
+internal sealed class Routes(NodeContext node)
+{
+    // Bounds the routes to senders that no known configuration lists.
+    private const int MaxRoutes = 1024;
+
+    private readonly string _peerUrl = NodeSettings.FormatUrl(node.Settings.AdvertisePeerUrl);
+    private readonly IActorRef?[] _local = new IActorRef?[4];
+    private readonly Lock _gate = new();
+    private volatile ImmutableDictionary<NodeId, Route> _peers = ImmutableDictionary<NodeId, Route>.Empty;
+    private IActorRefProvider? _provider;
+
+    public PeerLinks? Links { get; set; }
+
+    /// <summary>Overrides the members' addresses. Startup sets it before any role runs.</summary>
+    public MovedMembers Moved
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    } = MovedMembers.None;
+
+    private NodeId Self => node.Self;
+
+    /// <summary>Lets the node send messages through this ActorSystem.</summary>
+    public void Connect(ActorSystem system)
+    {
+        _provider = ((ExtendedActorSystem)system).Provider;
+        Add(node.Governing);
+    }
+
+    /// <summary>
+    /// Adds routes to the members of the configurations. Routes to removed members remain, so that they can be notified.
+    /// A new member may load a snapshot with former addresses, which must not replace the current ones.
+    /// </summary>
+    public void Add(ImmutableArray<EffectiveConfiguration> configurations)
+    {
+        lock (_gate)
+        {
+            foreach (var (_, configuration) in configurations)
+            {
+                foreach (var member in configuration.Members.Where(member => member.Id != Self))
+                {
+                    var isOutdated = _peers.GetValueOrDefault(member.Id)?.Version > configuration.Version;
+                    if (!isOutdated && Uri.TryCreate(Moved.AddressOf(member), UriKind.Absolute, out var url))
+                    {
+                        _peers = _peers.SetItem(member.Id, CreateRoute(url, configuration.Version));
+                    }
+                }
+            }
+        }
+    }
+
+    /// <summary>The root actor of the node at a peer URL.</summary>
+    public IActorRef RootAt(Uri url) => _provider!.ResolveActorRef(Root(url).ToString());
+
+    /// <summary>The actor of a role of the node at a peer URL.</summary>
+    public IActorRef RoleAt(Uri url, Role role) =>
+        _provider!.ResolveActorRef((Root(url) / GetActorName(role)).ToString());
+
+    public void Register(Role role, IActorRef actor) => _local[(int)role] = actor;
+
+    public static string GetActorName(Role role) =>
+        role switch
+        {
+            Role.Proposer => "proposer",
+            Role.Acceptor => "acceptor",
+            Role.Learner => "learner",
+            _ => AkkaNames.FacadeActor,
+        };
+
+    /// <summary>
+    /// Sends the messages, local ones first, so that the local roles work while the rest are transmitted.
+    /// </summary>
+    public void Send(IReadOnlyList<Outgoing> messages)
+    {
+        for (var i = 0; i < messages.Count; i++)
+        {
+            if (messages[i].To == Self)
+            {
+                Send(messages[i]);
+            }
+        }
+
+        // The serializer encodes a PeerMessage once, so all receivers of a message share one.
+        PeerMessage? last = null;
+        for (var i = 0; i < messages.Count; i++)
+        {
+            var message = messages[i];
+            if (message.To == Self)
+            {
+                continue;
+            }
+
+            if (!ReferenceEquals(last?.Message, message.Message))
+            {
+                last = Wrap(message.Message);
+            }
+
+            Send(message, last!);
+        }
+    }
+
+    public void Send(Outgoing message) => Send(message, Wrap(message.Message));
+
+    /// <summary>Tells the proposer that the process at an address seems to have ended.</summary>
+    public void OnPeerDown(Address address)
+    {
+        foreach (var (peer, (roles, _)) in _peers)
+        {
+            if (roles[0].Path.Address is var route && (route.Host, route.Port) == (address.Host, address.Port))
+            {
+                Send(new Outgoing(Self, Role.Proposer, new PeerDown(peer)));
+            }
+        }
+    }
+
+    /// <summary>Forwards a message to another role of this node.</summary>
+    public void Forward(object message, Role role) => _local[(int)role]?.Tell(message, ActorRefs.NoSender);
+
+    /// <summary>
+    /// Returns whether a message comes from this cluster, and remembers how to answer a sender that is unknown or has
+    /// moved. A node that has missed a membership change may need that sender for a quorum.
+    /// </summary>
+    public bool Accepts(PeerMessage message)
+    {
+        if (message.ClusterId != node.ClusterId)
+        {
+            return false;
+        }
+
+        if (message.SenderUrl.Length == 0 || message.From == Self)
+        {
+            return true;
+        }
+
+        AddRoute(message.From, message.SenderUrl, message.SenderVersion);
+        if (
+            message.SenderVersion <= node.Newest.Version
+            && node.Newest.Find(message.From) is { } member
+            && Moved.AddressOf(member) != message.SenderUrl
+        )
+        {
+            // The position of a copy's journal would make the original look outdated.
+            Links?.OnOtherAddress(member, message.SenderUrl);
+            return message.Message is not JournalReport;
+        }
+
+        return true;
+    }
+
+    public void TickRoles()
+    {
+        foreach (var role in _local)
+        {
+            role?.Tell(Tick.Instance, ActorRefs.NoSender);
+        }
+    }
+
+    private void AddRoute(NodeId peer, string peerUrl, long version)
+    {
+        lock (_gate)
+        {
+            var isNewer = _peers.TryGetValue(peer, out var known) ? version > known.Version : _peers.Count < MaxRoutes;
+            if (isNewer && OptionValue.ParseUrl(peerUrl) is { } url)
+            {
+                _peers = _peers.SetItem(peer, CreateRoute(url, version));
+            }
+        }
+    }
+
+    private void Send(Outgoing message, PeerMessage wrapped)
+    {
+        if (Target(message) is not { } target)
+        {
+            return;
+        }
+
+        if (message.To != Self && Links is not null)
+        {
+            Links.Send(target, wrapped);
+        }
+        else
+        {
+            target.Tell(wrapped, ActorRefs.NoSender);
+        }
+    }
+
+    private PeerMessage Wrap(Message message)
+    {
+        if (!PeerMessage.NeedsSenderUrl(message))
+        {
+            return new PeerMessage(node.ClusterId, Self, message);
+        }
+
+        var newest = node.Newest;
+        var version = newest.Find(Self)?.Address == _peerUrl ? newest.Version : 0;
+        return new PeerMessage(node.ClusterId, Self, message) { SenderUrl = _peerUrl, SenderVersion = version };
+    }
+
+    private IActorRef? Target(Outgoing message)
+    {
+        if (message.To == Self)
+        {
+            return _local[(int)message.Role];
+        }
+
+        return _peers.TryGetValue(message.To, out var route) ? route.Roles[(int)message.Role] : null;
+    }
+
+    private Route CreateRoute(Uri url, long version) =>
+        new([.. Enum.GetValues<Role>().Select(role => RoleAt(url, role))], version);
+
+    private ActorPath Root(Uri url) =>
+        new RootActorPath(new Address(_provider!.DefaultAddress.Protocol, AkkaNames.SystemName, url.Host, url.Port))
+        / "user"
+        / AkkaNames.RootActor;
+
+    /// <summary>The roles of a peer, at the address that a configuration of that version lists.</summary>
+    private sealed record Route(IActorRef[] Roles, long Version);
+}
