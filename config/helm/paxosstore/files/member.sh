@@ -13,10 +13,12 @@ peer_url() { echo "https://$CHART_NAME-$1.$CHART_DOMAIN:2380"; }
 # The service leads only to members that have a quorum.
 cluster() { paxosctl --endpoints "$CHART_SERVICE_URL" "$@"; }
 
-# Prints the ordinal, the ID and the vote of each member that belongs to a pod.
+# Prints the ordinal, the ID and the vote of each member that belongs to a pod. An empty list is a failure, because a
+# pod that is missing from it sets its data aside.
 list_members() {
   cluster --timeout 5 member list |
-    sed -nE "s|^ *([0-9a-f]+) .*https://$CHART_NAME-([0-9]+)\.$CHART_DOMAIN:2380 .* (\w+) +\w+ *\$|\2 \1 \3|p"
+    sed -nE "s|^ *([0-9a-f]+) .*https://$CHART_NAME-([0-9]+)\.$CHART_DOMAIN:2380 .* (\w+) +\w+ *\$|\2 \1 \3|p" |
+    grep .
 }
 
 # find_id ORDINAL
