@@ -335,6 +335,18 @@ internal sealed class Leadership
     /// <returns>The reason for the rejection, or null if the leader proposes the configuration.</returns>
     public Rejection? TryReconfigure(Configuration next, Instant now, Effects effects)
     {
+        if (FindObjection(next, now.Elapsed) is { } objection)
+        {
+            return objection;
+        }
+
+        _waitingChange = next;
+        Flush(now, effects);
+        return null;
+    }
+
+    private Rejection? FindObjection(Configuration next, TimeSpan now)
+    {
         // A leader cannot remove its own vote. It must first transfer leadership to a remaining voter.
         if (_configurations.LatestConfiguration.IsVoter(_self) && !next.IsVoter(_self))
         {
@@ -357,7 +369,7 @@ internal sealed class Leadership
             return Rejection.UnsafeChange;
         }
 
-        if (next.Voters.Any(v => !LatestConfiguration.IsVoter(v) && !HasCaughtUp(v, now.Elapsed)))
+        if (next.Voters.Any(v => !LatestConfiguration.IsVoter(v) && !HasCaughtUp(v, now)))
         {
             return Rejection.NotCaughtUp;
         }
@@ -369,13 +381,11 @@ internal sealed class Leadership
 
         // Clients would wait for the laggards, and the change would not be done before they have caught up.
         var removesVoter = next.Voters.Length < LatestConfiguration.Voters.Length;
-        if (removesVoter && !_rules.StandsAlone(next.Voters.Count(v => HasCaughtUp(v, now.Elapsed)), next))
+        if (removesVoter && !_rules.StandsAlone(next.Voters.Count(v => HasCaughtUp(v, now)), next))
         {
             return Rejection.TooFewCaughtUp;
         }
 
-        _waitingChange = next;
-        Flush(now, effects);
         return null;
     }
 
@@ -531,8 +541,12 @@ internal sealed class Leadership
     {
         if (_waitingChange is { } next && _inFlight.Count == 0)
         {
+            // A member may have failed while the change waited. The request then counts as lost.
             _waitingChange = null;
-            Propose(CreateValue([], now, next), now, effects);
+            if (FindObjection(next, now.Elapsed) is null)
+            {
+                Propose(CreateValue([], now, next), now, effects);
+            }
         }
 
         while (HasRoom && (NextSlot <= _fillThrough || (HasPendingWork && IsBatchReady(now.Elapsed))))

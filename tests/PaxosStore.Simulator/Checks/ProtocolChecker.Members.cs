@@ -7,15 +7,19 @@ namespace PaxosStore.Simulator;
 internal sealed partial class ProtocolChecker
 {
     private readonly Dictionary<ulong, Configuration> _requestedChanges = [];
+    private readonly Dictionary<int, Configuration> _takenChanges = [];
     private readonly Dictionary<Ballot, Slot> _ownFirst = [];
 
-    /// <summary>Gets the configurations that a leader has proposed, and that may still become the newest.</summary>
+    /// <summary>
+    /// Gets the configurations that a leader has taken or proposed, and that may still become the newest.
+    /// </summary>
     public IEnumerable<Configuration> Proposed =>
         _slots
             .Skip((int)(_watermark - _origin))
             .SelectMany(s => s.Proposals)
             .Select(p => p.Value.Next)
             .OfType<Configuration>()
+            .Concat(_takenChanges.Values)
             .Where(c => c.Version > Newest.Version);
 
     /// <summary>Gets the configurations that somebody has requested, and that may still become the newest.</summary>
@@ -42,6 +46,12 @@ internal sealed partial class ProtocolChecker
 
     /// <summary>Notes a change that an operator requests.</summary>
     public void OnChangeRequested(Configuration next) => _requestedChanges[next.Change] = next;
+
+    /// <summary>Notes the last change that a node has not rejected.</summary>
+    public void OnChangeTaken(int node, Configuration next) => _takenChanges[node] = next;
+
+    /// <summary>Forgets the change that a node has taken. Only what it has proposed outlasts its leadership.</summary>
+    public void OnLeadershipEnded(int node) => _takenChanges.Remove(node);
 
     /// <summary>Returns whether a node has ever been the only member.</summary>
     public bool WasSoleMember(NodeId node) => _governing.Any(g => g.Configuration.Nodes.SequenceEqual([node]));

@@ -110,6 +110,11 @@ internal sealed partial class Simulation
             Trace.Note(_now, node.Index, $"leads under {node.Proposer.Ballot}");
         }
 
+        if (!leading && node.WasLeading)
+        {
+            _checker.OnLeadershipEnded(node.Index);
+        }
+
         node.WasLeading = leading;
     }
 
@@ -370,6 +375,7 @@ internal sealed partial class Simulation
             $"dies, {kept.Length} of {inProgress.Length} records that were not durable survive"
         );
         node.Stop();
+        _checker.OnLeadershipEnded(node.Index);
         Network.Disconnect(node.Index);
 
         // A process closes its connections when it ends, but a machine that fails does not.

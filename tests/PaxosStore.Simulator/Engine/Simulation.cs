@@ -315,6 +315,11 @@ internal sealed partial class Simulation
                 );
             }
 
+            if (message is Reconfigure change && !output.MessagesToSend.Any(m => m.Message is ReconfigureRejected))
+            {
+                _checker.OnChangeTaken(node.Index, change.Next);
+            }
+
             Perform(node, role, output);
         }
     }
