@@ -288,7 +288,8 @@ internal sealed class EndChecks(
             );
     }
 
-    private long SumAppliedSlots() => nodes.Where(n => n.Up).Sum(n => n.State.Applied);
+    private long SumAppliedSlots(long max = long.MaxValue) =>
+        nodes.Where(n => n.Up).Sum(n => Math.Min(n.State.Applied, max));
 
     private bool MembersAreSettled() => checker.DoneVersion == checker.Newest.Version && HasNoCandidates();
 
@@ -304,7 +305,15 @@ internal sealed class EndChecks(
             throw new ViolationException("candidate not promoted", $"{checker.Newest}");
         }
 
-        RunWhileApplying(60 * Plan.ElectionTimeout, () => FindStrayNode() is null);
+        // A slow node may have to fetch the whole log before it finds its removal there.
+        var goal = checker.AppliedAnywhere;
+        long before;
+        do
+        {
+            before = SumAppliedSlots(goal);
+            RunWhileApplying(60 * Plan.ElectionTimeout, () => FindStrayNode() is null);
+        } while (FindStrayNode() is not null && SumAppliedSlots(goal) > before);
+
         if (FindStrayNode() is { } stray)
         {
             throw new ViolationException(
