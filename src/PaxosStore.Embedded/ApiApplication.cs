@@ -1,4 +1,3 @@
-using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
@@ -6,9 +5,8 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using PaxosStore.Api;
 using PaxosStore.Api.Common;
-using PaxosStore.Api.Etcd;
-using PaxosStore.Formats;
 using PaxosStore.Node;
 
 namespace PaxosStore.Embedded;
@@ -19,26 +17,22 @@ namespace PaxosStore.Embedded;
 /// </summary>
 internal sealed class ApiApplication : IAsyncDisposable
 {
-    private static readonly TimeSpan ShutdownTimeout = TimeSpan.FromSeconds(3);
-
     private readonly InMemoryListener _http1;
     private readonly InMemoryListener _http2;
     private readonly WebApplication _app;
 
-    internal ApiApplication(PaxosNode node, NodeSettings settings, string? user, ILoggerFactory hostLoggers)
+    internal ApiApplication(PaxosNode node, MemberSettings settings, string? user, ILoggerFactory hostLoggers)
     {
         _http1 = new InMemoryListener(user);
         _http2 = new InMemoryListener(user);
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.Logging.SetMinimumLevel(LogLevel.Warning).AddProvider(new HostLoggerProvider(hostLoggers));
         builder.Services.AddSingleton<IHostLifetime>(new NoOpHostLifetime());
-        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = ShutdownTimeout);
         builder.Services.AddSingleton(node.Store);
         builder.Services.AddSingleton(node.Admin);
-        builder.Services.AddRouting();
-        builder.Services.AddEtcdApi();
+        builder.AddApis(settings.Apis);
         builder.Services.AddSingleton<IConnectionListenerFactory>(new InMemoryListener.Factory());
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Configure(kestrel, settings));
+        builder.WebHost.ConfigureKestrel(kestrel => Listen(kestrel, settings.Node));
         _app = builder.Build();
 
         // The API does not wait for the host's start, because the host may load its configuration from it.
@@ -66,20 +60,17 @@ internal sealed class ApiApplication : IAsyncDisposable
     private Task StartAsync()
     {
         _app.UseBrowserPolicy(hosts: []);
-        _app.MapEtcdApi();
+        _app.MapApis();
         return _app.StartAsync();
     }
 
-    private void Configure(KestrelServerOptions kestrel, NodeSettings settings)
+    private void Listen(KestrelServerOptions kestrel, NodeSettings settings)
     {
-        kestrel.SetServerLimits();
-        kestrel.ConfigureForEtcd();
         kestrel.Listen(_http1, listen => listen.Protocols = HttpProtocols.Http1);
         kestrel.Listen(_http2, listen => listen.Protocols = HttpProtocols.Http2);
         foreach (var url in settings.ListenClientUrls)
         {
-            var address = url.Host == "localhost" ? IPAddress.Loopback : IPAddress.Parse(url.DnsSafeHost);
-            kestrel.ListenShared(DualStack.Widen(address), url.Port);
+            kestrel.ListenShared(DualStack.GetListenAddress(url), url.Port);
         }
     }
 

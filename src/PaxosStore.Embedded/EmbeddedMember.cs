@@ -14,28 +14,10 @@ public sealed class EmbeddedMember : IAsyncDisposable, IDisposable
 
     internal EmbeddedMember(EmbeddedOptions options, ILoggerFactory loggers, IMeterFactory? meters)
     {
-        var values = MemberSettings.Read(options);
-        NodeSettings settings;
-        try
-        {
-            settings = MemberSettings.From(values, options);
-            _node = PaxosNode.Start(
-                settings,
-                new HostOptionNames.Logger(loggers.CreateLogger("PaxosStore.Node")),
-                meters
-            );
-        }
-        catch (NodeStartupException e)
-        {
-            throw new NodeStartupException(HostOptionNames.Translate(e.Message));
-        }
-
-        Failed = TranslateAsync(_node.Failed);
+        var settings = MemberSettings.From(options);
+        _node = PaxosNode.Start(settings.Node, loggers.CreateLogger("PaxosStore.Node"), meters);
         _api = new ApiApplication(_node, settings, options.User, loggers);
         _stop = new Lazy<Task>(() => Task.Run(StopCoreAsync));
-
-        static async Task<string> TranslateAsync(Task<string> reason) =>
-            HostOptionNames.Translate(await reason.ConfigureAwait(false));
     }
 
     /// <summary>
@@ -44,7 +26,7 @@ public sealed class EmbeddedMember : IAsyncDisposable, IDisposable
     public Task Ready => _node.Ready;
 
     /// <summary>Completes, with the reason, when the member has failed, for example on a disk error.</summary>
-    public Task<string> Failed { get; }
+    public Task<string> Failed => _node.Failed;
 
     /// <summary>Completes when the member accepts connections. Fails if its client port is taken.</summary>
     internal Task Listening => _api.Started;

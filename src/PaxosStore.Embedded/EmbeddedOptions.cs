@@ -1,10 +1,12 @@
+using PaxosStore.Platform.Options;
+
 namespace PaxosStore.Embedded;
 
 /// <summary>Options for an embedded member. They are bound from the configuration section <c>PaxosStore</c>.</summary>
 public sealed class EmbeddedOptions
 {
     /// <summary>The member's name, unique in its cluster.</summary>
-    public string Name { get; set; } = "default";
+    public string Name { get; set; } = OptionFile.Reference[OptionKeys.Name.Name].Default;
 
     /// <summary>The directory for the journal and snapshots; null for <c>(name).paxosstore</c>.</summary>
     public string? DataDirectory { get; set; }

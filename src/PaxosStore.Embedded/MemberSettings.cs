@@ -1,14 +1,21 @@
+using PaxosStore.Api;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node;
-using PaxosStore.Node.Options;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Embedded;
 
-/// <summary>Validates <see cref="EmbeddedOptions"/> with the server's own option parsers.</summary>
-internal static class MemberSettings
+/// <summary><see cref="EmbeddedOptions"/> after the server's own parsers have read and checked them.</summary>
+internal sealed record MemberSettings(NodeSettings Node, ApiOptions Apis)
 {
     /// <exception cref="NodeStartupException">An option is invalid.</exception>
-    internal static OptionValues Read(EmbeddedOptions options)
+    internal static MemberSettings From(EmbeddedOptions options)
+    {
+        var values = Read(options);
+        return new MemberSettings(ReadNode(values, options), new ApiOptions(values));
+    }
+
+    private static OptionValues Read(EmbeddedOptions options)
     {
         if (options.HistoryRetention < TimeSpan.Zero)
         {
@@ -16,9 +23,9 @@ internal static class MemberSettings
         }
 
         var values = new OptionValues();
-        Read(NodeOptions.Name, options.Name, nameof(options.Name));
-        Read(NodeOptions.DataDir, options.DataDirectory, nameof(options.DataDirectory));
-        Read(NodeOptions.ListenClientUrls, options.ListenClientUrl, nameof(options.ListenClientUrl));
+        Read(OptionKeys.Name.Name, options.Name, nameof(options.Name));
+        Read(OptionKeys.DataDir.Name, options.DataDirectory, nameof(options.DataDirectory));
+        Read(OptionKeys.ListenClientUrls.Name, options.ListenClientUrl, nameof(options.ListenClientUrl));
 
         var peerUrl = options.ListenPeerUrl;
         if (options.Members.Count > 0 && !options.Members.TryGetValue(options.Name, out peerUrl))
@@ -29,10 +36,10 @@ internal static class MemberSettings
         }
 
         var members = string.Join(',', options.Members.Select(member => $"{member.Key}={member.Value}"));
-        Read(NodeOptions.InitialCluster, members, nameof(options.Members));
-        Read(NodeOptions.ListenPeerUrls, options.ListenPeerUrl ?? peerUrl, nameof(options.ListenPeerUrl));
-        Read(NodeOptions.AdvertisePeerUrls, peerUrl, nameof(options.Members));
-        Read(NodeOptions.Join, options.Join, nameof(options.Join));
+        Read(OptionKeys.InitialCluster.Name, members, nameof(options.Members));
+        Read(OptionKeys.ListenPeerUrls.Name, options.ListenPeerUrl ?? peerUrl, nameof(options.ListenPeerUrl));
+        Read(OptionKeys.AdvertisePeerUrls.Name, peerUrl, nameof(options.Members));
+        Read(OptionKeys.Join.Name, options.Join, nameof(options.Join));
         foreach (var (name, text) in options.Settings)
         {
             Read(FindOption(name), text, $"Settings:{name}");
@@ -40,17 +47,16 @@ internal static class MemberSettings
 
         return values;
 
-        void Read(ConfigOption option, string? text, string source)
+        void Read(string option, string? text, string source)
         {
             if (!string.IsNullOrEmpty(text))
             {
-                values.Read(option, text, source);
+                values.Read(OptionFile.Reference[option], text, source);
             }
         }
     }
 
-    /// <exception cref="NodeStartupException">The options contradict each other.</exception>
-    internal static NodeSettings From(OptionValues values, EmbeddedOptions options)
+    private static NodeSettings ReadNode(OptionValues values, EmbeddedOptions options)
     {
         var settings = NodeSettings.From(values) with
         {
@@ -63,7 +69,7 @@ internal static class MemberSettings
             );
         }
 
-        return values.Has(NodeOptions.ListenClientUrls)
+        return values.Has(OptionKeys.ListenClientUrls)
             ? settings
             : settings with
             {
@@ -72,19 +78,12 @@ internal static class MemberSettings
             };
     }
 
-    private static ConfigOption FindOption(string name)
+    private static string FindOption(string name)
     {
         // Accept underscores, because the names of environment variables can't contain dashes.
         var flag = name.Replace('_', '-');
-        if (
-            NodeOptions.All.FirstOrDefault(option => option.Name.Equals(flag, StringComparison.OrdinalIgnoreCase)) is
-            { } found
-        )
-        {
-            return found;
-        }
-
-        var knownNames = string.Join(", ", NodeOptions.All.Select(option => option.Name));
-        throw new NodeStartupException($"Settings:{name} is unknown. Use one of: {knownNames}.");
+        var known = OptionFile.Reference.Values.Where(option => !option.IsServerOnly).Select(option => option.Name);
+        return known.FirstOrDefault(option => option.Equals(flag, StringComparison.OrdinalIgnoreCase))
+            ?? throw new NodeStartupException($"Settings:{name} is unknown. Use one of: {string.Join(", ", known)}.");
     }
 }

@@ -1,5 +1,4 @@
 using System.IO.Enumeration;
-using PaxosStore.Formats;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 

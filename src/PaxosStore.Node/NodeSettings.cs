@@ -5,14 +5,12 @@ using System.Text;
 using Akka.Configuration;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Maintenance;
-using PaxosStore.Node.Options;
 using PaxosStore.Node.Tls;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Node;
-
-/// <summary>The exception thrown when the node cannot start. The message gives the cause and the remedy.</summary>
-public sealed class NodeStartupException(string message) : Exception(message);
 
 /// <summary>Specifies how a node without a journal starts.</summary>
 public enum ClusterState
@@ -22,17 +20,6 @@ public enum ClusterState
 
     /// <summary>The node never founds a cluster.</summary>
     Existing,
-}
-
-/// <summary>The defaults of the options.</summary>
-public static class NodeDefaults
-{
-    /// <summary>Name of the section with the options.</summary>
-    public const string Root = "paxosstore";
-
-    /// <summary>The embedded <c>reference.conf</c>.</summary>
-    public static Config Reference { get; } =
-        ConfigurationFactory.FromResource<NodeSettings>("PaxosStore.Node.reference.conf");
 }
 
 /// <summary>A database that stores the journal through Akka.Persistence.Sql.</summary>
@@ -141,11 +128,6 @@ public sealed record NodeSettings
     /// <summary>The maximum time that a request waits for consensus.</summary>
     public required TimeSpan RequestTimeout { get; init; }
 
-    /// <summary>
-    /// The maximum number of pending writes, and of pending reads. Further requests fail as overloaded.
-    /// </summary>
-    public required int MaxPendingRequests { get; init; }
-
     /// <summary>Settings of the protocol.</summary>
     public required PaxosOptions Paxos { get; init; }
 
@@ -195,9 +177,9 @@ public sealed record NodeSettings
     public static NodeSettings FromConfig(Config config)
     {
         var values = new OptionValues();
-        foreach (var option in NodeOptions.All)
+        foreach (var option in OptionFile.Reference.Values)
         {
-            var key = $"{NodeDefaults.Root}.{option.Name}";
+            var key = $"{OptionFile.Root}.{option.Name}";
             if (config.HasPath(key))
             {
                 values.Read(option, config.GetValue(key), key);
@@ -216,53 +198,45 @@ public sealed record NodeSettings
     {
         ArgumentNullException.ThrowIfNull(values);
         RequireFixedPorts(values);
-        var name = values.Get(NodeOptions.Name);
-        var advertisePeer = ReadSingleUrl(values, NodeOptions.AdvertisePeerUrls);
+        var name = values.Get(OptionKeys.Name);
+        var advertisePeer = ReadSingleUrl(values, OptionKeys.AdvertisePeerUrls);
         var settings = new NodeSettings
         {
             Name = name,
             DataDirectory = Path.GetFullPath(
-                values.Get(NodeOptions.DataDir) is { Length: > 0 } directory ? directory : $"{name}.paxosstore"
+                values.Get(OptionKeys.DataDir) is { Length: > 0 } directory ? directory : $"{name}.paxosstore"
             ),
-            Sql = ReadStorage(
-                values.Get(NodeOptions.UsesSql),
-                values.Get(NodeOptions.SqlProvider),
-                values.Get(NodeOptions.SqlConnection)
-            ),
-            ListenClientUrls = values.Get(NodeOptions.ListenClientUrls),
+            Sql = ReadStorage(values),
+            ListenClientUrls = values.Get(OptionKeys.ListenClientUrls),
             AdvertiseClientUrls = values.Get(
-                values.Has(NodeOptions.AdvertiseClientUrls)
-                    ? NodeOptions.AdvertiseClientUrls
-                    : NodeOptions.ListenClientUrls
+                values.Has(OptionKeys.AdvertiseClientUrls)
+                    ? OptionKeys.AdvertiseClientUrls
+                    : OptionKeys.ListenClientUrls
             ),
-            ListenPeerUrl = ReadSingleUrl(values, NodeOptions.ListenPeerUrls),
+            ListenPeerUrl = ReadSingleUrl(values, OptionKeys.ListenPeerUrls),
             PeerTls = ReadPeerTls(values),
             AdvertisePeerUrl = advertisePeer,
             AdvertisePeerUrlIsDefault =
-                !values.Has(NodeOptions.AdvertisePeerUrls) && !values.Has(NodeOptions.InitialCluster),
-            ListenPeerUrlIsDefault = !values.Has(NodeOptions.ListenPeerUrls),
-            InitialCluster = values.Has(NodeOptions.InitialCluster)
-                ? ReadMembers(values.Get(NodeOptions.InitialCluster))
+                !values.Has(OptionKeys.AdvertisePeerUrls) && !values.Has(OptionKeys.InitialCluster),
+            ListenPeerUrlIsDefault = !values.Has(OptionKeys.ListenPeerUrls),
+            InitialCluster = values.Has(OptionKeys.InitialCluster)
+                ? ReadMembers(values.Get(OptionKeys.InitialCluster))
                 : ReadMembers([(name, advertisePeer)]),
-            ClusterToken = values.Get(NodeOptions.ClusterToken),
-            ClusterState = values.Get(NodeOptions.State),
-            JoinUrls = values.Get(NodeOptions.Join),
-            AutoJoin = values.Get(NodeOptions.AutoJoin),
-            MembersMoved = values.Get(NodeOptions.MembersMoved),
-            MaxNonVoting = values.Get(NodeOptions.MaxNonVoting),
-            QuotaBytes = ReadQuota(values.Get(NodeOptions.Quota)),
-            MaxFeatureLevel = values.Has(NodeOptions.MaxFeatureLevel)
-                ? values.Get(NodeOptions.MaxFeatureLevel)
-                : FeatureLevel.Latest,
-            SnapshotCount = values.Get(NodeOptions.SnapshotCount),
+            ClusterToken = values.Get(OptionKeys.ClusterToken),
+            ClusterState = values.Get<string>("initial-cluster-state") == "new" ? ClusterState.New : ClusterState.Existing,
+            JoinUrls = values.Get(OptionKeys.Join),
+            AutoJoin = values.Get<bool>("auto-join"),
+            MembersMoved = values.Get<bool>("members-moved"),
+            MaxNonVoting = values.Get<int>("max-learners"),
+            QuotaBytes = ReadQuota(values.Get<long>("quota-backend-bytes")),
+            MaxFeatureLevel = values.Get<int?>("max-feature-level") ?? FeatureLevel.Latest,
+            SnapshotCount = values.Get<int>("snapshot-count"),
             Backups = ReadBackups(values),
-            RequestTimeout = values.Get(NodeOptions.RequestTimeout),
-            MaxPendingRequests = values.Get(NodeOptions.MaxPendingRequests),
+            RequestTimeout = values.Get<TimeSpan>("request-timeout"),
             Paxos = new PaxosOptions
             {
-                HeartbeatInterval = values.Get(NodeOptions.HeartbeatInterval),
-                ElectionTimeout = values.Get(NodeOptions.ElectionTimeout),
-                PipelineWindow = values.Get(NodeOptions.PipelineWindow),
+                HeartbeatInterval = values.Get(OptionKeys.HeartbeatInterval),
+                ElectionTimeout = values.Get(OptionKeys.ElectionTimeout),
             },
         };
         settings.CheckCluster();
@@ -274,37 +248,38 @@ public sealed record NodeSettings
     /// <summary>Returns the node's name and IDs, without any secrets.</summary>
     public override string ToString() => $"{Name} ({MemberId:x})";
 
-    private static SqlStorage? ReadStorage(bool usesSql, string provider, string connection) =>
-        (usesSql, connection.Length > 0) switch
+    private static SqlStorage? ReadStorage(OptionValues values)
+    {
+        if (values.Get<string>("storage-connection") is { Length: > 0 } connection)
         {
-            (false, false) => null,
-            (false, true) => throw new NodeStartupException(
-                "storage-connection is given, but storage is files: set storage to sql or remove storage-connection"
-            ),
-            (true, _) when !SqlStorage.IsSupported => throw new NodeStartupException(
-                "the native executable has no SQL storage: run this member with the .NET tool PaxosStore.Server"
-            ),
-            (true, true) => new SqlStorage(provider, connection),
-            (true, false) => throw new NodeStartupException(
-                "storage is sql: set storage-connection, such as "
+            return SqlStorage.IsSupported
+                ? new SqlStorage(values.Get<string>("storage-provider"), connection)
+                : throw new NodeStartupException(
+                    "the native executable has no SQL storage: run this member with the .NET tool PaxosStore.Server"
+                );
+        }
+
+        // A member whose connection string is missing from its environment must not silently use files.
+        return values.Has("storage-provider")
+            ? throw new NodeStartupException(
+                "storage-provider needs a database: set --storage-connection, such as "
                     + "Host=db.example;Database=paxosstore;Username=paxosstore"
-            ),
-        };
+            )
+            : null;
+    }
 
     private static BackupSettings? ReadBackups(OptionValues values)
     {
-        var hasInterval = values.Has(NodeOptions.BackupInterval);
-        var hasKeep = values.Has(NodeOptions.BackupKeep);
-        if (values.Has(NodeOptions.BackupDir))
+        if (values.Get<string>("backup-dir") is { Length: > 0 } directory)
         {
             return new BackupSettings(
-                Path.GetFullPath(values.Get(NodeOptions.BackupDir)),
-                hasInterval ? values.Get(NodeOptions.BackupInterval) : TimeSpan.FromHours(1),
-                hasKeep ? values.Get(NodeOptions.BackupKeep) : 24
+                Path.GetFullPath(directory),
+                values.Get<TimeSpan>("backup-interval"),
+                values.Get<int>("backup-keep")
             );
         }
 
-        return hasInterval || hasKeep
+        return values.Has("backup-interval") || values.Has("backup-keep")
             ? throw new NodeStartupException("backup-interval and backup-keep need a directory: set --backup-dir")
             : null;
     }
@@ -313,15 +288,15 @@ public sealed record NodeSettings
         new()
         {
             Prefix = "peer-",
-            CertFile = values.Get(NodeOptions.PeerCertFile),
-            KeyFile = values.Get(NodeOptions.PeerKeyFile),
-            TrustedCaFile = values.Get(NodeOptions.PeerTrustedCaFile),
-            CrlFile = values.Get(NodeOptions.PeerCrlFile),
-            ClientCertAuth = values.Get(NodeOptions.PeerClientCertAuth),
-            Auto = values.Get(NodeOptions.PeerAutoTls),
-            AllowedNames = values.Get(NodeOptions.PeerAllowedNames),
-            AllowedHosts = values.Get(NodeOptions.PeerAllowedHosts),
-            SelfSignedYears = values.Get(NodeOptions.SelfSignedYears),
+            CertFile = values.Get<string>("peer-cert-file"),
+            KeyFile = values.Get<string>("peer-key-file"),
+            TrustedCaFile = values.Get<string>("peer-trusted-ca-file"),
+            CrlFile = values.Get<string>("peer-crl-file"),
+            ClientCertAuth = values.Get<bool>("peer-client-cert-auth"),
+            Auto = values.Get<bool>("peer-auto-tls"),
+            AllowedNames = values.Get<string[]>("peer-cert-allowed-cn"),
+            AllowedHosts = values.Get<string[]>("peer-cert-allowed-hostname"),
+            SelfSignedYears = values.Get<int>("self-signed-cert-validity"),
         };
 
     private static SortedDictionary<string, Uri> ReadMembers(IEnumerable<(string Name, Uri Url)> entries)
@@ -343,7 +318,7 @@ public sealed record NodeSettings
         return members;
     }
 
-    private static Uri ReadSingleUrl(OptionValues values, ConfigOption<Uri[]> option) =>
+    private static Uri ReadSingleUrl(OptionValues values, OptionKey<Uri[]> option) =>
         values.Get(option) switch
         {
             [var one] => one,
@@ -439,16 +414,16 @@ public sealed record NodeSettings
     /// <summary>Rejects Unix sockets and port 0. The server resolves them earlier where it can.</summary>
     private static void RequireFixedPorts(OptionValues values)
     {
-        ConfigOption<Uri[]>[] options =
+        OptionKey<Uri[]>[] options =
         [
-            NodeOptions.ListenClientUrls,
-            NodeOptions.ListenPeerUrls,
-            NodeOptions.AdvertisePeerUrls,
-            NodeOptions.Join,
+            OptionKeys.ListenClientUrls,
+            OptionKeys.ListenPeerUrls,
+            OptionKeys.AdvertisePeerUrls,
+            OptionKeys.Join,
         ];
         var urls = options
             .SelectMany(values.Get)
-            .Concat(values.Get(NodeOptions.InitialCluster).Select(member => member.Url));
+            .Concat(values.Get(OptionKeys.InitialCluster).Select(member => member.Url));
         if (urls.FirstOrDefault(url => !OptionValue.HasFixedPort(url)) is { } invalid)
         {
             throw new NodeStartupException($"{FormatUrl(invalid)} is invalid here; use a TCP port other than 0");

@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
-using PaxosStore.Formats;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Actors;

@@ -1,5 +1,4 @@
 using System.Collections;
-using PaxosStore.Formats;
 using PaxosStore.Server.Agent;
 using PaxosStore.Server.Hosting;
 

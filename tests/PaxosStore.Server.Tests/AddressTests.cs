@@ -249,11 +249,11 @@ public sealed class AddressTests
 
     [Theory]
     [InlineData]
-    [InlineData("--listen-http-urls=http://127.0.0.1:5", "127.0.0.1:5")]
+    [InlineData("--listen-client-http-urls=http://127.0.0.1:5", "127.0.0.1:5")]
     [InlineData("--listen-client-http-urls=http://127.0.0.1:5,http://127.0.0.2:6", "127.0.0.1:5", "127.0.0.2:6")]
     public void Only_the_client_ports_serve_http_unless_others_are_given(params string[] flagAndAddresses) =>
         Assert.Equal(
             flagAndAddresses.Skip(1),
-            TestOptions.From([.. flagAndAddresses.Take(1)]).Get(OptionTable.ListenHttpUrls).Select(url => url.Authority)
+            TestOptions.From([.. flagAndAddresses.Take(1)]).Get(OptionKeys.ListenHttpUrls).Select(url => url.Authority)
         );
 }

@@ -26,7 +26,7 @@ public sealed class BadInputTests
     [InlineData("--request-timeout", "soon", "--request-timeout: 'soon' is invalid; expected a duration such as 100ms")]
     [InlineData("--request-timeout", "-5", "--request-timeout: '-5' is invalid; expected a duration")]
     [InlineData("--request-timeout", "0", "expected a duration from 1ms to 24h")]
-    [InlineData("--pipeline-window", "0", "--pipeline-window: '0' is invalid; expected a whole number of at least 1")]
+    [InlineData("--snapshot-count", "0", "--snapshot-count: '0' is invalid; expected a whole number of at least 1")]
     [InlineData(
         "--log-level",
         "loud",
@@ -225,14 +225,14 @@ public sealed class BadInputTests
         "--listen-client-urls and --listen-peer-urls both use port 2380"
     )]
     [InlineData(
-        "--listen-http-urls",
+        "--listen-client-http-urls",
         "http://localhost:2379",
-        "--listen-client-urls and --listen-http-urls both use port 2379"
+        "--listen-client-urls and --listen-client-http-urls both use port 2379"
     )]
     [InlineData(
-        "--listen-http-urls",
+        "--listen-client-http-urls",
         "http://127.0.0.1:2380",
-        "--listen-http-urls and --listen-peer-urls both use port 2380"
+        "--listen-client-http-urls and --listen-peer-urls both use port 2380"
     )]
     public void Two_listeners_may_not_share_a_port(string flag, string url, string message) =>
         Assert.Contains(message, TestOptions.GetError(flag, url), StringComparison.Ordinal);

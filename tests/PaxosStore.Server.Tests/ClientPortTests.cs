@@ -272,7 +272,7 @@ public sealed class ClientPortTests : IDisposable
             {
                 foreach (var secure in CrossChecks.GetTlsUrls(options))
                 {
-                    kestrel.Listen(Ports.Address(secure), secure.Port, tls.Use);
+                    kestrel.Listen(DualStack.GetListenAddress(secure), secure.Port, tls.Use);
                 }
 
                 if (scheme == "https")
@@ -286,7 +286,7 @@ public sealed class ClientPortTests : IDisposable
                 }
 
                 var plain = options
-                    .Node.ListenClientUrls.Concat(options.Get(OptionTable.ListenMetricsUrls))
+                    .Node.ListenClientUrls.Concat(options.Get(OptionKeys.ListenMetricsUrls))
                     .Where(u => u.Scheme == "http");
                 foreach (var port in plain.Select(u => u.Port))
                 {

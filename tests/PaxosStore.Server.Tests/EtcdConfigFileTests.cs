@@ -52,7 +52,7 @@ public sealed class EtcdConfigFileTests
             (TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(1)),
             (options.Node.HeartbeatInterval, options.Node.ElectionTimeout)
         );
-        Assert.Equal(TimeSpan.FromSeconds(5), options.Get(OptionTable.WatchProgressInterval));
+        Assert.Equal(TimeSpan.FromSeconds(5), options.Get<TimeSpan>("watch-progress-notify-interval"));
         Assert.Equal(
             ("c.crt", "c.key", "ca.crt", true),
             (
@@ -87,7 +87,7 @@ public sealed class EtcdConfigFileTests
         var options = TestOptions.With(environment, "--name", "flag", "--enable-v2");
 
         Assert.Equal("file", options.Node.Name);
-        Assert.Equal(NodeDefaults.Reference.GetInt("paxosstore.snapshot-count"), options.Node.SnapshotCount);
+        Assert.Equal(TestOptions.From().Node.SnapshotCount, options.Node.SnapshotCount);
         Assert.StartsWith(
             "--enable-v2, --name, environment variable ETCD_SNAPSHOT_COUNT ignored: ",
             Assert.Single(options.Notices),

@@ -94,8 +94,8 @@ public sealed class EtcdFlagTests
     [Fact]
     public void The_request_limit_can_be_raised_to_32_MiB()
     {
-        Assert.Null(TestOptions.From().MaxRequestBytes);
-        Assert.Equal(32 << 20, TestOptions.From("--max-request-bytes=33554432").MaxRequestBytes);
+        Assert.Null(TestOptions.From().Get<int?>("max-request-bytes"));
+        Assert.Equal(32 << 20, TestOptions.From("--max-request-bytes=33554432").Apis.Etcd.MaxRequestBytes);
         Assert.Contains("to 33554432", TestOptions.GetError("--max-request-bytes=33554433"), StringComparison.Ordinal);
     }
 
@@ -111,33 +111,7 @@ public sealed class EtcdFlagTests
     [InlineData("--experimental-watch-progress-notify-interval=5s")]
     [InlineData("--watch-progress-notify-interval=5s")]
     public void An_experimental_flag_maps_to_its_stable_flag(string flag) =>
-        Assert.Equal(TimeSpan.FromSeconds(5), TestOptions.From(flag).Get(OptionTable.WatchProgressInterval));
-
-    [Fact]
-    public void An_option_is_also_accepted_under_its_etcd_name()
-    {
-        var environment = new Dictionary<string, string> { ["ETCD_LISTEN_CLIENT_HTTP_URLS"] = "http://127.0.0.1:7777" };
-
-        Assert.Equal(7777, Assert.Single(TestOptions.With(environment).Get(OptionTable.ListenHttpUrls)).Port);
-        Assert.Equal(
-            7777,
-            Assert
-                .Single(
-                    TestOptions.From("--listen-client-http-urls=http://127.0.0.1:7777").Get(OptionTable.ListenHttpUrls)
-                )
-                .Port
-        );
-        Assert.Equal(
-            7778,
-            Assert
-                .Single(
-                    TestOptions
-                        .With(environment, "--listen-http-urls=http://127.0.0.1:7778")
-                        .Get(OptionTable.ListenHttpUrls)
-                )
-                .Port
-        );
-    }
+        Assert.Equal(TimeSpan.FromSeconds(5), TestOptions.From(flag).Get<TimeSpan>("watch-progress-notify-interval"));
 
     [Fact]
     public void Limits_and_access_are_read()
@@ -156,22 +130,22 @@ public sealed class EtcdFlagTests
         Assert.Equal(
             (7, 1000, uint.MaxValue),
             (
-                options.Get(OptionTable.MaxTxnOps),
-                options.Get(OptionTable.MaxRequestBytes),
-                options.Get(OptionTable.MaxConcurrentStreams)
+                options.Get<int>("max-txn-ops"),
+                options.Get<int>("max-request-bytes"),
+                options.Get<uint>("max-concurrent-streams")
             )
         );
         Assert.Equal(
             (TimeSpan.FromMinutes(10), TimeSpan.Zero, TimeSpan.FromSeconds(1)),
             (
-                options.Get(OptionTable.WatchProgressInterval),
-                options.Get(OptionTable.KeepAliveInterval),
-                options.Get(OptionTable.KeepAliveTimeout)
+                options.Get<TimeSpan>("watch-progress-notify-interval"),
+                options.Get<TimeSpan>("grpc-keepalive-interval"),
+                options.Get<TimeSpan>("grpc-keepalive-timeout")
             )
         );
-        Assert.Equal(["https://a.example", "https://b.example"], options.Get(OptionTable.Cors));
-        Assert.Equal(["*"], options.Get(OptionTable.HostWhitelist));
-        Assert.Equal(5555, Assert.Single(options.Get(OptionTable.ListenMetricsUrls)).Port);
+        Assert.Equal(["https://a.example", "https://b.example"], options.Get<string[]>("cors"));
+        Assert.Equal(["*"], options.Get<string[]>("host-whitelist"));
+        Assert.Equal(5555, Assert.Single(options.Get(OptionKeys.ListenMetricsUrls)).Port);
     }
 
     [Fact]
@@ -184,9 +158,9 @@ public sealed class EtcdFlagTests
         {
             var options = TestOptions.From(flags);
             return (
-                options.Get(OptionTable.AuthToken),
-                options.Get(OptionTable.AuthTokenTtl),
-                options.Get(OptionTable.BcryptCost)
+                options.Get<string>("auth-token"),
+                options.Get<int>("auth-token-ttl"),
+                options.Get<int>("bcrypt-cost")
             );
         }
     }
@@ -265,7 +239,7 @@ public sealed class EtcdFlagTests
         var options = TestOptions.With(environment);
 
         Assert.Equal(["environment variable ETCD_ENABLE_V2 has no effect: the v2 API is not served"], options.Notices);
-        Assert.Equal(TimeSpan.FromSeconds(7), options.Get(OptionTable.WatchProgressInterval));
+        Assert.Equal(TimeSpan.FromSeconds(7), options.Get<TimeSpan>("watch-progress-notify-interval"));
     }
 
     [Fact]

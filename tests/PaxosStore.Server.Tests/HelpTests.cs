@@ -14,7 +14,7 @@ public sealed class HelpTests
     {
         var option = OptionTable.Find(name)!;
 
-        var start = $"  {option.Flag} {option.Placeholder}";
+        var start = $"  {option.Flag} {option.Type.Placeholder}";
         var line = Assert.Single(HelpText.Render().Split('\n'), line =>
             line.StartsWith(start, StringComparison.Ordinal)
         );
@@ -22,14 +22,6 @@ public sealed class HelpTests
         var shown = option.Default.Length > 0 ? option.Default : option.DerivedDefault;
         Assert.NotEmpty(shown);
         Assert.EndsWith($"(default: {shown})", line, StringComparison.Ordinal);
-    }
-
-    [Fact]
-    public void Every_key_of_the_reference_configuration_is_an_option()
-    {
-        var keys = NodeDefaults.Reference.GetValue(NodeDefaults.Root).GetObject().Items.Keys;
-
-        Assert.Equal(keys.Order(), NodeOptions.All.Select(option => option.Name).Order());
     }
 
     [Fact]
@@ -67,17 +59,16 @@ public sealed class HelpTests
     [Fact]
     public void The_sample_file_lists_every_key_with_its_default()
     {
-        var sample = Repository.Read("config/paxosstore.conf");
-        foreach (var option in OptionTable.All.Where(option => option != OptionTable.ConfigFile))
+        const string path = "config/paxosstore.conf";
+        if (TestEnvironment.UpdatesFiles)
         {
-            var match = Regex.Match(
-                sample,
-                $@"^  #{Regex.Escape(option.Name)} = ""?(?<value>[^""\n]*)""?$",
-                RegexOptions.Multiline
-            );
-            Assert.True(match.Success, $"config/paxosstore.conf lacks '#{option.Name} = ...'");
-            Assert.Equal(option.Default, match.Groups["value"].Value);
+            File.WriteAllText(Path.Combine(Repository.Root, path), HelpText.RenderSample());
         }
+
+        Assert.True(
+            Repository.Read(path) == HelpText.RenderSample(),
+            $"{path} is out of date: run this test with PAXOSTEST_UPDATE=1"
+        );
     }
 
     [Theory]
@@ -115,7 +106,7 @@ public sealed class HelpTests
 
         Assert.Equal(
             TestOptions.From().Node.ElectionTimeout,
-            TestOptions.From("--config-file", file.Path).Node.ElectionTimeout
+            TestOptions.From("--config-file", file.Path, "--backup-dir=b", "--storage-connection=Host=db").Node.ElectionTimeout
         );
     }
 }

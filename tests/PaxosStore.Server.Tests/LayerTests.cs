@@ -1,13 +1,10 @@
-using Microsoft.Extensions.Logging;
 using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Server.Tests;
 
 public sealed class LayerTests
 {
-    private static readonly TimeSpan RequestTimeoutByDefault = NodeDefaults.Reference.GetTimeSpan(
-        "paxosstore.request-timeout"
-    );
+    private static readonly TimeSpan RequestTimeoutByDefault = new OptionValues().Get<TimeSpan>("request-timeout");
 
     [Fact]
     public void Without_any_option_one_node_runs_on_the_loopback_interface()
@@ -16,10 +13,10 @@ public sealed class LayerTests
 
         Assert.Equal("default", options.Node.Name);
         Assert.Equal(["http://127.0.0.1:2379/"], options.Node.ListenClientUrls.Select(url => url.ToString()));
-        Assert.Empty(options.Get(OptionTable.ListenHttpUrls));
+        Assert.Empty(options.Get(OptionKeys.ListenHttpUrls));
         Assert.Equal("default", Assert.Single(options.Node.InitialCluster).Key);
         Assert.Equal(RequestTimeoutByDefault, options.Node.RequestTimeout);
-        Assert.Equal(LogLevel.Information, options.Get(OptionTable.Level));
+        Assert.Equal("info", options.Get<string>("log-level"));
         Assert.Empty(options.Notices);
     }
 
@@ -141,13 +138,13 @@ public sealed class LayerTests
     {
         const string urls = "--zookeeper-listen-urls";
 
-        Assert.Empty(TestOptions.From().ZooKeeperUrls);
-        Assert.Equal(2181, Assert.Single(TestOptions.From("--zookeeper").ZooKeeperUrls).Port);
+        Assert.Empty(TestOptions.From().Apis.ZooKeeperUrls);
+        Assert.Equal(2181, Assert.Single(TestOptions.From("--zookeeper").Apis.ZooKeeperUrls).Port);
         Assert.Equal(
             [false, false, true],
             TestOptions
                 .From(urls, "0.0.0.0:1,tcp://[::1]:2,tls://localhost:3", "--auto-tls")
-                .ZooKeeperUrls.Select(NodeSettings.IsTls)
+                .Apis.ZooKeeperUrls.Select(NodeSettings.IsTls)
         );
         Assert.Contains(
             "tcp://127.0.0.1:2181",

@@ -19,10 +19,11 @@ public class SolutionLayoutTests
     [InlineData("Consensus")]
     [InlineData("Kv")]
     [InlineData("Client")]
+    [InlineData("Platform")]
     [InlineData("Formats", "Kv")]
-    [InlineData("Api", "Formats", "Kv")]
+    [InlineData("Api", "Formats", "Kv", "Platform")]
     [InlineData("Dashboard", "Api", "Kv")]
-    [InlineData("Node", "Consensus", "Formats", "Kv")]
+    [InlineData("Node", "Consensus", "Formats", "Kv", "Platform")]
     public void A_project_references_only_its_lower_layers(string project, params string[] layers)
     {
         var references = Items("ProjectReference")

@@ -37,7 +37,7 @@ public sealed class StopSignalTests : IDisposable
     public async Task An_agent_that_is_stopped_before_it_listens_exits_cleanly()
     {
         string[] flags = ["--servers=http://127.0.0.1:1", $"--http-port={FreePorts.One()}", "--dns-port=0", "--node=a"];
-        var options = AgentFlags.ToOptions(CommandLine.Parse(flags, AgentFlags.Find).Values);
+        var options = AgentFlags.ToOptions(AgentFlags.Parse(flags).Values);
         await using var app = ConsulAgent.Build(WebApplication.CreateEmptyBuilder(new()), options);
         app.Lifetime.StopApplication();
 

@@ -2,12 +2,10 @@ using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
-using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Testing;
+using PaxosStore.Api;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Etcd;
-using PaxosStore.Kv;
 
 namespace PaxosStore.Testing;
 
@@ -57,23 +55,11 @@ public sealed class ApiHost : IAsyncDisposable
         var port = FreePorts.One();
         store ??= new InMemoryKvStore();
         var log = FakeLogs.Warnings();
-        var builder = WebApplication.CreateSlimBuilder();
-        builder.Logging.ClearProviders().AddProvider(log).SetMinimumLevel(LogLevel.Warning);
-        builder.Services.AddSingleton<IKvStore>(store);
-        builder.Services.AddSingleton<IStoreAdmin>(store);
-        builder.Services.Configure<CommonOptions>(options => options.BcryptCost = 4);
-        if (common is not null)
-        {
-            builder.Services.Configure(common);
-        }
-
-        builder.Services.AddEtcdApi(configure);
-        builder.WebHost.ConfigureKestrel(kestrel =>
-        {
-            kestrel.SetServerLimits();
-            kestrel.ConfigureForEtcd();
-            kestrel.ListenShared(IPAddress.Loopback, port);
-        });
+        var options = new ApiOptions([]) { Common = { BcryptCost = 4 } };
+        configure?.Invoke(options.Etcd);
+        common?.Invoke(options.Common);
+        var builder = TestApis.CreateBuilder(options, store, log);
+        builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenShared(IPAddress.Loopback, port));
         var app = builder.Build();
         if (before is not null)
         {
@@ -86,7 +72,7 @@ public sealed class ApiHost : IAsyncDisposable
             );
         }
 
-        app.MapEtcdApi();
+        app.MapApis();
         await app.StartAsync();
         return new ApiHost(app, store, port) { Log = log };
     }

@@ -1,5 +1,4 @@
 using System.Globalization;
-using PaxosStore.Formats;
 using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Api.Common;

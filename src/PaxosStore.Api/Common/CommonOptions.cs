@@ -3,50 +3,62 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Options;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Api.Common;
 
-/// <summary>The options that all APIs share.</summary>
-public sealed class CommonOptions
+/// <summary>The options that all APIs share. <c>reference.conf</c> describes them.</summary>
+public sealed class CommonOptions(OptionValues values)
 {
-    /// <summary>
-    /// How long a stream that requires a leader stays open while there is no leader. The default of three election
-    /// timeouts lets streams survive a leader change.
-    /// </summary>
-    public TimeSpan LeaderLossGrace { get; set; } = TimeSpan.FromSeconds(3);
-
-    /// <summary>The bcrypt cost factor. Each increment doubles the work.</summary>
-    public int BcryptCost { get; set; } = 10;
+    /// <summary>Creates the default options.</summary>
+    public CommonOptions()
+        : this([]) { }
 
     /// <summary>
-    /// <c>simple</c>, or <c>jwt</c> with its options: <c>jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=10m</c>.
+    /// How long a stream that requires a leader stays open while there is no leader. Three election timeouts let
+    /// streams survive a leader change.
     /// </summary>
-    public string AuthToken { get; set; } = "simple";
+    public TimeSpan LeaderLossGrace { get; set; } = 3 * values.Get(OptionKeys.ElectionTimeout);
+
+    /// <summary>The bcrypt cost factor.</summary>
+    public int BcryptCost { get; set; } = values.Get<int>("bcrypt-cost");
+
+    /// <summary><c>simple</c>, or <c>jwt</c> with its options.</summary>
+    public string AuthToken { get; set; } = values.Parse("auth-token", CheckAuthToken);
 
     /// <summary>The idle time after which a simple token expires.</summary>
-    public TimeSpan AuthTokenTtl { get; set; } = TimeSpan.FromSeconds(300);
+    public TimeSpan AuthTokenTtl { get; set; } = TimeSpan.FromSeconds(values.Get<int>("auth-token-ttl"));
 
     /// <summary>The duration from which a request is logged, or zero to log none.</summary>
-    public TimeSpan SlowRequestTime { get; set; } = TimeSpan.FromMilliseconds(300);
+    public TimeSpan SlowRequestTime { get; set; } = values.Get<TimeSpan>("warning-unary-request-duration");
 
     /// <summary>The APIs that this member has ports for.</summary>
     public IReadOnlyList<ClientApi> ServedApis { get; set; } = [ClientApi.Etcd];
 
     /// <summary>The member's name, which the member list has only once the member has served; or null.</summary>
-    public string? MemberName { get; set; }
+    public string? MemberName { get; set; } = values.Get(OptionKeys.Name);
 
     /// <summary>The client URLs of etcd that this member takes after a migration.</summary>
-    public IReadOnlyList<Uri> TakeOverUrls { get; set; } = [];
+    public IReadOnlyList<Uri> TakeOverUrls { get; set; } = values.Get(OptionKeys.TakeOverUrls);
+
+    /// <summary>Checks a value for <see cref="AuthToken"/> and the key files that it names.</summary>
+    /// <exception cref="FormatException">The value is invalid.</exception>
+    internal static string CheckAuthToken(string value)
+    {
+        JwtTokens.Parse(value, TimeProvider.System);
+        return value;
+    }
 }
 
 /// <summary>The services that every API needs.</summary>
 internal static class CommonServices
 {
-    /// <summary>Registers the services. Each API calls this; only the first call has an effect.</summary>
-    internal static void AddCommon(this IServiceCollection services)
+    /// <summary>Registers the services.</summary>
+    internal static void AddCommon(this IServiceCollection services, CommonOptions options)
     {
-        services.AddOptions<CommonOptions>();
+        services.AddSingleton(Options.Create(options));
         services.TryAddSingleton(TimeProvider.System);
         services.AddSharedPorts();
         services.TryAddSingleton<RefusalLog>();

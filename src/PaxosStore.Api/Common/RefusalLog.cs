@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using PaxosStore.Formats;
 
 namespace PaxosStore.Api.Common;
 

@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
-using PaxosStore.Formats;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 

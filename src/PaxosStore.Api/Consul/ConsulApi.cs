@@ -14,16 +14,14 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Consul;
 
 /// <summary>Serves Consul's HTTP API and DNS from the <see cref="IKvStore"/> in the service container.</summary>
-public static class ConsulApi
+internal static class ConsulApi
 {
     /// <summary>The Consul version that the server reports to clients.</summary>
     internal const string Version = "1.8.7";
 
-    /// <summary>Registers the services of the HTTP API and the DNS listeners.</summary>
+    /// <summary>Registers the services of the HTTP API, the DNS listeners and the health checks.</summary>
     public static IServiceCollection AddConsulApi(this IServiceCollection services, ConsulOptions options)
     {
-        ArgumentNullException.ThrowIfNull(options);
-        services.AddCommon();
         services
             .AddSingleton(options)
             .AddSingleton<ConsulStore>()
@@ -63,20 +61,20 @@ public static class ConsulApi
             );
         }
 
+        if (options.RunsChecks)
+        {
+            services
+                .AddSingleton<IProbeTargetResolver, CheckGuard>()
+                .AddSingleton<CheckProbe>()
+                .AddHostedService<CheckRunner>();
+        }
+
         return services;
     }
-
-    /// <summary>Runs this member's share of the health checks.</summary>
-    public static IServiceCollection AddConsulChecks(this IServiceCollection services) =>
-        services
-            .AddSingleton<IProbeTargetResolver, CheckGuard>()
-            .AddSingleton<CheckProbe>()
-            .AddHostedService<CheckRunner>();
 
     /// <summary>Dedicates the given ports to the HTTP API.</summary>
     public static void MapConsulApi(this IApplicationBuilder app, IReadOnlyCollection<int> ports)
     {
-        ArgumentNullException.ThrowIfNull(app);
         var router = app.ApplicationServices.GetRequiredService<ConsulRouter>();
         app.MapWhen(http => ports.Contains(http.Connection.LocalPort), api => api.Run(router.ServeAsync));
     }

@@ -1,41 +1,50 @@
 using System.Net;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Api.Consul;
 
 /// <summary>Options of the Consul API.</summary>
 /// <param name="NodeName">The name of this server's node in the catalog.</param>
 /// <param name="Address">The address at which other hosts reach this server.</param>
-public sealed record ConsulOptions(string NodeName, string Address)
+/// <param name="Values">The member's options. <c>reference.conf</c> describes them.</param>
+public sealed record ConsulOptions(string NodeName, string Address, OptionValues Values)
 {
+    /// <summary>Creates the default options.</summary>
+    public ConsulOptions(string nodeName, string address)
+        : this(nodeName, address, []) { }
+
     /// <summary>The name of the only datacenter.</summary>
-    public string Datacenter { get; init; } = "dc1";
+    public string Datacenter { get; init; } = Values.Get<string>("consul-datacenter");
 
     /// <summary>The maximum size of a request body in bytes. The default is Consul's.</summary>
-    public int MaxRequestBytes { get; init; } = 512 * 1024;
+    public int MaxRequestBytes { get; init; } = Values.Get<int?>("max-request-bytes") ?? (512 * 1024);
 
     /// <summary>The proxies whose <c>X-Forwarded-For</c> header identifies the client.</summary>
-    public IReadOnlyList<IPNetwork> TrustedProxies { get; init; } = [];
+    public IReadOnlyList<IPNetwork> TrustedProxies { get; init; } = Values.Get<IPNetwork[]>("consul-trusted-proxies");
 
     /// <summary>Whether all clients share one node, as they do when they call one central Consul agent.</summary>
-    public bool UseSharedNode { get; init; }
+    public bool UseSharedNode { get; init; } = Values.Get<bool>("consul-shared-node");
 
     /// <summary>The networks that health checks may connect to. An empty list allows any network.</summary>
-    public IReadOnlyList<IPNetwork> CheckNetworks { get; init; } = [];
+    public IReadOnlyList<IPNetwork> CheckNetworks { get; init; } = Values.Get<IPNetwork[]>("consul-check-networks");
+
+    /// <summary>Whether this server runs its share of the health checks. Only tests turn this off.</summary>
+    public bool RunsChecks { get; init; } = true;
 
     /// <summary>The addresses on which the server answers DNS queries, over UDP and TCP.</summary>
     public IReadOnlyList<IPEndPoint> DnsEndPoints { get; init; } = [];
 
     /// <summary>The DNS domain of services and nodes.</summary>
-    public string Domain { get; init; } = "consul";
+    public string Domain { get; init; } = Values.Get<string>("consul-domain");
 
     /// <summary>The DNS servers that resolve names outside <see cref="Domain"/>, in order of preference.</summary>
-    public IReadOnlyList<IPEndPoint> Recursors { get; init; } = [];
+    public IReadOnlyList<IPEndPoint> Recursors { get; init; } = Values.Get<IPEndPoint[]>("consul-recursors");
 
     /// <summary>How long resolvers may cache the records of a service.</summary>
-    public TimeSpan ServiceTtl { get; init; }
+    public TimeSpan ServiceTtl { get; init; } = Values.Get<TimeSpan>("consul-dns-service-ttl");
 
     /// <summary>How long resolvers may cache the records of a node.</summary>
-    public TimeSpan NodeTtl { get; init; }
+    public TimeSpan NodeTtl { get; init; } = Values.Get<TimeSpan>("consul-dns-node-ttl");
 
     /// <summary>Rejects a request that names another datacenter.</summary>
     internal void RequireLocalDatacenter(string? name)

@@ -1,7 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Diagnostics.Metrics;
 using Etcdserverpb;
-using Grpc.AspNetCore.Server;
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
 using Grpc.Health.V1;
@@ -24,7 +23,7 @@ namespace PaxosStore.Api.Etcd;
 /// The etcd API: etcd's v3 gRPC API and its JSON form. The service container must have an <see cref="IKvStore"/> and an
 /// <see cref="IStoreAdmin"/>.
 /// </summary>
-public static class EtcdApi
+internal static class EtcdApi
 {
     // Kestrel stores twice this number in an int, so the largest int would overflow.
     private const int MaxStreamsPerConnection = 1 << 20;
@@ -37,20 +36,13 @@ public static class EtcdApi
         "PaxosStore has no v2 API: use a v3 client (in Patroni, rename the section etcd to etcd3).";
 
     /// <summary>Registers the API's services.</summary>
-    public static IServiceCollection AddEtcdApi(
-        this IServiceCollection services,
-        Action<EtcdApiOptions>? configure = null
-    )
+    public static IServiceCollection AddEtcdApi(this IServiceCollection services, EtcdApiOptions options)
     {
-        services.AddOptions<EtcdApiOptions>();
-        if (configure is not null)
-        {
-            services.Configure(configure);
-        }
-
+        services.AddSingleton(Options.Create(options));
         services.AddGrpc(grpc =>
         {
             grpc.MaxSendMessageSize = null;
+            grpc.MaxReceiveMessageSize = options.MaxReceiveBytes;
 
             // The interceptor maps all failures that occur after parsing, so detailed errors only describe malformed
             // messages.
@@ -58,13 +50,6 @@ public static class EtcdApi
             grpc.Interceptors.Add<TelemetryInterceptor>();
             grpc.Interceptors.Add<CallInterceptor>();
         });
-        services.AddSingleton<IConfigureOptions<GrpcServiceOptions>>(
-            provider => new ConfigureOptions<GrpcServiceOptions>(grpc =>
-                grpc.MaxReceiveMessageSize = provider
-                    .GetRequiredService<IOptions<EtcdApiOptions>>()
-                    .Value.MaxReceiveBytes
-            )
-        );
 
         // Suppress gRPC's logging of client errors, such as rejected requests and malformed messages. The interceptor
         // logs server errors.
@@ -73,7 +58,6 @@ public static class EtcdApi
                 .AddFilter("Grpc", LogLevel.Warning)
                 .AddFilter("Grpc.AspNetCore.Server.ServerCallHandler", LogLevel.None)
         );
-        services.AddCommon();
         services.TryAddSingleton<GrpcMetrics>();
         services.TryAddSingleton<TelemetryInterceptor>();
         services.AddPrometheusExport();
@@ -104,12 +88,6 @@ public static class EtcdApi
         return services;
     }
 
-    /// <summary>Turns the audit log on, for all APIs.</summary>
-    public static IServiceCollection AddAuditLog(
-        this IServiceCollection services,
-        Func<IServiceProvider, IAuditSink> createSink
-    ) => services.AddSingleton(createSink).AddHostedService<AuditWriter>();
-
     private static void AddService<
         [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TService
     >(IServiceCollection services, Action<ServiceBinderBase, TService> bind)
@@ -130,7 +108,6 @@ public static class EtcdApi
     /// <summary>Maps the gRPC services, the JSON gateway, and the health, version and metrics endpoints.</summary>
     public static IEndpointRouteBuilder MapEtcdApi(this IEndpointRouteBuilder endpoints)
     {
-        ArgumentNullException.ThrowIfNull(endpoints);
         MapMetrics(endpoints);
         MapServices(endpoints);
         MapPages(endpoints);
@@ -213,19 +190,20 @@ public static class EtcdApi
     /// Configures Kestrel for etcd clients: allows many streams per connection and arbitrary host headers, and enables
     /// keep-alive pings. Kestrel has no per-port limits, so these settings apply to all APIs.
     /// </summary>
-    public static void ConfigureForEtcd(this KestrelServerOptions kestrel)
+    public static void ConfigureForEtcd(this KestrelServerOptions kestrel, EtcdApiOptions options)
     {
-        ArgumentNullException.ThrowIfNull(kestrel);
         kestrel.AllowAlternateSchemes = true;
         kestrel.AllowHostHeaderOverride = true;
         kestrel.RequestHeaderEncodingSelector = AuthorityEncoding.Select;
         kestrel.Limits.MaxRequestHeadersTotalSize = MaxHeaderBytes;
         var http2 = kestrel.Limits.Http2;
         http2.MaxRequestHeaderFieldSize = MaxHeaderBytes;
-        http2.MaxStreamsPerConnection = MaxStreamsPerConnection;
+        http2.MaxStreamsPerConnection = (int)Math.Min(options.MaxConcurrentStreams, MaxStreamsPerConnection);
         http2.InitialConnectionWindowSize = 8 * 1024 * 1024;
         http2.InitialStreamWindowSize = 1024 * 1024;
-        http2.KeepAlivePingDelay = TimeSpan.FromMinutes(1);
-        http2.KeepAlivePingTimeout = TimeSpan.FromSeconds(20);
+        http2.KeepAlivePingDelay = ZeroAsInfinite(options.KeepAliveInterval);
+        http2.KeepAlivePingTimeout = ZeroAsInfinite(options.KeepAliveTimeout);
     }
+
+    private static TimeSpan ZeroAsInfinite(TimeSpan time) => time > TimeSpan.Zero ? time : TimeSpan.MaxValue;
 }

@@ -4,7 +4,7 @@ using System.Security.Cryptography;
 using PaxosStore.Cli.Migration;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Client;
-using PaxosStore.Node.Options;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Cli.Connections;
 

@@ -1,7 +1,7 @@
 using Grpc.Core;
 using PaxosStore.Client;
 using PaxosStore.Client.Transport;
-using PaxosStore.Node.Options;
+using PaxosStore.Platform.Options;
 using Paxosstorepb;
 
 namespace PaxosStore.Cli.Connections;

@@ -1,7 +1,7 @@
 using System.Globalization;
 using PaxosStore.Client;
 using PaxosStore.Client.Administration;
-using PaxosStore.Node.Options;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Cli.Connections;
 

@@ -3,7 +3,7 @@ using System.Text.Json.Nodes;
 using PaxosStore.Cli.Output;
 using PaxosStore.Formats;
 using PaxosStore.Kv.History;
-using PaxosStore.Node.Options;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Cli.History;
 

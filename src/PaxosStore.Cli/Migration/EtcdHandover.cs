@@ -4,7 +4,7 @@ using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Parsing;
-using PaxosStore.Node.Options;
+using PaxosStore.Platform.Options;
 using Paxosstorepb;
 
 namespace PaxosStore.Cli.Migration;

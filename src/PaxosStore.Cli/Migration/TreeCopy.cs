@@ -7,7 +7,7 @@ using PaxosStore.Cli.Parsing;
 using PaxosStore.Formats;
 using PaxosStore.Formats.ZooKeeper;
 using PaxosStore.Kv.Znodes;
-using PaxosStore.Node.Options;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Cli.Migration;
 

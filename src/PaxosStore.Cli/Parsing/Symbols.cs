@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
-using PaxosStore.Node.Options;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Cli.Parsing;
 

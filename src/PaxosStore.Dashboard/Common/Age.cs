@@ -1,5 +1,3 @@
-using PaxosStore.Formats;
-
 namespace PaxosStore.Dashboard.Common;
 
 /// <summary>The time since an event.</summary>

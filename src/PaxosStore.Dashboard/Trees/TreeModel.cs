@@ -1,5 +1,4 @@
 using PaxosStore.Dashboard.Common;
-using PaxosStore.Formats;
 using PaxosStore.Kv.History;
 
 namespace PaxosStore.Dashboard.Trees;

@@ -2,7 +2,6 @@ using Akka.Actor;
 using Akka.Persistence;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
-using PaxosStore.Formats;
 using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Node.Actors;

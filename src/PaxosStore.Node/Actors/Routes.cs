@@ -2,10 +2,10 @@ using System.Collections.Immutable;
 using Akka.Actor;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Messages;
-using PaxosStore.Node.Options;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Transport;
 using PaxosStore.Node.Wire;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Node.Actors;
 

@@ -109,12 +109,12 @@ internal sealed class KvFacadeActor : UntypedActor
 
     private void Drain(TimeSpan now)
     {
-        while (_requests.PendingWrites < _node.Settings.MaxPendingRequests && _store.Writes.TryRead(out var write))
+        while (_requests.PendingWrites < PaxosKvStore.MaxPendingRequests && _store.Writes.TryRead(out var write))
         {
             _requests.Write(write, now);
         }
 
-        while (_requests.PendingReads < _node.Settings.MaxPendingRequests && _store.Reads.TryRead(out var read))
+        while (_requests.PendingReads < PaxosKvStore.MaxPendingRequests && _store.Reads.TryRead(out var read))
         {
             _requests.Read(read, now);
         }

@@ -25,6 +25,9 @@ internal sealed record Submitted
 /// </summary>
 internal sealed class PaxosKvStore : IKvStore
 {
+    /// <summary>The limit for pending writes, and for pending reads. Further requests fail as overloaded.</summary>
+    public const int MaxPendingRequests = 20_000;
+
     private static readonly TimeSpan StorageSizeMaxAge = TimeSpan.FromSeconds(1);
 
     private readonly NodeContext _node;
@@ -48,7 +51,7 @@ internal sealed class PaxosKvStore : IKvStore
         _state.Memory.LimitBytes = MemoryLimit.HeapBytes;
         _progress = progress;
         _storageBytes = storageBytes;
-        var bound = new BoundedChannelOptions(node.Settings.MaxPendingRequests) { SingleReader = true };
+        var bound = new BoundedChannelOptions(MaxPendingRequests) { SingleReader = true };
         _writes = Channel.CreateBounded<PendingWrite>(bound);
         _reads = Channel.CreateBounded<PendingRead>(bound);
     }

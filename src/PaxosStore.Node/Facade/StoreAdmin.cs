@@ -4,7 +4,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Actors;
-using PaxosStore.Node.Options;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Node.Facade;
 

@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using Microsoft.Win32.SafeHandles;
-using PaxosStore.Formats;
 
 namespace PaxosStore.Node.Journal;
 

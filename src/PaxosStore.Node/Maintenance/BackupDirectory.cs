@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Security.Cryptography;
-using PaxosStore.Formats;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
 

@@ -33,9 +33,9 @@ internal static class Refusals
 
     public static StartRefusal OtherStorage(StartFlags flags, DirectoryIdentity identity) =>
         new(
-            $"the member in {flags.Directory} keeps its journal in another kind of storage: start it with "
-                + $"--storage {(identity.Storage == JournalKind.Sql ? "sql" : "files")}. To change the storage, "
-                + $"replace the member or {Restore}"
+            $"the member in {flags.Directory} keeps its journal in another kind of storage: start it "
+                + $"{(identity.Storage == JournalKind.Sql ? "with" : "without")} --storage-connection. To change the "
+                + $"storage, replace the member or {Restore}"
         );
 
     public static StartRefusal OtherMember(StartFlags flags, DirectoryIdentity identity, string address) =>

@@ -3,7 +3,6 @@ using Akka.Actor;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
-using PaxosStore.Formats;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Wire;
 

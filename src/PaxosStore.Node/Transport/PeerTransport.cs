@@ -6,10 +6,9 @@ using Akka.Actor;
 using Akka.Configuration;
 using Akka.Remote.Transport;
 using Microsoft.Extensions.Logging;
-using PaxosStore.Formats;
 using PaxosStore.Node.Hosting;
-using PaxosStore.Node.Options;
 using PaxosStore.Node.Tls;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Node.Transport;
 

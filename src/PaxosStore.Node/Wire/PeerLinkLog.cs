@@ -2,7 +2,6 @@ using Akka.Actor;
 using Akka.Event;
 using Akka.Remote;
 using Microsoft.Extensions.Logging;
-using PaxosStore.Formats;
 
 namespace PaxosStore.Node.Wire;
 

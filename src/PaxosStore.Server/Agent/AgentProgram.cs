@@ -6,7 +6,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Consul.Agent;
-using PaxosStore.Node;
 using PaxosStore.Server.Hosting;
 using PaxosStore.Server.Options;
 
@@ -31,10 +30,10 @@ internal static class AgentProgram
         var failureCode = Lifecycle.Usage;
         try
         {
-            var commandLine = CommandLine.Parse(arguments, AgentFlags.Find);
+            var commandLine = AgentFlags.Parse(arguments);
             if (commandLine.ShowHelp || commandLine.ShowVersion)
             {
-                var help = Introduction + HelpText.Render(AgentFlags.All);
+                var help = Introduction + HelpText.Render(AgentFlags.All.Values);
                 await output.WriteAsync(commandLine.ShowHelp ? help : Lifecycle.GetVersionText(asEtcd: false));
                 return Lifecycle.Success;
             }
@@ -63,7 +62,7 @@ internal static class AgentProgram
     private static WebApplicationBuilder CreateBuilder(OptionValues values)
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        ServerApp.AddLogging(builder.Logging, values.Get(OptionTable.Level), values.Get(OptionTable.LogsJson));
+        ServerApp.AddLogging(builder.Logging, values);
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = DrainTimeout);
         return builder;
     }

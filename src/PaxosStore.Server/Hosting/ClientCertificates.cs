@@ -4,8 +4,6 @@ using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Common;
-using PaxosStore.Formats;
-using PaxosStore.Node;
 using PaxosStore.Node.Tls;
 using PaxosStore.Server.Logging;
 using PaxosStore.Server.Options;
@@ -124,7 +122,7 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
         if (OperatingSystem.IsWindows() || OperatingSystem.IsMacOS())
         {
             throw new NodeStartupException(
-                $"--{TlsOptions.CipherSuites}: this operating system does not support selecting cipher "
+                "--cipher-suites: this operating system does not support selecting cipher "
                     + "suites; remove the flag and configure them in the system"
             );
         }

@@ -17,7 +17,7 @@ internal static class DashboardHosting
             return;
         }
 
-        var consulPorts = options.ConsulUrls.Select(consul => consul.Port).ToHashSet();
+        var consulPorts = options.Apis.ConsulUrls.Select(consul => consul.Port).ToHashSet();
         if (consulPorts.Count > 0)
         {
             app.MapWhen(
@@ -54,7 +54,7 @@ internal static class DashboardHosting
     private static Task RedirectAsync(HttpContext http, Uri url)
     {
         // Keep the browser's name for this machine if the client port listens on the address that it has reached.
-        var isSameHost = OptionValue.IsWildcard(url) || Ports.Address(url).Equals(http.Connection.LocalIpAddress);
+        var isSameHost = OptionValue.IsWildcard(url) || DualStack.GetListenAddress(url).Equals(http.Connection.LocalIpAddress);
         http.Response.Redirect(
             Address(url, isSameHost && http.Request.Host.HasValue ? http.Request.Host.Host : url.Host)
         );

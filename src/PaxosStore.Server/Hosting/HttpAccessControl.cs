@@ -15,15 +15,15 @@ internal sealed class HttpAccessControl(ServerOptions options)
     private const string All = "*";
     private static readonly string[] MetricsPages = ["/metrics", "/health", "/livez", "/readyz", "/version"];
 
-    private readonly string[] _origins = options.Get(OptionTable.Cors);
-    private readonly string[] _whitelist = options.Get(OptionTable.HostWhitelist);
+    private readonly string[] _origins = options.Get<string[]>("cors");
+    private readonly string[] _whitelist = options.Get<string[]>("host-whitelist");
     private readonly HashSet<int> _etcdPorts =
     [
-        .. options.Node.ListenClientUrls.Concat(options.Get(OptionTable.TakeOverUrls)).Select(url => url.Port),
+        .. options.Node.ListenClientUrls.Concat(options.Get(OptionKeys.TakeOverUrls)).Select(url => url.Port),
     ];
     private readonly HashSet<int> _metricsPorts =
     [
-        .. options.Get(OptionTable.ListenMetricsUrls).Select(url => url.Port),
+        .. options.Get(OptionKeys.ListenMetricsUrls).Select(url => url.Port),
     ];
 
     internal static void Use(WebApplication app, ServerOptions options)
@@ -36,7 +36,7 @@ internal sealed class HttpAccessControl(ServerOptions options)
 
     /// <summary>Returns the host names under which browsers may reach this member.</summary>
     internal static string[] KnownHosts(ServerOptions options) =>
-        [.. options.Node.AdvertiseClientUrls.Select(url => url.IdnHost), .. options.Get(OptionTable.HostWhitelist)];
+        [.. options.Node.AdvertiseClientUrls.Select(url => url.IdnHost), .. options.Get<string[]>("host-whitelist")];
 
     // A web page chooses its content type, so only the endpoint tells a gRPC call.
     private static bool IsGrpc(HttpContext http) =>

@@ -255,19 +255,19 @@ internal static class Lifecycle
         logger.Ready(
             name: node.Name,
             client: Join(options.EtcdUrls),
-            http: Join([.. options.EtcdUrls, .. options.Get(OptionTable.ListenHttpUrls)]),
+            http: Join([.. options.EtcdUrls, .. options.Get(OptionKeys.ListenHttpUrls)]),
             peer: Join([node.ListenPeerUrl]),
             dataDir: LineFormatter.Quote(node.DataDirectory),
             member: status.MemberId.ToString("x"),
             cluster: status.ClusterId.ToString("x"),
             startMs: (long)sinceStart.TotalMilliseconds,
-            consul: options.ConsulUrls.Count > 0 ? Join(options.ConsulUrls) : "off",
-            zooKeeper: options.ZooKeeperUrls.Count > 0 ? Join(options.ZooKeeperUrls) : "off",
+            consul: options.Apis.ConsulUrls.Count > 0 ? Join(options.Apis.ConsulUrls) : "off",
+            zooKeeper: options.Apis.ZooKeeperUrls.Count > 0 ? Join(options.Apis.ZooKeeperUrls) : "off",
             dashboard: DashboardHosting.LocalAddress(options) ?? "off"
         );
         var tool = OptionValue.IsUnix(options.EtcdUrls[0]) ? "etcdctl" : "paxosctl";
         logger.Hint($"{tool} --endpoints={Reachable(options.EtcdUrls[0])} put hello world");
-        if (options.ZooKeeperUrls is [var url, ..] && !NodeSettings.IsTls(url))
+        if (options.Apis.ZooKeeperUrls is [var url, ..] && !NodeSettings.IsTls(url))
         {
             logger.Hint($"zkCli.sh -server {Reachable(url)} create /hello world");
         }

@@ -1,22 +1,16 @@
 using System.Net;
 using System.Net.Sockets;
-using PaxosStore.Formats;
-using PaxosStore.Node;
 
 namespace PaxosStore.Server.Hosting;
 
 /// <summary>Resolves and checks the listen addresses.</summary>
 internal static class Ports
 {
-    /// <summary>Returns the IP address to bind. <c>localhost</c> maps to the IPv4 loopback address.</summary>
-    internal static IPAddress Address(Uri url) =>
-        url.DnsSafeHost == "localhost" ? IPAddress.Loopback : DualStack.Widen(IPAddress.Parse(url.DnsSafeHost));
-
     /// <summary>Returns the TCP port or Unix socket to bind.</summary>
     internal static EndPoint GetEndPoint(Uri url) =>
         OptionValue.IsUnix(url)
             ? new UnixDomainSocketEndPoint(GetSocketPath(url))
-            : new IPEndPoint(Address(url), url.Port);
+            : new IPEndPoint(DualStack.GetListenAddress(url), url.Port);
 
     /// <summary>Replaces port 0 with a port that the operating system chooses.</summary>
     /// <exception cref="NodeStartupException">The address can't be bound.</exception>
@@ -48,8 +42,8 @@ internal static class Ports
     /// <summary>Whether a listener on the first address also gets connections to the second.</summary>
     internal static bool Covers(Uri first, Uri second)
     {
-        var listenAddress = Address(first);
-        var targetAddress = Address(second);
+        var listenAddress = DualStack.GetListenAddress(first);
+        var targetAddress = DualStack.GetListenAddress(second);
         return first.Port == second.Port
             && (
                 listenAddress.Equals(targetAddress)
@@ -104,7 +98,7 @@ internal static class Ports
     /// <summary>Binds and releases an address, and returns the port that it got.</summary>
     private static int TestBind(string flag, Uri url)
     {
-        var endpoint = new IPEndPoint(Address(url), url.Port);
+        var endpoint = new IPEndPoint(DualStack.GetListenAddress(url), url.Port);
         try
         {
             using var socket = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);

@@ -8,11 +8,9 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Console;
 using OpenTelemetry.Metrics;
+using PaxosStore.Api;
 using PaxosStore.Api.Common;
-using PaxosStore.Api.Consul;
-using PaxosStore.Api.Etcd;
 using PaxosStore.Api.ZooKeeper;
-using PaxosStore.Kv.Auth;
 using PaxosStore.Node;
 using PaxosStore.Server.Logging;
 using PaxosStore.Server.Options;
@@ -22,10 +20,6 @@ namespace PaxosStore.Server.Hosting;
 /// <summary>Combines the node and its APIs into one application.</summary>
 internal static class ServerApp
 {
-    // Watch streams end as soon as shutdown starts. The remaining connections are aborted after this timeout.
-    private static readonly TimeSpan ConnectionDrainTimeout = TimeSpan.FromSeconds(3);
-    private const int ElectionsWithoutLeader = 3;
-
     /// <summary>Builds the application. The node and the APIs start later.</summary>
     internal static WebApplication Build(ServerOptions options)
     {
@@ -35,46 +29,20 @@ internal static class ServerApp
             new WebApplicationOptions { ApplicationName = "PaxosStore.Server" }
         );
         builder.Services.AddSingleton(TimeProvider.System);
-        AddLogging(builder.Logging, options.Get(OptionTable.Level), options.Get(OptionTable.LogsJson));
+        AddLogging(builder.Logging, options.Values);
         builder.AddOtlpExport(options.Node.Name);
-        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = ConnectionDrainTimeout);
         builder.Services.Configure<ConsoleLifetimeOptions>(lifetime => lifetime.SuppressStatusMessages = true);
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Listen(kestrel, options));
         builder.Services.AddSingleton(provider => new ClientCertificates(
             options,
             provider.GetRequiredService<ILoggerFactory>().CreateLogger("PaxosStore.Server.Tls"),
             provider.GetRequiredService<TimeProvider>()
         ));
-        builder.Services.AddRouting();
         builder.Services.AddHostedService<MemoryReleaser>();
         builder.Services.AddPaxosNode(options.Node);
         builder.Services.AddHostedService<AccessReporter>();
-        builder.Services.Configure<CommonOptions>(common =>
-        {
-            common.LeaderLossGrace = options.Node.ElectionTimeout * ElectionsWithoutLeader;
-            common.BcryptCost = options.Get(OptionTable.BcryptCost);
-            common.AuthToken = options.Get(OptionTable.AuthToken);
-            common.AuthTokenTtl = TimeSpan.FromSeconds(options.Get(OptionTable.AuthTokenTtl));
-            common.SlowRequestTime = options.Get(OptionTable.SlowRequestTime);
-            common.MemberName = options.Node.Name;
-            common.TakeOverUrls = options.Get(OptionTable.TakeOverUrls);
-            common.ServedApis =
-            [
-                ClientApi.Etcd,
-                .. options.ConsulUrls.Take(1).Select(_ => ClientApi.Consul),
-                .. options.ZooKeeperUrls.Take(1).Select(_ => ClientApi.ZooKeeper),
-            ];
-        });
-        builder.Services.AddEtcdApi(api =>
-        {
-            api.ReportedVersion = options.Get(OptionTable.ReportedVersion);
-            api.MaxTxnOps = options.Get(OptionTable.MaxTxnOps);
-            api.MaxRequestBytes = options.MaxRequestBytes ?? api.MaxRequestBytes;
-            api.WatchProgressInterval = options.Get(OptionTable.WatchProgressInterval);
-        });
         AddAuditLog(builder.Services, options);
-        AddConsul(builder.Services, options);
-        AddZooKeeper(builder.Services, options);
+        builder.AddApis(options.Apis);
+        builder.WebHost.ConfigureKestrel(kestrel => Listen(kestrel, options));
         return builder.Build();
     }
 
@@ -87,22 +55,12 @@ internal static class ServerApp
         app.Services.GetRequiredService<ClientCertificates>().RegisterMetrics(meter);
         HttpAccessControl.Use(app, options);
         DashboardHosting.Map(app, options);
-        if (options.ConsulUrls.Count > 0)
-        {
-            app.MapConsulApi([.. options.ConsulUrls.Select(url => url.Port)]);
-        }
-
-        if (options.ZooKeeperUrls.Count > 0)
-        {
-            app.MapZooKeeperCommands();
-        }
-
-        app.MapEtcdApi();
+        app.MapApis();
     }
 
     private static void AddAuditLog(IServiceCollection services, ServerOptions options)
     {
-        if (options.Get(OptionTable.AuditLog) is { Length: > 0 } path)
+        if (options.Get<string>("audit-log") is { Length: > 0 } path)
         {
             services.AddAuditLog(provider => new AuditFile(
                 path,
@@ -112,54 +70,11 @@ internal static class ServerApp
         }
     }
 
-    private static void AddConsul(IServiceCollection services, ServerOptions options)
-    {
-        if (options.ConsulUrls.Count == 0)
-        {
-            return;
-        }
-
-        var dnsPort = options.Get(OptionTable.ConsulDnsPort);
-        var addresses = options.ConsulUrls.Select(Ports.Address).Distinct();
-        var consul = new ConsulOptions(options.Node.Name, options.Node.AdvertiseClientUrls[0].IdnHost)
-        {
-            Datacenter = options.Get(OptionTable.ConsulDatacenter),
-            TrustedProxies = options.Get(OptionTable.ConsulTrustedProxies),
-            UseSharedNode = options.Get(OptionTable.ConsulSharedNode),
-            CheckNetworks = options.Get(OptionTable.ConsulCheckNetworks),
-            DnsEndPoints = dnsPort == 0 ? [] : [.. addresses.Select(address => new IPEndPoint(address, dnsPort))],
-            Domain = options.Get(OptionTable.ConsulDomain),
-            Recursors = options.Get(OptionTable.ConsulRecursors),
-            ServiceTtl = options.Get(OptionTable.ConsulServiceTtl),
-            NodeTtl = options.Get(OptionTable.ConsulNodeTtl),
-        };
-        consul = consul with { MaxRequestBytes = options.MaxRequestBytes ?? consul.MaxRequestBytes };
-        services.AddConsulApi(consul).AddConsulChecks();
-    }
-
-    private static void AddZooKeeper(IServiceCollection services, ServerOptions options)
-    {
-        if (options.ZooKeeperUrls is not [var first, ..])
-        {
-            return;
-        }
-
-        services.AddZooKeeperApi(api =>
-        {
-            api.ClientPort = first.Port;
-            api.MaxRequestBytes = options.MaxRequestBytes ?? api.MaxRequestBytes;
-            options.ConfigureZooKeeper(api);
-        });
-    }
-
     private static void Listen(KestrelServerOptions kestrel, ServerOptions options)
     {
-        kestrel.SetServerLimits();
-        kestrel.ConfigureForEtcd();
-        SetHttp2Limits(kestrel.Limits.Http2, options);
         var tls = kestrel.ApplicationServices.GetRequiredService<ClientCertificates>();
 
-        var takenOver = options.Get(OptionTable.TakeOverUrls);
+        var takenOver = options.Get(OptionKeys.TakeOverUrls);
         EndPoint GetEndPoint(Uri url) =>
             takenOver.Contains(url) ? new TakeoverEndPoint(Ports.GetEndPoint(url)) : Ports.GetEndPoint(url);
 
@@ -170,10 +85,10 @@ internal static class ServerApp
 
         foreach (var url in Cleartext(CrossChecks.GetHttp1Urls(options)))
         {
-            kestrel.Listen(Ports.Address(url), url.Port, SharedPort.UseHttp1);
+            kestrel.Listen(DualStack.GetListenAddress(url), url.Port, SharedPort.UseHttp1);
         }
 
-        foreach (var url in CrossChecks.GetTlsUrls(options).Except(options.ZooKeeperUrls))
+        foreach (var url in CrossChecks.GetTlsUrls(options).Except(options.Apis.ZooKeeperUrls))
         {
             kestrel.Listen(GetEndPoint(url), port =>
             {
@@ -182,9 +97,9 @@ internal static class ServerApp
             });
         }
 
-        foreach (var url in options.ZooKeeperUrls)
+        foreach (var url in options.Apis.ZooKeeperUrls)
         {
-            kestrel.Listen(Ports.Address(url), url.Port, port =>
+            kestrel.Listen(DualStack.GetListenAddress(url), url.Port, port =>
                 port.UseZooKeeper(NodeSettings.IsTls(url) ? tls : null)
             );
         }
@@ -192,18 +107,18 @@ internal static class ServerApp
 
     private static IEnumerable<Uri> Cleartext(IEnumerable<Uri> urls) => urls.Where(url => !NodeSettings.IsTls(url));
 
-    private static void SetHttp2Limits(Http2Limits http2, ServerOptions options)
+    internal static void AddLogging(ILoggingBuilder logging, OptionValues values)
     {
-        http2.MaxStreamsPerConnection = (int)
-            Math.Min(options.Get(OptionTable.MaxConcurrentStreams), http2.MaxStreamsPerConnection);
-        http2.KeepAlivePingDelay = ZeroAsInfinite(options.Get(OptionTable.KeepAliveInterval));
-        http2.KeepAlivePingTimeout = ZeroAsInfinite(options.Get(OptionTable.KeepAliveTimeout));
-    }
+        var asJson = values.Get<string>("log-format") == "json";
+        var level = values.Get<string>("log-level") switch
+        {
+            "debug" => LogLevel.Debug,
+            "info" => LogLevel.Information,
+            "warn" => LogLevel.Warning,
+            "error" => LogLevel.Error,
+            _ => LogLevel.Critical,
+        };
 
-    private static TimeSpan ZeroAsInfinite(TimeSpan time) => time > TimeSpan.Zero ? time : TimeSpan.MaxValue;
-
-    internal static void AddLogging(ILoggingBuilder logging, LogLevel level, bool asJson)
-    {
         // Libraries log warnings only, so that an idle server logs nothing but the node's own messages.
         var libraryLevel = level switch
         {

@@ -1,6 +1,4 @@
 using PaxosStore.Api.Common;
-using PaxosStore.Formats;
-using PaxosStore.Node;
 using Serilog;
 using Serilog.Core;
 using Serilog.Debugging;

@@ -1,6 +1,5 @@
 using System.Net.Security;
 using System.Security.Authentication;
-using PaxosStore.Node;
 using PaxosStore.Node.Tls;
 
 namespace PaxosStore.Server.Options;
@@ -28,27 +27,27 @@ internal sealed record ClientTlsOptions(
     {
         var settings = new TlsSettings
         {
-            CertFile = values.Get(TlsOptions.CertFile),
-            KeyFile = values.Get(TlsOptions.KeyFile),
-            TrustedCaFile = values.Get(TlsOptions.TrustedCaFile),
-            CrlFile = values.Get(TlsOptions.CrlFile),
-            ClientCertAuth = values.Get(TlsOptions.ClientCertAuth),
-            Auto = values.Get(TlsOptions.AutoTls),
-            AllowedHosts = values.Get(TlsOptions.AllowedHosts),
-            SelfSignedYears = values.Get(NodeOptions.SelfSignedYears),
+            CertFile = values.Get<string>("cert-file"),
+            KeyFile = values.Get<string>("key-file"),
+            TrustedCaFile = values.Get<string>("trusted-ca-file"),
+            CrlFile = values.Get<string>("client-crl-file"),
+            ClientCertAuth = values.Get<bool>("client-cert-auth"),
+            Auto = values.Get<bool>("auto-tls"),
+            AllowedHosts = values.Get<string[]>("client-cert-allowed-hostname"),
+            SelfSignedYears = values.Get<int>("self-signed-cert-validity"),
         };
-        var protocols = GetProtocolsBetween(values.Get(TlsOptions.MinVersion), values.Get(TlsOptions.MaxVersion));
-        return new ClientTlsOptions(settings, protocols, ParseSuites(values.Get(TlsOptions.CipherSuites), protocols));
+        var protocols = GetProtocolsBetween(values.Get<string>("tls-min-version"), values.Get<string?>("tls-max-version"));
+        return new ClientTlsOptions(settings, protocols, ParseSuites(values.Get<string[]>("cipher-suites"), protocols));
     }
 
-    private static SslProtocols GetProtocolsBetween(SslProtocols min, SslProtocols max) =>
+    private static SslProtocols GetProtocolsBetween(string min, string? max) =>
         (min, max) switch
         {
-            (SslProtocols.Tls13, SslProtocols.Tls12) => throw new NodeStartupException(
-                $"{TlsOptions.MinVersion.Flag} is newer than {TlsOptions.MaxVersion.Flag}: no TLS version is allowed"
+            ("TLS1.3", "TLS1.2") => throw new NodeStartupException(
+                "--tls-min-version is newer than --tls-max-version: no TLS version is allowed"
             ),
-            (SslProtocols.Tls13, _) => SslProtocols.Tls13,
-            (_, SslProtocols.Tls12) => SslProtocols.Tls12,
+            ("TLS1.3", _) => SslProtocols.Tls13,
+            (_, "TLS1.2") => SslProtocols.Tls12,
             _ => SslProtocols.Tls12 | SslProtocols.Tls13,
         };
 
@@ -74,7 +73,7 @@ internal sealed record ClientTlsOptions(
 
         var near = NameSuggestions.Find(full, Enum.GetNames<TlsCipherSuite>());
         throw new NodeStartupException(
-            $"{TlsOptions.CipherSuites.Flag}: '{name}' is not known" + (near is null ? "" : $"; did you mean {near}?")
+            $"--cipher-suites: '{name}' is not known" + (near is null ? "" : $"; did you mean {near}?")
         );
     }
 }

@@ -1,6 +1,3 @@
-using PaxosStore.Formats;
-using PaxosStore.Node;
-
 namespace PaxosStore.Server.Options;
 
 /// <summary>The parsed command line.</summary>
@@ -12,12 +9,11 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
     private static readonly string[] HelpWords = ["help", "h", "?"];
 
     /// <exception cref="NodeStartupException">A flag is unknown, or its value is missing or invalid.</exception>
-    internal static CommandLine Parse(IReadOnlyList<string> arguments) => Parse(arguments, FindServerOption);
+    internal static CommandLine Parse(IReadOnlyList<string> arguments) => Parse(arguments, [], FindServerOption);
 
     /// <summary>Parses the flags of another mode. <paramref name="findOption"/> throws for an unknown name.</summary>
-    internal static CommandLine Parse(IReadOnlyList<string> arguments, Func<string, ConfigOption> findOption)
+    internal static CommandLine Parse(IReadOnlyList<string> arguments, OptionValues values, Func<string, ConfigOption> findOption)
     {
-        var values = new OptionValues();
         var help = false;
         var version = false;
         for (var i = 0; i < arguments.Count; i++)
@@ -36,7 +32,7 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
                 var option = findOption(name);
                 if (
                     value is null
-                    && option.IsSwitch
+                    && option.Type.IsSwitch
                     && !(HasValueAfter(arguments, i) && GoSyntax.ParseBool(arguments[i + 1]) is not null)
                 )
                 {
@@ -45,7 +41,7 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
 
                 value ??= HasValueAfter(arguments, i)
                     ? arguments[++i]
-                    : throw new NodeStartupException($"--{name} needs a value: {option.Expected}");
+                    : throw new NodeStartupException($"--{name} needs a value: {option.Type.Expected}");
                 values.Read(option, value, "--" + name);
             }
         }

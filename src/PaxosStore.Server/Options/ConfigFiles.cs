@@ -1,27 +1,13 @@
 using System.Text.RegularExpressions;
 using Akka.Configuration;
-using PaxosStore.Node;
+using PaxosStore.Node.Hosting;
 
 namespace PaxosStore.Server.Options;
 
 /// <summary>Reads a HOCON file. Error messages name the file and, if possible, the line.</summary>
 internal static partial class ConfigFiles
 {
-    private const string Root = NodeDefaults.Root;
-
-    /// <exception cref="NodeStartupException">The file can't be read.</exception>
-    internal static string ReadText(string path, string source)
-    {
-        try
-        {
-            return File.ReadAllText(path);
-        }
-        catch (Exception e)
-            when (e is IOException or UnauthorizedAccessException or ArgumentException or NotSupportedException)
-        {
-            throw new NodeStartupException($"{source}: can't read {path}: {e.Message}");
-        }
-    }
+    private const string Root = OptionFile.Root;
 
     /// <exception cref="NodeStartupException">The text is not HOCON.</exception>
     internal static Config Parse(string text, string path)

@@ -11,7 +11,7 @@ internal static class CrossChecks
     /// <exception cref="NodeStartupException">Two options conflict, or a required TLS option is missing.</exception>
     internal static void Check(ServerOptions options, List<string> notices)
     {
-        var takenOver = options.Get(OptionTable.TakeOverUrls).Select(url => (OptionTable.TakeOverUrls.Flag, url));
+        var takenOver = options.Get(OptionKeys.TakeOverUrls).Select(url => (OptionKeys.TakeOverUrls.Flag, url));
         CheckPorts([.. AllListenUrls(options), .. takenOver]);
         CheckTls(options, notices);
     }
@@ -19,29 +19,29 @@ internal static class CrossChecks
     /// <summary>Returns every URL that is bound at the start, and the flag that sets it.</summary>
     internal static IReadOnlyList<(string Flag, Uri Url)> AllListenUrls(ServerOptions options) =>
         [
-            .. options.Node.ListenClientUrls.Select(url => (NodeOptions.ListenClientUrls.Flag, url)),
-            .. options.Get(OptionTable.ListenHttpUrls).Select(url => (OptionTable.ListenHttpUrls.Flag, url)),
-            .. options.Get(OptionTable.ListenMetricsUrls).Select(url => (OptionTable.ListenMetricsUrls.Flag, url)),
-            .. options.ConsulUrls.Select(url => (OptionTable.ConsulListenUrls.Flag, url)),
-            .. options.ZooKeeperUrls.Select(url => (ZooKeeperFlags.ListenUrls.Flag, url)),
-            (NodeOptions.ListenPeerUrls.Flag, options.Node.ListenPeerUrl),
+            .. options.Node.ListenClientUrls.Select(url => (OptionKeys.ListenClientUrls.Flag, url)),
+            .. options.Get(OptionKeys.ListenHttpUrls).Select(url => (OptionKeys.ListenHttpUrls.Flag, url)),
+            .. options.Get(OptionKeys.ListenMetricsUrls).Select(url => (OptionKeys.ListenMetricsUrls.Flag, url)),
+            .. options.Apis.ConsulUrls.Select(url => (OptionKeys.ConsulListenUrls.Flag, url)),
+            .. options.Apis.ZooKeeperUrls.Select(url => (OptionKeys.ZooKeeperListenUrls.Flag, url)),
+            (OptionKeys.ListenPeerUrls.Flag, options.Node.ListenPeerUrl),
         ];
 
     /// <summary>The addresses of the client and metrics ports that use TLS.</summary>
     internal static IEnumerable<Uri> GetTlsUrls(ServerOptions options) =>
         options
             .Node.ListenClientUrls.Concat(GetHttp1Urls(options))
-            .Concat(options.ZooKeeperUrls)
+            .Concat(options.Apis.ZooKeeperUrls)
             .Concat(options.SocketUrls)
-            .Concat(options.Get(OptionTable.TakeOverUrls))
+            .Concat(options.Get(OptionKeys.TakeOverUrls))
             .Where(NodeSettings.IsTls);
 
     /// <summary>Returns the URLs that serve HTTP/1.1 only.</summary>
     internal static IEnumerable<Uri> GetHttp1Urls(ServerOptions options) =>
         options
-            .Get(OptionTable.ListenHttpUrls)
-            .Concat(options.Get(OptionTable.ListenMetricsUrls))
-            .Concat(options.ConsulUrls);
+            .Get(OptionKeys.ListenHttpUrls)
+            .Concat(options.Get(OptionKeys.ListenMetricsUrls))
+            .Concat(options.Apis.ConsulUrls);
 
     private static void CheckTls(ServerOptions options, List<string> notices)
     {
@@ -55,8 +55,8 @@ internal static class CrossChecks
         if (client.HasFiles && !GetTlsUrls(options).Any())
         {
             notices.Add(
-                $"{TlsOptions.CertFile.Flag} and {TlsOptions.KeyFile.Flag} have no effect: no address in "
-                    + $"{NodeOptions.ListenClientUrls.Flag} is https"
+                "--cert-file and --key-file have no effect: no address in "
+                    + $"{OptionKeys.ListenClientUrls.Flag} is https"
             );
         }
 
@@ -75,7 +75,7 @@ internal static class CrossChecks
         )
         {
             notices.Add(
-                $"{TlsOptions.CipherSuites.Flag} and {TlsOptions.MinVersion.Flag} apply to clients only: the "
+                "--cipher-suites and --tls-min-version apply to clients only: the "
                     + "peer port uses the system's TLS versions and cipher suites"
             );
         }
@@ -83,7 +83,7 @@ internal static class CrossChecks
         if (peer.HasFiles && !NodeSettings.IsTls(options.Node.ListenPeerUrl))
         {
             notices.Add(
-                $"--peer-cert-file and --peer-key-file have no effect: {NodeOptions.ListenPeerUrls.Flag} is not https"
+                $"--peer-cert-file and --peer-key-file have no effect: {OptionKeys.ListenPeerUrls.Flag} is not https"
             );
         }
     }

@@ -7,7 +7,7 @@ namespace PaxosStore.Server.Options;
 /// <param name="UsedBy">The users of the address, as named in the log message.</param>
 /// <param name="Urls">The replacement.</param>
 /// <param name="Option">The option that sets the address explicitly.</param>
-internal readonly record struct DetectedAddress(string UsedBy, string Urls, ConfigOption Option);
+internal readonly record struct DetectedAddress(string UsedBy, string Urls, OptionKey<Uri[]> Option);
 
 /// <summary>Derives the values of omitted options from the other options.</summary>
 internal static class DerivedOptions
@@ -20,7 +20,7 @@ internal static class DerivedOptions
         var detected = new List<DetectedAddress>();
         var peer = PeerAddresses.Complete(values, notices, detected);
         var peerIsDetected = detected.Count > 0;
-        if (values.Has(NodeOptions.DataDir) && PaxosNode.HasMember(values.Get(NodeOptions.DataDir)))
+        if (values.Has(OptionKeys.DataDir) && PaxosNode.HasMember(values.Get(OptionKeys.DataDir)))
         {
             // An existing member keeps its stored address, so the detected one needs no warning.
             detected.Clear();
@@ -68,10 +68,10 @@ internal static class DerivedOptions
     {
         // A heartbeat interval that is valid with etcd's default election timeout may be too long for the shorter
         // default here, so extend the timeout.
-        var minTimeout = values.Get(NodeOptions.HeartbeatInterval) * 5;
-        if (!values.Has(NodeOptions.ElectionTimeout) && minTimeout > values.Get(NodeOptions.ElectionTimeout))
+        var minTimeout = values.Get(OptionKeys.HeartbeatInterval) * 5;
+        if (!values.Has(OptionKeys.ElectionTimeout) && minTimeout > values.Get(OptionKeys.ElectionTimeout))
         {
-            values.Set(NodeOptions.ElectionTimeout, minTimeout);
+            values.Set(OptionKeys.ElectionTimeout, minTimeout);
         }
     }
 
@@ -85,31 +85,31 @@ internal static class DerivedOptions
     )
     {
         var listenUrls = values
-            .Get(NodeOptions.ListenClientUrls)
+            .Get(OptionKeys.ListenClientUrls)
             .Aggregate(Array.Empty<Uri>(), (kept, url) =>
                 kept.Any(other => Covers(other, url)) ? kept : [.. kept.Where(other => !Covers(url, other)), url]
             );
-        var given = values.Has(NodeOptions.AdvertiseClientUrls);
-        var configured = given ? values.Get(NodeOptions.AdvertiseClientUrls) : listenUrls;
+        var given = values.Has(OptionKeys.AdvertiseClientUrls);
+        var configured = given ? values.Get(OptionKeys.AdvertiseClientUrls) : listenUrls;
         var advertised = configured.Select(url => Reachable(url, listenUrls, peer)).Distinct().ToArray();
         if (!given && advertised.Any(url => !url.IsLoopback))
         {
             advertised = [.. advertised.Where(url => !url.IsLoopback)];
         }
 
-        values.Set(NodeOptions.ListenClientUrls, listenUrls);
-        values.Set(NodeOptions.AdvertiseClientUrls, advertised);
+        values.Set(OptionKeys.ListenClientUrls, listenUrls);
+        values.Set(OptionKeys.AdvertiseClientUrls, advertised);
 
         var text = string.Join(',', advertised.Select(NodeSettings.FormatUrl));
         if (configured.Any(OptionValue.IsWildcard))
         {
-            detected.Insert(0, new DetectedAddress("clients", text, NodeOptions.AdvertiseClientUrls));
+            detected.Insert(0, new DetectedAddress("clients", text, OptionKeys.AdvertiseClientUrls));
         }
         else if (peer is { IsLoopback: false } && advertised.All(url => url.IsLoopback))
         {
             notices.Add(
                 $"clients will use {text}, which is reachable only from this machine; for remote clients, set "
-                    + $"{NodeOptions.AdvertiseClientUrls.Flag}"
+                    + $"{OptionKeys.AdvertiseClientUrls.Flag}"
             );
         }
     }

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
-using PaxosStore.Node;
 using YamlDotNet.Core;
 using YamlDotNet.RepresentationModel;
 
@@ -32,8 +31,8 @@ internal static partial class EtcdConfigFile
     // These options are in milliseconds, both in the file and on the command line.
     private static readonly string[] Milliseconds =
     [
-        NodeOptions.HeartbeatInterval.Name,
-        NodeOptions.ElectionTimeout.Name,
+        OptionKeys.HeartbeatInterval.Name,
+        OptionKeys.ElectionTimeout.Name,
     ];
 
     /// <summary>Detects etcd's format from the file extension or the syntax of the first key.</summary>
@@ -48,7 +47,7 @@ internal static partial class EtcdConfigFile
         var first = lines.FirstOrDefault(line => line.Length > 0 && line[0] != '#' && line is not ("---" or "{"));
         return first is not null
             && KeyPattern().Match(first) is { Success: true } match
-            && match.Groups[1].Value is not (NodeDefaults.Root or "akka");
+            && match.Groups[1].Value is not (OptionFile.Root or "akka");
     }
 
     /// <summary>Returns the validated options in the file. As in etcd, an unknown key is no error.</summary>
@@ -152,7 +151,7 @@ internal static partial class EtcdConfigFile
     )
     {
         var location = $"{path}, line {node.Start.Line}";
-        if (OptionTable.Find(key) is not { } option || option == OptionTable.ConfigFile)
+        if (OptionTable.Find(key) is not { } option || option.Name == OptionKeys.ConfigFile.Name)
         {
             notices.Add($"{location}: ignored the unknown key {displayKey}{OptionTable.Suggestion(key)}");
             return;
@@ -163,7 +162,7 @@ internal static partial class EtcdConfigFile
         {
             values.Read(
                 option,
-                option.IsSwitch ? FromYamlBoolean(text) : WithDurationUnit(option, text),
+                option.Type.IsSwitch ? FromYamlBoolean(text) : WithDurationUnit(option, text),
                 $"{location}: {displayKey}"
             );
         }
@@ -194,7 +193,7 @@ internal static partial class EtcdConfigFile
         };
 
     private static string WithDurationUnit(ConfigOption option, string text) =>
-        option is ConfigOption<TimeSpan>
+        option.Type.IsDuration
         && !Milliseconds.Contains(option.Name)
         && long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var nanoseconds)
             ? string.Create(CultureInfo.InvariantCulture, $"{nanoseconds / NanosecondsPerMillisecond:0.######}ms")

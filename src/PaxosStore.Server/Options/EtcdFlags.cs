@@ -1,6 +1,3 @@
-using PaxosStore.Formats;
-using PaxosStore.Node;
-
 namespace PaxosStore.Server.Options;
 
 /// <summary>An etcd flag that has no effect in PaxosStore.</summary>
@@ -10,13 +7,13 @@ namespace PaxosStore.Server.Options;
 /// Values that cause no warning: etcd's defaults and values that match the node's behavior.
 /// </param>
 internal sealed record EtcdFlag(string Name, string Reason, IReadOnlyList<string> SilentValues)
-    : ConfigOption("", Name, "", Reason, "some text", text => text)
+    : ConfigOption(Name, Reason, new OptionType("", "some text", text => text))
 {
     /// <summary>The error message for a flag that is unsafe to ignore. Empty for other flags.</summary>
     public string ErrorMessage { get; init; } = "";
 
     /// <summary>An option that replaces the flag. If it is given, the node may ignore the flag.</summary>
-    public ConfigOption? Replacement { get; init; }
+    public string? Replacement { get; init; }
 
     /// <summary>Returns whether a value, or each item of a list, matches the node's behavior.</summary>
     public bool IsSilent(string value) => SilentValues.Contains(value) || value.Split(',').All(SilentValues.Contains);
@@ -72,7 +69,6 @@ internal static class EtcdFlags
         Value("wait-cluster-ready-timeout", "clients are served as soon as the member is ready", "5s"),
         Value("downgrade-check-time", "feature levels govern upgrades", "5s"),
         Switch("next-cluster-version-compatible", "feature levels govern upgrades"),
-        Value("eager-slots", "writes are batched as soon as one slot is in flight", "1"),
         Value(
             "feature-gates",
             "PaxosStore has no feature gates",
@@ -180,21 +176,21 @@ internal static class EtcdFlags
     private static EtcdFlag Switch(string name, string reason, params string[] silentValues) =>
         new(name, reason, silentValues.Length == 0 ? ["false"] : silentValues)
         {
-            IsSwitch = true,
-            Expected = "true or false",
-            Read = text =>
-                GoSyntax.ParseBool(text) switch
-                {
-                    true => "true",
-                    false => "false",
-                    null => null,
-                },
+            Type = new OptionType("", "true or false", ReadSwitch) { IsSwitch = true },
+        };
+
+    private static string? ReadSwitch(string text) =>
+        GoSyntax.ParseBool(text) switch
+        {
+            true => "true",
+            false => "false",
+            null => null,
         };
 
     private static EtcdFlag Discovery(string name) =>
         Value(name, NoDiscovery) with
         {
             ErrorMessage = "there is no discovery service; list the members with --initial-cluster",
-            Replacement = NodeOptions.InitialCluster,
+            Replacement = OptionKeys.InitialCluster.Name,
         };
 }

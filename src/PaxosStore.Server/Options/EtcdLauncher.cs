@@ -11,12 +11,12 @@ internal static class EtcdLauncher
     /// <summary>Sets etcd's defaults, where they differ, for options that are not given.</summary>
     internal static void Complete(OptionValues values)
     {
-        Default(values, NodeOptions.DataDir, values.Get(NodeOptions.Name) + ".etcd");
-        Default(values, NodeOptions.ClusterToken, "etcd-cluster");
-        Default(values, NodeOptions.ElectionTimeout, TimeSpan.FromSeconds(1));
+        Default(values, OptionKeys.DataDir, values.Get(OptionKeys.Name) + ".etcd");
+        Default(values, OptionKeys.ClusterToken, "etcd-cluster");
+        Default(values, OptionKeys.ElectionTimeout, TimeSpan.FromSeconds(1));
     }
 
-    private static void Default<T>(OptionValues values, ConfigOption<T> option, T value)
+    private static void Default<T>(OptionValues values, OptionKey<T> option, T value)
         where T : notnull
     {
         if (!values.Has(option))

@@ -2,11 +2,11 @@ using System.Text;
 
 namespace PaxosStore.Server.Options;
 
-/// <summary>Creates the help and the reference page from the option table.</summary>
+/// <summary>Creates the help, the reference page and the sample file from <c>reference.conf</c>.</summary>
 internal static class HelpText
 {
     private const int Width = 100;
-    private const int Indent = 6;
+    private const string Indent = "      ";
 
     /// <summary>The output of <c>--help</c>.</summary>
     internal static string Render()
@@ -104,6 +104,41 @@ internal static class HelpText
         return text.ToString().TrimEnd('\n') + "\n";
     }
 
+    /// <summary>The text of <c>config/paxosstore.conf</c>.</summary>
+    internal static string RenderSample()
+    {
+        var text = new StringBuilder(
+            """
+            # Every option of a PaxosStore member with its default, generated from reference.conf. Copy this file,
+            # uncomment the keys to change, and run:
+            #
+            #   paxosstore --config-file my.conf
+            #
+            # Environment variables (PAXOSSTORE_NAME=n1) and flags (--name n1) override the file.
+            # See docs/reference/configuration.md.
+            # The format is HOCON. Put addresses in quotation marks. Write durations as 100ms, 2s or 1m.
+
+            # Settings of the actor system, rarely needed; see the Akka.NET documentation.
+            #akka { }
+
+            paxosstore {
+            """
+        );
+        var options = OptionTable.All.Where(option => option.Name != OptionKeys.ConfigFile.Name);
+        foreach (var group in options.GroupBy(option => option.Group))
+        {
+            text.Append("\n  # == ").Append(group.Key).Append(" ==\n");
+            foreach (var option in group)
+            {
+                var derived = option.Default.Length == 0 ? $" Default: {option.DerivedDefault}." : "";
+                AppendWrapped(text.Append('\n'), "  # ", option.Help + derived);
+                text.Append("  #").Append(option.Name).Append(" = \"").Append(option.Default).Append("\"\n");
+            }
+        }
+
+        return text.Append("}\n").ToString();
+    }
+
     private static string FormatCell(ConfigOption option) =>
         option.Default is { Length: > 0 } value ? $"`{value}`" : Escape(option.DerivedDefault);
 
@@ -111,14 +146,14 @@ internal static class HelpText
 
     private static void AppendOption(StringBuilder text, ConfigOption option)
     {
-        text.Append("  ").Append(option.Flag).Append(' ').Append(option.Placeholder);
+        text.Append("  ").Append(option.Flag).Append(' ').Append(option.Type.Placeholder);
         text.Append("   (default: ")
             .Append(option.Default.Length > 0 ? option.Default : option.DerivedDefault)
             .Append(")\n");
-        AppendWrapped(text, option.Help);
+        AppendWrapped(text, Indent, option.Help);
     }
 
-    private static void AppendWrapped(StringBuilder text, string sentence)
+    private static void AppendWrapped(StringBuilder text, string prefix, string sentence)
     {
         var column = 0;
         foreach (var word in sentence.Split(' '))
@@ -129,8 +164,8 @@ internal static class HelpText
                 column = 0;
             }
 
-            text.Append(column == 0 ? new string(' ', Indent) : " ").Append(word);
-            column += (column == 0 ? Indent : 1) + word.Length;
+            text.Append(column == 0 ? prefix : " ").Append(word);
+            column += (column == 0 ? prefix.Length : 1) + word.Length;
         }
 
         text.Append('\n');

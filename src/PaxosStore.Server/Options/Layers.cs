@@ -8,21 +8,21 @@ namespace PaxosStore.Server.Options;
 /// <param name="File">The HOCON file, which may hold settings of the actor system too.</param>
 internal sealed record Layers(OptionValues Values, Config File)
 {
-    /// <exception cref="Node.NodeStartupException">The file can't be read or contains a mistake.</exception>
+    /// <exception cref="NodeStartupException">The file can't be read or contains a mistake.</exception>
     internal static Layers Read(OptionValues commandLine, OptionValues environment, List<string> notices)
     {
         var given = new OptionValues(environment, commandLine);
         var file = Config.Empty;
-        if (given.Remove(OptionTable.ConfigFile.Name, out var named))
+        if (given.Remove(OptionKeys.ConfigFile.Name, out var named))
         {
             var path = (string)named.Value;
-            var text = ConfigFiles.ReadText(path, named.Source);
+            var text = OptionValue.ReadFile(path, named.Source);
             if (EtcdConfigFile.IsEtcdFormat(path, text))
             {
                 // As in etcd, such a file overrides all flags and variables.
                 var ignored = commandLine
                     .Concat(environment)
-                    .Where(pair => pair.Key != OptionTable.ConfigFile.Name)
+                    .Where(pair => pair.Key != OptionKeys.ConfigFile.Name)
                     .Select(pair => pair.Value.Source)
                     .Distinct()
                     .Order(StringComparer.Ordinal)

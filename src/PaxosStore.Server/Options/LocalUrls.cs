@@ -13,46 +13,46 @@ internal static class LocalUrls
         CompletePeers(values, notices);
         Uri[] sockets =
         [
-            .. Resolve(values, NodeOptions.ListenClientUrls),
-            .. Resolve(values, OptionTable.ListenHttpUrls),
+            .. Resolve(values, OptionKeys.ListenClientUrls),
+            .. Resolve(values, OptionKeys.ListenHttpUrls),
         ];
-        foreach (var url in Resolve(values, OptionTable.ListenMetricsUrls))
+        foreach (var url in Resolve(values, OptionKeys.ListenMetricsUrls))
         {
             notices.Add($"{url.OriginalString} is not served; read /metrics from a client URL or a TCP port");
         }
 
-        if (Resolve(values, OptionTable.ConsulListenUrls).Length > 0)
+        if (Resolve(values, OptionKeys.ConsulListenUrls).Length > 0)
         {
-            throw new NodeStartupException($"{OptionTable.ConsulListenUrls.Flag} needs http or https URLs");
+            throw new NodeStartupException($"{OptionKeys.ConsulListenUrls.Flag} needs http or https URLs");
         }
 
-        if (!values.Get(OptionTable.TakeOverUrls).All(OptionValue.HasFixedPort))
+        if (!values.Get(OptionKeys.TakeOverUrls).All(OptionValue.HasFixedPort))
         {
             throw new NodeStartupException(
-                $"{OptionTable.TakeOverUrls.Flag} needs http or https URLs with etcd's ports"
+                $"{OptionKeys.TakeOverUrls.Flag} needs http or https URLs with etcd's ports"
             );
         }
 
-        if (values.Get(NodeOptions.AdvertiseClientUrls).Any(url => !OptionValue.IsUnix(url) && url.Port == 0))
+        if (values.Get(OptionKeys.AdvertiseClientUrls).Any(url => !OptionValue.IsUnix(url) && url.Port == 0))
         {
-            values.Remove(NodeOptions.AdvertiseClientUrls.Name);
+            values.Remove(OptionKeys.AdvertiseClientUrls.Name);
         }
 
-        if (values.Get(NodeOptions.ListenClientUrls).Length > 0)
+        if (values.Get(OptionKeys.ListenClientUrls).Length > 0)
         {
             return sockets;
         }
 
-        if (values.Get(OptionTable.Consul) || values.Get(ZooKeeperFlags.On))
+        if (values.Get<bool>("consul") || values.Get<bool>("zookeeper"))
         {
             throw new NodeStartupException(
-                $"the Consul and ZooKeeper APIs need an http or https URL in {NodeOptions.ListenClientUrls.Flag}"
+                $"the Consul and ZooKeeper APIs need an http or https URL in {OptionKeys.ListenClientUrls.Flag}"
             );
         }
 
-        if (!values.Has(NodeOptions.AdvertiseClientUrls))
+        if (!values.Has(OptionKeys.AdvertiseClientUrls))
         {
-            values.Set(NodeOptions.AdvertiseClientUrls, sockets);
+            values.Set(OptionKeys.AdvertiseClientUrls, sockets);
         }
 
         return sockets;
@@ -61,20 +61,20 @@ internal static class LocalUrls
     /// <summary>A single member has no peers, so any free port can stand in for its peer URL.</summary>
     private static void CompletePeers(OptionValues values, List<string> notices)
     {
-        var members = values.Get(NodeOptions.InitialCluster);
+        var members = values.Get(OptionKeys.InitialCluster);
         var advertised = values
-            .Get(NodeOptions.AdvertisePeerUrls)
+            .Get(OptionKeys.AdvertisePeerUrls)
             .Concat(members.Select(member => member.Url))
             .ToArray();
         var local = advertised
-            .Concat(values.Get(NodeOptions.ListenPeerUrls))
+            .Concat(values.Get(OptionKeys.ListenPeerUrls))
             .FirstOrDefault(url => !OptionValue.HasFixedPort(url));
         if (local is null)
         {
             return;
         }
 
-        if (members.Any(member => member.Name != values.Get(NodeOptions.Name)))
+        if (members.Any(member => member.Name != values.Get(OptionKeys.Name)))
         {
             throw new NodeStartupException(
                 $"other members can't reach the peer URL {local.OriginalString}; use a TCP port other than 0"
@@ -83,25 +83,25 @@ internal static class LocalUrls
 
         if (!advertised.All(OptionValue.HasFixedPort))
         {
-            values.Remove(NodeOptions.AdvertisePeerUrls.Name);
-            values.Remove(NodeOptions.InitialCluster.Name);
+            values.Remove(OptionKeys.AdvertisePeerUrls.Name);
+            values.Remove(OptionKeys.InitialCluster.Name);
         }
 
-        if (Resolve(values, NodeOptions.ListenPeerUrls) is not [var socket, ..])
+        if (Resolve(values, OptionKeys.ListenPeerUrls) is not [var socket, ..])
         {
             return;
         }
 
         notices.Add($"members use TCP only: this member listens on a port instead of {socket.OriginalString}");
-        if (values.Get(NodeOptions.ListenPeerUrls).Length == 0)
+        if (values.Get(OptionKeys.ListenPeerUrls).Length == 0)
         {
             var loopback = new Uri(NodeSettings.IsTls(socket) ? "https://127.0.0.1:0" : "http://127.0.0.1:0");
-            values.Set(NodeOptions.ListenPeerUrls, [Ports.WithFreePort(NodeOptions.ListenPeerUrls.Flag, loopback)]);
+            values.Set(OptionKeys.ListenPeerUrls, [Ports.WithFreePort(OptionKeys.ListenPeerUrls.Flag, loopback)]);
         }
     }
 
     /// <summary>Replaces port 0 in an option. Removes its Unix sockets and returns them.</summary>
-    private static Uri[] Resolve(OptionValues values, ConfigOption<Uri[]> option)
+    private static Uri[] Resolve(OptionValues values, OptionKey<Uri[]> option)
     {
         var urls = values.Get(option);
         if (!urls.All(OptionValue.HasFixedPort))

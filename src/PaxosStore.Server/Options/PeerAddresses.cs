@@ -15,13 +15,13 @@ internal static class PeerAddresses
     /// <exception cref="NodeStartupException">The node can't derive an address; the operator must give it.</exception>
     internal static Uri Complete(OptionValues values, List<string> notices, List<DetectedAddress> detected)
     {
-        var name = values.Get(NodeOptions.Name);
-        var members = values.Get(NodeOptions.InitialCluster);
+        var name = values.Get(OptionKeys.Name);
+        var members = values.Get(OptionKeys.InitialCluster);
         var entries = members.Where(member => member.Name == name).Select(member => member.Url).ToArray();
-        var advertised = values.Has(NodeOptions.AdvertisePeerUrls) ? values.Get(NodeOptions.AdvertisePeerUrls) : [];
+        var advertised = values.Has(OptionKeys.AdvertisePeerUrls) ? values.Get(OptionKeys.AdvertisePeerUrls) : [];
         var explicitUrl = GetExplicitUrl(entries, advertised);
-        var listen = values.Has(NodeOptions.ListenPeerUrls)
-            ? Listen(values.Get(NodeOptions.ListenPeerUrls), explicitUrl, notices)
+        var listen = values.Has(OptionKeys.ListenPeerUrls)
+            ? Listen(values.Get(OptionKeys.ListenPeerUrls), explicitUrl, notices)
             : null;
 
         var address = explicitUrl;
@@ -29,23 +29,23 @@ internal static class PeerAddresses
         {
             var configured = entries.Concat(advertised).FirstOrDefault()
                 ?? listen
-                ?? values.Get(NodeOptions.ListenPeerUrls)[0];
+                ?? values.Get(OptionKeys.ListenPeerUrls)[0];
             address = DerivedOptions.Reachable(configured, listen is null ? [] : [listen]);
             if (OptionValue.IsWildcard(configured))
             {
                 detected.Add(
-                    new DetectedAddress("members", NodeSettings.FormatUrl(address), NodeOptions.AdvertisePeerUrls)
+                    new DetectedAddress("members", NodeSettings.FormatUrl(address), OptionKeys.AdvertisePeerUrls)
                 );
             }
         }
 
         if (members.Length > 0)
         {
-            values.Set(NodeOptions.InitialCluster, Cluster(members, name, address, notices));
+            values.Set(OptionKeys.InitialCluster, Cluster(members, name, address, notices));
         }
 
-        values.Set(NodeOptions.AdvertisePeerUrls, [address]);
-        values.Set(NodeOptions.ListenPeerUrls, [listen ?? ListenAt(address)]);
+        values.Set(OptionKeys.AdvertisePeerUrls, [address]);
+        values.Set(OptionKeys.ListenPeerUrls, [listen ?? ListenAt(address)]);
         return address;
     }
 
@@ -89,7 +89,7 @@ internal static class PeerAddresses
         {
             notices.Add(
                 $"this member listens for peers on {NodeSettings.FormatUrl(chosen)} only: members have one address "
-                    + $"each; list only that address in {NodeOptions.ListenPeerUrls.Flag}"
+                    + $"each; list only that address in {OptionKeys.ListenPeerUrls.Flag}"
             );
         }
 
@@ -105,7 +105,7 @@ internal static class PeerAddresses
 
         throw new NodeStartupException(
             $"the advertised peer URL {NodeSettings.FormatUrl(address)} has a host name: specify the IP address to "
-                + $"listen on, for example {NodeOptions.ListenPeerUrls.Flag} "
+                + $"listen on, for example {OptionKeys.ListenPeerUrls.Flag} "
                 + $"{address.Scheme}://0.0.0.0:{address.Port}"
         );
     }
@@ -125,7 +125,7 @@ internal static class PeerAddresses
                     urls.Key == name
                         ? address
                         : throw new NodeStartupException(
-                            $"{NodeOptions.InitialCluster.Flag}: "
+                            $"{OptionKeys.InitialCluster.Flag}: "
                                 + $"'{urls.Key}={NodeSettings.FormatUrl(urls.First())}' is a wildcard address; "
                                 + $"specify a reachable address for {urls.Key}"
                         )
@@ -135,7 +135,7 @@ internal static class PeerAddresses
             {
                 notices.Add(
                     $"{urls.Key} is reached at {NodeSettings.FormatUrl(url)} only: members have one address each; "
-                        + $"list only that address in {NodeOptions.InitialCluster.Flag}, the same on every member"
+                        + $"list only that address in {OptionKeys.InitialCluster.Flag}, the same on every member"
                 );
             }
         }
@@ -147,7 +147,7 @@ internal static class PeerAddresses
         {
             notices.Add(
                 $"members on other machines can't reach {local.Name} at {NodeSettings.FormatUrl(local.Url)}: "
-                    + $"specify a non-loopback address in {NodeOptions.InitialCluster.Flag}, the same on every member"
+                    + $"specify a non-loopback address in {OptionKeys.InitialCluster.Flag}, the same on every member"
             );
         }
 

@@ -26,8 +26,7 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
         services.AddLogging();
         services.AddSingleton<IKvStore>(_store);
         services.AddSingleton<IStoreAdmin>(_store);
-        services.Configure<CommonOptions>(options => options.BcryptCost = 4);
-        services.AddCommon();
+        services.AddCommon(new CommonOptions { BcryptCost = 4 });
         _services = services.BuildServiceProvider();
         KvCommand[] setup =
         [

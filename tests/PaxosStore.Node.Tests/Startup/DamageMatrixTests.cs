@@ -68,7 +68,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
             (Flag: "name", Outcome: Serves),
             (Flag: "peer URL", Outcome: size == 1 ? Serves : "--members-moved"),
             (Flag: "name and peer URL", Outcome: "belongs to member"),
-            (Flag: "storage", Outcome: "--storage files"),
+            (Flag: "storage", Outcome: "without --storage-connection"),
             (Flag: "feature level", Outcome: Upgrade),
         }
         where Profile.IsFull || testCase.Outcome != Serves || (size, testCase.Flag) == (1, "initial cluster")

@@ -194,8 +194,8 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Theory]
-    [InlineData(false, "--storage files")]
-    [InlineData(true, "--storage sql")]
+    [InlineData(false, "without --storage-connection")]
+    [InlineData(true, "with --storage-connection")]
     public async Task Changing_the_storage_type_is_rejected(bool beginsWithSql, string step)
     {
         await StartAsync(settings => settings with { Sql = beginsWithSql ? Database : null });

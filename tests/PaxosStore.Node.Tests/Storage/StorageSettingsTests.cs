@@ -4,28 +4,26 @@ namespace PaxosStore.Node.Tests.Storage;
 public sealed class StorageSettingsTests
 {
     [Fact]
-    public void Storage_defaults_to_files_and_sql_requires_a_connection_string()
+    public void Storage_defaults_to_files_and_a_connection_string_selects_a_database()
     {
         Assert.Null(TestNode.Settings("").Sql);
         Assert.Equal(
             new SqlStorage("PostgreSQL.15", "Host=db;Username=x"),
-            TestNode.Settings("storage = sql\nstorage-connection = \"Host=db;Username=x\"").Sql
+            TestNode.Settings("storage-connection = \"Host=db;Username=x\"").Sql
         );
         Assert.Equal(
             "SQLite.MS",
-            TestNode.Settings("storage = sql\nstorage-provider = SQLite.MS\nstorage-connection = x").Sql?.Provider
+            TestNode.Settings("storage-provider = SQLite.MS\nstorage-connection = x").Sql?.Provider
         );
     }
 
     [Theory]
-    [InlineData("storage = sql", "storage-connection")]
-    [InlineData("storage-connection = \"Host=db\"", "set storage to sql")]
-    [InlineData("storage = mysql", "expected files or sql")]
+    [InlineData("storage-provider = SQLite.MS", "set --storage-connection")]
     [InlineData(
-        "storage = sql\nstorage-connection = x\nstorage-provider = SqlServer.2019",
+        "storage-connection = x\nstorage-provider = SqlServer.2019",
         "expected PostgreSQL.15 or SQLite.MS"
     )]
-    [InlineData("storage = sql\nstorage-connection = x\nstorage-provider = \"\"", "PostgreSQL.15 or SQLite.MS")]
+    [InlineData("storage-connection = x\nstorage-provider = \"\"", "PostgreSQL.15 or SQLite.MS")]
     public void Conflicting_options_give_a_descriptive_error(string lines, string step) =>
         Assert.Contains(
             step,

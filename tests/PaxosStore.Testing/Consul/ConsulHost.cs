@@ -1,12 +1,12 @@
 using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Testing;
+using PaxosStore.Api;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Consul;
-using PaxosStore.Kv;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Testing;
 
@@ -21,27 +21,18 @@ public sealed class ConsulHost : IAsyncDisposable
 
     private ConsulHost(Func<ConsulOptions, ConsulOptions>? configure, bool runsChecks)
     {
-        var options = new ConsulOptions("n1", "127.0.0.1") { DnsEndPoints = [DnsEndPoint] };
+        var values = new OptionValues();
+        values.Read("name", "n1");
+        values.Read("consul-listen-urls", $"{Address}");
+        values.Read("consul-dns-port", $"{DnsEndPoint.Port}");
+        var apis = new ApiOptions(values);
+        var options = apis.Consul! with { RunsChecks = runsChecks };
         options = configure?.Invoke(options) ?? options;
         Store.Members = [new(InMemoryKvStore.Self, "n1", [$"http://{options.Address}:2380"], [], IsNonVoting: false)];
 
-        var builder = WebApplication.CreateSlimBuilder();
-        builder
-            .Logging.ClearProviders()
-            .AddProvider(_log)
-            .SetMinimumLevel(LogLevel.None)
-            .AddFilter("PaxosStore", LogLevel.Warning);
-        builder.Services.AddSingleton<IKvStore>(Store).AddSingleton<IStoreAdmin>(Store).AddConsulApi(options);
-        if (runsChecks)
-        {
-            builder.Services.AddConsulChecks();
-        }
-
-        builder.WebHost.ConfigureKestrel(kestrel =>
-        {
-            kestrel.SetServerLimits();
-            kestrel.Listen(IPAddress.Loopback, Address.Port, SharedPort.UseHttp1);
-        });
+        var builder = TestApis.CreateBuilder(apis with { Consul = options }, Store, _log);
+        builder.Logging.SetMinimumLevel(LogLevel.None).AddFilter("PaxosStore", LogLevel.Warning);
+        builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, Address.Port, SharedPort.UseHttp1));
         _app = builder.Build();
         _app.Use(
             (http, next) =>
@@ -51,7 +42,7 @@ public sealed class ConsulHost : IAsyncDisposable
                 return next(http);
             }
         );
-        _app.MapConsulApi([Address.Port]);
+        _app.MapApis();
     }
 
     /// <summary>The services of the API.</summary>

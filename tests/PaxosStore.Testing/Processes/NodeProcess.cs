@@ -173,7 +173,6 @@ internal sealed class NodeProcess : IDisposable
 
     private string[] SqlFlags() =>
         [
-            "--storage=sql",
             "--storage-provider=SQLite.MS",
             $"--storage-connection=Data Source={Path.Combine(DataDirectory, "journal.sqlite")}",
         ];

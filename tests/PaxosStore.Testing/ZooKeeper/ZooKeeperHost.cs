@@ -1,13 +1,11 @@
 using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
-using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Testing;
+using PaxosStore.Api;
 using PaxosStore.Api.Common;
-using PaxosStore.Api.Etcd;
 using PaxosStore.Api.ZooKeeper;
-using PaxosStore.Kv;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Testing;
 
@@ -21,21 +19,18 @@ public sealed class ZooKeeperHost : IAsyncDisposable
 
     private ZooKeeperHost(InMemoryKvStore store, Action<ZooKeeperOptions>? configure)
     {
-        var builder = WebApplication.CreateSlimBuilder();
-        builder.Logging.ClearProviders().AddProvider(Log).SetMinimumLevel(LogLevel.Warning);
-        builder.Services.AddSingleton<IKvStore>(store);
-        builder.Services.AddSingleton<IStoreAdmin>(store);
-        builder.Services.AddEtcdApi();
-        builder.Services.AddZooKeeperApi(configure);
+        var values = new OptionValues();
+        values.Read("zookeeper", "true");
+        var options = new ApiOptions(values);
+        configure?.Invoke(options.ZooKeeper!);
+        var builder = TestApis.CreateBuilder(options, store, Log);
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
-            kestrel.SetServerLimits();
             kestrel.Listen(IPAddress.Loopback, Port, listen => listen.UseZooKeeper());
             kestrel.ListenShared(IPAddress.Loopback, Http.Port);
         });
         _app = builder.Build();
-        _app.MapEtcdApi();
-        _app.MapZooKeeperCommands();
+        _app.MapApis();
     }
 
     /// <summary>Gets the port of ZooKeeper's protocol.</summary>

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
-using PaxosStore.Formats;
 using PaxosStore.Testing.Blackbox;
 
 namespace PaxosStore.Tools.Campaign;

@@ -1,4 +1,3 @@
-using PaxosStore.Formats;
 using Paxosstorepb;
 using static PaxosStore.Api.Common.Diagnosis;
 using Role = Paxosstorepb.MemberCondition.Types.Role;

@@ -1,4 +1,3 @@
-using PaxosStore.Formats;
 using PaxosStore.Kv.Auth;
 using Paxosstorepb;
 using static PaxosStore.Api.Common.Diagnosis;

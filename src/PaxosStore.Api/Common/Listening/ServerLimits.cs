@@ -1,11 +1,10 @@
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
-using PaxosStore.Formats;
 
 namespace PaxosStore.Api.Common;
 
 /// <summary>Configures Kestrel's limits, which apply to all ports and all APIs.</summary>
-public static class ServerLimits
+internal static class ServerLimits
 {
     /// <summary>The longest request line. Consul's keys and filters are part of it.</summary>
     internal const int MaxRequestLineBytes = 64 << 10;
@@ -13,7 +12,6 @@ public static class ServerLimits
     /// <summary>Allows responses to last for days. Slow readers cause backpressure and are not disconnected.</summary>
     public static void SetServerLimits(this KestrelServerOptions kestrel)
     {
-        ArgumentNullException.ThrowIfNull(kestrel);
         kestrel.AddServerHeader = false;
 
         // An idle connection would keep the headers of its last requests, which no request is charged for.

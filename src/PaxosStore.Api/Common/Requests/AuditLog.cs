@@ -4,7 +4,6 @@ using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Threading.Channels;
-using PaxosStore.Formats;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.History;

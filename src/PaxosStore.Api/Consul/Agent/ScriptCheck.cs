@@ -4,7 +4,6 @@ using System.Runtime.InteropServices;
 using System.Text;
 using PaxosStore.Api.Consul.Checks;
 using PaxosStore.Api.Consul.Model;
-using PaxosStore.Formats;
 using PaxosStore.Kv.Catalog;
 
 namespace PaxosStore.Api.Consul.Agent;

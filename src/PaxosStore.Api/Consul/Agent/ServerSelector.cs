@@ -2,7 +2,6 @@ using System.Net;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Consul.AgentSupport;
-using PaxosStore.Formats;
 
 namespace PaxosStore.Api.Consul.Agent;
 

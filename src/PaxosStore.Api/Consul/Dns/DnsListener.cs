@@ -2,7 +2,6 @@ using System.Net;
 using ARSoft.Tools.Net.Dns;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
-using PaxosStore.Formats;
 
 namespace PaxosStore.Api.Consul.Dns;
 

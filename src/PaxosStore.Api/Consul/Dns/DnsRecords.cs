@@ -4,7 +4,6 @@ using System.Text;
 using ARSoft.Tools.Net;
 using ARSoft.Tools.Net.Dns;
 using PaxosStore.Api.Consul.Model;
-using PaxosStore.Formats;
 
 namespace PaxosStore.Api.Consul.Dns;
 

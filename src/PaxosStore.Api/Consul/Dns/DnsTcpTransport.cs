@@ -2,7 +2,6 @@ using System.Buffers.Binary;
 using System.Net;
 using System.Net.Sockets;
 using ARSoft.Tools.Net.Dns;
-using PaxosStore.Formats;
 
 namespace PaxosStore.Api.Consul.Dns;
 

@@ -3,7 +3,6 @@ using ARSoft.Tools.Net.Dns;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.Queries;
 using PaxosStore.Api.Consul.State;
-using PaxosStore.Formats;
 using PaxosStore.Kv.Catalog;
 
 namespace PaxosStore.Api.Consul.Dns;

@@ -3,7 +3,6 @@ using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
-using PaxosStore.Formats;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Catalog;

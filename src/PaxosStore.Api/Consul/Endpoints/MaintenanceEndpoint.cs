@@ -1,6 +1,5 @@
 using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.State;
-using PaxosStore.Formats;
 using PaxosStore.Kv.Catalog;
 
 namespace PaxosStore.Api.Consul.Endpoints;

@@ -2,7 +2,6 @@ using System.Collections;
 using System.Globalization;
 using System.Text.Json.Serialization.Metadata;
 using PaxosStore.Api.Consul.Json;
-using PaxosStore.Formats;
 
 namespace PaxosStore.Api.Consul.Filtering;
 

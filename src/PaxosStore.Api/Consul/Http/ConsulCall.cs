@@ -9,7 +9,6 @@ using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Filtering;
 using PaxosStore.Api.Consul.Json;
 using PaxosStore.Api.Consul.Model;
-using PaxosStore.Formats;
 using PaxosStore.Kv.Auth;
 
 namespace PaxosStore.Api.Consul.Http;

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Text.Json;
 using System.Text.Json.Serialization;
-using PaxosStore.Formats;
 
 namespace PaxosStore.Api.Consul.Json;
 

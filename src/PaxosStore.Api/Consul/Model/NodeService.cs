@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Net.Sockets;
 using System.Text.Json;
 using PaxosStore.Api.Consul.Json;
-using PaxosStore.Formats;
 using PaxosStore.Kv.Catalog;
 
 namespace PaxosStore.Api.Consul.Model;

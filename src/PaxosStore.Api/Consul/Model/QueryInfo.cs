@@ -1,6 +1,5 @@
 using System.Text.Json;
 using PaxosStore.Api.Consul.Json;
-using PaxosStore.Formats;
 using PaxosStore.Kv.Catalog;
 using PaxosStore.Kv.Primitives;
 

@@ -1,6 +1,5 @@
 using System.Text.Json.Serialization;
 using PaxosStore.Api.Consul.Json;
-using PaxosStore.Formats;
 using PaxosStore.Kv.Catalog;
 
 namespace PaxosStore.Api.Consul.Model;

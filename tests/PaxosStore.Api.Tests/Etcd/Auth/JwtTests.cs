@@ -305,7 +305,7 @@ public sealed class JwtTests : IDisposable
             .Replace("other.", Path.Combine(_folder, "other."), StringComparison.Ordinal);
         Assert.Contains(
             expected,
-            Assert.Throws<FormatException>(() => EtcdApiOptions.CheckAuthToken(option)).Message,
+            Assert.Throws<FormatException>(() => CommonOptions.CheckAuthToken(option)).Message,
             StringComparison.Ordinal
         );
     }

@@ -1,4 +1,4 @@
-namespace PaxosStore.Formats;
+namespace PaxosStore.Platform;
 
 /// <summary>The home directory, in which the runtime looks for certificate stores before it builds a chain.</summary>
 public static class HomeDirectory

@@ -1,9 +1,9 @@
 using System.Net;
 
-namespace PaxosStore.Server.Options;
+namespace PaxosStore.Platform.Options;
 
-/// <summary>Parses the values of the Consul options. Each method returns null for an invalid value.</summary>
-internal static class ConsulValues
+/// <summary>Parses DNS names and servers. Each method returns null for an invalid value.</summary>
+public static class DnsValues
 {
     private const int DnsPort = 53;
     private const int MaxLabelLength = 63;
@@ -19,10 +19,13 @@ internal static class ConsulValues
         return domain.Length <= MaxDomainLength && domain.Split('.').All(IsLabel) ? domain : null;
     }
 
-    internal static IPEndPoint[]? ParseRecursors(string text)
+    /// <summary>Checks a host name, and keeps its spelling.</summary>
+    public static string? ParseHostName(string text) => ParseDomain(text) is null ? null : text;
+
+    internal static IPEndPoint[]? ParseServers(string text)
     {
         var servers = new List<IPEndPoint>();
-        foreach (var part in text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))
+        foreach (var part in OptionValue.Split(text))
         {
             if (!IPEndPoint.TryParse(part, out var server))
             {

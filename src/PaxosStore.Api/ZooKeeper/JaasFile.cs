@@ -1,7 +1,7 @@
 using System.Text.RegularExpressions;
-using PaxosStore.Node;
+using PaxosStore.Platform.Options;
 
-namespace PaxosStore.Server.Options;
+namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>Reads the DIGEST-MD5 users from ZooKeeper's JAAS file.</summary>
 internal static partial class JaasFile
@@ -13,7 +13,7 @@ internal static partial class JaasFile
     internal static Dictionary<string, string> ReadUsers(string path)
     {
         var tokens = TokenPattern()
-            .Matches(ConfigFiles.ReadText(path, ZooKeeperFlags.Jaas.Flag))
+            .Matches(OptionValue.ReadFile(path, "--zookeeper-jaas-file"))
             .Where(match => !match.Groups["comment"].Success)
             .Select(match => match.Value)
             .ToArray();

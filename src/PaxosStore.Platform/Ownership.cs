@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace PaxosStore.Formats;
+namespace PaxosStore.Platform;
 
 /// <summary>Lets root create files in the directory of a service without locking that service out.</summary>
 public static partial class Ownership

@@ -1,4 +1,4 @@
-namespace PaxosStore.Formats;
+namespace PaxosStore.Platform;
 
 /// <summary>Suppresses repeated log messages, such as those caused by a rejected client that keeps retrying.</summary>
 public sealed class LogThrottle(TimeProvider time)

@@ -1,8 +1,7 @@
 using System.Net;
 using System.Text.RegularExpressions;
-using PaxosStore.Formats;
 
-namespace PaxosStore.Node.Options;
+namespace PaxosStore.Platform.Options;
 
 /// <summary>Parses durations, URLs and lists as operators write them.</summary>
 public static partial class OptionValue
@@ -52,10 +51,29 @@ public static partial class OptionValue
     /// <summary>Returns whether the URL names a TCP port other than 0.</summary>
     public static bool HasFixedPort(Uri url) => !IsUnix(url) && url.Port > 0;
 
+    /// <summary>Returns whether a server can listen on the URL without looking up a name.</summary>
+    public static bool HasAddress(Uri url) =>
+        url.DnsSafeHost == "localhost" || IPAddress.TryParse(url.DnsSafeHost, out _);
+
     /// <summary>Returns whether the host is 0.0.0.0 or [::].</summary>
     public static bool IsWildcard(Uri url) =>
         IPAddress.TryParse(url.DnsSafeHost, out var address)
         && (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any));
+
+    /// <summary>Reads the file that an option names.</summary>
+    /// <exception cref="NodeStartupException">The file can't be read.</exception>
+    public static string ReadFile(string path, string source)
+    {
+        try
+        {
+            return File.ReadAllText(path);
+        }
+        catch (Exception e)
+            when (e is IOException or UnauthorizedAccessException or ArgumentException or NotSupportedException)
+        {
+            throw new NodeStartupException($"{source}: can't read {path}: {e.Message}");
+        }
+    }
 
     [GeneratedRegex("(?<milli>milli(seconds?|s)?)|(?<unit>seconds?|min(utes?)?|hours?)")]
     private static partial Regex HoconUnitPattern();

@@ -1,4 +1,4 @@
-namespace PaxosStore.Formats;
+namespace PaxosStore.Platform;
 
 /// <summary>Formats quantities for people.</summary>
 public static class Units

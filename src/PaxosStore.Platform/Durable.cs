@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 using System.Text;
 using Microsoft.Win32.SafeHandles;
 
-namespace PaxosStore.Formats;
+namespace PaxosStore.Platform;
 
 /// <summary>
 /// File operations that are durable when they return. They use system calls directly, because .NET's flush ignores some

@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Text.RegularExpressions;
 
-namespace PaxosStore.Formats;
+namespace PaxosStore.Platform;
 
 /// <summary>Parses and formats values as Go's standard library does.</summary>
 public static partial class GoSyntax

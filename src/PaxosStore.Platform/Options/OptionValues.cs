@@ -1,0 +1,77 @@
+namespace PaxosStore.Platform.Options;
+
+/// <summary>The configured values, keyed by option name.</summary>
+public sealed class OptionValues : Dictionary<string, ConfiguredValue>
+{
+    /// <summary>Creates an empty set.</summary>
+    public OptionValues()
+        : base(StringComparer.Ordinal) { }
+
+    /// <summary>Merges several sources. Later sources override earlier ones.</summary>
+    public OptionValues(params IEnumerable<OptionValues> layers)
+        : this()
+    {
+        foreach (var (name, given) in layers.SelectMany(layer => layer))
+        {
+            this[name] = given;
+        }
+    }
+
+    /// <summary>The options that supply the defaults.</summary>
+    public IReadOnlyDictionary<string, ConfigOption> Options { get; init; } = OptionFile.Reference;
+
+    /// <summary>
+    /// Returns the configured value of an option, or its default. An option without either is an empty list, an empty
+    /// text, or null.
+    /// </summary>
+    public T Get<T>(string name)
+    {
+        var option = Options[name];
+        return (T)(TryGetValue(name, out var given) ? given.Value : option.Type.Read(option.Default))!;
+    }
+
+    /// <inheritdoc cref="Get{T}(string)"/>
+    public T Get<T>(OptionKey<T> option) => Get<T>(option.Name);
+
+    /// <summary>Returns the value of a text option whose format only its user knows.</summary>
+    /// <exception cref="NodeStartupException"><paramref name="parse"/> throws a <see cref="FormatException"/>.</exception>
+    public T Parse<T>(string name, Func<string, T> parse)
+    {
+        try
+        {
+            return parse(Get<string>(name));
+        }
+        catch (FormatException e)
+        {
+            throw new NodeStartupException($"{this[name].Source}: {e.Message}");
+        }
+    }
+
+    /// <summary>Returns whether a value was given.</summary>
+    public bool Has(string name) => ContainsKey(Options[name].Name);
+
+    /// <inheritdoc cref="Has(string)"/>
+    public bool Has<T>(OptionKey<T> option) => Has(option.Name);
+
+    /// <summary>Sets a value.</summary>
+    public void Set<T>(OptionKey<T> option, T value)
+        where T : notnull => this[option.Name] = new ConfiguredValue(value, option.Flag);
+
+    /// <summary>Parses and sets an option's value, as its flag does.</summary>
+    /// <exception cref="NodeStartupException">The text is invalid.</exception>
+    public void Read(string name, string text) => Read(Options[name], text, Options[name].Flag);
+
+    /// <summary>Parses and sets an option's value, replacing any earlier value.</summary>
+    /// <exception cref="NodeStartupException">The text is invalid.</exception>
+    public void Read(ConfigOption option, string text, string source)
+    {
+        if (option.Parse(text, source) is { } given)
+        {
+            this[option.Name] = given;
+        }
+        else
+        {
+            Remove(option.Name);
+        }
+    }
+}

@@ -1,0 +1,69 @@
+using System.Text.Json;
+using Akka.Configuration;
+using PaxosStore.Api;
+using PaxosStore.Api.Common;
+using PaxosStore.Embedded;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Server.Agent;
+
+namespace PaxosStore.Server.Tests;
+
+/// <summary><c>reference.conf</c> is the only definition of the options.</summary>
+public sealed class ReferenceConfTests
+{
+    private static readonly JsonSerializerOptions Indented = new() { WriteIndented = true };
+
+    [Fact]
+    public void The_server_and_the_embedded_member_have_the_same_defaults()
+    {
+        var server = TestOptions.From();
+        var embedded = Embedded.MemberSettings.From(new EmbeddedOptions());
+
+        // The only intended difference: an embedded member opens no client port unless it is asked to.
+        var withoutPort = server.Node with { ListenClientUrls = [], AdvertiseClientUrls = [] };
+        Assert.Equal(Describe(withoutPort, server.Apis), Describe(embedded.Node, embedded.Apis));
+    }
+
+    [Fact]
+    public void Every_option_has_a_use()
+    {
+        var code = string.Concat(
+            Directory
+                .EnumerateFiles(Path.Combine(Repository.Root, "src"), "*.cs", SearchOption.AllDirectories)
+                .Select(File.ReadAllText)
+        );
+
+        Assert.DoesNotContain(OptionFile.Reference.Keys.Concat(AgentFlags.All.Keys), name =>
+            !code.Contains($"\"{name}\"", StringComparison.Ordinal)
+        );
+    }
+
+    [Fact]
+    public void Akka_reads_the_same_defaults()
+    {
+        var hocon = ConfigurationFactory.ParseString(Repository.Read("src/PaxosStore.Platform/reference.conf"));
+        var entries = hocon.GetValue(OptionFile.Root).GetObject().Items;
+
+        Assert.Equal(
+            entries.Select(entry => (entry.Key, entry.Value.GetString())),
+            OptionTable.All.Select(option => (option.Name, option.Default))
+        );
+    }
+
+    [Theory]
+    [InlineData("max-feature-level", FeatureLevel.Latest)]
+    [InlineData("max-request-bytes", CommandCodec.MaxRequestBytes)]
+    public void A_range_ends_at_the_limit_of_the_code(string name, int limit) =>
+        Assert.EndsWith($" to {limit}", OptionFile.Reference[name].Type.Expected, StringComparison.Ordinal);
+
+    [Fact]
+    public void The_default_retention_is_that_of_the_state_machine() =>
+        Assert.Equal(
+            Retention.Default.Age,
+            AutoCompaction.Parse("periodic", OptionFile.Reference["auto-compaction-retention"].Default).Age
+        );
+
+    private static string Describe(NodeSettings node, ApiOptions apis) =>
+        JsonSerializer.Serialize(new { Node = node with { AkkaOverrides = null! }, Apis = apis }, Indented);
+}

@@ -1,0 +1,23 @@
+using Microsoft.AspNetCore.Builder;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Api;
+using PaxosStore.Kv;
+
+namespace PaxosStore.Testing;
+
+/// <summary>Composes the APIs as the server does, in front of an in-memory store.</summary>
+internal static class TestApis
+{
+    /// <summary>Returns a builder that lacks only its ports.</summary>
+    public static WebApplicationBuilder CreateBuilder(ApiOptions options, InMemoryKvStore store, ILoggerProvider log)
+    {
+        // The tests name the members in the store.
+        options.Common.MemberName = null;
+        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        builder.Logging.AddProvider(log).SetMinimumLevel(LogLevel.Warning);
+        builder.Services.AddSingleton<IKvStore>(store).AddSingleton<IStoreAdmin>(store);
+        builder.AddApis(options);
+        return builder;
+    }
+}
