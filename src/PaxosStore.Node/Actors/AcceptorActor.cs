@@ -8,13 +8,13 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.Actors;
 
 /// <summary>Starts the acceptor of a replica built from the journal and the snapshots.</summary>
-internal sealed record StartAcceptor(Replica Replica);
+internal sealed record StartAcceptor(Replica Replica) : INoSerializationVerificationNeeded;
 
 /// <summary>The node must stop; the reason is a message for the operator.</summary>
-internal sealed record NodeFailure(string Reason);
+internal sealed record NodeFailure(string Reason) : INoSerializationVerificationNeeded;
 
 /// <summary>A peer has shown that the journal went back in time, or belongs to a member that was replaced.</summary>
-internal sealed record JournalOutdated;
+internal sealed record JournalOutdated : INoSerializationVerificationNeeded;
 
 /// <summary>
 /// Drives the acceptor of a <see cref="Replica"/> and writes its journal. A failed or rejected write stops the node,
@@ -143,7 +143,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
 
         if (output.EntriesToServe is { } read)
         {
-            _catchUp.Tell(read);
+            _catchUp.Tell(new ServeEntries(read));
         }
 
         if (output.DeleteThroughWrite > 0)

@@ -6,6 +6,9 @@ using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Node.Actors;
 
+/// <summary>Sends values from the journal to a peer.</summary>
+internal sealed record ServeEntries(JournalRead Read) : INoSerializationVerificationNeeded;
+
 /// <summary>
 /// Reads chosen values from the journal for a peer that lags. It serves one read at a time and drops the others,
 /// because a learner repeats its request. If the journal is unreadable, the peer gets a snapshot.
@@ -20,7 +23,7 @@ internal sealed class CatchUpActor(NodeContext node, IActorRef journal, ILogger 
     {
         switch (message)
         {
-            case JournalRead m when _read is null:
+            case ServeEntries { Read: var m } when _read is null:
                 _read = m;
                 journal.Tell(
                     new ReplayMessages(m.FirstWrite, m.LastWrite, long.MaxValue, node.Identity.PersistenceId, Self)

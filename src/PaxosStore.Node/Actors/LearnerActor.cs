@@ -10,16 +10,16 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.Actors;
 
 /// <summary>The state machine has applied a batch of the log.</summary>
-internal sealed record AppliedBatch(KvView View, IReadOnlyList<AppliedCommand> Commands);
+internal sealed record AppliedBatch(KvView View, IReadOnlyList<AppliedCommand> Commands) : INoSerializationVerificationNeeded;
 
 /// <summary>A snapshot has replaced the state. The commands that it covers are not reported individually.</summary>
-internal sealed record StateInstalled(KvView View);
+internal sealed record StateInstalled(KvView View) : INoSerializationVerificationNeeded;
 
 /// <summary>
 /// The learner has applied a membership change. The change has no effect if an earlier change has the same
 /// configuration version.
 /// </summary>
-internal sealed record ConfigurationDecided(Configuration Configuration, bool IsSuperseded);
+internal sealed record ConfigurationDecided(Configuration Configuration, bool IsSuperseded) : INoSerializationVerificationNeeded;
 
 /// <summary>
 /// Drives the learner of a <see cref="Replica"/>, applies the chosen values to the key-value state, and requests
@@ -358,13 +358,13 @@ internal sealed class LearnerActor : UntypedActor
 }
 
 /// <summary>The log or state of another member differs from that of a quorum.</summary>
-internal sealed record PeerDiffers(NodeId Member);
+internal sealed record PeerDiffers(NodeId Member) : INoSerializationVerificationNeeded;
 
 /// <summary><see cref="ChecksumLedger.MayServe"/> has changed.</summary>
-internal sealed record ServingChange(bool MayServe);
+internal sealed record ServingChange(bool MayServe) : INoSerializationVerificationNeeded;
 
 /// <summary>A timer fired.</summary>
-internal sealed record Tick
+internal sealed record Tick : INoSerializationVerificationNeeded
 {
     public static readonly Tick Instance = new();
 }

@@ -230,7 +230,7 @@ internal sealed class NodeSupervisor : UntypedActor
 }
 
 /// <summary>The acceptor's first records are durable.</summary>
-internal sealed record AcceptorStarted;
+internal sealed record AcceptorStarted : INoSerializationVerificationNeeded;
 
 /// <summary>The services that the supervisor passes to the role actors.</summary>
 internal sealed record NodeServices(

@@ -6,7 +6,7 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.Actors;
 
 /// <summary>The known leader has changed. A null value means that there is no leader.</summary>
-internal sealed record LeaderChange(NodeId? Leader);
+internal sealed record LeaderChange(NodeId? Leader) : INoSerializationVerificationNeeded;
 
 /// <summary>
 /// Drives the proposer of a <see cref="Replica"/>. On the leader, it also advances the log time so that key leases

@@ -10,31 +10,31 @@ using PaxosStore.Node.Storage;
 namespace PaxosStore.Node.Actors;
 
 /// <summary>Writes a snapshot of a pinned state, then releases the pin.</summary>
-internal sealed record TakeSnapshot(KvPin Pin, LogBase Base);
+internal sealed record TakeSnapshot(KvPin Pin, LogBase Base) : INoSerializationVerificationNeeded;
 
 /// <summary>The snapshot is durable, or failed (0 bytes).</summary>
-internal sealed record SnapshotTaken(long Slot, long Bytes);
+internal sealed record SnapshotTaken(long Slot, long Bytes) : INoSerializationVerificationNeeded;
 
 /// <summary>A stored snapshot or the journal is damaged, so the learner must request a new snapshot.</summary>
-internal sealed record SnapshotNeeded;
+internal sealed record SnapshotNeeded : INoSerializationVerificationNeeded;
 
 /// <summary>Sends a piece of a snapshot to another node.</summary>
-internal sealed record ServeSnapshotPiece(NodeId To, SnapshotRequest Request);
+internal sealed record ServeSnapshotPiece(NodeId To, SnapshotRequest Request) : INoSerializationVerificationNeeded;
 
 /// <summary>Stores a piece that the learner has requested.</summary>
-internal sealed record ReceiveSnapshotPiece(SnapshotPiece Piece);
+internal sealed record ReceiveSnapshotPiece(SnapshotPiece Piece) : INoSerializationVerificationNeeded;
 
 /// <summary>The piece is stored; the learner may hand over the next one.</summary>
-internal sealed record SnapshotPieceStored;
+internal sealed record SnapshotPieceStored : INoSerializationVerificationNeeded;
 
 /// <summary>All pieces are stored; the snapshot is verified and durable.</summary>
-internal sealed record SnapshotReceived(LogBase Base, KvStateMachine State, long Bytes);
+internal sealed record SnapshotReceived(LogBase Base, KvStateMachine State, long Bytes) : INoSerializationVerificationNeeded;
 
 /// <summary>The member has applied the slot of the snapshot that it was receiving, so it needs no more pieces.</summary>
-internal sealed record SnapshotObsolete;
+internal sealed record SnapshotObsolete : INoSerializationVerificationNeeded;
 
 /// <summary>The received pieces are unusable.</summary>
-internal sealed record SnapshotRejected(string Reason);
+internal sealed record SnapshotRejected(string Reason) : INoSerializationVerificationNeeded;
 
 /// <summary>
 /// Writes snapshots in the background and transfers them to and from peers. It keeps two snapshots and truncates the
@@ -344,16 +344,16 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         }
     }
 
-    private sealed record Damaged(NodeId Peer, SnapshotManifest Manifest, string Error);
+    private sealed record Damaged(NodeId Peer, SnapshotManifest Manifest, string Error) : INoSerializationVerificationNeeded;
 
-    private sealed record Written(IActorRef Requester, long Slot, SnapshotManifest? Manifest, string Error);
+    private sealed record Written(IActorRef Requester, long Slot, SnapshotManifest? Manifest, string Error) : INoSerializationVerificationNeeded;
 
     private sealed record PieceProcessed(
         IActorRef Learner,
         SnapshotPiece Piece,
         CompletedSnapshot? Completed,
         string Error
-    );
+    ) : INoSerializationVerificationNeeded;
 }
 
 /// <summary>A complete snapshot from a peer: its state, and its manifest on this node's disk.</summary>

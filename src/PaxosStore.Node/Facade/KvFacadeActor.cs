@@ -11,6 +11,18 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.Facade;
 
 /// <summary>
+/// Asks the facade to execute a command, such as a put. The sender gets <see cref="Executed"/> or
+/// <see cref="ExecuteFailed"/>.
+/// </summary>
+internal sealed record Execute(KvCommand Command) : INoSerializationVerificationNeeded;
+
+/// <summary>The command is chosen and applied.</summary>
+internal sealed record Executed(KvResult Result) : INoSerializationVerificationNeeded;
+
+/// <summary>The command has failed. A <see cref="KvException"/> says whether it may have happened.</summary>
+internal sealed record ExecuteFailed(Exception Cause) : INoSerializationVerificationNeeded;
+
+/// <summary>
 /// The facade of a node as an actor: takes the requests of the APIs, talks to the leader, and completes requests once
 /// they are applied. <see cref="RequestTracker"/> and <see cref="ChangeTracker"/> make the decisions.
 /// </summary>
@@ -51,6 +63,13 @@ internal sealed class KvFacadeActor : UntypedActor
         var now = _node.Elapsed;
         switch (message)
         {
+            case Execute m:
+                // The store checks the command and bounds the queue, as it does for the APIs.
+                _store
+                    .ExecuteAsync(m.Command, CancellationToken.None)
+                    .AsTask()
+                    .PipeTo(Sender, Self, result => new Executed(result), cause => new ExecuteFailed(cause));
+                break;
             case Submitted:
                 _store.ResetSignal();
                 break;

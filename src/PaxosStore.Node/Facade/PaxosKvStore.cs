@@ -14,7 +14,7 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.Facade;
 
 /// <summary>The store's channels hold requests.</summary>
-internal sealed record Submitted
+internal sealed record Submitted : INoSerializationVerificationNeeded
 {
     public static readonly Submitted Instance = new();
 }

@@ -1,10 +1,11 @@
 using System.Collections.Immutable;
+using Akka.Actor;
 using PaxosStore.Consensus;
 
 namespace PaxosStore.Node.Joining;
 
 /// <summary>What a node without a place in a cluster does next.</summary>
-internal abstract record JoinStep
+internal abstract record JoinStep : INoSerializationVerificationNeeded
 {
     /// <summary>The node sends the request to the peers and keeps waiting.</summary>
     public sealed record Ask(JoinRequest Request, ImmutableArray<string> Peers) : JoinStep;

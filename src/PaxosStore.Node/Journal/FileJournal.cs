@@ -175,5 +175,5 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
     }
 
     /// <summary>The journal has had no write for a while.</summary>
-    private sealed record Idle;
+    private sealed record Idle : INoSerializationVerificationNeeded;
 }

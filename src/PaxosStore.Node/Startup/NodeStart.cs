@@ -1,3 +1,4 @@
+using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
@@ -13,7 +14,7 @@ namespace PaxosStore.Node.Startup;
 /// <param name="Replica">The roles, built from the journal and the snapshot.</param>
 /// <param name="State">The initial state machine, or null if there is no snapshot.</param>
 /// <param name="Snapshots">Snapshots on disk, newest first.</param>
-internal sealed record StartupState(Replica Replica, KvStateMachine? State, IReadOnlyList<SnapshotManifest> Snapshots);
+internal sealed record StartupState(Replica Replica, KvStateMachine? State, IReadOnlyList<SnapshotManifest> Snapshots) : INoSerializationVerificationNeeded;
 
 /// <summary>
 /// Executes a <see cref="StartPlan"/>. Writing the identity file commits the plan. If the node crashes before that

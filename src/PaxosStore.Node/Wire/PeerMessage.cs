@@ -1,3 +1,4 @@
+using Akka.Actor;
 using Google.Protobuf;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
@@ -5,11 +6,14 @@ using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Node.Wire;
 
-/// <summary>A protocol message with its sender.</summary>
+/// <summary>
+/// A protocol message with its sender. Akka.Remote always serializes it. Akka must not try that within a member,
+/// because the roles also send each other messages that have no wire format.
+/// </summary>
 /// <param name="ClusterId">The sender's cluster; nodes of other clusters drop the message.</param>
 /// <param name="From">The sender.</param>
 /// <param name="Message">The message.</param>
-internal sealed record PeerMessage(ulong ClusterId, NodeId From, Message Message)
+internal sealed record PeerMessage(ulong ClusterId, NodeId From, Message Message) : INoSerializationVerificationNeeded
 {
     /// <summary>The sender's peer URL, for a member that has not heard of it. Empty if omitted.</summary>
     public string SenderUrl { get; init; } = "";

@@ -1,3 +1,5 @@
+using Akka.Configuration;
+
 namespace PaxosStore.Node.Tests.MultiNode;
 
 /// <summary>A member that lags gets the values that its peers have evicted from memory.</summary>
@@ -41,6 +43,50 @@ public sealed class CatchUpScenarios
                     Sql = usesDatabase
                         ? new SqlStorage("SQLite.MS", $"Data Source={Path.Combine(fleet.DirectoryOf(name), "log.db")}")
                         : null,
+                }
+            );
+    }
+
+    /// <summary>Akka's usual check: it serializes each local message that is not marked, and fails if it can't.</summary>
+    [Fact]
+    public async Task Members_found_catch_up_and_heal_with_serialize_messages_on()
+    {
+        await using var fleet = new Fleet("snapshot-count = 40");
+        foreach (var name in Names)
+        {
+            Start(name);
+        }
+
+        foreach (var name in Names)
+        {
+            await fleet.VotesAsync(name, voters: 3);
+        }
+
+        await fleet.StopAsync("c");
+        await fleet.FillAsync("a", "from-journal/", 5);
+        Start("c");
+        await fleet.ReadyAsync("c");
+
+        await fleet.StopAsync("c");
+        fleet.Wipe("c");
+        await fleet.FillUntilTruncatedAsync("a");
+        Start("c");
+        await fleet.VotesAsync("c", voters: 3);
+
+        await fleet.EqualDigestsAsync();
+        Assert.All(fleet.Nodes, node => Assert.True(node.System.Settings.SerializeAllMessages));
+        Assert.DoesNotContain(Names.SelectMany(fleet.LogOf), line =>
+            line.Contains("serializ", StringComparison.OrdinalIgnoreCase)
+        );
+
+        void Start(string name) =>
+            fleet.Start(name, Names, adjust: settings =>
+                settings with
+                {
+                    Paxos = settings.Paxos with { LogMemoryBytes = 0 },
+                    AkkaOverrides = ConfigurationFactory
+                        .ParseString("akka { actor.serialize-messages = on, loglevel = ERROR }")
+                        .WithFallback(settings.AkkaOverrides),
                 }
             );
     }
