@@ -152,7 +152,7 @@ string Describe(XElement result)
     return $"{(string)result.Attribute("testName")}\n{(message.Length > 1500 ? message[..1500] + " ..." : message)}";
 }
 
-// The compiler's output directory also receives the SQLite library, which the executables do not use.
+// The compiler's output directory also receives the SQLite library, which the server does not use.
 void PublishNative(DirectoryPath output, Func<DotNetMSBuildSettings> properties)
 {
     var extension = IsRunningOnWindows() ? ".exe" : "";

@@ -2,6 +2,7 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Client;
 using PaxosStore.Node;
+using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Embedded;
 
@@ -12,9 +13,9 @@ public sealed class EmbeddedMember : IAsyncDisposable, IDisposable
     private readonly ApiApplication _api;
     private readonly Lazy<Task> _stop;
 
-    internal EmbeddedMember(EmbeddedOptions options, ILoggerFactory loggers, IMeterFactory? meters)
+    internal EmbeddedMember(EmbeddedOptions options, ILoggerFactory loggers, IMeterFactory? meters, JournalDatabaseFactory? databases)
     {
-        var settings = MemberSettings.From(options);
+        var settings = MemberSettings.From(options, databases);
         _node = PaxosNode.Start(settings.Node, loggers.CreateLogger("PaxosStore.Node"), meters);
         _api = new ApiApplication(_node, settings, options.User, loggers);
         _stop = new Lazy<Task>(() => Task.Run(StopCoreAsync));

@@ -3,6 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using PaxosStore.Client;
+using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Embedded;
 
@@ -29,7 +30,8 @@ public static class EmbeddedServiceCollectionExtensions
             services.AddSingleton(provider => new EmbeddedMember(
                 provider.GetRequiredService<IOptions<EmbeddedOptions>>().Value,
                 provider.GetRequiredService<ILoggerFactory>(),
-                provider.GetService<IMeterFactory>()
+                provider.GetService<IMeterFactory>(),
+                provider.GetService<JournalDatabaseFactory>()
             ));
             services.AddSingleton(provider =>
                 EmbeddedMember.CreateClient(

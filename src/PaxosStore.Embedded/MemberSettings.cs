@@ -1,6 +1,7 @@
 using PaxosStore.Api;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node;
+using PaxosStore.Node.Journal;
 using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Embedded;
@@ -9,10 +10,10 @@ namespace PaxosStore.Embedded;
 internal sealed record MemberSettings(NodeSettings Node, ApiOptions Apis)
 {
     /// <exception cref="NodeStartupException">An option is invalid.</exception>
-    internal static MemberSettings From(EmbeddedOptions options)
+    internal static MemberSettings From(EmbeddedOptions options, JournalDatabaseFactory? databases)
     {
         var values = Read(options);
-        return new MemberSettings(ReadNode(values, options), new ApiOptions(values));
+        return new MemberSettings(ReadNode(values, options, databases), new ApiOptions(values));
     }
 
     private static OptionValues Read(EmbeddedOptions options)
@@ -56,9 +57,9 @@ internal sealed record MemberSettings(NodeSettings Node, ApiOptions Apis)
         }
     }
 
-    private static NodeSettings ReadNode(OptionValues values, EmbeddedOptions options)
+    private static NodeSettings ReadNode(OptionValues values, EmbeddedOptions options, JournalDatabaseFactory? databases)
     {
-        var settings = NodeSettings.From(values) with
+        var settings = NodeSettings.From(values, databases) with
         {
             Retention = options.HistoryRetention is { } age ? new Retention(age) : Retention.Default,
         };

@@ -1,11 +1,11 @@
 using System.Buffers.Binary;
-using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using System.Text;
 using Akka.Configuration;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Hosting;
+using PaxosStore.Node.Journal;
 using PaxosStore.Node.Maintenance;
 using PaxosStore.Node.Tls;
 using PaxosStore.Platform.Options;
@@ -22,20 +22,6 @@ public enum ClusterState
     Existing,
 }
 
-/// <summary>A database that stores the journal through Akka.Persistence.Sql.</summary>
-/// <param name="Provider"><c>PostgreSQL.15</c> or <c>SQLite.MS</c>.</param>
-/// <param name="Connection">The connection string; may hold a password.</param>
-public sealed record SqlStorage(string Provider, string Connection)
-{
-    /// <summary>
-    /// The SQL journal generates code at run time, which a native executable cannot. The native compiler evaluates this
-    /// property and leaves out the code behind it, with the database libraries.
-    /// </summary>
-    internal static bool IsSupported => RuntimeFeature.IsDynamicCodeSupported;
-
-    internal bool IsPostgres => Provider == "PostgreSQL.15";
-}
-
 /// <summary>The validated settings of a node.</summary>
 public sealed record NodeSettings
 {
@@ -48,7 +34,7 @@ public sealed record NodeSettings
     public required string DataDirectory { get; init; }
 
     /// <summary>The database that keeps the journal; null = files in the data directory.</summary>
-    public SqlStorage? Sql { get; init; }
+    public IJournalDatabase? Sql { get; init; }
 
     /// <summary>Addresses that serve clients: gRPC, and JSON over HTTP/1.1.</summary>
     public required IReadOnlyList<Uri> ListenClientUrls { get; init; }
@@ -174,7 +160,7 @@ public sealed record NodeSettings
     /// <exception cref="NodeStartupException">
     /// A value is missing, is not readable or contradicts another one.
     /// </exception>
-    public static NodeSettings FromConfig(Config config)
+    public static NodeSettings FromConfig(Config config, JournalDatabaseFactory? databases = null)
     {
         var values = new OptionValues();
         foreach (var option in OptionFile.Reference.Values)
@@ -186,15 +172,17 @@ public sealed record NodeSettings
             }
         }
 
-        return From(values) with
+        return From(values, databases) with
         {
             AkkaOverrides = config,
         };
     }
 
     /// <summary>Checks the given options and completes them with defaults.</summary>
+    /// <param name="values">The options.</param>
+    /// <param name="databases">Null if the program has no SQL storage.</param>
     /// <exception cref="NodeStartupException">A value is missing or contradicts another one.</exception>
-    public static NodeSettings From(OptionValues values)
+    public static NodeSettings From(OptionValues values, JournalDatabaseFactory? databases)
     {
         ArgumentNullException.ThrowIfNull(values);
         RequireFixedPorts(values);
@@ -206,7 +194,7 @@ public sealed record NodeSettings
             DataDirectory = Path.GetFullPath(
                 values.Get(OptionKeys.DataDir) is { Length: > 0 } directory ? directory : $"{name}.paxosstore"
             ),
-            Sql = ReadStorage(values),
+            Sql = ReadStorage(values, databases),
             ListenClientUrls = values.Get(OptionKeys.ListenClientUrls),
             AdvertiseClientUrls = values.Get(
                 values.Has(OptionKeys.AdvertiseClientUrls)
@@ -248,14 +236,14 @@ public sealed record NodeSettings
     /// <summary>Returns the node's name and IDs, without any secrets.</summary>
     public override string ToString() => $"{Name} ({MemberId:x})";
 
-    private static SqlStorage? ReadStorage(OptionValues values)
+    private static IJournalDatabase? ReadStorage(OptionValues values, JournalDatabaseFactory? databases)
     {
         if (values.Get<string>("storage-connection") is { Length: > 0 } connection)
         {
-            return SqlStorage.IsSupported
-                ? new SqlStorage(values.Get<string>("storage-provider"), connection)
-                : throw new NodeStartupException(
-                    "the native executable has no SQL storage: run this member with the .NET tool PaxosStore.Server"
+            return databases?.Invoke(values.Get<string>("storage-provider"), connection)
+                ?? throw new NodeStartupException(
+                    "storage-connection needs SQL storage: add the package PaxosStore.Sql, and call "
+                        + "services.AddPaxosStoreSql()"
                 );
         }
 

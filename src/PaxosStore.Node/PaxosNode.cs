@@ -64,7 +64,7 @@ public sealed class PaxosNode : IAsyncDisposable
         _backups = _settings.Backups is { } backups
             ? new BackupScheduler(backups, _context, _store, _progress, log).RunAsync(Ready, _stopping.Token)
             : Task.CompletedTask;
-        if (SqlStorage.IsSupported && _settings.Sql is { IsPostgres: true } sql)
+        if (_settings.Sql is { IsServer: true } sql)
         {
             _ = DatabaseMonitor.RunAsync(sql, _context.Health, log, _stopping.Token);
         }

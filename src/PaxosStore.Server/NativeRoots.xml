@@ -12,7 +12,7 @@
     <!-- Akka.NET looks for an app.config section when it starts. That library creates its hosts by name. -->
     <Assembly Name="System.Configuration.ConfigurationManager" Dynamic="Required All" />
 
-    <!-- The types that Hosting/akka.conf names. The whole assembly would bring in the SQL libraries. -->
+    <!-- The types that Hosting/akka.conf names. -->
     <Assembly Name="PaxosStore.Node">
       <Type Name="PaxosStore.Node.Diagnostics.AkkaLogger" Dynamic="Required All" />
       <Type Name="PaxosStore.Node.Hosting.DiskThreadConfigurator" Dynamic="Required All" />

@@ -6,6 +6,7 @@ using Microsoft.Extensions.Logging.Testing;
 using Microsoft.Extensions.Options;
 using PaxosStore.Embedded;
 using PaxosStore.Extensions;
+using PaxosStore.Sql;
 using PaxosStore.Testing;
 using static System.StringComparison;
 
@@ -190,6 +191,7 @@ public sealed class EmbeddedTests : IDisposable
     [InlineData("Members:a=http://node1:1", "ListenPeerUrl")]
     [InlineData("Settings:backup-keep=3", "set --backup-dir")]
     [InlineData("Settings:consul=true", "Settings:consul is unknown")]
+    [InlineData("Settings:storage-connection=Host=db", "AddPaxosStoreSql")]
     [InlineData("Settings:qouta=1", "quota-backend-bytes")]
     [InlineData("Settings:ELECTION_TIMEOUT=soon", "soon")]
     [InlineData("ListenClientUrl=https://127.0.0.1:1", "TLS")]
@@ -199,6 +201,26 @@ public sealed class EmbeddedTests : IDisposable
         var error = await Assert.ThrowsAnyAsync<Exception>(() => host.StartAsync());
         Assert.Contains(hint, error.Message, Ordinal);
         Assert.Empty(_directory.GetFileSystemInfos());
+    }
+
+    [Fact]
+    public async Task With_the_sql_package_the_journal_is_in_a_database()
+    {
+        var file = Path.Combine(_directory.FullName, "journal.db");
+        var builder = Configure(
+            "a",
+            $"ListenPeerUrl={FreeUrl()}",
+            "Settings:storage-provider=SQLite.MS",
+            $"Settings:storage-connection=Data Source={file}"
+        );
+        builder.Services.AddPaxosStoreSql();
+        using var host = builder.Build();
+        await host.StartAsync();
+
+        await Store(host).PutAsync("k", "v");
+
+        Assert.True(File.Exists(file));
+        await host.StopAsync();
     }
 
     [Fact]

@@ -2,6 +2,7 @@ using Akka.Configuration;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Wire;
+using PaxosStore.Sql;
 
 namespace PaxosStore.Node.Tests;
 
@@ -19,7 +20,8 @@ internal static class TestNode
                   {{extraHocon}}
                 }
                 """
-            )
+            ),
+            SqlStorage.Create
         );
 
     public static NodeContext Context(string extraHocon = "") => new(Settings(extraHocon), TimeProvider.System);

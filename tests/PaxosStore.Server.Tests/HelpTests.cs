@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using PaxosStore.Server.Hosting;
+using PaxosStore.Sql;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Server.Tests;

@@ -18,7 +18,7 @@ public sealed class ReferenceConfTests
     public void The_server_and_the_embedded_member_have_the_same_defaults()
     {
         var server = TestOptions.From();
-        var embedded = Embedded.MemberSettings.From(new EmbeddedOptions());
+        var embedded = Embedded.MemberSettings.From(new EmbeddedOptions(), databases: null);
 
         // The only intended difference: an embedded member opens no client port unless it is asked to.
         var withoutPort = server.Node with { ListenClientUrls = [], AdvertiseClientUrls = [] };

@@ -24,6 +24,9 @@ public class SolutionLayoutTests
     [InlineData("Api", "Formats", "Kv", "Platform")]
     [InlineData("Dashboard", "Api", "Kv")]
     [InlineData("Node", "Consensus", "Formats", "Kv", "Platform")]
+    [InlineData("Sql", "Node")]
+    [InlineData("Embedded", "Api", "Client", "Node")]
+    [InlineData("Cli", "Client", "Formats", "Kv", "Node", "Platform")]
     public void A_project_references_only_its_lower_layers(string project, params string[] layers)
     {
         var references = Items("ProjectReference")
@@ -31,6 +34,17 @@ public class SolutionLayoutTests
             .Select(item => Path.GetFileNameWithoutExtension(item.Include));
 
         Assert.Equal(layers.Select(layer => $"PaxosStore.{layer}"), references.Order());
+    }
+
+    [Fact]
+    public void No_product_but_the_sql_project_references_a_database_library()
+    {
+        var users = Items("PackageReference")
+            .Where(item => item.Include.Contains("sql", StringComparison.OrdinalIgnoreCase))
+            .Select(item => item.Project)
+            .Where(project => Directory.Exists(Path.Combine(Repository.Root, "src", project)));
+
+        Assert.Equal(["PaxosStore.Sql"], users.Distinct());
     }
 
     private static IEnumerable<(string Project, string Include)> Items(string kind) =>

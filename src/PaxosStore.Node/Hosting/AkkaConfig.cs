@@ -1,11 +1,7 @@
-using System.Runtime.CompilerServices;
 using Akka.Actor;
 using Akka.Actor.Setup;
 using Akka.Configuration;
 using Akka.Event;
-using Akka.Persistence.Sql;
-using Akka.Persistence.Sql.Config;
-using LinqToDB;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Node.Diagnostics;
@@ -43,9 +39,9 @@ internal static class AkkaConfig
             PeerLinkLog.Hide(new LogFilterBuilder()).Build(),
             new NodeSetup(tls, log, metrics) { Links = links }
         );
-        if (SqlStorage.IsSupported && settings.Sql is { } sql)
+        if (settings.Sql is { } sql)
         {
-            (config, setup) = WithDatabase(config, setup, sql);
+            (config, setup) = sql.AddPlugin(config, setup);
         }
 
         if (directory is not null)
@@ -60,36 +56,20 @@ internal static class AkkaConfig
     /// Starts an ActorSystem that reaches the node's database and opens no port. Its caller reports errors, so it logs
     /// nothing.
     /// </summary>
-    public static ActorSystem StartLocal(NodeSettings settings, SqlStorage sql)
+    public static ActorSystem StartLocal(NodeSettings settings, IJournalDatabase sql)
     {
         var local = ConfigurationFactory
             .ParseString("akka.actor.provider = local")
             .WithFallback(For(settings, throttler: false));
-        var (config, setup) = WithDatabase(
+        var (config, setup) = sql.AddPlugin(
             local,
-            ActorSystemSetup.Create(new NodeSetup(tls: null, NullLogger.Instance, metrics: null)),
-            sql
+            ActorSystemSetup.Create(new NodeSetup(tls: null, NullLogger.Instance, metrics: null))
         );
         return Start(config, setup);
     }
 
     private static ActorSystem Start(Config config, ActorSystemSetup setup) =>
         ActorSystem.Create(AkkaNames.SystemName, setup.And(BootstrapSetup.Create().WithConfig(config)));
-
-    /// <summary>
-    /// Passes the connection string outside the HOCON configuration because it may contain a password. The method is
-    /// not inlined, so that only nodes with a database load the SQL assemblies.
-    /// </summary>
-    [MethodImpl(MethodImplOptions.NoInlining)]
-    private static (Config Config, ActorSystemSetup Setup) WithDatabase(
-        Config config,
-        ActorSystemSetup setup,
-        SqlStorage sql
-    ) =>
-        (
-            config.WithFallback(SqlPersistence.DefaultConfiguration),
-            setup.And(new DataOptionsSetup(new DataOptions().UseConnectionString(sql.Provider, sql.Connection)))
-        );
 
     /// <summary>Combines the user's overrides, the keys that follow from the settings, and <c>akka.conf</c>.</summary>
     internal static Config For(NodeSettings settings, bool throttler)
@@ -108,7 +88,6 @@ internal static class AkkaConfig
               public-port = {{settings.AdvertisePeerUrl.Port}}
             }
             akka.persistence.journal.plugin = "akka.persistence.journal.{{(settings.Sql is null ? "files" : "sql")}}"
-            akka.persistence.journal.sql.provider-name = "{{settings.Sql?.Provider}}"
             """;
         return settings
             .AkkaOverrides.WithFallback(ConfigurationFactory.ParseString(derived))

@@ -110,19 +110,18 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
     private static JournalContents ReadJournal(NodeSettings settings, DirectoryIdentity identity, Slot covered)
     {
         var inFiles = JournalContents.ReadFiles(DataDirectory.GetJournalPath(settings.DataDirectory), covered);
-        if (!SqlStorage.IsSupported || inFiles.Exists || settings.Sql is null || identity.Storage != JournalKind.Sql)
+        if (inFiles.Exists || settings.Sql is null || identity.Storage != JournalKind.Sql)
         {
             return inFiles;
         }
 
-        if (SqliteFile.IsMissing(settings.Sql, settings.DataDirectory))
+        if (settings.Sql.IsMissing(settings.DataDirectory))
         {
             return new JournalContents();
         }
 
         if (
-            settings.Sql.IsPostgres
-            && DatabaseMonitor.FindErrorAsync(settings.Sql).GetAwaiter().GetResult() is { } error
+            settings.Sql.FindErrorAsync().GetAwaiter().GetResult() is { } error
         )
         {
             throw new NodeStartupException(

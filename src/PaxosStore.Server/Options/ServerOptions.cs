@@ -1,7 +1,10 @@
+using System.Runtime.CompilerServices;
 using PaxosStore.Api;
 using PaxosStore.Api.Common;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node;
+using PaxosStore.Node.Journal;
+using PaxosStore.Sql;
 
 namespace PaxosStore.Server.Options;
 
@@ -61,7 +64,7 @@ internal sealed record ServerOptions
         var hasPeerUrl = values.Has(OptionKeys.AdvertisePeerUrls) || values.Has(OptionKeys.InitialCluster);
         var hasListenPeerUrl = values.Has(OptionKeys.ListenPeerUrls);
         var peerIsDetected = DerivedOptions.Complete(values, notices);
-        var node = NodeSettings.From(values) with
+        var node = NodeSettings.From(values, OpenDatabase) with
         {
             AdvertisePeerUrlIsDefault = peerIsDetected || !hasPeerUrl,
             ListenPeerUrlIsDefault = !hasListenPeerUrl,
@@ -80,6 +83,22 @@ internal sealed record ServerOptions
         };
         CrossChecks.Check(options, notices);
         return options;
+    }
+
+    /// <summary>
+    /// The SQL journal generates code at run time, which a native executable cannot. The native compiler evaluates the
+    /// condition and leaves out the code behind it, with the database libraries.
+    /// </summary>
+    private static IJournalDatabase OpenDatabase(string provider, string connection)
+    {
+        if (RuntimeFeature.IsDynamicCodeSupported)
+        {
+            return SqlStorage.Create(provider, connection);
+        }
+
+        throw new NodeStartupException(
+            "the native executable has no SQL storage: run this member with the .NET tool PaxosStore.Server"
+        );
     }
 
     private static Retention ReadRetention(OptionValues values)

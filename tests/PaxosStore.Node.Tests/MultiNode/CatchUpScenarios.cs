@@ -1,4 +1,5 @@
 using Akka.Configuration;
+using PaxosStore.Sql;
 
 namespace PaxosStore.Node.Tests.MultiNode;
 

@@ -1,4 +1,5 @@
 using PaxosStore.Node.Tests.MultiNode;
+using PaxosStore.Sql;
 
 namespace PaxosStore.Node.Tests.Startup;
 

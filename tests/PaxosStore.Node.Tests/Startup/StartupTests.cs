@@ -4,6 +4,7 @@ using PaxosStore.Kv;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Tests.MultiNode;
+using PaxosStore.Sql;
 
 namespace PaxosStore.Node.Tests.Startup;
 

@@ -4,6 +4,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Startup;
+using PaxosStore.Sql;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Node.Tests.Storage;

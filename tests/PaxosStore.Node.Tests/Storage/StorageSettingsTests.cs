@@ -1,3 +1,5 @@
+using PaxosStore.Sql;
+
 namespace PaxosStore.Node.Tests.Storage;
 
 /// <summary>Tests the validation of the journal storage options.</summary>
@@ -12,8 +14,8 @@ public sealed class StorageSettingsTests
             TestNode.Settings("storage-connection = \"Host=db;Username=x\"").Sql
         );
         Assert.Equal(
-            "SQLite.MS",
-            TestNode.Settings("storage-provider = SQLite.MS\nstorage-connection = x").Sql?.Provider
+            new SqlStorage("SQLite.MS", "x"),
+            TestNode.Settings("storage-provider = SQLite.MS\nstorage-connection = x").Sql
         );
     }
 

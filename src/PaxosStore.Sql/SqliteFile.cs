@@ -1,22 +1,17 @@
 using Microsoft.Data.Sqlite;
 
-namespace PaxosStore.Node.Startup;
+namespace PaxosStore.Sql;
 
 /// <summary>Inspects the file of a SQLite journal without opening it, which would create it.</summary>
 internal static class SqliteFile
 {
     private const string NoFile = "--storage-connection names no SQLite file: set it to Data Source=<file>";
 
-    /// <summary>Returns whether the storage is a SQLite file that the node has yet to create.</summary>
+    /// <summary>Returns whether the node has yet to create the file.</summary>
     /// <exception cref="NodeStartupException">The connection string names no usable file.</exception>
-    public static bool IsMissing(SqlStorage storage, string dataDirectory)
+    public static bool IsMissing(string connectionString, string dataDirectory)
     {
-        if (storage.Provider != "SQLite.MS")
-        {
-            return false;
-        }
-
-        var path = PathOf(storage.Connection);
+        var path = PathOf(connectionString);
         var directory = Path.GetDirectoryName(path);
         if (!Directory.Exists(directory) && directory != Path.TrimEndingDirectorySeparator(dataDirectory))
         {
