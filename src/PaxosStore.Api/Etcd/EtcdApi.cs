@@ -12,6 +12,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
+using PaxosStore.Api.Admin;
 using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Api.Etcd.Metrics;
 using PaxosStore.Api.Etcd.Services;

@@ -1,4 +1,4 @@
-using PaxosStore.Api.Etcd.Translation;
+using PaxosStore.Api.Admin;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
 using Paxosstorepb;

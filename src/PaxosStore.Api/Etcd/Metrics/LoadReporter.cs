@@ -1,6 +1,6 @@
 using Google.Protobuf;
 using Microsoft.Extensions.Hosting;
-using PaxosStore.Api.Etcd.Services;
+using PaxosStore.Api.Admin;
 using PaxosStore.Kv;
 using Paxosstorepb;
 

@@ -2,6 +2,7 @@ using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Options;
+using PaxosStore.Api.Admin;
 using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv.Keys;

@@ -1,7 +1,7 @@
 using Grpc.Core;
 using Paxosstorepb;
 
-namespace PaxosStore.Api.Etcd.Services;
+namespace PaxosStore.Api.Admin;
 
 /// <summary>Serves the result of the <see cref="HealthMonitor"/>. See <c>report.proto</c>.</summary>
 internal sealed class ReportService(HealthMonitor monitor) : Report.ReportBase

@@ -1,9 +1,8 @@
 using Grpc.Core;
-using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv.Memory;
 using Paxosstorepb;
 
-namespace PaxosStore.Api.Etcd.Services;
+namespace PaxosStore.Api.Admin;
 
 /// <summary>Serves this member's <see cref="RequestTable"/>. See <c>history.proto</c>.</summary>
 internal sealed class LoadService(RequestMonitor monitor) : Load.LoadBase

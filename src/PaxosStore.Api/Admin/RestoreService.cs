@@ -8,7 +8,7 @@ using PaxosStore.Kv.Snapshot;
 using Paxosstorepb;
 using StepKind = Paxosstorepb.RestoreStepRequest.StepOneofCase;
 
-namespace PaxosStore.Api.Etcd.Services;
+namespace PaxosStore.Api.Admin;
 
 /// <summary>Passes the steps of a restore or a move to the log. See <c>restore.proto</c>.</summary>
 internal sealed class RestoreService(IKvStore store, RestoreMonitor monitor) : Restore.RestoreBase

@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Microsoft.Extensions.Options;
+using PaxosStore.Api.Etcd;
 using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv;
@@ -9,7 +10,7 @@ using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Znodes;
 using Paxosstorepb;
 
-namespace PaxosStore.Api.Etcd.Services;
+namespace PaxosStore.Api.Admin;
 
 /// <summary>
 /// Serves the history with its authors, and reverts. See <c>history.proto</c>. An administrator passes all znode ACLs

@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Microsoft.Extensions.Options;
+using PaxosStore.Api.Etcd;
 using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
@@ -8,7 +9,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Users;
 using Paxosstorepb;
 
-namespace PaxosStore.Api.Etcd.Services;
+namespace PaxosStore.Api.Admin;
 
 /// <summary>Shows and changes the settings that keep the APIs apart. See <c>apis.proto</c>.</summary>
 internal sealed class ApisService(IKvStore store, IOptions<CommonOptions> options) : Apis.ApisBase

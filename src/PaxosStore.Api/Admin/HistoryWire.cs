@@ -4,7 +4,7 @@ using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Znodes;
 using Paxosstorepb;
 
-namespace PaxosStore.Api.Etcd.Translation;
+namespace PaxosStore.Api.Admin;
 
 /// <summary>Converts the messages of <c>history.proto</c>.</summary>
 internal static class HistoryWire
