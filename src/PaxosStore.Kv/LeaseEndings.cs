@@ -1,4 +1,4 @@
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;

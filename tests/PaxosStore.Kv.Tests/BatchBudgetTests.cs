@@ -1,5 +1,5 @@
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;

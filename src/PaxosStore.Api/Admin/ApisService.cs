@@ -4,7 +4,7 @@ using PaxosStore.Api.Etcd;
 using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Users;
 using Paxosstorepb;

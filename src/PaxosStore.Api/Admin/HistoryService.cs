@@ -120,7 +120,7 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options, TimeProvi
     {
         var seen = await context.Store().ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
         var adminError = seen.View.Auth.CheckAdmin(seen.Caller);
-        GuardedStore.ThrowIfError(
+        Authenticator.ThrowIfError(
             demanded switch
             {
                 null => seen.View.Auth.CheckUser(seen.Caller),

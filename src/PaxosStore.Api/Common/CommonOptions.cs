@@ -83,7 +83,7 @@ internal static class CommonServices
         services.TryAddSingleton<StartupGate>();
         services.TryAddSingleton<AuditLog>();
         services.TryAddSingleton<RequestMonitor>();
-        services.TryAddSingleton<GuardedStore>();
+        services.TryAddSingleton<Authenticator>();
         services.TryAddSingleton<LeaderMonitor>();
         services.TryAddSingleton<StreamCancellation>();
         services.AddMetrics();

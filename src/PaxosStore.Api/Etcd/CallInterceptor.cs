@@ -15,7 +15,7 @@ namespace PaxosStore.Api.Etcd;
 internal sealed class CallInterceptor(
     IKvStore store,
     RecentStatus recent,
-    GuardedStore guarded,
+    Authenticator authenticator,
     IOptions<EtcdApiOptions> options,
     RefusalLog refusals,
     ILogger<CallInterceptor> logger
@@ -65,7 +65,7 @@ internal sealed class CallInterceptor(
             }
 
             // Lock and election calls are unary, but can wait for days.
-            await guarded.AdmitAsync(
+            await authenticator.AdmitAsync(
                 context,
                 isLong: kind != MethodType.Unary || EtcdErrors.IsLockOrElection(context.Method)
             );

@@ -19,7 +19,7 @@ namespace PaxosStore.Api.ZooKeeper;
 /// </summary>
 internal sealed class Handshake(
     IKvStore store,
-    GuardedStore guarded,
+    Authenticator authenticator,
     StartupGate gate,
     RecentStatus status,
     StreamCancellation streams,
@@ -202,7 +202,7 @@ internal sealed class Handshake(
         clients.Add(client);
         try
         {
-            var caller = guarded.For(
+            var caller = authenticator.For(
                 ChangeSource.ZooKeeper,
                 () => identity.Credentials,
                 isLong: true,

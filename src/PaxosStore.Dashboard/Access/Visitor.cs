@@ -24,7 +24,7 @@ internal sealed class Visitor : ClaimsIdentity
     private readonly ConnectionAccount? _connection;
     private readonly CancellationToken _disconnected;
 
-    public Visitor(GuardedStore guarded, HttpContext http, SignIn? signIn, ZooKeeperOptions? zooKeeper)
+    public Visitor(Authenticator authenticator, HttpContext http, SignIn? signIn, ZooKeeperOptions? zooKeeper)
     {
         // A proxy's certificate does not identify the people behind the proxy.
         var certificate = ProxyHeaders.Any(http.Request.Headers.ContainsKey) ? null : http.Connection.ClientCertificate;
@@ -32,7 +32,7 @@ internal sealed class Visitor : ClaimsIdentity
         _signIn = signIn;
         _connection = http.Features.Get<ConnectionAccount>();
         _disconnected = http.RequestAborted;
-        _store = guarded.For(
+        _store = authenticator.For(
             ChangeSource.Dashboard,
             () => signIn is null ? certified : signIn.Credentials ?? new Credentials(),
             isLong: false,
@@ -67,7 +67,7 @@ internal sealed class Visitor : ClaimsIdentity
         try
         {
             var state = await _store.ReadAsync(consistency, _disconnected);
-            GuardedStore.ThrowIfError(state.View.Auth.CheckUser(state.Caller));
+            Authenticator.ThrowIfError(state.View.Auth.CheckUser(state.Caller));
             return state;
         }
         catch (KvException e)

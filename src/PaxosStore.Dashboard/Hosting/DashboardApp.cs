@@ -75,7 +75,7 @@ internal static class DashboardApp
             typeof(DiagnosticListener),
             typeof(TimeProvider),
             typeof(IKvStore),
-            typeof(GuardedStore),
+            typeof(Authenticator),
             typeof(HealthMonitor),
             typeof(IOptions<EtcdApiOptions>),
         ];

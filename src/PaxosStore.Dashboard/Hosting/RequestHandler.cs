@@ -17,7 +17,7 @@ namespace PaxosStore.Dashboard.Hosting;
 /// </summary>
 internal sealed class RequestHandler(
     IKvStore store,
-    GuardedStore guarded,
+    Authenticator authenticator,
     OptionalApis apis,
     SignIns signIns,
     CircuitLimit circuits,
@@ -188,7 +188,7 @@ internal sealed class RequestHandler(
         string Field(string name) => form.GetValueOrDefault(name).ToString();
     }
 
-    private Visitor CreateVisitor(HttpContext http, SignIn? signIn) => new(guarded, http, signIn, apis.ZooKeeper);
+    private Visitor CreateVisitor(HttpContext http, SignIn? signIn) => new(authenticator, http, signIn, apis.ZooKeeper);
 
     private static Task WriteUnavailableAsync(HttpContext http, string reason) =>
         Assets.WritePageAsync(http, "unavailable.html", StatusCodes.Status503ServiceUnavailable, reason);

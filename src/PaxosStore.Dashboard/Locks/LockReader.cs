@@ -5,7 +5,7 @@ using PaxosStore.Dashboard.Access;
 using PaxosStore.Dashboard.Common;
 using PaxosStore.Dashboard.Trees;
 using PaxosStore.Kv;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;

@@ -1,6 +1,6 @@
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Dashboard.Services;
 

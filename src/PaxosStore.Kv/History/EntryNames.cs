@@ -1,5 +1,5 @@
 using System.Text;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Znodes;

@@ -2,7 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using PaxosStore.Api.Common;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
@@ -18,7 +18,7 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
     private readonly InMemoryKvStore _store = new();
     private ServiceProvider _services = null!;
 
-    private GuardedStore Guarded => _services.GetRequiredService<GuardedStore>();
+    private Authenticator Authenticator => _services.GetRequiredService<Authenticator>();
 
     public async Task InitializeAsync()
     {
@@ -53,7 +53,7 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
     [Fact]
     public async Task Tokens_passwords_and_certificates_identify_the_user()
     {
-        var token = (await Guarded.SignInAsync(new Login("ann", "secret"), default)).Token;
+        var token = (await Authenticator.SignInAsync(new Login("ann", "secret"), default)).Token;
         foreach (
             var credentials in (Credentials[])
                 [new(token), new(Login: new Login("ann", "secret")), new(CertifiedUser: "ann")]
@@ -123,7 +123,7 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
     public async Task A_long_running_call_survives_a_password_change_but_not_a_revoked_role()
     {
         var credentials = new Credentials(Login: new Login("ann", "secret"));
-        var connection = Guarded.For(ChangeSource.Etcd, () => credentials, isLong: true, connection: null, default);
+        var connection = Authenticator.For(ChangeSource.Etcd, () => credentials, isLong: true, connection: null, default);
         await connection.AdmitAsync(AccessRule.ByContent);
         await AsNodeAsync(new UserPasswordCommand("ann", await HashAsync("changed")));
 
@@ -181,7 +181,7 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
     }
 
     private CallerStore StoreFor(Credentials credentials) =>
-        Guarded.For(ChangeSource.Etcd, () => credentials, isLong: false, connection: null, default);
+        Authenticator.For(ChangeSource.Etcd, () => credentials, isLong: false, connection: null, default);
 
     private Task<string> HashAsync(string password) =>
         _services.GetRequiredService<Passwords>().HashAsync(password, default);

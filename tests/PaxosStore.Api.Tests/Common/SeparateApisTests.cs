@@ -3,7 +3,7 @@ using Etcdserverpb;
 using Grpc.Core;
 using PaxosStore.Api.Tests.Consul;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Users;
 using PaxosStore.Testing;

@@ -2,7 +2,7 @@ using System.Net;
 using System.Runtime.CompilerServices;
 using PaxosStore.Api.Consul;
 using PaxosStore.Api.Consul.Checks;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Consul;

@@ -3,7 +3,7 @@ using PaxosStore.Api.Consul;
 using PaxosStore.Api.Consul.Agent;
 using PaxosStore.Api.Consul.Checks;
 using PaxosStore.Api.Consul.Model;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;

@@ -5,7 +5,7 @@ using PaxosStore.Api.Common;
 using PaxosStore.Api.Consul;
 using PaxosStore.Api.Consul.Acl;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Users;

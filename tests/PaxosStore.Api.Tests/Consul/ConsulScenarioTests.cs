@@ -1,7 +1,7 @@
 using System.Net;
 using System.Text.Json;
 using ARSoft.Tools.Net.Dns;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Consul;

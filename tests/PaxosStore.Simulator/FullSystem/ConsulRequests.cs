@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, string>;

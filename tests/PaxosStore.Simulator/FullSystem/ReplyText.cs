@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using PaxosStore.Kv;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;

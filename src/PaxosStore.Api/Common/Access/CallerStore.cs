@@ -1,6 +1,6 @@
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
@@ -41,7 +41,7 @@ internal enum AccessRule
 /// </summary>
 internal sealed class CallerStore(
     IKvStore store,
-    GuardedStore guarded,
+    Authenticator authenticator,
     StartupGate gate,
     Func<Credentials> getCredentials,
     bool isLong,
@@ -75,7 +75,7 @@ internal sealed class CallerStore(
     /// <summary>Gets whether the caller has passed the call's <see cref="AccessRule"/>.</summary>
     internal bool IsAdmitted { get; private set; }
 
-    internal RequestMonitor Monitor => guarded.Monitor;
+    internal RequestMonitor Monitor => authenticator.Monitor;
 
     /// <summary>Gets this member's latest state.</summary>
     internal KvView View => store.View;
@@ -110,7 +110,7 @@ internal sealed class CallerStore(
             rule == AccessRule.User ? ReadConsistency.Serializable : ReadConsistency.Linearizable,
             disconnected
         );
-        GuardedStore.ThrowIfError(rule == AccessRule.User ? view.Auth.CheckUser(caller) : view.Auth.CheckAdmin(caller));
+        Authenticator.ThrowIfError(rule == AccessRule.User ? view.Auth.CheckUser(caller) : view.Auth.CheckAdmin(caller));
     }
 
     /// <summary>Executes a command on behalf of the caller.</summary>
@@ -143,7 +143,7 @@ internal sealed class CallerStore(
 
                 return result;
             }
-            catch (KvException e) when (attempt < GuardedStore.MaxAttempts && IsOutdated(e.Code, caller))
+            catch (KvException e) when (attempt < Authenticator.MaxAttempts && IsOutdated(e.Code, caller))
             {
                 // The command was rejected because users or roles changed after the credentials were checked.
                 await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
@@ -275,7 +275,7 @@ internal sealed class CallerStore(
             seen = await IdentifyAsync(latest, isFresh: true, cancellation);
         }
 
-        GuardedStore.ThrowIfError(latest.Check(seen.Caller, command));
+        Authenticator.ThrowIfError(latest.Check(seen.Caller, command));
         return seen.Caller;
     }
 
@@ -303,7 +303,7 @@ internal sealed class CallerStore(
         {
             if (_tokenId is { } tokenId)
             {
-                guarded.ByToken(view, tokenId);
+                authenticator.ByToken(view, tokenId);
             }
 
             LastCaller = current;
@@ -319,8 +319,8 @@ internal sealed class CallerStore(
         }
 
         var callerView = isOpen
-            ? await guarded.IdentifyOnOpenApiAsync(view, credentials, cancellation)
-            : await guarded.IdentifyAsync(view, credentials, isFresh, cancellation);
+            ? await authenticator.IdentifyOnOpenApiAsync(view, credentials, cancellation)
+            : await authenticator.IdentifyAsync(view, credentials, isFresh, cancellation);
         LastCaller = callerView.Caller;
         if (callerView.Caller is not { } found || callerView.View.Auth.CheckUser(found) != KvErrorCode.None)
         {
@@ -367,7 +367,7 @@ internal sealed class CallerStore(
             // A signed token is valid for one auth revision. After the revision changes, only a long-lived call that
             // has already signed in may continue.
             KvErrorCode.AuthOldRevision => caller is not null
-                && (!guarded.SignsTokens || getCredentials().Token is null || _user is not null),
+                && (!authenticator.SignsTokens || getCredentials().Token is null || _user is not null),
 
             // Authentication was enabled, or a guest's API was closed.
             KvErrorCode.UserEmpty => caller is null or { GuestOf: not null }

@@ -4,7 +4,7 @@ using System.Text.Json.Nodes;
 using PaxosStore.Api.Consul.Json;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Acl;
 

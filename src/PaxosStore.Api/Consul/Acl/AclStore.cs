@@ -2,7 +2,7 @@ using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
@@ -93,7 +93,7 @@ internal sealed class AclStore(ConsulStore store)
 
         if (access != Access.None)
         {
-            GuardedStore.ThrowIfError(state.View.Auth.Check(state.Caller, access, AclRule.KeyOf(AclResource.Acl, "")));
+            Authenticator.ThrowIfError(state.View.Auth.Check(state.Caller, access, AclRule.KeyOf(AclResource.Acl, "")));
         }
     }
 }

@@ -3,7 +3,7 @@ using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
@@ -64,7 +64,7 @@ internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOp
     private async Task BootstrapAsync(ConsulCall call)
     {
         var (view, caller) = await store.ReadAsync(call, ReadConsistency.Linearizable);
-        GuardedStore.ThrowIfError(view.Auth.Enabled ? KvErrorCode.None : KvErrorCode.AuthNotEnabled);
+        Authenticator.ThrowIfError(view.Auth.Enabled ? KvErrorCode.None : KvErrorCode.AuthNotEnabled);
         var revision = new CatalogView(view).BootstrapRevision;
         if (revision > 0)
         {

@@ -2,7 +2,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using PaxosStore.Api.Consul.Json;
 using PaxosStore.Api.Consul.Model;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Agent;
 

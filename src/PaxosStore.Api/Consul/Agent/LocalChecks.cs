@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Checks;
 using PaxosStore.Api.Consul.Model;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Agent;
 

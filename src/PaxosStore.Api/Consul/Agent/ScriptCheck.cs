@@ -4,7 +4,7 @@ using System.Runtime.InteropServices;
 using System.Text;
 using PaxosStore.Api.Consul.Checks;
 using PaxosStore.Api.Consul.Model;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Agent;
 

@@ -3,7 +3,7 @@ using Microsoft.AspNetCore.Http;
 using PaxosStore.Api.Consul.Http;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.AgentSupport;
@@ -12,7 +12,7 @@ namespace PaxosStore.Api.Consul.AgentSupport;
 /// Verifies the node that a request names. The agent's token must have write access to that node. It grants nothing
 /// else: the request still runs with the client's own credentials.
 /// </summary>
-internal sealed class AgentAuthenticator(GuardedStore guarded)
+internal sealed class AgentAuthenticator(Authenticator authenticator)
 {
     /// <summary>Returns null for a request that no agent forwarded.</summary>
     internal async ValueTask<AgentIdentity?> AuthenticateAsync(ConsulCall call)
@@ -51,10 +51,10 @@ internal sealed class AgentAuthenticator(GuardedStore guarded)
         };
         try
         {
-            var store = guarded.For(ChangeSource.Consul, () => credentials, isLong: false, call.Features, call.Aborted);
+            var store = authenticator.For(ChangeSource.Consul, () => credentials, isLong: false, call.Features, call.Aborted);
             var state = await store.ReadAsync(ReadConsistency.Serializable, call.Aborted);
             var key = AclRule.KeyOf(AclResource.Node, node);
-            GuardedStore.ThrowIfError(state.View.Auth.Check(state.Caller, Access.Write, key));
+            Authenticator.ThrowIfError(state.View.Auth.Check(state.Caller, Access.Write, key));
             return new CatalogView(state.View);
         }
         catch (KvException e) when (ConsulException.From(e).Status == StatusCodes.Status403Forbidden)

@@ -1,5 +1,5 @@
 using System.Text.Json.Serialization;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.AgentSupport;
 

@@ -1,4 +1,4 @@
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Checks;

@@ -5,7 +5,7 @@ using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Checks;

@@ -4,7 +4,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using PaxosStore.Api.Consul.Model;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Checks;
 

@@ -3,7 +3,7 @@ using ARSoft.Tools.Net.Dns;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.Queries;
 using PaxosStore.Api.Consul.State;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Dns;
 

@@ -5,7 +5,7 @@ using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Endpoints;
 

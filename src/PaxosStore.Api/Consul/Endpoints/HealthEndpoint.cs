@@ -2,7 +2,7 @@ using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.Json;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Endpoints;
 

@@ -3,7 +3,7 @@ using Microsoft.AspNetCore.Http;
 using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Endpoints;
@@ -71,7 +71,7 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
     private static BlockingResult Get(ConsulCall call, CallerView state, byte[] key)
     {
         var range = KeyRange.SingleKey(UnderRoot(state, key));
-        GuardedStore.ThrowIfError(state.Check(range));
+        Authenticator.ThrowIfError(state.Check(range));
         var entry = new CatalogView(state.View).Key(key);
         var index = entry?.ModRevision ?? LastChangeOfAnyKey(state);
         return Result(index, range, () => WriteEntryAsync(call, entry)) with { ModifyIndex = entry?.ModRevision };

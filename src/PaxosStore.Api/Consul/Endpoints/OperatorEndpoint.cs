@@ -4,7 +4,7 @@ using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
@@ -80,7 +80,7 @@ internal sealed class OperatorEndpoint(ConsulStore store, ConsulOptions options)
     private async Task ImportKeysAsync(ConsulCall call)
     {
         var (view, caller) = await store.ReadAsync(call, ReadConsistency.Linearizable);
-        GuardedStore.ThrowIfError(view.Auth.CheckAdmin(caller));
+        Authenticator.ThrowIfError(view.Auth.CheckAdmin(caller));
 
         // A value near the limit exceeds it in base64.
         await call.ReadBodyAsync(2 * options.MaxRequestBytes);

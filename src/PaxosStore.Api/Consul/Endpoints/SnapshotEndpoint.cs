@@ -6,7 +6,7 @@ using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Endpoints;
 
@@ -24,7 +24,7 @@ internal sealed class SnapshotEndpoint(IStoreAdmin admin, ConsulStore store) : I
     {
         var consistency = store.GetConsistency(call);
         var (view, caller) = await store.ReadAsync(call, consistency);
-        GuardedStore.ThrowIfError(view.Auth.CheckAdmin(caller));
+        Authenticator.ThrowIfError(view.Auth.CheckAdmin(caller));
 
         // Without passwords, client certificates or a firewall may be all that protects the other APIs.
         if (!view.Auth.Enabled && new CatalogView(view).HasOtherApisData)

@@ -5,7 +5,7 @@ using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Snapshot;
 
@@ -44,7 +44,7 @@ internal sealed class SnapshotRestoreEndpoint(ConsulStore store) : IConsulEndpoi
     private async Task AuthorizeAsync(ConsulCall call, KvView? restored = null)
     {
         var (view, caller) = await store.ReadAsync(call, ReadConsistency.Linearizable);
-        GuardedStore.ThrowIfError(view.Auth.CheckAdmin(caller));
+        Authenticator.ThrowIfError(view.Auth.CheckAdmin(caller));
 
         // Without passwords, client certificates or a firewall may be all that protects the other APIs.
         if (!view.Auth.Enabled && (ReachesOtherApis(view) || (restored is not null && ReachesOtherApis(restored))))

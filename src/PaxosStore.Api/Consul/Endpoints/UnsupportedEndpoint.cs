@@ -2,7 +2,7 @@ using PaxosStore.Api.Consul.Acl;
 using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Endpoints;
 

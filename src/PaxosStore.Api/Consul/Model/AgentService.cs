@@ -1,6 +1,6 @@
 using System.Text.Json.Serialization;
 using PaxosStore.Api.Consul.Json;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Model;
 

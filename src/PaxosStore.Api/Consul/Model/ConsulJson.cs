@@ -4,7 +4,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using PaxosStore.Api.Consul.Json;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Model;
 

@@ -1,5 +1,5 @@
 using PaxosStore.Api.Consul.Json;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Model;
 

@@ -3,7 +3,7 @@ using System.Globalization;
 using System.Net.Sockets;
 using System.Text.Json;
 using PaxosStore.Api.Consul.Json;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Model;
 

@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Json.Serialization;
 using PaxosStore.Api.Consul.Json;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Model;
 

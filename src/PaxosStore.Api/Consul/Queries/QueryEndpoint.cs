@@ -3,7 +3,7 @@ using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Queries;

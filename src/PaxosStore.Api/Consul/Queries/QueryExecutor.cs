@@ -1,7 +1,7 @@
 using System.Net;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Queries;

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 

@@ -1,7 +1,7 @@
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.State;
@@ -81,7 +81,7 @@ internal sealed class ConsulCatalog(CallerView state, IEnumerable<MemberInfo> me
 
     /// <exception cref="KvException">The caller lacks the permission.</exception>
     internal void Demand(AclResource resource, string name = "", Access access = Access.Read) =>
-        GuardedStore.ThrowIfError(state.View.Auth.Check(state.Caller, access, AclRule.KeyOf(resource, name)));
+        Authenticator.ThrowIfError(state.View.Auth.Check(state.Caller, access, AclRule.KeyOf(resource, name)));
 
     /// <summary>Returns null if the node does not exist or the caller may not read it.</summary>
     internal Recorded<CatalogNode>? FindNode(string name) => CanRead(AclResource.Node, name) ? FindAnyNode(name) : null;

@@ -1,6 +1,6 @@
 using PaxosStore.Api.Consul.Http;
 using PaxosStore.Kv;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
@@ -29,7 +29,7 @@ internal readonly record struct BlockingResult(long Index, KeyRange WatchedKeys,
 /// <summary>Accesses the store for a request, with its credentials, consistency mode and blocking parameters.</summary>
 internal sealed class ConsulStore(
     IKvStore store,
-    GuardedStore guarded,
+    Authenticator authenticator,
     StreamCancellation streams,
     ConsulOptions options
 )
@@ -73,7 +73,7 @@ internal sealed class ConsulStore(
     /// <exception cref="KvException">The caller is unknown.</exception>
     internal ConsulCatalog OpenCatalog(CallerView state)
     {
-        GuardedStore.ThrowIfError(state.View.Auth.CheckUser(state.Caller));
+        Authenticator.ThrowIfError(state.View.Auth.CheckUser(state.Caller));
         return new ConsulCatalog(state, store.Status.Members, options.Datacenter);
     }
 
@@ -238,7 +238,7 @@ internal sealed class ConsulStore(
     }
 
     internal CallerStore ForCaller(ConsulCall call) =>
-        call.Store ??= guarded.For(
+        call.Store ??= authenticator.For(
             ChangeSource.Consul,
             () => call.Credentials,
             isLong: false,

@@ -1,6 +1,6 @@
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.State;
 

@@ -16,9 +16,9 @@ internal static class CallClient
     /// Checks that the client may make a call. Afterwards <see cref="Store"/> returns the store for that client.
     /// </summary>
     /// <exception cref="KvException">The client may not make the call.</exception>
-    internal static ValueTask AdmitAsync(this GuardedStore guarded, ServerCallContext context, bool isLong)
+    internal static ValueTask AdmitAsync(this Authenticator authenticator, ServerCallContext context, bool isLong)
     {
-        var caller = guarded.For(
+        var caller = authenticator.For(
             ChangeSource.Etcd,
             () => GetCredentials(context),
             isLong,
@@ -84,7 +84,7 @@ internal static class CallClient
         try
         {
             var (view, caller) = await store.ReadAsync(ReadConsistency.Serializable, cancellation);
-            GuardedStore.ThrowIfError(view.Auth.Check(caller, Access.Read, range));
+            Authenticator.ThrowIfError(view.Auth.Check(caller, Access.Read, range));
             CallRecorder.RecordWatch(store, range, error: null);
             return null;
         }

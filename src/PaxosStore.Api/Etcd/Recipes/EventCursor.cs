@@ -19,7 +19,7 @@ internal sealed class EventCursor(CallerStore store, WatchSpec spec) : IDisposab
         var batch = await _watcher.ReadAsync(BatchBytes, cancellation);
         if (batch.Auth is { } auth)
         {
-            GuardedStore.ThrowIfError(await store.CheckReadAsync(auth, spec.Range));
+            Authenticator.ThrowIfError(await store.CheckReadAsync(auth, spec.Range));
         }
 
         return batch.Events;

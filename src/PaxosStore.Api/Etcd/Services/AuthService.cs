@@ -14,7 +14,7 @@ using WirePermission = Authpb.Permission;
 namespace PaxosStore.Api.Etcd.Services;
 
 /// <summary>Implements etcd's Auth service: users, roles and tokens.</summary>
-internal sealed class AuthService(GuardedStore guarded, Passwords passwords, ReplyHeaders headers, IKvStore store)
+internal sealed class AuthService(Authenticator authenticator, Passwords passwords, ReplyHeaders headers, IKvStore store)
     : Auth.AuthBase
 {
     /// <inheritdoc/>
@@ -47,7 +47,7 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
     {
         try
         {
-            var (token, revision, term) = await guarded.SignInAsync(
+            var (token, revision, term) = await authenticator.SignInAsync(
                 new Login(request.Name, request.Password),
                 context.CancellationToken
             );
@@ -79,7 +79,7 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
     public override async Task<AuthUserGetResponse> UserGet(AuthUserGetRequest request, ServerCallContext context)
     {
         var (view, caller) = await context.Store().ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
-        GuardedStore.ThrowIfError(view.Auth.CheckUserGet(caller, request.Name));
+        Authenticator.ThrowIfError(view.Auth.CheckUserGet(caller, request.Name));
         if (!view.Auth.Users.TryGetValue(request.Name, out var user))
         {
             throw EtcdErrors.UserNotFound;
@@ -135,7 +135,7 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
     public override async Task<AuthRoleGetResponse> RoleGet(AuthRoleGetRequest request, ServerCallContext context)
     {
         var (view, caller) = await context.Store().ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
-        GuardedStore.ThrowIfError(view.Auth.CheckRoleGet(caller, request.Role));
+        Authenticator.ThrowIfError(view.Auth.CheckRoleGet(caller, request.Role));
         if (!view.Auth.Roles.TryGetValue(request.Role, out var role))
         {
             throw EtcdErrors.RoleNotFound;
@@ -227,7 +227,7 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
     private static async Task<KvView> DemandAdminAsync(ServerCallContext context)
     {
         var (view, caller) = await context.Store().ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
-        GuardedStore.ThrowIfError(view.Auth.CheckAdmin(caller));
+        Authenticator.ThrowIfError(view.Auth.CheckAdmin(caller));
         return view;
     }
 

@@ -57,7 +57,7 @@ internal sealed class LeaseService(
     )
     {
         var (view, caller) = await context.Store().ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
-        GuardedStore.ThrowIfError(
+        Authenticator.ThrowIfError(
             request.Keys ? view.CheckLease(caller, request.ID, Access.Read) : view.Auth.CheckUser(caller)
         );
         var reply = new LeaseTimeToLiveResponse { Header = headers.At(view), ID = request.ID };
@@ -81,13 +81,13 @@ internal sealed class LeaseService(
     public override async Task<LeaseLeasesResponse> LeaseLeases(LeaseLeasesRequest request, ServerCallContext context)
     {
         var (view, caller) = await context.Store().ReadAsync(ReadConsistency.Serializable, context.CancellationToken);
-        GuardedStore.ThrowIfError(view.Auth.CheckUser(caller));
+        Authenticator.ThrowIfError(view.Auth.CheckUser(caller));
         if (view.Auth.Enabled && view.Auth.CheckAdmin(caller) != KvErrorCode.None)
         {
             // Listing a lease reveals information about its keys, so it requires read permission for them.
             foreach (var id in view.LeaseIds())
             {
-                GuardedStore.ThrowIfError(view.CheckLease(caller, id, Access.Read));
+                Authenticator.ThrowIfError(view.CheckLease(caller, id, Access.Read));
             }
         }
 

@@ -87,7 +87,7 @@ internal sealed class MaintenanceService(
             var (view, caller) = await context
                 .Store()
                 .ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
-            GuardedStore.ThrowIfError(view.Auth.CheckUser(caller));
+            Authenticator.ThrowIfError(view.Auth.CheckUser(caller));
             return Reply(headers.At(view), view.Alarms.Where(a => kind == AlarmKind.None || a.Kind == kind));
         }
 

@@ -5,7 +5,7 @@ using PaxosStore.Api.Common;
 using PaxosStore.Api.Consul.Agent;
 using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Users;
 using PaxosStore.Testing;

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Time.Testing;
 using PaxosStore.Api.Consul.Agent;
 using PaxosStore.Api.Consul.Checks;
 using PaxosStore.Api.Consul.Model;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>
 /// Stages one command's changes to ACL tokens and policies, and to the users and roles derived from them.

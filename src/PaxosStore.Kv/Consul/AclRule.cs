@@ -3,7 +3,7 @@ using System.Text;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>
 /// The resource type of a rule. A permission key consists of this value and the resource name. The values do not

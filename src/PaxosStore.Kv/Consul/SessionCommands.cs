@@ -1,7 +1,7 @@
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>Creates a session. The state machine generates its ID.</summary>
 /// <param name="Session">The requested session. Its ID is ignored.</param>

@@ -3,7 +3,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>
 /// Sets the prefix of the Consul API's keys. Stored keys stay where they are, and ACL rules follow the root. Commands

@@ -3,7 +3,7 @@ using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Options;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
@@ -34,7 +34,7 @@ internal readonly record struct CallerView(KvView View, Caller? Caller)
 
     /// <summary>Throws unless the caller has all permissions that <paramref name="op"/> requires.</summary>
     /// <exception cref="KvException">The caller is not authorized.</exception>
-    internal void Demand(KvOp op) => GuardedStore.ThrowIfError(View.Check(Caller, op));
+    internal void Demand(KvOp op) => Authenticator.ThrowIfError(View.Check(Caller, op));
 }
 
 /// <summary>A new token, with the store's revision and term when it was issued.</summary>
@@ -45,7 +45,7 @@ internal readonly record struct IssuedToken(string Token, long Revision, ulong T
 /// are part of the replicated state, so every member accepts them. An unknown token is looked up again after a
 /// linearizable read.
 /// </summary>
-internal sealed class GuardedStore(
+internal sealed class Authenticator(
     IKvStore store,
     Passwords passwords,
     TokenRenewer renewer,

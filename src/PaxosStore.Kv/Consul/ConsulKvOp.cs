@@ -4,7 +4,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>The type of a Consul transaction operation.</summary>
 public enum ConsulVerb : byte

@@ -3,7 +3,7 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>
 /// Applies Consul key and lock operations atomically at one revision. Each operation sees the changes of earlier ones.

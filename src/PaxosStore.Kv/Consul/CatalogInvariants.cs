@@ -1,9 +1,9 @@
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
-using static PaxosStore.Kv.Catalog.CatalogKeys;
+using static PaxosStore.Kv.Consul.CatalogKeys;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>Checks what <see cref="CatalogEdit"/> maintains and relies on, in data that comes from outside.</summary>
 internal sealed class CatalogInvariants(MvccReader reader, IReadOnlyDictionary<long, KeyLease> leases)

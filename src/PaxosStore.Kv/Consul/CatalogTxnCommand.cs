@@ -3,7 +3,7 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>Like <see cref="ConsulTxnCommand"/>, but also supports operations on nodes, services and checks.</summary>
 public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using PaxosStore.Kv.Primitives;
 using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, string>;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>A node, a service or a check.</summary>
 public abstract record CatalogItem

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>An operation on a node, a service or a check.</summary>
 /// <param name="Verb">Set, CAS, delete or delete-CAS. Any other verb is a read.</param>

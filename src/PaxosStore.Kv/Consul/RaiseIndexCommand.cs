@@ -1,7 +1,7 @@
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>
 /// Moves the revision and the <see cref="ClusterMetadata.IndexFloor"/> above the last index of a Consul whose clients

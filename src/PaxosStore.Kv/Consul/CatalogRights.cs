@@ -1,7 +1,7 @@
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>
 /// Checks a caller's catalog permissions. The checks read records, because commands refer to IDs whereas permissions

@@ -3,7 +3,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>A record of the catalog with the revisions of its creation and its last change.</summary>
 public sealed record Recorded<T>(T Record, long CreateRevision, long ModRevision);

@@ -4,7 +4,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>
 /// Stages one command's changes to nodes, services, checks, sessions and locks, including cascading effects: a critical

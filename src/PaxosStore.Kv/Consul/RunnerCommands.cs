@@ -1,7 +1,7 @@
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>A server that runs health checks.</summary>
 /// <param name="Member">The member ID.</param>

@@ -3,7 +3,7 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>
 /// A command that atomically changes ACL tokens or policies and the users and roles derived from them.

@@ -1,7 +1,7 @@
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>Publishes a user event. The store keeps only the most recent events.</summary>
 /// <param name="Event">The event to publish.</param>

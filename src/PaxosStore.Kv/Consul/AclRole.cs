@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>A Consul ACL role: a named set of policies and identities that tokens can share.</summary>
 /// <param name="Id">A UUID in lower case.</param>

@@ -1,7 +1,7 @@
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>A stored service lookup that clients run by ID or name.</summary>
 /// <param name="Id">A UUID in lower case.</param>

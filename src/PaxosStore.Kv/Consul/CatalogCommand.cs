@@ -3,7 +3,7 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>A command on nodes, services, checks and sessions.</summary>
 public abstract record CatalogCommand : KvCommand

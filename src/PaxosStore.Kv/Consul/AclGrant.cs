@@ -1,7 +1,7 @@
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>The kinds of <see cref="AclGrant"/>.</summary>
 public enum AclGrantKind : byte

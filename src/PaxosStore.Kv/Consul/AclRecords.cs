@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>A Consul ACL policy: a named set of rules.</summary>
 /// <param name="Id">A UUID in lower case.</param>

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using System.Text;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>
 /// Defines the key layout of <see cref="KeySpace.Catalog"/>. A key consists of a one-letter table prefix and

@@ -1,6 +1,6 @@
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Catalog;
+namespace PaxosStore.Kv.Consul;
 
 /// <summary>How a check gets its status. Records store the lowercase name, so never rename a member.</summary>
 public enum CheckKind
