@@ -21,12 +21,12 @@ public static class CommandCodec
     public const int MaxCommandBytes = MaxRequestBytes + (4 << 20);
 
     // These reserved tags introduce the caller, which precedes the command. Unauthenticated commands have neither.
-    private const byte ByUser = 32;
-    private const byte ByNode = 33;
-    private const byte ByGuest = 100;
+    private const byte ByUser = 252;
+    private const byte ByNode = 253;
+    private const byte ByGuest = 254;
 
     // This reserved tag introduces the origin, which precedes the caller.
-    private const byte From = 99;
+    private const byte From = 255;
 
     // Room for the numbers and the origin of a usual command.
     private const int EnvelopeBytes = 128;

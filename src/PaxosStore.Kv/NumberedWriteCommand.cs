@@ -15,7 +15,7 @@ namespace PaxosStore.Kv;
 /// <param name="Op">The write.</param>
 public sealed record NumberedWriteCommand(long ClientId, long Number, long AcknowledgedBelow, KvOp Op) : KvCommand
 {
-    internal const byte Tag = 61;
+    internal const byte Tag = 9;
 
     private const int MaxResultBytes = 64 << 10;
     private const int EntryOverhead = 32;

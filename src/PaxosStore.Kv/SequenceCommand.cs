@@ -11,7 +11,7 @@ namespace PaxosStore.Kv;
 /// </summary>
 public sealed record SequenceCommand(ImmutableArray<KvCommand> Commands) : KvCommand
 {
-    internal const byte Tag = 21;
+    internal const byte Tag = 23;
 
     /// <summary>Each inner command passes the quota.</summary>
     internal override QuotaRule QuotaRule => QuotaRule.Exempt;

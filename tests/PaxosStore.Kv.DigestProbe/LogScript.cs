@@ -63,10 +63,9 @@ public static class LogScript
             5 => new PublishMemberCommand(
                 (ulong)random.Below(3),
                 "müller" + random.Below(3).ToString(CultureInfo.InvariantCulture),
-                ["http://a:1", "http://b:2"],
-                1
+                ["http://a:1", "http://b:2"]
             ),
-            6 => new PublishMemberCommand((ulong)random.Below(3), "n", ["http://c:3"], (ulong)random.Below(3)),
+            6 => new PublishMemberCommand((ulong)random.Below(3), "n", ["http://c:3"]),
 
             // Alarms block writes, so raise them rarely and disarm them often.
             7 => new AlarmCommand(random.Below(10) == 0, (ulong)random.Below(3), (AlarmKind)random.Below(3)),

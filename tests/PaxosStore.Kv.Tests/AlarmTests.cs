@@ -79,7 +79,7 @@ public class AlarmTests
             new CompactCommand(3),
             new LeaseKeepAliveCommand([5]),
             new LeaseRevokeCommand(5),
-            new PublishMemberCommand(1, "n", [], 1),
+            new PublishMemberCommand(1, "n", []),
         ];
         foreach (var command in allowed)
         {
@@ -120,7 +120,7 @@ public class AlarmTests
             Assert.Equal(KvErrorCode.Corrupt, ErrorOf(machine, command));
         }
 
-        Assert.IsType<DoneResult>(machine.Run(new PublishMemberCommand(1, "n", [], 1)));
+        Assert.IsType<DoneResult>(machine.Run(new PublishMemberCommand(1, "n", [])));
 
         // As in etcd, keep-alives still work and lease expiry is suspended.
         machine.Tick(8);
@@ -137,14 +137,12 @@ public class AlarmTests
     }
 
     [Fact]
-    public void A_member_keeps_the_first_incarnation_it_published()
+    public void A_member_replaces_what_it_has_published()
     {
         var machine = new StateMachineHarness();
-        machine.Run(new PublishMemberCommand(1, "n", ["u"], 7));
-        Assert.Equal(KvErrorCode.WrongIncarnation, ErrorOf(machine, new PublishMemberCommand(1, "other", [], 8)));
-        Assert.Equal(new MemberAttributes("n", ["u"], 7), machine.View.Members[1]);
-        machine.Run(new PublishMemberCommand(1, "n2", [], 7));
-        Assert.Equal(new MemberAttributes("n2", [], 7), machine.View.Members[1]);
-        Assert.IsType<DoneResult>(machine.Run(new PublishMemberCommand(2, "n", [], 8)));
+        machine.Run(new PublishMemberCommand(1, "n", ["u"]));
+        Assert.Equal(new MemberAttributes("n", ["u"]), machine.View.Members[1]);
+        machine.Run(new PublishMemberCommand(1, "n2", []));
+        Assert.Equal(new MemberAttributes("n2", []), machine.View.Members[1]);
     }
 }

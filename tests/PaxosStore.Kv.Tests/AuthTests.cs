@@ -101,7 +101,7 @@ public class AuthTests
         );
         Assert.Equal(
             KvErrorCode.PermissionDenied,
-            ErrorOf(machine, new PublishMemberCommand(1, "n", [], 1) { Caller = As("ann") })
+            ErrorOf(machine, new PublishMemberCommand(1, "n", []) { Caller = As("ann") })
         );
         Assert.Equal(KvErrorCode.PermissionDenied, ErrorOf(machine, new TouchTokensCommand([]) { Caller = As("ann") }));
         Assert.Equal(KvErrorCode.UserEmpty, ErrorOf(machine, new TouchTokensCommand([])));

@@ -14,9 +14,9 @@ public class CodecTests
         new LeaseGrantCommand(long.MaxValue, long.MinValue),
         new LeaseRevokeCommand(1),
         new LeaseKeepAliveCommand([1, -1, 0]),
-        new PublishMemberCommand(ulong.MaxValue, "n\u00e9\u6f22", ["http://a", ""], 0),
+        new PublishMemberCommand(ulong.MaxValue, "n\u00e9\u6f22", ["http://a", ""]),
         new OpenClientSessionCommand(),
-        new PublishMemberCommand(1, "n", [], ulong.MaxValue),
+        new PublishMemberCommand(1, "n", []),
         new AlarmCommand(true, 0, AlarmKind.Corrupt),
         new AlarmCommand(false, ulong.MaxValue, AlarmKind.None),
     ];
@@ -105,8 +105,8 @@ public class CodecTests
         Assert.Equal((9L, "x"), (condition.Number, Bytes.Text(condition.Value)));
         Assert.Equal((2, 0), (txn.Success.Length, txn.Failure.Length));
         var publish = (PublishMemberCommand)
-            CommandCodec.Decode(CommandCodec.Encode(1, 2, 3, new PublishMemberCommand(4, "n", ["u", "w"], 5))).Command;
-        Assert.Equal((4UL, "n", 5UL), (publish.MemberId, publish.Name, publish.Incarnation));
+            CommandCodec.Decode(CommandCodec.Encode(1, 2, 3, new PublishMemberCommand(4, "n", ["u", "w"]))).Command;
+        Assert.Equal((4UL, "n"), (publish.MemberId, publish.Name));
         Assert.Equal(["u", "w"], publish.ClientUrls.ToArray());
         var alarm = new AlarmCommand(true, 4, AlarmKind.Corrupt);
         Assert.Equal(alarm, CommandCodec.Decode(CommandCodec.Encode(1, 2, 3, alarm)).Command);

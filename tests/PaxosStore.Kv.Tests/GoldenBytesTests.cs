@@ -102,30 +102,30 @@ public class GoldenBytesTests
         ("030A78", new LeaseGrantCommand(5, 60)),
         ("040A", new LeaseRevokeCommand(5)),
         ("05020204", new LeaseKeepAliveCommand([1, 2])),
-        ("060300000000000000026E31010475726C310900000000000000", new PublishMemberCommand(3, "n1", ["url1"], 9)),
+        ("060300000000000000026E31010475726C31", new PublishMemberCommand(3, "n1", ["url1"])),
         ("07", new OpenClientSessionCommand()),
-        ("0901030000000000000001", new AlarmCommand(true, 3, AlarmKind.NoSpace)),
+        ("0A01030000000000000001", new AlarmCommand(true, 3, AlarmKind.NoSpace)),
         (
             "32030000000000000004020A0C0E00",
             new PublishSettingsCommand(3, new MemberSettings(2, 1, 5, new Retention(new TimeSpan(6), 7)))
         ),
         ("33010300000000000000", new ConfigureCommand([3])),
         ("340300000000000000", new ForgetMemberCommand(3)),
-        ("3C06", new RegisterClientCommand(3)),
-        ("3D06040203016B0000", new NumberedWriteCommand(3, 2, 1, new DeleteRangeOp(KeyRange.SingleKey(Bytes.Of("k"))))),
-        ("0900000000000000000002", new AlarmCommand(false, 0, AlarmKind.Corrupt)),
-        ("0A01", new AuthSwitchCommand(true)),
-        ("650201", new ApiSwitchCommand(ClientApi.ZooKeeper, Close: true)),
-        ("6602612F", new ConsulRootCommand("a/")),
-        ("6E03000000000000000A0C0100", new RestoreBeginCommand(new RestoreOffer(3, 5, 6, IsMove: true))),
-        ("6F03000000000000000A0176", new RestorePieceCommand(3, 5, Bytes.Of("v"))),
-        ("700300000000000000", new RestoreCommitCommand(3)),
-        ("710300000000000000", new RestoreCancelCommand(3)),
-        ("7201", new StandbyCommand(Retires: true)),
-        ("730300000000000000", new SwitchCommand(3)),
-        ("740A", new RaiseIndexCommand(5)),
+        ("0806", new RegisterClientCommand(3)),
+        ("0906040203016B0000", new NumberedWriteCommand(3, 2, 1, new DeleteRangeOp(KeyRange.SingleKey(Bytes.Of("k"))))),
+        ("0A00000000000000000002", new AlarmCommand(false, 0, AlarmKind.Corrupt)),
+        ("0B01", new AuthSwitchCommand(true)),
+        ("0C0201", new ApiSwitchCommand(ClientApi.ZooKeeper, Close: true)),
+        ("1D02612F", new ConsulRootCommand("a/")),
+        ("3603000000000000000A0C0100", new RestoreBeginCommand(new RestoreOffer(3, 5, 6, IsMove: true))),
+        ("3703000000000000000A0176", new RestorePieceCommand(3, 5, Bytes.Of("v"))),
+        ("380300000000000000", new RestoreCommitCommand(3)),
+        ("390300000000000000", new RestoreCancelCommand(3)),
+        ("3001", new StandbyCommand(Retires: true)),
+        ("310300000000000000", new SwitchCommand(3)),
+        ("2F0A", new RaiseIndexCommand(5)),
         (
-            "780102022F610A0101017603010108016200000105737570657200",
+            "3A0102022F610A0101017603010108016200000105737570657200",
             new RevertCommand(
                 KeySpace.Znodes,
                 [
@@ -148,55 +148,55 @@ public class GoldenBytesTests
             }
         ),
         (
-            "63010001750161217200",
+            "FF010001750161FD3000",
             new StandbyCommand { Caller = Caller.Node, Origin = new(ChangeSource.Consul, "u", "a") }
         ),
-        ("0B016E010168", new UserAddCommand("n", "h")),
-        ("0B016E00", new UserAddCommand("n", null)),
-        ("0C016E", new UserDeleteCommand("n")),
-        ("0D016E0168", new UserPasswordCommand("n", "h")),
-        ("0E016E017201", new UserRoleCommand("n", "r", true)),
-        ("0F0172", new RoleAddCommand("r")),
-        ("100172", new RoleDeleteCommand("r")),
-        ("11017203016101", new RoleGrantCommand("r", new Permission(Access.ReadWrite, FromA))),
-        ("120172016101", new RoleRevokeCommand("r", FromA)),
-        ("13016E06017478", new AuthenticateCommand("n", 3, "t", 60)),
-        ("140201740175", new TouchTokensCommand(["t", "u"])),
-        ("1502040A020C", new SequenceCommand([new LeaseRevokeCommand(5), new CompactCommand(6)])),
+        ("0D016E010168", new UserAddCommand("n", "h")),
+        ("0D016E00", new UserAddCommand("n", null)),
+        ("0E016E", new UserDeleteCommand("n")),
+        ("0F016E0168", new UserPasswordCommand("n", "h")),
+        ("10016E017201", new UserRoleCommand("n", "r", true)),
+        ("110172", new RoleAddCommand("r")),
+        ("120172", new RoleDeleteCommand("r")),
+        ("13017203016101", new RoleGrantCommand("r", new Permission(Access.ReadWrite, FromA))),
+        ("140172016101", new RoleRevokeCommand("r", FromA)),
+        ("15016E06017478", new AuthenticateCommand("n", 3, "t", 60)),
+        ("160201740175", new TouchTokensCommand(["t", "u"])),
+        ("1702040A020C", new SequenceCommand([new LeaseRevokeCommand(5), new CompactCommand(6)])),
         (
-            "160102016B0176AC020E0A04",
+            "1C0102016B0176AC020E0A04",
             new ConsulTxnCommand([new ConsulKvOp(ConsulVerb.Lock, Bytes.Of("k"), Bytes.Of("v"), 300, 7, 5, 2)])
         ),
         (
-            "17016E01690168020161013101620132020161013101620132010101016E0173037765620101740168A0010201610131"
+            "1E016E01690168020161013101620132020161013101620132010101016E0173037765620101740168A0010201610131"
                 + "0162013202016101310162013202040101016E0163046E616D6501730377656201046E6F7465016F0374746C027B7D06"
                 + "080100",
             new CatalogRegisterCommand(Node, true, Service, [Check], true, false)
         ),
-        ("18016E01730163", new CatalogDeregisterCommand("n", "s", "c")),
-        ("19016E016302016F06", new CheckStatusCommand("n", "c", CheckStatus.Critical, "o", 3)),
-        ("1E030000000000000008", new RunnerAliveCommand(3, TimeSpan.FromTicks(4))),
+        ("1F016E01730163", new CatalogDeregisterCommand("n", "s", "c")),
+        ("2A016E016302016F06", new CheckStatusCommand("n", "c", CheckStatus.Critical, "o", 3)),
+        ("28030000000000000008", new RunnerAliveCommand(3, TimeSpan.FromTicks(4))),
         (
-            "1F0300000000000000080119016E016302016F06",
+            "29030000000000000008012A016E016302016F06",
             new ProbeCommand(new(3, 4), ProbeVerdict.Suspected, new("n", "c", CheckStatus.Critical, "o", 3))
         ),
         (
-            "22020104016B000000000000010E6E016E0169016802016101310162013202016101310162013201",
+            "20020104016B000000000000010E6E016E0169016802016101310162013202016101310162013201",
             new CatalogTxnCommand([
                 new ConsulKvOp(ConsulVerb.Get, Bytes.Of("k")),
                 new CatalogOp(ConsulVerb.Cas, 7, Node),
             ])
         ),
         (
-            "230169016E0164017301010177010301",
+            "210169016E0164017301010177010301",
             new AclPolicyCommand(new("i", "n", "d", "s", [new(AclResource.Service, "w", true, Access.ReadWrite)]), true)
         ),
         (
-            "240101017201610168016401017001060800",
+            "220101017201610168016401017001060800",
             new AclTokenCommand(AclTokenMode.Update, ["r"], new("a", "h", "d", ["p"], true, 3, 4))
         ),
         (
-            "240100016101680164000006080101" + "0177",
+            "220100016101680164000006080101" + "0177",
             new AclTokenCommand(
                 AclTokenMode.Update,
                 [],
@@ -204,41 +204,41 @@ public class GoldenBytesTests
             )
         ),
         (
-            "460169016E01640101700102017801",
+            "240169016E01640101700102017801",
             new AclRoleCommand(new("i", "n", "d", ["p"], [new(AclGrantKind.NodeIdentity, "x")]), IsNew: true)
         ),
-        ("470169", new AclRoleDeleteCommand("i")),
-        ("480169016E010A016400", new QueryPutCommand(new("i", "n", IsTemplate: true, 5, "d"), IsNew: false)),
-        ("490169", new QueryDeleteCommand("i")),
-        ("25010161", new AclDeleteCommand(true, "a")),
-        ("1A0A0178016E06010331357308010161010162", new SessionCreateCommand(Session)),
-        ("1B0A", new SessionRenewCommand(5)),
-        ("1C0A", new SessionDestroyCommand(5)),
-        ("1D01650170016E01730174", new FireEventCommand(new CatalogEvent("e", Bytes.Of("p"), "n", "s", "t"))),
+        ("250169", new AclRoleDeleteCommand("i")),
+        ("260169016E010A016400", new QueryPutCommand(new("i", "n", IsTemplate: true, 5, "d"), IsNew: false)),
+        ("270169", new QueryDeleteCommand("i")),
+        ("23010161", new AclDeleteCommand(true, "a")),
+        ("2B0A0178016E06010331357308010161010162", new SessionCreateCommand(Session)),
+        ("2C0A", new SessionRenewCommand(5)),
+        ("2D0A", new SessionDestroyCommand(5)),
+        ("2E01650170016E01730174", new FireEventCommand(new CatalogEvent("e", Bytes.Of("p"), "n", "s", "t"))),
         (
-            "280A0C010269700161" + "00" + "01",
+            "180A0C010269700161" + "00" + "01",
             new ZnodeWriteCommand(Held, [new AclId("ip", "a")], [], EnforcesQuota: true)
         ),
         (
-            "280A0C0001" + "01022F61010176010AD804" + "00",
+            "180A0C0001" + "01022F61010176010AD804" + "00",
             Multi(new ZnodeCreate("/a", Bytes.Of("v"), ZnodeAcl.Open, CreateMode.Ttl, 300))
         ),
-        ("280A0C0002" + "02022F6101" + "05022F6106" + "00", Multi(new ZnodeDelete("/a"), new ZnodeCheck("/a", 3))),
+        ("180A0C0002" + "02022F6101" + "05022F6106" + "00", Multi(new ZnodeDelete("/a"), new ZnodeCheck("/a", 3))),
         (
-            "280A0C0002" + "03022F610006" + "03022F61010001" + "00",
+            "180A0C0002" + "03022F610006" + "03022F61010001" + "00",
             Multi(new ZnodeSetData("/a", null, 3), new ZnodeSetData("/a", Bytes.Of("")))
         ),
         (
-            "280A0C0001" + "04022F61000120026970016106" + "00",
+            "180A0C0001" + "04022F61000120026970016106" + "00",
             Multi(new ZnodeSetAcl("/a", [new AclEntry(ZnodeRights.Admin, new AclId("ip", "a"))], 3))
         ),
-        ("280A0C0001" + "06022F61020406080A0C0E10121416" + "00", Multi(new ZnodeRestore("/a", Stat))),
-        ("290A0173D804", new ZnodeConnectCommand(5, Bytes.Of("s"), 300)),
-        ("2A0A0CD804", new ZnodeRenewCommand(Held, 300)),
-        ("2B0A0C", new ZnodeCloseCommand(Held)),
-        ("21040A", new LeaseRevokeCommand(5) { Caller = Caller.Node }),
-        ("6401040A", new LeaseRevokeCommand(5) { Caller = Caller.Guest(ClientApi.Consul) }),
-        ("2003616E6E06040A", new LeaseRevokeCommand(5) { Caller = new Caller("ann", 3) }),
+        ("180A0C0001" + "06022F61020406080A0C0E10121416" + "00", Multi(new ZnodeRestore("/a", Stat))),
+        ("190A0173D804", new ZnodeConnectCommand(5, Bytes.Of("s"), 300)),
+        ("1A0A0CD804", new ZnodeRenewCommand(Held, 300)),
+        ("1B0A0C", new ZnodeCloseCommand(Held)),
+        ("FD040A", new LeaseRevokeCommand(5) { Caller = Caller.Node }),
+        ("FE01040A", new LeaseRevokeCommand(5) { Caller = Caller.Guest(ClientApi.Consul) }),
+        ("FC03616E6E06040A", new LeaseRevokeCommand(5) { Caller = new Caller("ann", 3) }),
     ];
 
     /// <summary>The expected bytes after the format version.</summary>
@@ -275,7 +275,7 @@ public class GoldenBytesTests
             }
         ),
         (
-            "09100202016B010176AC02020A0406016B0000000004060102050A",
+            "0C100202016B010176AC02020A0406016B0000000004060102050A",
             new ConsulTxnResult(
                 [
                     new ConsulEntry(Bytes.Of("k"), Bytes.Of("v"), 300, 1, 5, 2, 3),
@@ -295,12 +295,12 @@ public class GoldenBytesTests
                 [new(1, ConsulError.NodeMissing, 0)]
             )
         ),
-        ("0A10020A0178016E06010331357308010161010162", new SessionResult(Session) { Revision = 8, Term = 2 }),
+        ("0D10020A0178016E06010331357308010161010162", new SessionResult(Session) { Revision = 8, Term = 2 }),
         (
-            "14100201C901020406080A0C0E10121416022F61",
+            "09100201C901020406080A0C0E10121416022F61",
             new ZnodeWriteResult([new ZnodeOutcome(ZnodeError.NoNode, Stat, "/a")]) { Revision = 8, Term = 2 }
         ),
-        ("1510020A0C", new ZnodeConnectResult(Held) { Revision = 8, Term = 2 }),
+        ("0A10020A0C", new ZnodeConnectResult(Held) { Revision = 8, Term = 2 }),
         (
             "07100201030000000000000001",
             new AlarmResult([new AlarmInfo(3, AlarmKind.NoSpace)]) { Revision = 8, Term = 2 }

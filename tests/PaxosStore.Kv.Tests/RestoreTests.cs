@@ -30,7 +30,7 @@ public class RestoreTests
     public void The_old_state_serves_until_the_commit()
     {
         _store.Put("old", "1");
-        _store.Run(new PublishMemberCommand(3, "n1", ["url"], 4));
+        _store.Run(new PublishMemberCommand(3, "n1", ["url"]));
         var before = _store.View;
 
         Upload(ImageOf(_source));
@@ -256,7 +256,7 @@ public class RestoreTests
     public void The_timeline_survives_a_restart_and_an_alarm_that_flaps()
     {
         var author = new Author(ChangeSource.Etcd, "ann", "10.0.0.9");
-        Accept(new PublishMemberCommand(3, "n3", ["url"], 4));
+        Accept(new PublishMemberCommand(3, "n3", ["url"]));
         Accept(new ForgetMemberCommand(3));
         Upload(ImageOf(_source));
         Accept(new RestoreCommitCommand(Id) { Origin = author });

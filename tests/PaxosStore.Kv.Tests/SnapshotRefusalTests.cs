@@ -381,7 +381,7 @@ public class SnapshotRefusalTests
     }
 
     private static byte[] Member(ulong id) =>
-        Record(SnapshotTag.Member, w => SnapshotRecord.WriteMember(w, id, new MemberAttributes("m", ["u"], 1)));
+        Record(SnapshotTag.Member, w => SnapshotRecord.WriteMember(w, id, new MemberAttributes("m", ["u"])));
 
     private static byte[] Alarm(ulong member) =>
         Record(SnapshotTag.Alarm, w => new AlarmInfo(member, AlarmKind.NoSpace).Write(w));

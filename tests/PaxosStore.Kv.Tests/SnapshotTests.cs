@@ -251,7 +251,7 @@ public class SnapshotTests
         machine.Put("b", "3");
         machine.Run(new CompactCommand(4));
         machine.Delete("b");
-        machine.Run(new PublishMemberCommand(3, "n", ["u"], 9));
+        machine.Run(new PublishMemberCommand(3, "n", ["u"]));
         machine.Run(new AlarmCommand(true, 3, AlarmKind.NoSpace));
     }
 
@@ -277,7 +277,7 @@ public class SnapshotTests
 
         machine.Run(new CompactCommand(12));
         machine.Delete("k3");
-        machine.Run(new PublishMemberCommand(3, "n", ["u"], 9));
+        machine.Run(new PublishMemberCommand(3, "n", ["u"]));
         machine.Run(new AlarmCommand(true, 3, AlarmKind.NoSpace));
         return Bytes.Snapshot(machine.View);
     }
@@ -350,7 +350,7 @@ public class SnapshotTests
         machine.Put("gone", "v");
         machine.Delete("gone");
         machine.Tick(50);
-        machine.Run(new PublishMemberCommand(3, "n", ["u"], 9));
+        machine.Run(new PublishMemberCommand(3, "n", ["u"]));
         machine.Run(new AlarmCommand(true, 3, AlarmKind.Corrupt));
         var bytes = Bytes.Snapshot(machine.View);
         var one = RestoreAsNewCluster(bytes, new RestoreOptions());

@@ -240,7 +240,6 @@ internal static class EtcdErrors
                 StatusCode.DeadlineExceeded,
                 "the membership change is not done until the new voters have caught up; keep all members running"
             ),
-            KvErrorCode.WrongIncarnation => Unexpected,
             KvErrorCode.UserEmpty => UserEmpty,
             KvErrorCode.PermissionDenied => PermissionDenied,
             KvErrorCode.AuthOldRevision => AuthOldRevision,

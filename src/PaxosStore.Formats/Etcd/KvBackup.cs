@@ -175,7 +175,7 @@ public sealed class KvBackup : IStoreBackup
         yield return new BoltEntry(Name(EtcdBuckets.AuthRevision), EtcdBuckets.Number(auth.Revision));
         if (auth.Apis != ApiSettings.Default)
         {
-            yield return new BoltEntry(Name(EtcdBuckets.ApiSettings), ByteCodec.Encode(auth.Apis.WriteUnlessDefault));
+            yield return new BoltEntry(Name(EtcdBuckets.ApiSettings), ByteCodec.Encode(auth.Apis.Write));
         }
 
         if (auth.Enabled)

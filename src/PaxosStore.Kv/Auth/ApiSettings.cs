@@ -65,12 +65,5 @@ public sealed record ApiSettings(string ConsulRoot, bool ClosesConsul = false, b
 
     internal static ApiSettings Read(ref ByteReader reader) => new(reader.Text(), reader.Flag(), reader.Flag());
 
-    /// <summary>Writes nothing for the default, so the settings must be the last field of their record.</summary>
-    internal void WriteUnlessDefault(ByteWriter writer)
-    {
-        if (this != Default)
-        {
-            writer.Text(ConsulRoot).Flag(ClosesConsul).Flag(ClosesZooKeeper);
-        }
-    }
+    internal void Write(ByteWriter writer) => writer.Text(ConsulRoot).Flag(ClosesConsul).Flag(ClosesZooKeeper);
 }

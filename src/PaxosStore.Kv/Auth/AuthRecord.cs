@@ -13,7 +13,7 @@ internal static class AuthRecord
         writer.Unsigned((ulong)auth.Users.Count);
         writer.Unsigned((ulong)auth.Roles.Count);
         writer.Unsigned((ulong)auth.Tokens.Count);
-        auth.Apis.WriteUnlessDefault(writer);
+        auth.Apis.Write(writer);
     }
 
     public static void Write(ByteWriter writer, AuthUser user)

@@ -353,7 +353,7 @@ public sealed class AuthState
             AuthRecord.Write(writer, role);
         }
 
-        Apis.WriteUnlessDefault(writer);
+        Apis.Write(writer);
         return AuthHash.Compute(writer.Written);
     }
 

@@ -40,7 +40,7 @@ public abstract record AclCommand : CatalogCommand
 /// <summary>Creates or replaces a policy.</summary>
 public sealed record AclPolicyCommand(AclPolicy Policy, bool IsNew) : AclCommand
 {
-    internal const byte Tag = 35;
+    internal const byte Tag = 33;
 
     internal static AclPolicyCommand Read(ref ByteReader reader) => new(AclPolicy.Read(ref reader), reader.Flag());
 
@@ -91,7 +91,7 @@ public enum AclTokenMode : byte
 /// <param name="Token">The token.</param>
 public sealed record AclTokenCommand(AclTokenMode Mode, ImmutableArray<string> Roles, AclToken Token) : AclCommand
 {
-    internal const byte Tag = 36;
+    internal const byte Tag = 34;
 
     internal static AclTokenCommand Read(ref ByteReader reader) =>
         new(reader.Enum<AclTokenMode>(), reader.Texts(), AclToken.Read(ref reader));
@@ -144,7 +144,7 @@ public sealed record AclTokenCommand(AclTokenMode Mode, ImmutableArray<string> R
 /// <summary>Deletes a token or a policy, if there is one.</summary>
 public sealed record AclDeleteCommand(bool IsToken, string Id) : AclCommand
 {
-    internal const byte Tag = 37;
+    internal const byte Tag = 35;
 
     /// <summary>The end of a deny rule can make roles larger.</summary>
     internal override QuotaRule QuotaRule => QuotaRule.Reserve;

@@ -34,7 +34,7 @@ public sealed record AclRole(
 /// <summary>Creates or replaces an ACL role, and updates the permissions of its tokens.</summary>
 public sealed record AclRoleCommand(AclRole Role, bool IsNew) : AclCommand
 {
-    internal const byte Tag = 70;
+    internal const byte Tag = 36;
 
     internal static AclRoleCommand Read(ref ByteReader reader) => new(AclRole.Read(ref reader), reader.Flag());
 
@@ -64,7 +64,7 @@ public sealed record AclRoleCommand(AclRole Role, bool IsNew) : AclCommand
 /// <summary>Deletes an ACL role if it exists, and updates the permissions of its tokens.</summary>
 public sealed record AclRoleDeleteCommand(string Id) : AclCommand
 {
-    internal const byte Tag = 71;
+    internal const byte Tag = 37;
 
     /// <inheritdoc cref="AclDeleteCommand.QuotaRule"/>
     internal override QuotaRule QuotaRule => QuotaRule.Reserve;

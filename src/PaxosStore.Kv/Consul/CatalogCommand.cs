@@ -67,7 +67,7 @@ public sealed record CatalogRegisterCommand(
     bool ReplacesChecks
 ) : CatalogCommand
 {
-    internal const byte Tag = 23;
+    internal const byte Tag = 30;
 
     /// <summary>
     /// A node-only registration may use the reserve, because a client needs a node for its first session.
@@ -166,7 +166,7 @@ public sealed record CatalogRegisterCommand(
 /// <param name="CheckId">The check, or empty.</param>
 public sealed record CatalogDeregisterCommand(string Node, string ServiceId, string CheckId) : CatalogCommand
 {
-    internal const byte Tag = 24;
+    internal const byte Tag = 31;
 
     internal override QuotaRule QuotaRule => QuotaRule.Exempt;
 
@@ -214,7 +214,7 @@ public sealed record CatalogDeregisterCommand(string Node, string ServiceId, str
 public sealed record CheckStatusCommand(string Node, string CheckId, CheckStatus Status, string Output, long Definition)
     : CatalogCommand
 {
-    internal const byte Tag = 25;
+    internal const byte Tag = 42;
 
     /// <summary>The quota must not block the renewal of a check, nor the end of its sessions.</summary>
     internal override QuotaRule QuotaRule => QuotaRule.Exempt;

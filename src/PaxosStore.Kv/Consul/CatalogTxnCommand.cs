@@ -8,7 +8,7 @@ namespace PaxosStore.Kv.Consul;
 /// <summary>Like <see cref="ConsulTxnCommand"/>, but also supports operations on nodes, services and checks.</summary>
 public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
 {
-    internal const byte Tag = 34;
+    internal const byte Tag = 32;
 
     /// <summary>The cascade of a delete also writes, such as the release of a lock.</summary>
     internal override QuotaRule QuotaRule => Ops.Any(op => op.Puts) ? QuotaRule.Limited : QuotaRule.Exempt;

@@ -12,7 +12,7 @@ namespace PaxosStore.Kv.Consul;
 /// <param name="Root">A root that <see cref="ApiSettings.IsValidRoot"/> accepts.</param>
 public sealed record ConsulRootCommand(string Root) : CatalogCommand
 {
-    internal const byte Tag = 102;
+    internal const byte Tag = 29;
 
     internal static ConsulRootCommand Read(ref ByteReader reader) => new(reader.Text());
 

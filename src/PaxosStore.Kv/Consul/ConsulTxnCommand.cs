@@ -11,7 +11,7 @@ namespace PaxosStore.Kv.Consul;
 /// </summary>
 public sealed record ConsulTxnCommand(ImmutableArray<ConsulKvOp> Ops) : KvCommand
 {
-    internal const byte Tag = 22;
+    internal const byte Tag = 28;
 
     internal static ConsulTxnCommand Read(ref ByteReader reader) => new(reader.List(ConsulKvOp.Read));
 
@@ -42,7 +42,7 @@ public sealed record ConsulTxnCommand(ImmutableArray<ConsulKvOp> Ops) : KvComman
 public sealed record ConsulTxnResult(ImmutableArray<ConsulEntry> Entries, ImmutableArray<ConsulFailure> Failures)
     : KvResult
 {
-    internal const byte Tag = 9;
+    internal const byte Tag = 12;
 
     /// <inheritdoc/>
     public override int RecordCount => Entries.Length;

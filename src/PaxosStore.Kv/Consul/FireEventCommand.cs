@@ -7,7 +7,7 @@ namespace PaxosStore.Kv.Consul;
 /// <param name="Event">The event to publish.</param>
 public sealed record FireEventCommand(CatalogEvent Event) : CatalogCommand
 {
-    internal const byte Tag = 29;
+    internal const byte Tag = 46;
 
     internal static FireEventCommand Read(ref ByteReader reader) => new(CatalogEvent.Read(ref reader));
 

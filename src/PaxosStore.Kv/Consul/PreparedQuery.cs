@@ -32,7 +32,7 @@ public sealed record PreparedQuery(string Id, string Name, bool IsTemplate, long
 /// <summary>Creates or replaces a prepared query.</summary>
 public sealed record QueryPutCommand(PreparedQuery Query, bool IsNew) : CatalogCommand
 {
-    internal const byte Tag = 72;
+    internal const byte Tag = 38;
 
     internal static QueryPutCommand Read(ref ByteReader reader) => new(PreparedQuery.Read(ref reader), reader.Flag());
 
@@ -87,7 +87,7 @@ public sealed record QueryPutCommand(PreparedQuery Query, bool IsNew) : CatalogC
 /// <summary>Deletes a prepared query.</summary>
 public sealed record QueryDeleteCommand(string Id) : CatalogCommand
 {
-    internal const byte Tag = 73;
+    internal const byte Tag = 39;
 
     internal override QuotaRule QuotaRule => QuotaRule.Exempt;
 

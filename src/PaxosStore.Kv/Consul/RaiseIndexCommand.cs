@@ -10,7 +10,7 @@ namespace PaxosStore.Kv.Consul;
 /// <param name="Index">The highest index that Consul has issued.</param>
 public sealed record RaiseIndexCommand(long Index) : KvCommand
 {
-    internal const byte Tag = 116;
+    internal const byte Tag = 47;
 
     // Later revisions stay exact in clients that use doubles.
     private const long MaxIndex = 1L << 52;

@@ -15,7 +15,7 @@ public readonly record struct CatalogRunner(ulong Member, long Since);
 /// </summary>
 public sealed record RunnerAliveCommand(ulong Member, TimeSpan Lifetime) : CatalogCommand
 {
-    internal const byte Tag = 30;
+    internal const byte Tag = 40;
 
     internal override QuotaRule QuotaRule => QuotaRule.Exempt;
 
@@ -53,7 +53,7 @@ public enum ProbeVerdict : byte
 public sealed record ProbeCommand(CatalogRunner Runner, ProbeVerdict Verdict, CheckStatusCommand Result)
     : CatalogCommand
 {
-    internal const byte Tag = 31;
+    internal const byte Tag = 41;
 
     internal override QuotaRule QuotaRule => Result.QuotaRule;
 

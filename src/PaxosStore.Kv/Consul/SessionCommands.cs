@@ -7,7 +7,7 @@ namespace PaxosStore.Kv.Consul;
 /// <param name="Session">The requested session. Its ID is ignored.</param>
 public sealed record SessionCreateCommand(CatalogSession Session) : CatalogCommand
 {
-    internal const byte Tag = 26;
+    internal const byte Tag = 43;
 
     internal override QuotaRule QuotaRule => QuotaRule.Reserve;
 
@@ -48,7 +48,7 @@ public sealed record SessionCreateCommand(CatalogSession Session) : CatalogComma
 /// <summary>Restarts a session's TTL.</summary>
 public sealed record SessionRenewCommand(long Id) : CatalogCommand
 {
-    internal const byte Tag = 27;
+    internal const byte Tag = 44;
 
     internal static SessionRenewCommand Read(ref ByteReader reader) => new(reader.Signed());
 
@@ -71,7 +71,7 @@ public sealed record SessionRenewCommand(long Id) : CatalogCommand
 /// <summary>Invalidates a session if it exists.</summary>
 public sealed record SessionDestroyCommand(long Id) : CatalogCommand
 {
-    internal const byte Tag = 28;
+    internal const byte Tag = 45;
 
     internal override QuotaRule QuotaRule => QuotaRule.Exempt;
 
@@ -95,7 +95,7 @@ public sealed record SessionDestroyCommand(long Id) : CatalogCommand
 /// <summary>The result of creating or renewing a session.</summary>
 public sealed record SessionResult(CatalogSession Session) : KvResult
 {
-    internal const byte Tag = 10;
+    internal const byte Tag = 13;
 
     internal static SessionResult Read(ref ByteReader reader) => new(CatalogSession.Read(ref reader));
 

@@ -38,7 +38,7 @@ public sealed record RevertCommand(KeySpace Space, ImmutableArray<RevertStep> St
     /// <summary>The number of entries that one command may change, which bounds its work.</summary>
     public const int MaxSteps = 500;
 
-    internal const byte Tag = 120;
+    internal const byte Tag = 58;
 
     /// <summary>Gets the identities for znode ACLs. <see cref="AclId.Super"/> needs the role <c>root</c>.</summary>
     public ImmutableArray<AclId> Ids { get; init; } = [];

@@ -9,7 +9,7 @@ namespace PaxosStore.Kv.Machine;
 /// <param name="Kind">The kind of alarm.</param>
 public sealed record AlarmCommand(bool Raise, ulong MemberId, AlarmKind Kind) : KvCommand
 {
-    internal const byte Tag = 9;
+    internal const byte Tag = 10;
 
     internal override bool RunsWhenCorrupt => true;
 

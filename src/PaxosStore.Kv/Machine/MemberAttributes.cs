@@ -5,14 +5,12 @@ namespace PaxosStore.Kv.Machine;
 /// <summary>The attributes that a member publishes.</summary>
 /// <param name="Name">The human-readable name.</param>
 /// <param name="ClientUrls">The client URLs.</param>
-/// <param name="Incarnation">The first incarnation that the member published.</param>
-public sealed record MemberAttributes(string Name, ImmutableArray<string> ClientUrls, ulong Incarnation)
+public sealed record MemberAttributes(string Name, ImmutableArray<string> ClientUrls)
 {
     /// <summary>Compares by content.</summary>
     public bool Equals(MemberAttributes? other) =>
         other is not null
         && Name == other.Name
-        && Incarnation == other.Incarnation
         && ClientUrls.AsSpan().SequenceEqual(other.ClientUrls.AsSpan());
 
     /// <summary>Returns a hash code that is stable across processes.</summary>

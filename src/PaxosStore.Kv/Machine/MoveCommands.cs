@@ -9,7 +9,7 @@ namespace PaxosStore.Kv.Machine;
 /// <param name="Retires">Whether the store retires instead, whatever it holds, so that its data can move away.</param>
 public sealed record StandbyCommand(bool Retires = false) : KvCommand
 {
-    internal const byte Tag = 114;
+    internal const byte Tag = 48;
 
     internal override bool RunsOnStandby => true;
 
@@ -46,7 +46,7 @@ public sealed record StandbyCommand(bool Retires = false) : KvCommand
 /// <param name="RestoreId">The restore that brought the copy.</param>
 public sealed record SwitchCommand(ulong RestoreId) : KvCommand
 {
-    internal const byte Tag = 115;
+    internal const byte Tag = 49;
 
     // A stopping etcd closes its ports at once, but confirms keep-alives on open streams for about seven more seconds.
     private static readonly TimeSpan LeaseGrace = TimeSpan.FromSeconds(15);

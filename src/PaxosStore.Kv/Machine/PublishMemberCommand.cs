@@ -7,15 +7,10 @@ namespace PaxosStore.Kv.Machine;
 /// <param name="MemberId">The member.</param>
 /// <param name="Name">The human-readable name.</param>
 /// <param name="ClientUrls">The client URLs.</param>
-/// <param name="Incarnation">
-/// An ID generated when the member's journal was created. The first published value is kept, to detect a member that
-/// has lost its journal.
-/// </param>
 public sealed record PublishMemberCommand(
     ulong MemberId,
     string Name,
-    ImmutableArray<string> ClientUrls,
-    ulong Incarnation
+    ImmutableArray<string> ClientUrls
 ) : KvCommand
 {
     internal const byte Tag = 6;
@@ -23,19 +18,14 @@ public sealed record PublishMemberCommand(
     internal override bool RunsWhenCorrupt => true;
 
     internal static PublishMemberCommand Read(ref ByteReader reader) =>
-        new(reader.Fixed64(), reader.Text(), reader.Texts(), reader.Fixed64());
+        new(reader.Fixed64(), reader.Text(), reader.Texts());
 
     internal override void Write(ByteWriter writer) =>
-        writer.Byte(Tag).Fixed64(MemberId).Text(Name).Texts(ClientUrls).Fixed64(Incarnation);
+        writer.Byte(Tag).Fixed64(MemberId).Text(Name).Texts(ClientUrls);
 
     internal override KvResult Apply(KvState state)
     {
-        if (state.Members.TryGetValue(MemberId, out var known) && known.Incarnation != Incarnation)
-        {
-            return new RefusedResult(KvErrorCode.WrongIncarnation);
-        }
-
-        state.Members = state.Members.SetItem(MemberId, new MemberAttributes(Name, ClientUrls, Incarnation));
+        state.Members = state.Members.SetItem(MemberId, new MemberAttributes(Name, ClientUrls));
         return new DoneResult();
     }
 }

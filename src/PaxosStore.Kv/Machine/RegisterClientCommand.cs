@@ -10,7 +10,7 @@ namespace PaxosStore.Kv.Machine;
 /// </param>
 public sealed record RegisterClientCommand(long ClientId) : KvCommand
 {
-    internal const byte Tag = 60;
+    internal const byte Tag = 8;
 
     internal static RegisterClientCommand Read(ref ByteReader reader) => new(reader.Signed());
 

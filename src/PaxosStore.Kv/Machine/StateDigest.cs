@@ -35,7 +35,6 @@ internal static class StateDigest
             writer.Fixed64(id);
             writer.Text(member.Name);
             writer.Texts(member.ClientUrls);
-            writer.Fixed64(member.Incarnation);
         }
 
         writer.Unsigned((uint)view.RaisedAlarms.Count);

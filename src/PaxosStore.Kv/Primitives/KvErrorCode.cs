@@ -79,12 +79,6 @@ public enum KvErrorCode
     /// <summary>The peer URL is not valid.</summary>
     InvalidPeerUrl = 39,
 
-    /// <summary>
-    /// The member was registered with a different incarnation. The node has lost its journal and must join with a new
-    /// ID.
-    /// </summary>
-    WrongIncarnation = 40,
-
     /// <summary>The removal did not happen, because too few of the remaining voters have caught up.</summary>
     VotersNotCaughtUp = 41,
 

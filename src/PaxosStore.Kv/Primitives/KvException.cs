@@ -56,7 +56,6 @@ public sealed class KvException : Exception
             KvErrorCode.BadLeaderTarget => "The new leader must be a voter.",
             KvErrorCode.ReconfigurationInProgress => "Another membership change is in progress.",
             KvErrorCode.InvalidPeerUrl => "The peer URL is invalid.",
-            KvErrorCode.WrongIncarnation => "The member has lost its journal and must join with a new ID.",
             KvErrorCode.VotersNotCaughtUp => "Too few of the remaining voters have caught up.",
             KvErrorCode.ChangeNotDone => "The membership change is not done until the new voters have caught up.",
             KvErrorCode.UserEmpty => "The request has no user name.",

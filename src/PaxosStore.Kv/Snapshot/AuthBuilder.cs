@@ -24,7 +24,7 @@ internal sealed class AuthBuilder
         _users = reader.Unsigned();
         _roles = reader.Unsigned();
         _tokenCount = reader.Unsigned();
-        _apis = reader.Remaining > 0 ? ApiSettings.Read(ref reader) : ApiSettings.Default;
+        _apis = ApiSettings.Read(ref reader);
     }
 
     public long Bytes { get; private set; }

@@ -20,7 +20,7 @@ public abstract record RestoreStepCommand : KvCommand
 /// </summary>
 public sealed record RestoreBeginCommand(RestoreOffer Offer) : RestoreStepCommand
 {
-    internal const byte Tag = 110;
+    internal const byte Tag = 54;
 
     internal static RestoreBeginCommand Read(ref ByteReader reader) => new(RestoreOffer.Read(ref reader));
 
@@ -70,7 +70,7 @@ public sealed record RestorePieceCommand(ulong Id, long Offset, ReadOnlyMemory<b
     /// <summary>The size of the largest piece, which bounds the work of one command.</summary>
     public const int MaxBytes = 256 << 10;
 
-    internal const byte Tag = 111;
+    internal const byte Tag = 55;
 
     internal static RestorePieceCommand Read(ref ByteReader reader) =>
         new(reader.Fixed64(), reader.Signed(), reader.Bytes());
@@ -126,7 +126,7 @@ public sealed record RestorePieceCommand(ulong Id, long Offset, ReadOnlyMemory<b
 /// <summary>Replaces the data with that of a complete restore, in one step.</summary>
 public sealed record RestoreCommitCommand(ulong Id) : RestoreStepCommand
 {
-    internal const byte Tag = 112;
+    internal const byte Tag = 56;
 
     internal static RestoreCommitCommand Read(ref ByteReader reader) => new(reader.Fixed64());
 
@@ -176,7 +176,7 @@ public sealed record RestoreCommitCommand(ulong Id) : RestoreStepCommand
 /// <summary>Drops a restore, unless it has been committed. Afterwards its outcome is final.</summary>
 public sealed record RestoreCancelCommand(ulong Id) : RestoreStepCommand
 {
-    internal const byte Tag = 113;
+    internal const byte Tag = 57;
 
     internal override bool RunsWhenCorrupt => true;
 

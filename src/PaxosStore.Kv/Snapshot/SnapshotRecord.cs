@@ -243,7 +243,6 @@ internal static class SnapshotRecord
     public static void WriteMember(ByteWriter writer, ulong id, MemberAttributes member)
     {
         writer.Fixed64(id);
-        writer.Fixed64(member.Incarnation);
         writer.Text(member.Name);
         writer.Texts(member.ClientUrls);
     }
@@ -251,8 +250,7 @@ internal static class SnapshotRecord
     public static (ulong Id, MemberAttributes Member) ReadMember(ref ByteReader reader)
     {
         var id = reader.Fixed64();
-        var incarnation = reader.Fixed64();
-        return (id, new MemberAttributes(reader.Text(), reader.Texts(), incarnation));
+        return (id, new MemberAttributes(reader.Text(), reader.Texts()));
     }
 }
 

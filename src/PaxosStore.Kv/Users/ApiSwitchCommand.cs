@@ -9,7 +9,7 @@ namespace PaxosStore.Kv.Users;
 /// </summary>
 public sealed record ApiSwitchCommand(ClientApi Api, bool Close) : AuthCommand
 {
-    internal const byte Tag = 101;
+    internal const byte Tag = 12;
 
     internal static ApiSwitchCommand Read(ref ByteReader reader) => new(reader.Enum<ClientApi>(), reader.Flag());
 

@@ -9,7 +9,7 @@ namespace PaxosStore.Kv.Users;
 /// </summary>
 public sealed record AuthSwitchCommand(bool Enable) : AuthCommand
 {
-    internal const byte Tag = 10;
+    internal const byte Tag = 11;
 
     internal static AuthSwitchCommand Read(ref ByteReader reader) => new(reader.Flag());
 

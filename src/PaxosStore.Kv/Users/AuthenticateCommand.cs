@@ -13,7 +13,7 @@ namespace PaxosStore.Kv.Users;
 /// <param name="TtlSeconds">The idle timeout, in seconds of log time.</param>
 public sealed record AuthenticateCommand(string User, long SeenRevision, string TokenId, long TtlSeconds) : AuthCommand
 {
-    internal const byte Tag = 19;
+    internal const byte Tag = 21;
 
     internal static AuthenticateCommand Read(ref ByteReader reader) =>
         new(reader.Text(), reader.Signed(), reader.Text(), reader.Signed());

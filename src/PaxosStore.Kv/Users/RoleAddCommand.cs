@@ -6,7 +6,7 @@ namespace PaxosStore.Kv.Users;
 /// <summary>Adds a role without permissions.</summary>
 public sealed record RoleAddCommand(string Name) : AuthCommand
 {
-    internal const byte Tag = 15;
+    internal const byte Tag = 17;
 
     internal static RoleAddCommand Read(ref ByteReader reader) => new(reader.Text());
 

@@ -6,7 +6,7 @@ namespace PaxosStore.Kv.Users;
 /// <summary>Deletes a role and revokes it from all users.</summary>
 public sealed record RoleDeleteCommand(string Name) : AuthCommand
 {
-    internal const byte Tag = 16;
+    internal const byte Tag = 18;
 
     internal static RoleDeleteCommand Read(ref ByteReader reader) => new(reader.Text());
 

@@ -6,7 +6,7 @@ namespace PaxosStore.Kv.Users;
 /// <summary>Grants a permission to a role, replacing any permission for the same range.</summary>
 public sealed record RoleGrantCommand(string Role, Permission Permission) : AuthCommand
 {
-    internal const byte Tag = 17;
+    internal const byte Tag = 19;
 
     internal static RoleGrantCommand Read(ref ByteReader reader) => new(reader.Text(), Permission.Read(ref reader));
 

@@ -6,7 +6,7 @@ namespace PaxosStore.Kv.Users;
 /// <summary>Revokes a role's permission for exactly this range.</summary>
 public sealed record RoleRevokeCommand(string Role, KeyRange Range) : AuthCommand
 {
-    internal const byte Tag = 18;
+    internal const byte Tag = 20;
 
     internal static RoleRevokeCommand Read(ref ByteReader reader) => new(reader.Text(), reader.Range());
 

@@ -8,7 +8,7 @@ namespace PaxosStore.Kv.Users;
 /// <summary>Renews tokens that were used, and ignores unknown ones. Only nodes send it.</summary>
 public sealed record TouchTokensCommand(ImmutableArray<string> TokenIds) : AuthCommand
 {
-    internal const byte Tag = 20;
+    internal const byte Tag = 22;
 
     internal static TouchTokensCommand Read(ref ByteReader reader) => new(reader.Texts());
 

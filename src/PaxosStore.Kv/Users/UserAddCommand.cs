@@ -8,7 +8,7 @@ namespace PaxosStore.Kv.Users;
 /// <param name="PasswordHash">The password hash, or null for a user who authenticates only with a certificate.</param>
 public sealed record UserAddCommand(string Name, string? PasswordHash) : AuthCommand
 {
-    internal const byte Tag = 11;
+    internal const byte Tag = 13;
 
     internal static UserAddCommand Read(ref ByteReader reader) =>
         new(reader.Text(), reader.Flag() ? reader.Text() : null);

@@ -6,7 +6,7 @@ namespace PaxosStore.Kv.Users;
 /// <summary>Deletes a user and its tokens.</summary>
 public sealed record UserDeleteCommand(string Name) : AuthCommand
 {
-    internal const byte Tag = 12;
+    internal const byte Tag = 14;
 
     internal static UserDeleteCommand Read(ref ByteReader reader) => new(reader.Text());
 

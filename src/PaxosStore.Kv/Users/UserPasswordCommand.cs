@@ -6,7 +6,7 @@ namespace PaxosStore.Kv.Users;
 /// <summary>Changes a user's password and revokes the user's tokens.</summary>
 public sealed record UserPasswordCommand(string Name, string PasswordHash) : AuthCommand
 {
-    internal const byte Tag = 13;
+    internal const byte Tag = 15;
 
     internal static UserPasswordCommand Read(ref ByteReader reader) => new(reader.Text(), reader.Text());
 

@@ -6,7 +6,7 @@ namespace PaxosStore.Kv.Users;
 /// <summary>Grants a role to a user, or revokes it.</summary>
 public sealed record UserRoleCommand(string User, string Role, bool Grant) : AuthCommand
 {
-    internal const byte Tag = 14;
+    internal const byte Tag = 16;
 
     internal static UserRoleCommand Read(ref ByteReader reader) => new(reader.Text(), reader.Text(), reader.Flag());
 

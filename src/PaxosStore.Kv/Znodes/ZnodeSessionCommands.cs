@@ -15,7 +15,7 @@ namespace PaxosStore.Kv.Znodes;
 /// <param name="LifetimeMs">How long the session lasts unless it is renewed.</param>
 public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, int LifetimeMs) : KvCommand
 {
-    internal const byte Tag = 41;
+    internal const byte Tag = 25;
 
     private const int SessionBytes = 256;
 
@@ -58,7 +58,7 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
 /// <summary>The result of <see cref="ZnodeConnectCommand"/>.</summary>
 public sealed record ZnodeConnectResult(ZnodeSession Session) : KvResult
 {
-    internal const byte Tag = 21;
+    internal const byte Tag = 10;
 
     internal static ZnodeConnectResult Read(ref ByteReader reader) => new(ZnodeSession.Read(ref reader));
 
@@ -71,7 +71,7 @@ public sealed record ZnodeConnectResult(ZnodeSession Session) : KvResult
 /// </summary>
 public sealed record ZnodeRenewCommand(ZnodeSession Session, int LifetimeMs) : KvCommand
 {
-    internal const byte Tag = 42;
+    internal const byte Tag = 26;
 
     internal override bool RunsWhenCorrupt => true;
 
@@ -105,7 +105,7 @@ public sealed record ZnodeRenewCommand(ZnodeSession Session, int LifetimeMs) : K
 /// </summary>
 public sealed record ZnodeCloseCommand(ZnodeSession Session) : KvCommand
 {
-    internal const byte Tag = 43;
+    internal const byte Tag = 27;
 
     internal override QuotaRule QuotaRule => QuotaRule.Exempt;
 

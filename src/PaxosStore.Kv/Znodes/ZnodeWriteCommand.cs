@@ -23,7 +23,7 @@ public sealed record ZnodeWriteCommand(
     bool EnforcesQuota = false
 ) : KvCommand
 {
-    internal const byte Tag = 40;
+    internal const byte Tag = 24;
 
     /// <summary>A delete also writes the counters of its parent.</summary>
     internal override QuotaRule QuotaRule =>
@@ -112,7 +112,7 @@ public readonly record struct ZnodeOutcome(ZnodeError Error, ZnodeStat Stat = de
 /// </summary>
 public sealed record ZnodeWriteResult(ImmutableArray<ZnodeOutcome> Outcomes) : KvResult
 {
-    internal const byte Tag = 20;
+    internal const byte Tag = 9;
 
     /// <summary>Gets the error of the failed operation, or <see cref="ZnodeError.None"/> if all succeeded.</summary>
     public ZnodeError Error => Outcomes.IsEmpty ? ZnodeError.None : Outcomes[^1].Error;

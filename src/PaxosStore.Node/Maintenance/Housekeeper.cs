@@ -152,11 +152,10 @@ internal sealed partial class Housekeeper(
         var isPublished =
             view.Members.TryGetValue(self, out var knownMember)
             && knownMember.Name == node.Settings.Name
-            && knownMember.Incarnation == node.Identity.DirectoryId
             && knownMember.ClientUrls.SequenceEqual(urls);
         if (!isPublished)
         {
-            return new PublishMemberCommand(self, node.Settings.Name, urls, node.Identity.DirectoryId);
+            return new PublishMemberCommand(self, node.Settings.Name, urls);
         }
 
         var settings = GetOwnSettings(view);

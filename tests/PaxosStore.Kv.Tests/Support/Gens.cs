@@ -122,9 +122,9 @@ internal static class Gens
         (12, Command),
         (
             1,
-            Gen.Select(Gen.ULong[1, 3], Gen.ULong[0, 2], Gen.Int[0, 2], (id, incarnation, urls) =>
+            Gen.Select(Gen.ULong[1, 3], Gen.Int[0, 2], (id, urls) =>
                 (KvCommand)
-                    new PublishMemberCommand(id, "n" + urls, [.. Enumerable.Repeat("http://u", urls)], incarnation)
+                    new PublishMemberCommand(id, "n" + urls, [.. Enumerable.Repeat("http://u", urls)])
             )
         ),
         (

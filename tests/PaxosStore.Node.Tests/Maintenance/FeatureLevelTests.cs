@@ -92,7 +92,7 @@ public sealed class FeatureLevelTests
     {
         await using var fleet = await Fleet.FormAsync("", "a");
         var store = fleet["a"].Store;
-        await store.ExecuteAsync(new PublishMemberCommand(7, "removed", [], 1), fleet.End);
+        await store.ExecuteAsync(new PublishMemberCommand(7, "removed", []), fleet.End);
         await fleet.EventuallyAsync("one member is left", () =>
             store.View.Members.Keys.SequenceEqual([store.Status.MemberId])
         );
