@@ -21,7 +21,7 @@ var testResults = artifacts + Directory("test-results");
 var tallyFile = artifacts + File("tally.txt");
 var simulator = File("./tests/PaxosStore.Simulator/PaxosStore.Simulator.csproj");
 var published = artifacts + Directory("publish");
-var programsUnderTest = new Dictionary<string, string>();
+var testEnvironment = new Dictionary<string, string> { ["PAXOSTEST_PROFILE"] = EnvironmentVariable("PAXOSTEST_PROFILE", "ci") };
 var tally = new Tally();
 
 // The in-process tests start neither paxosstore nor paxosctl. The longest come first.
@@ -29,14 +29,10 @@ var inProcessTests = TestProjects("Node", "Api", "Simulator", "Kv", "Consensus")
 var clusterTests = TestProjects("Cluster");
 var programTests = GetFiles("./tests/**/*.Tests.csproj").Except<FilePath>([.. inProcessTests, .. clusterTests], PathComparer.Default).ToArray();
 
-Task("Restore").Does(() => DotNetRestore("./PaxosStore.sln"));
-
 Task("Build")
-    .IsDependentOn("Restore")
     .Does(() => DotNetBuild("./PaxosStore.sln", new DotNetBuildSettings
     {
         Configuration = configuration,
-        NoRestore = true,
         MSBuildSettings = new DotNetMSBuildSettings { TreatAllWarningsAs = MSBuildTreatAllWarningsAs.Error }.SetMaxCpuCount(2),
     }));
 
@@ -61,7 +57,7 @@ Task("Simulate")
 
 Task("Bench").IsDependentOn("Build").Does(() => Script("./scripts/bench.sh"));
 
-Task("Cluster").IsDependentOn("Build").Does(() => Script("./scripts/cluster.sh", "up 3"));
+Task("Cluster").Does(() => Script("./scripts/cluster.sh", "up 3"));
 
 // A reused build process would keep its own priority.
 Task("Publish").Does(() => PublishNative(published, () => new DotNetMSBuildSettings { NodeReuse = false }));
@@ -95,8 +91,8 @@ Task("Ci")
             () => RunTests(inProcessTests));
 
         // Akka.NET and Blazor do not promise to work natively, so the tests run the executables that ship.
-        programsUnderTest["PAXOSTEST_SERVER"] = MakeAbsolute(published + File("paxosstore")).FullPath;
-        programsUnderTest["PAXOSTEST_CTL"] = MakeAbsolute(published + File("paxosctl")).FullPath;
+        testEnvironment["PAXOSTEST_SERVER"] = MakeAbsolute(published + File("paxosstore")).FullPath;
+        testEnvironment["PAXOSTEST_CTL"] = MakeAbsolute(published + File("paxosctl")).FullPath;
         RunTests(programTests);
         Parallel.Invoke(
             () =>
@@ -131,7 +127,7 @@ Counts RunProject(FilePath project)
     {
         Arguments = $"test \"{project}\" -c {configuration} --no-build --nologo --filter \"Suite=Long|Suite!=Long\" --logger \"trx;LogFileName={name}.trx\" "
             + $"--logger \"console;verbosity=minimal\" --results-directory \"{MakeAbsolute(testResults)}\" --blame-hang-timeout 15m --blame-hang-dump-type none",
-        EnvironmentVariables = programsUnderTest,
+        EnvironmentVariables = testEnvironment,
     });
     if (!FileExists(report))
         return new Counts(0, 1, 0) { Failures = [$"{name} left no report: exit code {exit}"] };

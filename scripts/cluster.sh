@@ -14,7 +14,7 @@ export -n PAXOSSTORE_DIR PAXOSSTORE_FLAGS PAXOSSTORE_CONSUL PAXOSSTORE_ZOOKEEPER
 
 usage() {
   cat <<TEXT
-Runs a PaxosStore cluster on this machine, for experiments and benchmarks.
+Runs a PaxosStore cluster on this machine, for experiments.
 
   scripts/cluster.sh up [n]      build and start n members (1 to $max_nodes, default 3), and wait until they are ready
   scripts/cluster.sh status      show which members run, on which ports, and whether they serve
@@ -34,7 +34,8 @@ Environment:
   PAXOSSTORE_FLAGS          more flags for every member, such as "--heartbeat-interval 50"
   PAXOSSTORE_CONSUL         1 enables the Consul API
   PAXOSSTORE_ZOOKEEPER      1 enables the ZooKeeper API
-  PAXOSSTORE_SERVER_DLL     run this executable or assembly instead of building one
+  PAXOSSTORE_SERVER_DLL     run this executable or assembly instead of a Debug build;
+                            scripts/publish.sh builds the native one, and prints its path
   PAXOSSTORE_READY_SECONDS  how long "up" and "start" wait   ($ready_seconds)
 TEXT
 }
@@ -71,8 +72,11 @@ is_managed() { [[ $(server) == *.dll ]]; }
 build() {
   [ -n "${PAXOSSTORE_SERVER_DLL:-}" ] && return
   mkdir -p "$dir"
-  echo "building the server (after a change, the native compiler takes a few minutes) ..."
-  "$repo/scripts/publish.sh" >"$dir/server" 2>"$dir/build.log" || { cat "$dir/build.log" >&2; die "the build failed"; }
+  echo "building the server ..."
+  # The members run a copy, which other builds leave alone.
+  dotnet build "$repo/src/PaxosStore.Server" --output "$repo/artifacts/cluster" </dev/null >"$dir/build.log" 2>&1 ||
+    { cat "$dir/build.log" >&2; die "the build failed"; }
+  echo "$repo/artifacts/cluster/PaxosStore.Server.dll" >"$dir/server"
 }
 
 # /health performs a linearizable read.

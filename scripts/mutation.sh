@@ -39,6 +39,6 @@ for project in "${projects[@]}"; do
   git ls-files -z --cached --others --exclude-standard | xargs -0 cp --parents -t "$copy" 2>/dev/null || true
   echo "== $project"
   (cd "$copy/tests/PaxosStore.$project.Tests" && dotnet tool restore >/dev/null \
-    && nice -n 19 dotnet stryker -f stryker-config.json -O "$repo/artifacts/mutation/${project,,}" "${only[@]}" </dev/null)
+    && PAXOSTEST_PROFILE=ci nice -n 19 dotnet stryker -f stryker-config.json -O "$repo/artifacts/mutation/${project,,}" "${only[@]}" </dev/null)
   rm -rf "$copy"
 done

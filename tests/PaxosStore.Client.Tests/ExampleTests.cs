@@ -7,6 +7,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Client.Tests;
 
 /// <summary>Compiles and runs the documentation's examples. Each must print what its comments say.</summary>
+[Collection(nameof(ExclusiveCollection))]
 [Trait("Suite", "Long")]
 public partial class ExampleTests
 {

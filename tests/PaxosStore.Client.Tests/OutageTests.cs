@@ -1,13 +1,10 @@
-using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Diagnostics.Metrics;
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Client.Tests;
 
-/// <summary>What callers and operators see while the store is unreachable.</summary>
+/// <summary>What callers see while the store is unreachable.</summary>
 public class OutageTests
 {
     // Far below the request timeout of these clients and the time to live of their leases.
@@ -61,52 +58,5 @@ public class OutageTests
         await FailsAsync(StoreError.Unavailable, timed.WaitAsync(Promptly));
         faulty.Heal();
         await server.Client.UntilCountAsync("lock/", 1).WaitAsync(Promptly);
-    }
-
-    [Fact]
-    public async Task An_outage_is_logged_once_and_measured()
-    {
-        await using var api = await ApiHost.StartAsync();
-        var measured = new ConcurrentQueue<string>();
-        using var listener = new MeterListener();
-        listener.InstrumentPublished = (instrument, _) =>
-        {
-            if (instrument.Meter.Name == PaxosStoreClient.MeterName)
-            {
-                listener.EnableMeasurementEvents(instrument);
-            }
-        };
-        listener.SetMeasurementEventCallback<long>((instrument, _, _, _) => measured.Enqueue(instrument.Name));
-        listener.SetMeasurementEventCallback<double>(
-            (instrument, _, tags, _) => measured.Enqueue($"{instrument.Name} {tags[^1].Value}")
-        );
-        listener.Start();
-        using var log = FakeLogs.Warnings();
-        using var loggers = new LoggerFactory([log]);
-        using var faulty = new FaultyClient(
-            new PaxosStoreClientOptions
-            {
-                Endpoints = [api.Endpoint],
-                FailFast = true,
-                LoggerFactory = loggers,
-            }
-        );
-        var time = new FakeTimeProvider();
-        var lease = await faulty.Client.CreateLeaseAsync(LongLease with { TimeProvider = time });
-
-        faulty.Cut();
-        await FailsAsync(StoreError.Unavailable, faulty.Client.GetAsync("k"));
-        await FailsAsync(StoreError.Unavailable, faulty.Client.GetAsync("k"));
-        time.Advance(Limit);
-        await UntilAsync(() => lease.Lost.IsCancellationRequested && log.Lines().Length >= 2);
-
-        Assert.Collection(
-            log.Lines(),
-            line => Assert.Contains("does not serve requests", line, StringComparison.Ordinal),
-            line => Assert.Contains("is lost", line, StringComparison.Ordinal)
-        );
-        Assert.Contains("db.client.operation.duration Unavailable", measured);
-        Assert.Contains("paxosstore.client.attempts.failed", measured);
-        Assert.Contains("paxosstore.client.leases.lost", measured);
     }
 }

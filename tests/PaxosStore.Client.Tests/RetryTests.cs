@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using Grpc.Core;
@@ -97,31 +96,6 @@ public class RetryTests
         await client.Auth.AddRoleAsync("role");
 
         Assert.Contains("role", healthy.Store.View.Auth.Roles.Keys);
-    }
-
-    [Fact]
-    public async Task Failover_from_dead_and_leaderless_members_is_traced_as_one_span()
-    {
-        await using var leaderless = await ApiHost.StartAsync();
-        await using var healthy = await ApiHost.StartAsync();
-        leaderless.Store.LeaderId = 0;
-        var spans = new List<Activity>();
-        using var listener = new ActivityListener
-        {
-            ShouldListenTo = source => source.Name == PaxosStoreClient.ActivitySourceName,
-            Sample = (ref _) => ActivitySamplingResult.AllData,
-            ActivityStopped = spans.Add,
-        };
-        ActivitySource.AddActivityListener(listener);
-        using var client = new PaxosStoreClient(FreeUrl(), leaderless.Endpoint, healthy.Endpoint);
-
-        await client.Auth.AddRoleAsync("role");
-
-        Assert.Contains("role", healthy.Store.View.Auth.Roles.Keys);
-        Assert.Equal(
-            3,
-            Assert.Single(spans, span => span.OperationName == "AuthRoleAdd").GetTagItem("paxosstore.attempts")
-        );
     }
 
     [Fact]

@@ -200,6 +200,7 @@ public partial class ApplyCostTests
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [MemberData(nameof(ScenarioNames))]
     public void Ten_times_the_records_cost_at_most_fifteen_times_the_work(string scenario)
     {

@@ -19,6 +19,7 @@ public partial class ApplyCostTests
     private CatalogView Catalog => new(_machine.View);
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void A_node_with_16400_locking_sessions_is_deregistered_at_one_revision()
     {
         AddLocks(_machine, 16_400);
@@ -168,6 +169,7 @@ public partial class ApplyCostTests
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(true)]
     [InlineData(false)]
     public void Node_checks_that_expire_together_stay_within_a_share_and_the_quota(bool compactsAutomatically)

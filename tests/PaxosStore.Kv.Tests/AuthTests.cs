@@ -151,7 +151,7 @@ public class AuthTests
                         Assert.Equal(allowed ? KvErrorCode.None : KvErrorCode.PermissionDenied, verdict);
                     }
                 },
-                iter: 4_000,
+                iter: Profile.Cases(4_000),
                 threads: 2
             );
     }
@@ -391,7 +391,7 @@ public class AuthTests
                     Assert.Equal(machine.View.Auth.Enabled, restored.Auth.Enabled);
                     Assert.Equal(machine.View.Auth.Users.Keys, restored.Auth.Users.Keys);
                 },
-                iter: 1_000,
+                iter: Profile.Cases(1_000),
                 threads: 2
             );
 

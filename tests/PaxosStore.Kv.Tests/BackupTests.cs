@@ -75,7 +75,7 @@ public class BackupTests
 
                     TreeChecks.AssertValid(restored.View.Root);
                 },
-                iter: 2_000,
+                iter: Profile.Cases(2_000),
                 threads: 2
             );
 
@@ -236,13 +236,17 @@ public class BackupTests
                     Assert.Throws<FormatException>(() => KvBackupReader.CheckHash(From(bytes), bytes.Length));
                     ReadOrReject(bytes);
                 },
-                iter: 5_000,
+                iter: Profile.Cases(5_000),
                 threads: 2
             );
         Gen.Int[0, good.Length - 33]
-            .Sample(length => Assert.Throws<FormatException>(() => Read(good[..length])), iter: 1_000, threads: 2);
+            .Sample(
+                length => Assert.Throws<FormatException>(() => Read(good[..length])),
+                iter: Profile.Cases(1_000),
+                threads: 2
+            );
         Gen.Byte.Array[0, 9000]
-            .Sample(bytes => Assert.Throws<FormatException>(() => Read(bytes)), iter: 1_000, threads: 2);
+            .Sample(bytes => Assert.Throws<FormatException>(() => Read(bytes)), iter: Profile.Cases(1_000), threads: 2);
         Assert.Throws<FormatException>(() => KvBackupReader.CheckHash(From(good), good.Length - 1));
 
         static void ReadOrReject(byte[] bytes)

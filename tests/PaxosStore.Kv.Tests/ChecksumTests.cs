@@ -40,7 +40,7 @@ public class ChecksumTests
                         );
                     }
                 },
-                iter: 2_000,
+                iter: Profile.Cases(2_000),
                 threads: 2
             );
 

@@ -110,7 +110,7 @@ public class ClientSessionTests
                     Assert.Equal(1 + results.Count, machine.View.Revision);
                     Assert.All(results.Keys, number => Assert.Equal(1, machine.Get("k" + number).Kvs[0].Version));
                 },
-                iter: 200,
+                iter: Profile.Cases(200),
                 threads: 2
             );
 

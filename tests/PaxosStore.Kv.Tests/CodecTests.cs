@@ -41,7 +41,7 @@ public class CodecTests
                     Assert.Equal(command.GetType(), envelope.Command.GetType());
                     Assert.Equal(bytes, CommandCodec.Encode(client, number, below, envelope.Command));
                 },
-                iter: 3_000,
+                iter: Profile.Cases(3_000),
                 threads: 2
             );
 
@@ -123,7 +123,7 @@ public class CodecTests
                 var bytes = ByteCodec.Encode(machine.Run(command).Write);
                 Assert.Equal(bytes, ByteCodec.Encode(ByteCodec.Decode(bytes, CommandTable.ReadResult).Write));
             },
-            iter: 2_000,
+            iter: Profile.Cases(2_000),
             threads: 1
         );
         using var fresh = machine.State.Watches.Open(
@@ -144,14 +144,14 @@ public class CodecTests
     [Fact]
     public void Invalid_input_throws_only_FormatException()
     {
-        Gen.Byte.Array[0, 60].Sample(AssertCanonicalOrRejected, iter: 20_000, threads: 2);
+        Gen.Byte.Array[0, 60].Sample(AssertCanonicalOrRejected, iter: Profile.Cases(20_000), threads: 2);
         Gen.Select(AnyCommand, Gen.Int[0, 300], Gen.Byte, Gen.Int[0, 3])
             .Sample(
                 (command, position, value, kind) =>
                 {
                     AssertCanonicalOrRejected(Mutate(CommandCodec.Encode(1, 2, 3, command), position, value, kind));
                 },
-                iter: 20_000,
+                iter: Profile.Cases(20_000),
                 threads: 2
             );
     }

@@ -12,8 +12,9 @@ namespace PaxosStore.Kv.Tests;
 /// <summary>A file with a valid hash and forged records is refused, or harmless.</summary>
 public class ForgedRestoreTests
 {
-    private const int Histories = 70;
     private const int ForgeriesPerHistory = 30;
+
+    private static readonly int Histories = Profile.Cases(70);
 
     private static readonly Type[] LaterCommands =
     [

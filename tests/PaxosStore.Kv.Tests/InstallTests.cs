@@ -118,7 +118,7 @@ public class InstallTests
                         Check(reader, allEvents, behind.View, old, readImmediately ? compacted : null);
                     }
                 },
-                iter: 3_000,
+                iter: Profile.Cases(3_000),
                 threads: 2
             );
 

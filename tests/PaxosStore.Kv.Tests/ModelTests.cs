@@ -50,7 +50,7 @@ public class ModelTests
                     CompareWatchers(machine, model);
                     TreeChecks.AssertValid(machine.View.Root);
                 },
-                iter: 3_000,
+                iter: Profile.Cases(3_000),
                 threads: 2
             );
 
@@ -222,7 +222,7 @@ public class ModelTests
                         local
                     );
                 },
-                iter: 2_000,
+                iter: Profile.Cases(2_000),
                 threads: 2
             );
 

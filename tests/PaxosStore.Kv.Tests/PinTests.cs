@@ -229,7 +229,7 @@ public class PinTests
 
                     Assert.Equal(Bytes.Snapshot(unpinned.View), Bytes.Snapshot(pinned.View));
                 },
-                iter: 1_000,
+                iter: Profile.Cases(1_000),
                 threads: 2
             );
 

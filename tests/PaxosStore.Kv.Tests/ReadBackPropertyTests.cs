@@ -7,7 +7,6 @@ using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Kv.Users;
 using PaxosStore.Kv.Znodes;
-using PaxosStore.Testing;
 
 namespace PaxosStore.Kv.Tests;
 
@@ -45,7 +44,7 @@ public class ReadBackPropertyTests
     [Fact]
     public void Every_reachable_state_round_trips()
     {
-        var states = Profile.Choose(ci: 2_400, full: 100_000);
+        var states = Profile.Choose(quick: 800, ci: 2_400, full: 100_000);
         var accepted = new List<Type>();
 
         Assert.All(Enumerable.Range(0, states / StatesPerHistory), seed => RunHistory(seed, accepted));

@@ -3,7 +3,6 @@ using System.Security.Cryptography;
 using System.Text.Json;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Testing;
 
 namespace PaxosStore.Kv.Tests;
 

@@ -340,6 +340,7 @@ public class RestoreTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void Members_that_restart_at_any_step_agree_with_one_that_never_does()
     {
         var commits = 0;

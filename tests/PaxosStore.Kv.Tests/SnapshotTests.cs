@@ -42,7 +42,7 @@ public class SnapshotTests
                     CompareStates(machine, restored);
                     Assert.Equal(Bytes.Snapshot(machine.View), Bytes.Snapshot(restored.View));
                 },
-                iter: 2_000,
+                iter: Profile.Cases(2_000),
                 threads: 2
             );
 
@@ -333,10 +333,10 @@ public class SnapshotTests
                         Interlocked.Increment(ref refused);
                     }
                 },
-                iter: 30_000,
+                iter: Profile.Cases(30_000),
                 threads: 2
             );
-        Assert.True(refused > 20_000, $"only {refused} refused");
+        Assert.True(refused > Profile.Cases(20_000), $"only {refused} refused");
     }
 
     [Fact]

@@ -211,7 +211,7 @@ public class WatchTests
                         Assert.Equal(expected, woken[i]);
                     }
                 },
-                iter: 1_500,
+                iter: Profile.Cases(1_500),
                 threads: 2
             );
 

@@ -120,6 +120,7 @@ public sealed class WriteLimitTests
 
     /// <summary>The copy is reloaded before each command, so it keeps nothing that a rollback has missed.</summary>
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]

@@ -1,2 +1,2 @@
-// Several actor systems with real sockets and disks would slow each other down, so the tests run one at a time.
-[assembly: CollectionBehavior(DisableTestParallelization = true)]
+// Clusters mostly wait for elections and disks, so more classes run at a time than a small machine has cores.
+[assembly: CollectionBehavior(MaxParallelThreads = 3)]

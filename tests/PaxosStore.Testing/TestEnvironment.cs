@@ -11,8 +11,8 @@ internal static class TestEnvironment
     /// <summary>Gets a value indicating whether a missing program fails a test instead of skipping it.</summary>
     public static bool RequiresAll => Read("PAXOSSTORE_REQUIRE_ALL") == "1";
 
-    /// <summary>Gets a value indicating whether the tests run at full size.</summary>
-    public static bool IsFullProfile => ReadChoice("PAXOSTEST_PROFILE", "ci", "full") == "full";
+    /// <summary>Gets the name of the profile, which sets the size of the tests.</summary>
+    public static string ProfileName => ReadChoice("PAXOSTEST_PROFILE", "quick", "ci", "full");
 
     /// <summary>Gets a value indicating whether the cluster tests run etcd, to check the harness itself.</summary>
     public static bool TargetsEtcd => ReadChoice("PAXOSTEST_TARGET", "paxosstore", "etcd") == "etcd";
@@ -45,19 +45,33 @@ internal static class TestEnvironment
     private static string? Read(string name) =>
         Environment.GetEnvironmentVariable(name) is { Length: > 0 } value ? value : null;
 
-    private static string ReadChoice(string name, string usual, string other)
+    private static string ReadChoice(string name, string usual, params string[] others)
     {
         var value = Read(name) ?? usual;
-        return value == usual || value == other
+        return value == usual || others.Contains(value)
             ? value
-            : throw new InvalidOperationException($"{name} is '{value}'; set it to {usual} or {other}");
+            : throw new InvalidOperationException(
+                $"{name} is '{value}'; set it to {usual} or {string.Join(" or ", others)}"
+            );
     }
 }
 
-/// <summary>The size of a run: small enough for CI, or full with <c>PAXOSTEST_PROFILE=full</c>.</summary>
+/// <summary>The size of a run: <c>quick</c> by default, <c>ci</c> in build.cake, or <c>full</c>.</summary>
 internal static class Profile
 {
-    public static bool IsFull => TestEnvironment.IsFullProfile;
+    public static bool IsFull => TestEnvironment.ProfileName == "full";
 
-    public static T Choose<T>(T ci, T full) => IsFull ? full : ci;
+    /// <summary>Chooses the size of a test of the long suite. The quick profile has the size of CI.</summary>
+    public static T Choose<T>(T ci, T full) => Choose(ci, ci, full);
+
+    public static T Choose<T>(T quick, T ci, T full) =>
+        TestEnvironment.ProfileName switch
+        {
+            "quick" => quick,
+            "ci" => ci,
+            _ => full,
+        };
+
+    /// <summary>Returns the number of random cases of a property test, given the number for CI.</summary>
+    public static int Cases(int ci) => Choose(ci / 10, ci, ci * 10);
 }

@@ -9,7 +9,7 @@ public sealed class SimulationTests
     // Seconds that are enough for a node to notice a fault and for two roll calls that wait in vain.
     private const double Settle = 75;
 
-    private static readonly int Seeds = Profile.Choose(ci: 50, full: 2_000);
+    private static readonly int Seeds = Profile.Choose(quick: 10, ci: 50, full: 2_000);
 
     [Fact]
     public void The_larger_side_of_a_partition_survives() => WithCluster(minSize: 3, (world, nodes) =>

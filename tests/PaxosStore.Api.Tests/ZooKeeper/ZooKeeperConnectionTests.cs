@@ -221,6 +221,7 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_client_that_never_reads_its_replies_is_closed_and_loses_its_session()
     {
         var stalled = await ConnectAsync(timeoutMs: 4_000);

@@ -56,6 +56,7 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Reads_on_a_follower_keep_a_session_alive_ClickHouse_111102()
     {
         Store.LeaderId = InMemoryKvStore.Self + 1;

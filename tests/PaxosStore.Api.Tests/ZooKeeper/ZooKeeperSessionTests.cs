@@ -99,6 +99,7 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
     /// After a ping reply, a client assumes that it holds its locks for two thirds of the session timeout.
     /// </summary>
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_member_that_cannot_renew_a_session_stops_answering_pings_before_expiry()
     {
         var owner = await ConnectAsync(timeoutMs: 4_500);

@@ -3,9 +3,6 @@ using PaxosStore.Embedded;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
-// Run tests serially: the examples redirect the console, and the tracing test listens to the whole process.
-[assembly: CollectionBehavior(DisableTestParallelization = true)]
-
 namespace PaxosStore.Client.Tests.Support;
 
 internal static class Expect

@@ -5,6 +5,7 @@ namespace PaxosStore.Cluster.Tests.Operations;
 
 /// <summary>No web page can use a member's HTTP ports unless the operator allows it.</summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Suite", "Long")]
 public sealed class BrowserPolicyTests
 {
     private const string Range = "v3/kv/range";

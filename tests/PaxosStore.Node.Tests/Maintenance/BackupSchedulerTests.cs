@@ -33,6 +33,7 @@ public sealed class BackupSchedulerTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_member_takes_backups_only_with_a_majority_and_reports_them_to_its_peers()
     {
         await using var fleet = new Fleet();

@@ -3,6 +3,7 @@ using PaxosStore.Kv.Keys;
 namespace PaxosStore.Node.Tests.MultiNode;
 
 /// <summary>Tests that a new cluster is never mistaken for an earlier one at the same address.</summary>
+[Trait("Suite", "Long")]
 public sealed class IdentityScenarios
 {
     [Fact]

@@ -66,6 +66,7 @@ public sealed class PeerLinkTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_peer_replaces_a_connection_that_fell_silent()
     {
         using var toSecond = new FaultyLink(UrlOf(_ports[3]), _ports[2]);

@@ -8,6 +8,7 @@ internal static class ConsulScaleCommand
     private const string Description = """
         Measures running Consul servers on this machine with many services, health checks and blocking queries.
 
+        Set PAXOSSTORE_SERVER_DLL to the native server, which scripts/publish.sh builds.
         Start them with 'PAXOSSTORE_CONSUL=1 scripts/cluster.sh up 3', and name 127.0.0.1:8500 127.0.0.1:28500
         127.0.0.1:38500. The same command measures a real agent: 'consul agent -dev -log-level err'.
         """;

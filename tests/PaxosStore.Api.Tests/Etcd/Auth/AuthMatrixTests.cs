@@ -72,6 +72,7 @@ public sealed class AuthMatrixTests
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [MemberData(nameof(Cases))]
     public async Task Each_credential_gets_the_expected_access(string name, bool overJson)
     {
