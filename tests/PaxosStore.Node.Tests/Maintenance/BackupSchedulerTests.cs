@@ -11,7 +11,7 @@ public sealed class BackupSchedulerTests
     [Fact]
     public async Task The_schedule_and_the_age_survive_a_restart_unless_the_backup_is_damaged()
     {
-        await using var fleet = new Fleet();
+        await using var fleet = new InProcessCluster();
         var schedule = new BackupSettings(fleet.DirectoryOf("backups"), TimeSpan.FromHours(1), Keep: 1);
         Start(fleet, "a", ["a"], schedule);
         await fleet.EventuallyAsync("a backup", () => Member(fleet, "a", "a").Backups?.Age is not null);
@@ -36,7 +36,7 @@ public sealed class BackupSchedulerTests
     [Trait("Suite", "Long")]
     public async Task A_member_takes_backups_only_with_a_majority_and_reports_them_to_its_peers()
     {
-        await using var fleet = new Fleet();
+        await using var fleet = new InProcessCluster();
         var schedule = new BackupSettings(fleet.DirectoryOf("backups"), TimeSpan.FromSeconds(1), Keep: 2);
         Start(fleet, "a", ["a", "b"], schedule);
         await fleet.EventuallyAsync("a failure without state", () => Count(fleet, "a", Failed) > 0);
@@ -75,13 +75,13 @@ public sealed class BackupSchedulerTests
         Assert.Contains(expected, error.Message, StringComparison.Ordinal);
     }
 
-    private static void Start(Fleet fleet, string name, string[] cluster, BackupSettings schedule) =>
+    private static void Start(InProcessCluster fleet, string name, string[] cluster, BackupSettings schedule) =>
         fleet.Start(name, cluster, adjust: settings => settings with { Backups = schedule });
 
-    private static MemberInfo Member(Fleet fleet, string observer, string name) =>
+    private static MemberInfo Member(InProcessCluster fleet, string observer, string name) =>
         fleet[observer].Store.Status.Members.Single(member => member.PeerUrls[0] == fleet.PeerUrl(name));
 
-    private static int Count(Fleet fleet, string name, string text) =>
+    private static int Count(InProcessCluster fleet, string name, string text) =>
         fleet.LogOf(name).Count(line => line.Contains(text, StringComparison.Ordinal));
 
     private static string Backdate(string file, TimeSpan age)

@@ -26,7 +26,7 @@ public sealed class FeatureLevelTests
     [Fact]
     public async Task A_command_reaches_the_log_only_at_its_level()
     {
-        await using var fleet = await Fleet.FormAsync("", "a");
+        await using var fleet = await InProcessCluster.FormAsync("", "a");
         var write = new NewCommand(Commands.Put("key", "value"));
         foreach (var command in (KvCommand[])[write, new SequenceCommand([write])])
         {
@@ -47,7 +47,7 @@ public sealed class FeatureLevelTests
     [Fact]
     public async Task A_member_below_the_cluster_feature_level_cannot_join()
     {
-        await using var fleet = new Fleet();
+        await using var fleet = new InProcessCluster();
         fleet.Start("a", ["a"], adjust: Version(New));
         await WaitForLevelAsync(fleet, New);
         await fleet["a"].Admin.AddMemberAsync(fleet.PeerUrl("b"), nonVoting: false, fleet.End);
@@ -66,7 +66,7 @@ public sealed class FeatureLevelTests
     [Trait("Suite", "Long")]
     public async Task A_member_can_roll_back_until_the_last_one_is_upgraded()
     {
-        await using var fleet = await Fleet.FormAsync("", Names);
+        await using var fleet = await InProcessCluster.FormAsync("", Names);
         (string Name, int Level)[] restarts = [("a", New), ("b", New), ("a", Old), ("c", New)];
         foreach (var (name, level) in restarts)
         {
@@ -90,7 +90,7 @@ public sealed class FeatureLevelTests
     [Fact]
     public async Task The_leader_forgets_removed_members()
     {
-        await using var fleet = await Fleet.FormAsync("", "a");
+        await using var fleet = await InProcessCluster.FormAsync("", "a");
         var store = fleet["a"].Store;
         await store.ExecuteAsync(new PublishMemberCommand(7, "removed", []), fleet.End);
         await fleet.EventuallyAsync("one member is left", () =>
@@ -102,7 +102,7 @@ public sealed class FeatureLevelTests
         settings => settings with { MaxFeatureLevel = level };
 
     /// <summary>Restarts a member in another version, and waits until it has published its level.</summary>
-    private static async Task RestartAsync(Fleet fleet, string name, int level)
+    private static async Task RestartAsync(InProcessCluster fleet, string name, int level)
     {
         var members = fleet.Nodes.Select(fleet.NameOf).ToArray();
         await fleet.StopAsync(name);
@@ -113,7 +113,7 @@ public sealed class FeatureLevelTests
         );
     }
 
-    private static Task WaitForLevelAsync(Fleet fleet, int level) =>
+    private static Task WaitForLevelAsync(InProcessCluster fleet, int level) =>
         fleet.EventuallyAsync($"the cluster is at level {level}", () =>
             fleet.Nodes.All(node => node.Store.View.Cluster.Settings.FeatureLevel == level)
         );

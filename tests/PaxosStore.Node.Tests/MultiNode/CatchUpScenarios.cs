@@ -13,7 +13,7 @@ public sealed class CatchUpScenarios
     [InlineData(true)]
     public async Task A_member_catches_up_from_the_journals_of_its_peers(bool usesDatabase)
     {
-        await using var fleet = new Fleet();
+        await using var fleet = new InProcessCluster();
         foreach (var name in Names)
         {
             Start(name);
@@ -95,7 +95,7 @@ public sealed class CatchUpScenarios
     [Fact]
     public async Task A_new_member_gets_a_snapshot_if_an_evicted_value_is_damaged()
     {
-        await using var fleet = new Fleet();
+        await using var fleet = new InProcessCluster();
         fleet.Start("a", ["a"], adjust: settings =>
             settings with
             {

@@ -24,13 +24,13 @@ public sealed class DisasterScenarios
     {
         byte[] backup;
         long revision;
-        await using (var old = await Fleet.FormAsync("", "x"))
+        await using (var old = await InProcessCluster.FormAsync("", "x"))
         {
             await old.FillAsync("x", "k", 50);
             backup = Backup(old, "x", out revision);
         }
 
-        await using var fleet = new Fleet();
+        await using var fleet = new InProcessCluster();
         foreach (var name in Three)
         {
             await RestoreAsync(fleet, name, backup);
@@ -70,7 +70,7 @@ public sealed class DisasterScenarios
     [Fact]
     public async Task A_node_restored_from_a_different_backup_stops()
     {
-        await using var fleet = new Fleet();
+        await using var fleet = new InProcessCluster();
         foreach (var (name, value) in Three.Zip((string[])["same", "same", "other"]))
         {
             using var old = new InMemoryKvStore();
@@ -90,7 +90,7 @@ public sealed class DisasterScenarios
     [Fact]
     public async Task A_new_member_catches_up_although_the_snapshots_of_the_running_leader_are_damaged()
     {
-        await using var fleet = await Fleet.FormAsync(FrequentSnapshots, "a");
+        await using var fleet = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
         await fleet.FillUntilTruncatedAsync("a");
         foreach (var file in Directory.GetFiles(Path.Combine(fleet.DirectoryOf("a"), "snapshots"), "*.snapshot"))
         {
@@ -106,7 +106,7 @@ public sealed class DisasterScenarios
     [InlineData(true)]
     public async Task The_last_surviving_member_recovers_as_a_new_cluster(bool truncateLog)
     {
-        await using var fleet = await Fleet.FormAsync(FrequentSnapshots, Three);
+        await using var fleet = await InProcessCluster.FormAsync(FrequentSnapshots, Three);
         await fleet.FillAsync("a", "k", 10);
         if (truncateLog)
         {
@@ -157,7 +157,7 @@ public sealed class DisasterScenarios
     public async Task A_member_with_a_damaged_journal_replaces_itself_while_another_is_down()
     {
         string[] five = ["a", "b", "c", "d", "e"];
-        await using var fleet = await Fleet.FormAsync("", five);
+        await using var fleet = await InProcessCluster.FormAsync("", five);
         await fleet.FillAsync("c", "k", 60);
         var id = fleet["c"].Store.Status.MemberId;
         await fleet.StopAsync("e");
@@ -181,7 +181,7 @@ public sealed class DisasterScenarios
     [Fact]
     public async Task A_single_node_with_a_damaged_journal_fails_with_restore_instructions()
     {
-        await using var fleet = await Fleet.FormAsync("", "a");
+        await using var fleet = await InProcessCluster.FormAsync("", "a");
         await fleet.FillAsync("a", "k", 60);
         await fleet.StopAsync("a");
         Damage(fleet, "a", "k20");
@@ -193,7 +193,7 @@ public sealed class DisasterScenarios
     [Fact]
     public async Task A_node_with_a_damaged_snapshot_falls_back_to_the_previous_snapshot()
     {
-        await using var fleet = await Fleet.FormAsync(FrequentSnapshots, "a");
+        await using var fleet = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
         var count = await fleet.FillUntilTruncatedAsync("a");
         await fleet.StopAsync("a");
         Assert.True(Directory.GetFiles(Path.Combine(fleet.DirectoryOf("a"), "snapshots")).Length >= 2);
@@ -210,7 +210,7 @@ public sealed class DisasterScenarios
     [Fact]
     public async Task A_single_node_without_a_valid_snapshot_fails_with_restore_instructions()
     {
-        await using var fleet = await Fleet.FormAsync(FrequentSnapshots, "a");
+        await using var fleet = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
         await fleet.FillUntilTruncatedAsync("a");
         await fleet.StopAsync("a");
         DamageSnapshots(fleet, "a", newestOnly: false);
@@ -221,7 +221,7 @@ public sealed class DisasterScenarios
     [Fact]
     public async Task A_member_whose_state_differs_stops_and_raises_the_alarm()
     {
-        await using var fleet = await Fleet.FormAsync("", Three);
+        await using var fleet = await InProcessCluster.FormAsync("", Three);
         await fleet.PutAsync("a", "victim", "original");
 
         // A restart applies only the slots that the journal records as chosen. Later votes write that record.
@@ -253,7 +253,7 @@ public sealed class DisasterScenarios
     [Fact]
     public async Task A_member_with_writes_that_the_others_lost_serves_nothing_and_keeps_them()
     {
-        await using var fleet = await Fleet.FormAsync("", Three);
+        await using var fleet = await InProcessCluster.FormAsync("", Three);
         await fleet.PutAsync("a", "k", "old");
         await fleet.StopAsync("c");
         await fleet.StopAsync("b");
@@ -289,7 +289,7 @@ public sealed class DisasterScenarios
     [Fact]
     public async Task Defragmentation_waits_for_a_running_backup()
     {
-        await using var fleet = await Fleet.FormAsync("", "one");
+        await using var fleet = await InProcessCluster.FormAsync("", "one");
         for (var i = 0; i < 20; i++)
         {
             await fleet.PutAsync("one", "key", $"{i}");
@@ -313,7 +313,7 @@ public sealed class DisasterScenarios
     /// Changes the content of a journal and corrects its checksums, so that only the other members' states reveal the
     /// damage.
     /// </summary>
-    private static void Tamper(Fleet fleet, string name, string from, string to)
+    private static void Tamper(InProcessCluster fleet, string name, string from, string to)
     {
         var disk = new SegmentDirectory(fleet.JournalOf(name));
         var events = new List<JournalBatch>();
@@ -359,7 +359,7 @@ public sealed class DisasterScenarios
     }
 
     /// <summary>Prepares a data directory as <c>paxosctl offline restore</c> does, and starts a node on it.</summary>
-    private static async Task RestoreAsync(Fleet fleet, string name, byte[] backup)
+    private static async Task RestoreAsync(InProcessCluster fleet, string name, byte[] backup)
     {
         Directory.CreateDirectory(fleet.DirectoryOf(name));
         await File.WriteAllBytesAsync(Path.Combine(fleet.DirectoryOf(name), "restore.snapshot"), backup, fleet.End);
@@ -371,7 +371,7 @@ public sealed class DisasterScenarios
         fleet.Start(name, Three);
     }
 
-    private static byte[] Backup(Fleet fleet, string name, out long revision)
+    private static byte[] Backup(InProcessCluster fleet, string name, out long revision)
     {
         using var backup = fleet[name].Admin.OpenBackup();
         revision = fleet[name].Store.View.Revision;
@@ -385,7 +385,7 @@ public sealed class DisasterScenarios
     }
 
     /// <summary>Flips one bit of a key in the journal, so that its record fails its checksum.</summary>
-    private static void Damage(Fleet fleet, string name, string key)
+    private static void Damage(InProcessCluster fleet, string name, string key)
     {
         foreach (var path in Directory.GetFiles(fleet.JournalOf(name), "*.log"))
         {
@@ -404,7 +404,7 @@ public sealed class DisasterScenarios
         Assert.Fail($"{key} is not in the journal");
     }
 
-    private static void DamageSnapshots(Fleet fleet, string name, bool newestOnly)
+    private static void DamageSnapshots(InProcessCluster fleet, string name, bool newestOnly)
     {
         var files = new DirectoryInfo(Path.Combine(fleet.DirectoryOf(name), "snapshots"))
             .GetFiles()

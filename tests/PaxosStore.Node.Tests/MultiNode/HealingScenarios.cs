@@ -13,7 +13,7 @@ public sealed class HealingScenarios
     [Fact]
     public async Task A_member_that_lost_its_directory_replaces_itself_unless_that_is_switched_off()
     {
-        await using var fleet = await Fleet.FormAsync("snapshot-count = 40", Three);
+        await using var fleet = await InProcessCluster.FormAsync("snapshot-count = 40", Three);
         await fleet.FillUntilTruncatedAsync("a");
         var old = await WipeAsync(fleet, "c");
         fleet.Start("c", Three, adjust: settings => settings with { AutoJoin = false });
@@ -33,7 +33,7 @@ public sealed class HealingScenarios
     [Fact]
     public async Task Two_members_that_lost_their_directories_wait_and_write_nothing()
     {
-        await using var fleet = await Fleet.FormAsync("", Three);
+        await using var fleet = await InProcessCluster.FormAsync("", Three);
         await fleet.PutAsync("a", "k", "v");
         await WipeAsync(fleet, "b");
         await WipeAsync(fleet, "c");
@@ -55,7 +55,7 @@ public sealed class HealingScenarios
     [Fact]
     public async Task Neither_a_twin_nor_a_copy_displaces_a_running_member()
     {
-        await using var fleet = await Fleet.FormAsync("", Three);
+        await using var fleet = await InProcessCluster.FormAsync("", Three);
         await fleet.StopAsync("c");
         DiskDamage.Copy(fleet.DirectoryOf("c"), fleet.DirectoryOf("copy"));
         fleet.Start("c", Three);
@@ -82,7 +82,7 @@ public sealed class HealingScenarios
     [Fact]
     public async Task A_copy_that_calls_under_the_peer_URL_of_a_running_member_is_named_and_refused()
     {
-        await using var fleet = await Fleet.FormAsync("", "a", "b");
+        await using var fleet = await InProcessCluster.FormAsync("", "a", "b");
         await fleet.StopAsync("b");
         DiskDamage.Copy(fleet.DirectoryOf("b"), fleet.DirectoryOf("copy"));
         fleet.Start("b", ["a", "b"]);
@@ -103,7 +103,7 @@ public sealed class HealingScenarios
     [Fact]
     public async Task A_short_lived_member_that_adds_itself_gets_no_vote()
     {
-        await using var fleet = await Fleet.FormAsync("", "a");
+        await using var fleet = await InProcessCluster.FormAsync("", "a");
         Join(fleet, "pod-1");
         await fleet.ReadyAsync("pod-1");
         await fleet.PutAsync("pod-1", "k", "v");
@@ -121,7 +121,7 @@ public sealed class HealingScenarios
     [Fact]
     public async Task Members_that_were_promoted_heal_their_sole_founder()
     {
-        await using var fleet = await Fleet.FormAsync("", "a");
+        await using var fleet = await InProcessCluster.FormAsync("", "a");
         await fleet.PutAsync("a", "k", "v");
         foreach (var name in Three[1..])
         {
@@ -131,7 +131,7 @@ public sealed class HealingScenarios
         }
 
         await WipeAsync(fleet, "a");
-        fleet.Start("a", ["a"], adjust: Fleet.ListenUntilCalled);
+        fleet.Start("a", ["a"], adjust: InProcessCluster.ListenUntilCalled);
 
         await fleet.VotesAsync("a", voters: 3);
         Assert.Equal("v", fleet.Local("a", "k"));
@@ -146,7 +146,7 @@ public sealed class HealingScenarios
     [Fact]
     public async Task A_member_joins_through_a_snapshot_that_lists_former_addresses()
     {
-        await using var fleet = await Fleet.FormAsync("snapshot-count = 200", "a");
+        await using var fleet = await InProcessCluster.FormAsync("snapshot-count = 200", "a");
         await fleet.FillUntilTruncatedAsync("a");
         await fleet.StopAsync("a");
         fleet.Move("a");
@@ -161,7 +161,7 @@ public sealed class HealingScenarios
     [Fact]
     public async Task A_voter_forms_a_quorum_with_a_member_that_moved_while_it_was_down()
     {
-        await using var fleet = await Fleet.FormAsync("", Three);
+        await using var fleet = await InProcessCluster.FormAsync("", Three);
         await fleet.StopAsync("c");
         await fleet.StopAsync("b");
         fleet.Move("b");
@@ -180,7 +180,7 @@ public sealed class HealingScenarios
     [Fact]
     public async Task A_directory_that_returns_after_it_was_replaced_is_outdated()
     {
-        await using var fleet = await Fleet.FormAsync("", Three);
+        await using var fleet = await InProcessCluster.FormAsync("", Three);
         await fleet.StopAsync("c");
         var volume = fleet.DirectoryOf("c") + ".unmounted";
         Directory.Move(fleet.DirectoryOf("c"), volume);
@@ -201,7 +201,7 @@ public sealed class HealingScenarios
     [Fact]
     public async Task Members_that_all_have_new_addresses_meet_again()
     {
-        await using var fleet = await Fleet.FormAsync("", "a", "b");
+        await using var fleet = await InProcessCluster.FormAsync("", "a", "b");
         await fleet.JoinAsync("c", via: "a");
         await fleet.VotesAsync("c", voters: 3);
         await fleet.PutAsync("c", "k", "v");
@@ -238,11 +238,11 @@ public sealed class HealingScenarios
         Assert.Equal("v", fleet.Local("b", "k"));
     }
 
-    private static void Join(Fleet fleet, string name) =>
+    private static void Join(InProcessCluster fleet, string name) =>
         fleet.Start(name, [name], adjust: settings => settings with { JoinUrls = [new Uri(fleet.PeerUrl("a"))] });
 
     /// <summary>Returns the ID of the member.</summary>
-    private static async Task<ulong> WipeAsync(Fleet fleet, string name)
+    private static async Task<ulong> WipeAsync(InProcessCluster fleet, string name)
     {
         var id = fleet[name].Store.Status.MemberId;
         await fleet.StopAsync(name);

@@ -9,7 +9,7 @@ public sealed class IdentityScenarios
     [Fact]
     public async Task A_cluster_that_is_founded_again_has_another_ID_and_incarnation()
     {
-        await using var fleet = await Fleet.FormAsync("", "a");
+        await using var fleet = await InProcessCluster.FormAsync("", "a");
         await fleet.PutAsync("a", "k", "v");
         var first = fleet["a"].Store.View.Cluster.Incarnation;
         var id = fleet["a"].Store.Status.ClusterId;
@@ -26,7 +26,7 @@ public sealed class IdentityScenarios
     [Fact]
     public async Task A_recovery_ends_all_leases_and_starts_another_incarnation()
     {
-        await using var fleet = await Fleet.FormAsync("", "a");
+        await using var fleet = await InProcessCluster.FormAsync("", "a");
         await fleet["a"].Store.ExecuteAsync(new LeaseGrantCommand(5, 600), fleet.End);
         var first = fleet["a"].Store.View.Cluster.Incarnation;
 
@@ -41,7 +41,7 @@ public sealed class IdentityScenarios
     [Fact]
     public async Task A_recovered_member_that_lost_its_directory_waits_for_its_cluster()
     {
-        await using var fleet = await Fleet.FormAsync("", "a");
+        await using var fleet = await InProcessCluster.FormAsync("", "a");
         await fleet.PutAsync("a", "k", "v");
         await RecoverAsync(fleet, "a");
         await fleet.JoinAsync("b", via: "a");
@@ -51,7 +51,7 @@ public sealed class IdentityScenarios
         await fleet.StopAsync("a");
         fleet.Wipe("a");
 
-        var founder = fleet.Start("a", ["a"], adjust: Fleet.ListenUntilCalled);
+        var founder = fleet.Start("a", ["a"], adjust: InProcessCluster.ListenUntilCalled);
 
         await fleet.LogsAsync("a", "'b' has no leader");
         Assert.False(founder.Ready.IsCompletedSuccessfully);
@@ -61,8 +61,8 @@ public sealed class IdentityScenarios
     [Fact]
     public async Task A_member_add_in_another_cluster_does_not_stop_a_new_sole_founder()
     {
-        await using var other = await Fleet.FormAsync("", "a");
-        await using var single = new Fleet("initial-cluster-token = single");
+        await using var other = await InProcessCluster.FormAsync("", "a");
+        await using var single = new InProcessCluster("initial-cluster-token = single");
         await other["a"].Admin.AddMemberAsync(single.PeerUrl("s"), nonVoting: false, other.End);
 
         single.Start("s", ["s"]);
@@ -76,9 +76,9 @@ public sealed class IdentityScenarios
     [Fact]
     public async Task A_member_add_in_another_cluster_does_not_stop_a_single_member()
     {
-        await using var single = await Fleet.FormAsync("", "s");
+        await using var single = await InProcessCluster.FormAsync("", "s");
         await single.PutAsync("s", "k", "v");
-        await using var other = await Fleet.FormAsync("", "a", "b");
+        await using var other = await InProcessCluster.FormAsync("", "a", "b");
 
         await other["a"].Admin.AddMemberAsync(single.PeerUrl("s"), nonVoting: false, other.End);
 
@@ -91,7 +91,7 @@ public sealed class IdentityScenarios
         Assert.False(single["s"].Failed.IsCompleted);
     }
 
-    private static async Task RecoverAsync(Fleet fleet, string name)
+    private static async Task RecoverAsync(InProcessCluster fleet, string name)
     {
         await fleet.StopAsync(name);
         await File.WriteAllTextAsync(Path.Combine(fleet.DirectoryOf(name), "recover.json"), "{}", fleet.End);

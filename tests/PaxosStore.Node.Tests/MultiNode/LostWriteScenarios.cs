@@ -15,7 +15,7 @@ public sealed class LostWriteScenarios
     [Fact]
     public async Task A_torn_write_and_a_lost_disk_leave_a_majority_that_serves()
     {
-        await using var fleet = await Fleet.FormAsync("", Three);
+        await using var fleet = await InProcessCluster.FormAsync("", Three);
         await fleet.PutAsync("a", "precious", "1");
         await Task.WhenAll(Three.Select(fleet.StopAsync));
         TearNextWrite(fleet.DirectoryOf("b"));
@@ -33,7 +33,7 @@ public sealed class LostWriteScenarios
     public async Task A_cluster_comes_back_after_a_power_failure_tore_a_write_on_every_member(int size)
     {
         var names = Three[..size];
-        await using var fleet = await Fleet.FormAsync("", names);
+        await using var fleet = await InProcessCluster.FormAsync("", names);
         await fleet.PutAsync("a", "precious", "1");
         foreach (var name in names)
         {
@@ -53,7 +53,7 @@ public sealed class LostWriteScenarios
     [Fact]
     public async Task A_member_that_starts_from_an_old_copy_of_its_directory_replaces_itself()
     {
-        await using var fleet = await Fleet.FormAsync("", Three);
+        await using var fleet = await InProcessCluster.FormAsync("", Three);
         var directory = fleet.DirectoryOf("b");
         await fleet.PutAsync("b", "old", "1");
         await fleet.StopAsync("b");
@@ -78,7 +78,7 @@ public sealed class LostWriteScenarios
         Assert.NotEqual(old, fleet["b"].Store.Status.MemberId);
     }
 
-    private static bool Remembers(Fleet fleet, string name, string peer, long write)
+    private static bool Remembers(InProcessCluster fleet, string name, string peer, long write)
     {
         // A journal that is being written may seem damaged at its end, so this reads whatever is valid.
         var id = fleet[peer].Store.Status.MemberId;
@@ -89,7 +89,7 @@ public sealed class LostWriteScenarios
             .Any(record => record.Node.Value == id && record.Position >= write);
     }
 
-    private static async Task AllVoteAndHoldAsync(Fleet fleet, string key)
+    private static async Task AllVoteAndHoldAsync(InProcessCluster fleet, string key)
     {
         foreach (var node in fleet.Nodes)
         {

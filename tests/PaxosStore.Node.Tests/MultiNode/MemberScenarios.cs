@@ -19,7 +19,7 @@ public sealed class MemberScenarios
     [Fact]
     public async Task The_initial_cluster_state_applies_only_to_the_first_start()
     {
-        await using var fleet = await Fleet.FormAsync("", "a");
+        await using var fleet = await InProcessCluster.FormAsync("", "a");
         await fleet.PutAsync("a", "k", "v");
         await fleet.StopAsync("a");
         fleet.Start("a", ["a"], existing: true);
@@ -34,7 +34,7 @@ public sealed class MemberScenarios
     public async Task A_follower_whose_snapshot_covers_the_whole_log_serves_in_an_idle_cluster()
     {
         string[] names = ["a", "b", "c"];
-        await using var fleet = await Fleet.FormAsync("snapshot-count = 1", names);
+        await using var fleet = await InProcessCluster.FormAsync("snapshot-count = 1", names);
         var leader = await fleet.LeaderAsync();
         var follower = names.First(name => name != leader);
         do
@@ -59,7 +59,7 @@ public sealed class MemberScenarios
     [Fact]
     public async Task One_node_grows_to_three_and_shrinks_to_one_while_a_client_writes()
     {
-        await using var fleet = await Fleet.FormAsync(FrequentSnapshots, "a");
+        await using var fleet = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
         using var cancellation = new CancellationTokenSource();
         var writing = WriteAsync(fleet, "a", cancellation.Token);
         await fleet.JoinAsync("b", "a");
@@ -99,7 +99,7 @@ public sealed class MemberScenarios
     public async Task A_new_member_of_an_old_cluster_catches_up_from_a_snapshot_while_the_leader_moves()
     {
         string[] founders = ["a", "b"];
-        await using var fleet = new Fleet(FrequentSnapshots);
+        await using var fleet = new InProcessCluster(FrequentSnapshots);
         OldBackup.RestoreInto(founders.Select(fleet.DirectoryOf));
         Array.ForEach(founders, name => fleet.Start(name, founders));
         await Task.WhenAll(founders.Select(fleet.ReadyAsync));
@@ -124,7 +124,7 @@ public sealed class MemberScenarios
     [Fact]
     public async Task A_voter_forms_a_quorum_with_a_member_that_it_has_never_heard_of()
     {
-        await using var fleet = await Fleet.FormAsync("", Three);
+        await using var fleet = await InProcessCluster.FormAsync("", Three);
         await fleet.StopAsync("c");
         await fleet.JoinAsync("d", "b");
         await fleet.VotesAsync("d", voters: 4);
@@ -142,7 +142,7 @@ public sealed class MemberScenarios
     [Fact]
     public async Task Auth_off_needs_a_majority_and_does_not_outlive_a_restart()
     {
-        await using var fleet = await Fleet.FormAsync("", Three);
+        await using var fleet = await InProcessCluster.FormAsync("", Three);
         KvCommand[] commands =
         [
             new UserAddCommand("root", default),
@@ -181,7 +181,7 @@ public sealed class MemberScenarios
     [Fact]
     public async Task A_restart_after_snapshots_and_log_truncation_restores_the_same_state()
     {
-        await using var fleet = await Fleet.FormAsync(FrequentSnapshots, Three);
+        await using var fleet = await InProcessCluster.FormAsync(FrequentSnapshots, Three);
         for (var round = 0; round < 3; round++)
         {
             await fleet.FillAsync("a", $"r{round}-", 80);
@@ -199,7 +199,7 @@ public sealed class MemberScenarios
     [Fact]
     public async Task A_removed_leader_transfers_leadership_and_stops()
     {
-        await using var fleet = await Fleet.FormAsync("", Three);
+        await using var fleet = await InProcessCluster.FormAsync("", Three);
         var leader = await fleet.LeaderAsync();
         var other = Others(leader)[0];
         await fleet[other].Admin.RemoveMemberAsync(Id(fleet, leader), fleet.End);
@@ -217,7 +217,7 @@ public sealed class MemberScenarios
     [Fact]
     public async Task Leadership_moves_only_to_the_requested_member()
     {
-        await using var fleet = await Fleet.FormAsync("", Three);
+        await using var fleet = await InProcessCluster.FormAsync("", Three);
         var leader = await fleet.LeaderAsync();
         var others = Others(leader);
         Assert.Equal(
@@ -235,7 +235,7 @@ public sealed class MemberScenarios
     [Fact]
     public async Task A_graceful_shutdown_causes_at_most_one_write_retry()
     {
-        await using var fleet = await Fleet.FormAsync("", Three);
+        await using var fleet = await InProcessCluster.FormAsync("", Three);
         var leader = await fleet.LeaderAsync();
         var other = Others(leader)[0];
         var handedOver = false;
@@ -265,7 +265,7 @@ public sealed class MemberScenarios
     public async Task Newer_members_replace_a_founding_member_that_lost_its_directory()
     {
         string[] founders = ["a", "b"];
-        await using var fleet = await Fleet.FormAsync("", founders);
+        await using var fleet = await InProcessCluster.FormAsync("", founders);
         foreach (var name in (string[])["c", "d"])
         {
             await fleet.JoinAsync(name, "b");
@@ -287,7 +287,7 @@ public sealed class MemberScenarios
     [Fact]
     public async Task A_non_voting_member_votes_only_after_promotion()
     {
-        await using var fleet = await Fleet.FormAsync("", "a");
+        await using var fleet = await InProcessCluster.FormAsync("", "a");
         var id = await fleet.JoinAsync("o", "a", nonVoting: true);
         await fleet.ReadyAsync("o");
         await fleet.FillAsync("o", "k", 100);
@@ -319,7 +319,7 @@ public sealed class MemberScenarios
     [Fact]
     public async Task A_non_voting_member_that_never_started_cannot_be_promoted()
     {
-        await using var fleet = await Fleet.FormAsync("", "a");
+        await using var fleet = await InProcessCluster.FormAsync("", "a");
         var id = (await fleet["a"].Admin.AddMemberAsync(fleet.PeerUrl("o"), true, fleet.End)).Id;
         Assert.Equal(
             KvErrorCode.NonVotingNotReady,
@@ -331,7 +331,7 @@ public sealed class MemberScenarios
     [Fact]
     public async Task Two_concurrent_membership_changes_both_succeed()
     {
-        await using var fleet = await Fleet.FormAsync("", Three);
+        await using var fleet = await InProcessCluster.FormAsync("", Three);
         var added = fleet["a"].Admin.AddMemberAsync(fleet.PeerUrl("d"), true, fleet.End).AsTask();
         var removed = fleet["b"].Admin.RemoveMemberAsync(Id(fleet, "c"), fleet.End).AsTask();
         await Task.WhenAll(added, removed);
@@ -348,7 +348,7 @@ public sealed class MemberScenarios
     [Fact]
     public async Task Concurrent_member_additions_through_different_nodes_all_succeed()
     {
-        await using var fleet = await Fleet.FormAsync("", Three);
+        await using var fleet = await InProcessCluster.FormAsync("", Three);
         var adding = Enumerable
             .Range(0, 6)
             .Select(i =>
@@ -370,7 +370,7 @@ public sealed class MemberScenarios
     [Fact]
     public async Task A_promotion_succeeds_during_a_concurrent_member_addition()
     {
-        await using var fleet = await Fleet.FormAsync("", "a");
+        await using var fleet = await InProcessCluster.FormAsync("", "a");
         var id = await fleet.JoinAsync("o", "a", nonVoting: true);
         await fleet.ReadyAsync("o");
         var promoting = fleet["o"].Admin.PromoteMemberAsync(id, fleet.End).AsTask();
@@ -383,7 +383,7 @@ public sealed class MemberScenarios
     [Fact]
     public async Task A_member_keeps_its_data_after_an_address_change()
     {
-        await using var fleet = await Fleet.FormAsync(FrequentSnapshots, Three);
+        await using var fleet = await InProcessCluster.FormAsync(FrequentSnapshots, Three);
         await fleet.FillUntilTruncatedAsync("a");
         var id = Id(fleet, "c");
         await fleet.StopAsync("c");
@@ -402,7 +402,7 @@ public sealed class MemberScenarios
     [InlineData(true)]
     public async Task A_single_node_keeps_its_data_after_an_address_change(bool truncateLog)
     {
-        await using var fleet = await Fleet.FormAsync(FrequentSnapshots, "a");
+        await using var fleet = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
         await fleet.PutAsync("a", "k0", "0");
         if (truncateLog)
         {
@@ -416,11 +416,11 @@ public sealed class MemberScenarios
         Assert.Equal("0", fleet.Local("a", "k0"));
     }
 
-    private static ulong Id(Fleet fleet, string name) => fleet[name].Store.Status.MemberId;
+    private static ulong Id(InProcessCluster fleet, string name) => fleet[name].Store.Status.MemberId;
 
     private static string[] Others(string name) => [.. Three.Where(n => n != name)];
 
-    private static Task WaitForVotersAsync(Fleet fleet, string name, int count) =>
+    private static Task WaitForVotersAsync(InProcessCluster fleet, string name, int count) =>
         fleet.EventuallyAsync($"{count} voters", () =>
             fleet[name].Store.Status.Members.Count(m => !m.IsNonVoting) == count
         );
@@ -428,7 +428,7 @@ public sealed class MemberScenarios
     private static async Task<KvErrorCode> CodeAsync(Func<ValueTask> action) =>
         (await Assert.ThrowsAsync<KvException>(async () => await action())).Code;
 
-    private static async Task<int> WriteAsync(Fleet fleet, string name, CancellationToken cancellation)
+    private static async Task<int> WriteAsync(InProcessCluster fleet, string name, CancellationToken cancellation)
     {
         for (var i = 0; ; i++)
         {

@@ -10,7 +10,7 @@ public class OfflineLogTests
     [Fact]
     public async Task An_export_holds_the_state_at_its_slot()
     {
-        await using var fleet = await Fleet.FormAsync("", "a");
+        await using var fleet = await InProcessCluster.FormAsync("", "a");
         await fleet.PutAsync("a", "key", "good");
         var slot = fleet["a"].Store.View.AppliedSlot;
         await fleet.PutAsync("a", "key", "bad");

@@ -11,7 +11,7 @@ public sealed class RemotingScenarios
     [Fact]
     public async Task The_peer_port_refuses_an_Akka_application()
     {
-        await using var fleet = await Fleet.FormAsync("", "n1");
+        await using var fleet = await InProcessCluster.FormAsync("", "n1");
         using var application = ActorSystem.Create(
             AkkaNames.SystemName,
             """
@@ -32,7 +32,7 @@ public sealed class RemotingScenarios
     [Fact]
     public async Task Members_that_quarantine_each_other_connect_again()
     {
-        await using var fleet = await Fleet.FormAsync("", "n1", "n2", "n3");
+        await using var fleet = await InProcessCluster.FormAsync("", "n1", "n2", "n3");
         foreach (var node in fleet.Nodes)
         {
             foreach (var peer in fleet.Nodes.Except([node]))
@@ -47,7 +47,7 @@ public sealed class RemotingScenarios
     [Fact]
     public async Task A_peer_cannot_stop_the_actors_of_a_member()
     {
-        await using var fleet = await Fleet.FormAsync("", "n1", "n2");
+        await using var fleet = await InProcessCluster.FormAsync("", "n1", "n2");
         var root = ProviderOf(fleet["n1"]).ResolveActorRef(RootOf(fleet["n2"]).ToString());
 
         root.Tell(PoisonPill.Instance);
@@ -63,7 +63,7 @@ public sealed class RemotingScenarios
     private static ActorPath RootOf(PaxosNode node) =>
         new RootActorPath(ProviderOf(node).DefaultAddress) / "user" / AkkaNames.RootActor;
 
-    private static async Task AssertAllServeAsync(Fleet fleet)
+    private static async Task AssertAllServeAsync(InProcessCluster fleet)
     {
         foreach (var node in fleet.Nodes)
         {

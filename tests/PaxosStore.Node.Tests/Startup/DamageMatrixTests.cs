@@ -227,7 +227,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
         return copies;
     }
 
-    private static async Task BeginReplacementAsync(Fleet fleet)
+    private static async Task BeginReplacementAsync(InProcessCluster fleet)
     {
         var directory = fleet.DirectoryOf(Victim);
         DiskDamage.Flip(DiskDamage.Segments(directory)[1]);
@@ -239,7 +239,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
     }
 
     private static async Task AssertOutcomeAsync(
-        Fleet fleet,
+        InProcessCluster fleet,
         int size,
         string outcome,
         Func<NodeSettings, NodeSettings>? adjust = null

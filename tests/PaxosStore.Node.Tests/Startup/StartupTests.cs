@@ -11,7 +11,9 @@ namespace PaxosStore.Node.Tests.Startup;
 /// <summary>Startup never destroys existing data or replaces it with an empty cluster.</summary>
 public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
 {
-    private readonly Fleet _fleet = new("snapshot-count = 200, heartbeat-interval = 50ms, election-timeout = 300ms");
+    private readonly InProcessCluster _fleet = new(
+        "snapshot-count = 200, heartbeat-interval = 50ms, election-timeout = 300ms"
+    );
 
     private string Home => _fleet.DirectoryOf("a");
 

@@ -12,7 +12,7 @@ public sealed class StoppedClusters : IAsyncLifetime
 
     private const string Options = "snapshot-count = 40, heartbeat-interval = 50ms, election-timeout = 400ms";
 
-    private readonly Dictionary<int, Fleet> _fleets = [];
+    private readonly Dictionary<int, InProcessCluster> _fleets = [];
 
     /// <summary>Gets the data directory of another member, as a source of mismatched files.</summary>
     internal string OtherMember => _fleets[3].DirectoryOf("b");
@@ -26,9 +26,9 @@ public sealed class StoppedClusters : IAsyncLifetime
     internal static string Value(int key) => $"{key}".PadRight(250, '.');
 
     /// <summary>Returns a stopped copy of a cluster.</summary>
-    internal Fleet Copy(int size)
+    internal InProcessCluster Copy(int size)
     {
-        var copy = new Fleet(Options);
+        var copy = new InProcessCluster(Options);
         foreach (var name in Names(size))
         {
             copy.SetPeerUrl(name, _fleets[size].PeerUrl(name));
@@ -40,7 +40,7 @@ public sealed class StoppedClusters : IAsyncLifetime
 
     private async Task FillAsync(int size)
     {
-        var fleet = await Fleet.FormAsync(Options, Names(size));
+        var fleet = await InProcessCluster.FormAsync(Options, Names(size));
         lock (_fleets)
         {
             _fleets[size] = fleet;

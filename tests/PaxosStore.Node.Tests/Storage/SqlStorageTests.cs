@@ -112,7 +112,9 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
         using var log = FakeLogs.Warnings();
         await using var node = PaxosNode.Start(Member(first, "a"), log.CreateLogger("a"));
         var identity = Path.Combine(_path, "a", DataDirectory.IdentityName);
-        await using (PaxosNode.Start(MultiNode.Fleet.ListenUntilCalled(Member(second, "b")), NullLogger.Instance))
+        await using (
+            PaxosNode.Start(MultiNode.InProcessCluster.ListenUntilCalled(Member(second, "b")), NullLogger.Instance)
+        )
         {
             await UntilAsync(() =>
                 File.Exists(identity) && IdentityFile.Decode(File.ReadAllText(identity))!.HasJournal

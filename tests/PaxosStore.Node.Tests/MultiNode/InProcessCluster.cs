@@ -1,26 +1,30 @@
 using System.Collections.Concurrent;
 using Akka.Configuration;
 using Microsoft.Extensions.Logging.Testing;
+using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Node.Tests.MultiNode;
 
-/// <summary>An in-process test cluster whose nodes use real sockets and disks.</summary>
-internal sealed class Fleet : IAsyncDisposable
+/// <summary>
+/// A cluster in this process. Each member is an ActorSystem with real remoting and a real disk. A test drives it
+/// directly, or lets it conduct a multi-node scenario.
+/// </summary>
+internal sealed partial class InProcessCluster : IAsyncDisposable
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(30);
 
     private readonly string _common;
-    private readonly string _root = Directory.CreateTempSubdirectory("paxosstore-fleet-").FullName;
+    private readonly string _root = Directory.CreateTempSubdirectory("paxosstore-cluster-").FullName;
     private readonly Dictionary<string, string> _urls = [];
     private readonly ConcurrentDictionary<string, PaxosNode> _nodes = new();
     private readonly ConcurrentDictionary<string, FakeLogger> _logs = new();
     private readonly CancellationTokenSource _end = new(TimeSpan.FromSeconds(90));
 
     /// <param name="common">The <c>paxosstore</c> HOCON section for every node.</param>
-    public Fleet(string common = "") => _common = common;
+    public InProcessCluster(string common = "") => _common = common;
 
     /// <summary>Cancelled when the scenario takes too long.</summary>
     public CancellationToken End => _end.Token;
@@ -30,21 +34,23 @@ internal sealed class Fleet : IAsyncDisposable
     public IEnumerable<PaxosNode> Nodes => _nodes.Values;
 
     /// <summary>Forms a cluster of these members, and waits until all of them serve and vote.</summary>
-    public static async Task<Fleet> FormAsync(string common, params string[] names)
+    public static Task<InProcessCluster> FormAsync(string common, params string[] names) =>
+        new InProcessCluster(common).FoundAsync(names);
+
+    private async Task<InProcessCluster> FoundAsync(string[] names)
     {
-        var fleet = new Fleet(common);
         foreach (var name in names)
         {
-            fleet.Start(name, names);
+            Start(name, names);
         }
 
         foreach (var name in names)
         {
-            await fleet.ReadyAsync(name);
+            await ReadyAsync(name);
         }
 
-        await fleet.EventuallyAsync("every member votes", () => fleet.Nodes.All(n => !n.Store.Status.LacksVote));
-        return fleet;
+        await EventuallyAsync("every member votes", () => Nodes.All(n => !n.Store.Status.LacksVote));
+        return this;
     }
 
     public string NameOf(PaxosNode node) => _nodes.Single(entry => entry.Value == node).Key;
@@ -94,7 +100,8 @@ internal sealed class Fleet : IAsyncDisposable
         );
         return _nodes[name] = PaxosNode.Start(
             adjust?.Invoke(settings) ?? settings,
-            _logs.GetOrAdd(name, _ => new FakeLogger())
+            _logs.GetOrAdd(name, _ => new FakeLogger()),
+            throttler: _roles.Length > 0
         );
     }
 
@@ -173,7 +180,7 @@ internal sealed class Fleet : IAsyncDisposable
         };
 
     /// <summary>Evaluates a condition. Returns false if it reads from a node that is still starting.</summary>
-    internal static bool Holds(Func<bool> condition)
+    private static bool Holds(Func<bool> condition)
     {
         try
         {
@@ -186,16 +193,10 @@ internal sealed class Fleet : IAsyncDisposable
     }
 
     private TimeoutException CreateTimeout(string what, Exception? cause = null) =>
-        new(
-            string.Join(
-                '\n',
-                [
-                    $"{what} (after {MaxWait}); node logs:",
-                    .. _logs.Keys.SelectMany(n => LogOf(n).Select(l => $"{n}: {l}")),
-                ]
-            ),
-            cause
-        );
+        new($"{what} (after {MaxWait}); {CollectLogs()}", cause);
+
+    private string CollectLogs() =>
+        string.Join('\n', _logs.Keys.SelectMany(n => LogOf(n).Select(line => $"{n}: {line}")).Prepend("member logs:"));
 
     /// <summary>Writes through a node and retries until the write succeeds.</summary>
     /// <returns>The number of retries.</returns>
@@ -208,10 +209,24 @@ internal sealed class Fleet : IAsyncDisposable
                 attempts++;
                 await this[name].Store.ExecuteAsync(Commands.Put(key, value), End);
             },
-            e => e is KvException { Code: KvErrorCode.Timeout or KvErrorCode.NoLeader or KvErrorCode.LeaderChanged }
+            IsTransient
         );
         return attempts - 1;
     }
+
+    /// <summary>Reads linearizably through a node, and retries until the read succeeds.</summary>
+    public Task<string?> GetAsync(string name, string key) =>
+        Poll.RetryAsync(() => GetOnceAsync(name, key), IsTransient);
+
+    /// <summary>Reads linearizably through a node, without retries.</summary>
+    public async Task<string?> GetOnceAsync(string name, string key)
+    {
+        var view = await this[name].Store.ReadAsync(ReadConsistency.Linearizable, End);
+        return Commands.Text(view.Range(Commands.Range(key)));
+    }
+
+    private static bool IsTransient(Exception error) =>
+        error is KvException { Code: KvErrorCode.Timeout or KvErrorCode.NoLeader or KvErrorCode.LeaderChanged };
 
     /// <summary>Writes a number of keys, one slot each.</summary>
     public async Task FillAsync(string name, string prefix, int count)
