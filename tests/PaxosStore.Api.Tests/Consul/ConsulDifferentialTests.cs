@@ -1,4 +1,5 @@
 using PaxosStore.Testing;
+using PaxosStore.Testing.Differential;
 
 namespace PaxosStore.Api.Tests.Consul;
 
@@ -19,17 +20,20 @@ public class ConsulDifferentialTests
         using var theirs = new ConsulSide(real.Address);
         using var ours = new ConsulSide(host.Address) { ProvesIndexes = true };
 
-        var differences = new List<string>();
-        for (var run = 0; run * RequestsPerRun < wanted && differences.Count < 10; run++)
+        var report = new Report(seed);
+        var run = 0;
+        await DifferentialLoop.RunAsync(report, wanted, CompareRunAsync);
+
+        Assert.True(report.Differences.Count == 0, report.ToString());
+
+        async Task CompareRunAsync()
         {
             theirs.Reset();
             ours.Reset();
             var generator = new ConsulGenerator(seed, run);
             var story = new List<string>();
             foreach (
-                var request in generator
-                    .Begin()
-                    .Concat(Enumerable.Range(0, RequestsPerRun).Select(_ => generator.Next()))
+                var request in generator.Begin().Concat(Enumerable.Range(0, RequestsPerRun).Select(_ => NextRequest()))
             )
             {
                 var expected = await theirs.AskAsync(request);
@@ -40,7 +44,7 @@ public class ConsulDifferentialTests
                     continue;
                 }
 
-                differences.Add($"run {run}:\n  {string.Join("\n  ", story.TakeLast(45))}\n  ours: {got}");
+                report.AddDifference($"run {run}:\n  {string.Join("\n  ", story.TakeLast(45))}\n  ours: {got}");
                 break;
             }
 
@@ -49,8 +53,14 @@ public class ConsulDifferentialTests
                 await theirs.AskAsync(request);
                 await ours.AskAsync(request);
             }
-        }
 
-        Assert.True(differences.Count == 0, string.Join("\n\n", differences));
+            run++;
+
+            ConsulRequest NextRequest()
+            {
+                report.Begin("Consul");
+                return generator.Next();
+            }
+        }
     }
 }

@@ -1,4 +1,5 @@
 using PaxosStore.Testing;
+using PaxosStore.Testing.Differential;
 using Xunit.Abstractions;
 using static PaxosStore.Testing.ZkRequest;
 
@@ -30,20 +31,20 @@ public sealed class ZooKeeperDifferentialTests(ITestOutputHelper output) : ZooKe
         });
 
         var seen = new List<ZkMessage>();
-        var differences = new List<string>();
-        for (var requests = 0; requests < requestCount && differences.Count < 5; seed++)
+        var report = new Report(seed);
+        await DifferentialLoop.RunAsync(report, requestCount, async () =>
         {
-            using var run = new ZooKeeperRun(real.Port, host.Port, seed);
-            if (await run.CompareAsync() is { } trace)
+            using var run = new ZooKeeperRun(real.Port, host.Port, seed, report);
+            if (await run.CompareAsync() is { } transcript)
             {
-                differences.Add($"PAXOSTEST_SEED={seed}:\n{trace}");
+                report.AddDifference($"PAXOSTEST_SEED={seed}:\n{transcript}");
             }
 
-            requests += run.Requests;
             seen.AddRange(run.Seen);
-        }
+            seed++;
+        });
 
-        Assert.True(differences.Count == 0, string.Join("\n\n", differences));
+        Assert.True(report.Differences.Count == 0, report.ToString());
         var errors = seen.OfType<ZkReply>().CountBy(reply => reply.Error).ToDictionary();
         var events = seen.OfType<ZkEvent>().CountBy(watchEvent => watchEvent.Type).ToDictionary();
         output.WriteLine(

@@ -12,7 +12,6 @@ namespace PaxosStore.Testing.Differential;
 /// </summary>
 public sealed class AuthDifferentialRun
 {
-    private const int MaxDifferences = 10;
     private const string Anonymous = "nobody";
     private const string InvalidTokenUser = "stranger";
     private static readonly string[] Users = ["u0", "u1", "u2", "u3"];
@@ -53,32 +52,25 @@ public sealed class AuthDifferentialRun
         _state = new GeneratorState(_report);
     }
 
-    /// <summary>
-    /// Runs the comparison. The run stops after a few differences, because the first difference usually causes the
-    /// rest.
-    /// </summary>
+    /// <summary>Runs the comparison.</summary>
     public async Task<Report> RunAsync(CancellationToken cancellation = default)
     {
         using var reference = new EtcdClient(_endpoints[0], _overJson);
         using var tested = new EtcdClient(_endpoints[1], _overJson);
         foreach (var operation in SetupOperations().TakeWhile(_ => _report.ReferenceLost is null))
         {
-            await CompareAsync(operation, reference, tested);
+            await operation.CompareAsync(reference, tested, _state, _report);
         }
 
-        while (
-            _report.Operations < _operations
-            && _report.Differences.Count < MaxDifferences
-            && _report.ReferenceLost is null
-        )
+        await DifferentialLoop.RunAsync(_report, _operations, StepAsync, cancellation);
+        return _report;
+
+        Task StepAsync()
         {
-            cancellation.ThrowIfCancellationRequested();
             var operation = NextOperation();
             _report.Begin("Auth");
-            await CompareAsync(operation, reference, tested);
+            return operation.CompareAsync(reference, tested, _state, _report);
         }
-
-        return _report;
     }
 
     private IEnumerable<Operation> SetupOperations()
@@ -294,36 +286,6 @@ public sealed class AuthDifferentialRun
             async (client, side) => await call(client, request, CreateHeadersFor(caller, side)),
             normalize
         );
-
-    private async Task CompareAsync(Operation operation, EtcdClient reference, EtcdClient tested)
-    {
-        var expected = await Outcome.OfAsync(operation, reference, Side.Reference);
-        if (expected.IsBroken)
-        {
-            _report.SetReferenceLost(operation.Name, operation.Request, expected.Text);
-            return;
-        }
-
-        var actual = await Outcome.OfAsync(operation, tested, Side.Tested);
-        var name = operation.Name.Split(' ')[0];
-        _report.Count(expected.Reply is null ? $"{name} → {expected.Code} {expected.Text}" : name);
-        if (expected.Code != actual.Code || expected.Text != actual.Text)
-        {
-            _report.AddDifference(operation.Name, operation.Request, expected.ToString(), actual.ToString());
-        }
-        else if (expected.Reply is not null && actual.Reply is not null)
-        {
-            _report.Compare(operation.Name, operation.Request, expected.Reply, actual.Reply);
-        }
-
-        if (
-            expected.Reply?.Descriptor.FindFieldByName("header")?.Accessor.GetValue(expected.Reply)
-            is ResponseHeader header
-        )
-        {
-            _state.Revision = Math.Max(_state.Revision, header.Revision);
-        }
-    }
 
     // A user who has not signed in, or cannot, sends no token. While authentication is disabled, no user sends one
     // over JSON, because etcd 3.4 still refuses unknown tokens then.

@@ -1,5 +1,4 @@
 using Etcdserverpb;
-using Google.Protobuf;
 
 namespace PaxosStore.Testing.Differential;
 
@@ -10,12 +9,7 @@ namespace PaxosStore.Testing.Differential;
 /// </summary>
 public sealed class DifferentialRun(string endpointA, string endpointB, int seed, int operations, bool overJson = false)
 {
-    private const int MaxDifferences = 10;
-
-    /// <summary>
-    /// Runs the comparison. The run stops after a few differences, because the first difference usually causes the
-    /// rest.
-    /// </summary>
+    /// <summary>Runs the comparison.</summary>
     public async Task<Report> RunAsync(CancellationToken cancellation = default)
     {
         using var reference = new EtcdClient(endpointA, overJson);
@@ -29,16 +23,21 @@ public sealed class DifferentialRun(string endpointA, string endpointB, int seed
         await using var watch0 = new WatchPair(reference, tested, random, keys, state, report);
         await using var watch1 = new WatchPair(reference, tested, random, keys, state, report);
         WatchPair[] watches = [watch0, watch1];
-        while (
-            report.Operations < operations && report.Differences.Count < MaxDifferences && report.ReferenceLost is null
-        )
+        await DifferentialLoop.RunAsync(report, operations, StepAsync, cancellation);
+        if (report.ReferenceLost is null)
         {
-            cancellation.ThrowIfCancellationRequested();
+            await SettleAsync(watches);
+        }
+
+        return report;
+
+        async Task StepAsync()
+        {
             if (random.Next(100) < 4)
             {
                 report.Begin("Watch", "Watch");
                 await watches[random.Next(watches.Length)].StepAsync();
-                continue;
+                return;
             }
 
             var operation = Next(random, state, keys, leases, recipes);
@@ -48,15 +47,12 @@ public sealed class DifferentialRun(string endpointA, string endpointB, int seed
                 await SettleAsync(watches);
             }
 
-            await RunAsync(operation, reference, tested, state, report);
+            var reply = await operation.CompareAsync(reference, tested, state, report);
+            if (reply is not null && operation.Request is CompactionRequest compaction)
+            {
+                state.CompactRevision = Math.Max(state.CompactRevision, compaction.Revision);
+            }
         }
-
-        if (report.ReferenceLost is null)
-        {
-            await SettleAsync(watches);
-        }
-
-        return report;
     }
 
     // Before a compaction all watchers must catch up, or the reference would lose previous values that it still has to
@@ -120,47 +116,4 @@ public sealed class DifferentialRun(string endpointA, string endpointB, int seed
 
         return kind < 960 ? leases.Next() : recipes.Next();
     }
-
-    private static async Task RunAsync(
-        Operation operation,
-        EtcdClient reference,
-        EtcdClient tested,
-        GeneratorState state,
-        Report report
-    )
-    {
-        var expected = await Outcome.OfAsync(operation, reference, Side.Reference);
-        if (expected.IsBroken)
-        {
-            report.SetReferenceLost(operation.Name, operation.Request, expected.Text);
-            return;
-        }
-
-        var actual = await Outcome.OfAsync(operation, tested, Side.Tested);
-        report.Count(expected.Reply is null ? $"{operation.Name} → {expected.Code} {expected.Text}" : operation.Name);
-        if (expected.Code != actual.Code || expected.Text != actual.Text)
-        {
-            report.AddDifference(operation.Name, operation.Request, expected.ToString(), actual.ToString());
-        }
-        else if (expected.Reply is not null && actual.Reply is not null)
-        {
-            report.Compare(operation.Name, operation.Request, expected.Reply, actual.Reply);
-        }
-
-        if (expected.Reply is null)
-        {
-            return;
-        }
-
-        state.Revision = Math.Max(state.Revision, RevisionOf(expected.Reply));
-        if (operation.Request is CompactionRequest compaction)
-        {
-            state.CompactRevision = Math.Max(state.CompactRevision, compaction.Revision);
-        }
-    }
-
-    private static long RevisionOf(IMessage reply) =>
-        reply.Descriptor.FindFieldByName("header")?.Accessor.GetValue(reply) is ResponseHeader header
-            ? header.Revision
-            : 0;
 }

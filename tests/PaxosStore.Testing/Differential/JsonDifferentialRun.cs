@@ -6,23 +6,18 @@ namespace PaxosStore.Testing.Differential;
 /// </summary>
 public sealed class JsonDifferentialRun(string endpointA, string endpointB, int seed, int operations)
 {
-    private const int MaxDifferences = 10;
-
-    /// <summary>
-    /// Runs the comparison. The run stops after a few differences, because the first difference usually causes the
-    /// rest.
-    /// </summary>
+    /// <summary>Runs the comparison.</summary>
     public async Task<Report> RunAsync(CancellationToken cancellation = default)
     {
         var report = new Report(seed);
         var reference = new JsonApi(endpointA);
         var tested = new JsonApi(endpointB);
         var generator = new JsonGenerator(new Random(seed));
-        while (
-            report.Operations < operations && report.Differences.Count < MaxDifferences && report.ReferenceLost is null
-        )
+        await DifferentialLoop.RunAsync(report, operations, StepAsync, cancellation);
+        return report;
+
+        async Task StepAsync()
         {
-            cancellation.ThrowIfCancellationRequested();
             var (path, body) = generator.Next();
             report.Begin("KV", path);
             try
@@ -45,8 +40,6 @@ public sealed class JsonDifferentialRun(string endpointA, string endpointB, int 
                 report.SetReferenceLost(path, body, e.Message);
             }
         }
-
-        return report;
     }
 
     /// <summary>

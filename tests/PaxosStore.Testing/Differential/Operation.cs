@@ -37,6 +37,41 @@ internal sealed record Operation(
             CompactionRequest => "Compact",
             _ => "KV",
         };
+
+    /// <summary>
+    /// Sends the request to both servers, and reports a difference. Returns the reference's reply, or null for an
+    /// error.
+    /// </summary>
+    internal async Task<IMessage?> CompareAsync(
+        EtcdClient reference,
+        EtcdClient tested,
+        GeneratorState state,
+        Report report
+    )
+    {
+        var expected = await Outcome.OfAsync(this, reference, Side.Reference);
+        if (expected.IsBroken)
+        {
+            report.SetReferenceLost(Name, Request, expected.Text);
+            return null;
+        }
+
+        var actual = await Outcome.OfAsync(this, tested, Side.Tested);
+        var method = Name.Split(' ')[0];
+        report.Count(expected.Reply is null ? $"{method} → {expected.Code} {expected.Text}" : method);
+        if (expected.Code != actual.Code || expected.Text != actual.Text)
+        {
+            report.AddDifference(Name, Request, expected.ToString(), actual.ToString());
+        }
+        else if (expected.Reply is not null && actual.Reply is not null)
+        {
+            report.Compare(Name, Request, expected.Reply, actual.Reply);
+        }
+
+        var header = expected.Reply?.Descriptor.FindFieldByName("header")?.Accessor.GetValue(expected.Reply);
+        state.Revision = Math.Max(state.Revision, (header as ResponseHeader)?.Revision ?? 0);
+        return expected.Reply;
+    }
 }
 
 /// <summary>The outcome of a request: a normalized reply, or an error.</summary>

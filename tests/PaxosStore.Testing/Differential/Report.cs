@@ -71,6 +71,9 @@ public sealed class Report
                 + $"{Truncate(reference)}\n    tested:    {Truncate(tested)}"
         );
 
+    /// <summary>Adds a difference with the requests that led to it.</summary>
+    internal void AddDifference(string transcript) => _differences.Add(transcript);
+
     /// <summary>Formats all counts and differences as readable text.</summary>
     public override string ToString()
     {

@@ -1,3 +1,4 @@
+using PaxosStore.Testing.Differential;
 using static PaxosStore.Testing.ZkRequest;
 
 namespace PaxosStore.Testing;
@@ -18,21 +19,20 @@ public sealed class ZooKeeperRun : IDisposable
     private readonly ZooKeeperSide _reference;
     private readonly ZooKeeperSide _paxosStore;
     private readonly ZooKeeperGenerator _generator;
+    private readonly Report _report;
     private readonly Random _random;
     private readonly string _root;
     private readonly SortedSet<int> _connected = [];
 
-    public ZooKeeperRun(int realPort, int ourPort, int seed)
+    public ZooKeeperRun(int realPort, int ourPort, int seed, Report report)
     {
+        _report = report;
         _reference = new(realPort, isReal: true);
         _paxosStore = new(ourPort, isReal: false);
         _random = new Random(seed);
         _root = $"/r{seed}";
         _generator = new ZooKeeperGenerator(_random, _root, hasQuota: seed % 4 == 0);
     }
-
-    /// <summary>Gets the number of random requests, without those that prepare, collect events and clean up.</summary>
-    public int Requests { get; private set; }
 
     /// <summary>Gets the messages that ZooKeeper sent in response to the random requests.</summary>
     public List<ZkMessage> Seen { get; } = [];
@@ -146,7 +146,7 @@ public sealed class ZooKeeperRun : IDisposable
         foreach (var reply in _reference.Received.OfType<ZkReply>())
         {
             _generator.Learn(reply);
-            Requests++;
+            _report.Begin("ZooKeeper");
         }
     }
 
