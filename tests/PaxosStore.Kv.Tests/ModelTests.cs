@@ -4,43 +4,47 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
+using PaxosStore.Simulator.FullSystem;
 
 namespace PaxosStore.Kv.Tests;
 
 /// <summary>
-/// Random histories run on the real state machine and on the naive model. All replies, reads, leases and watchers must
-/// agree.
+/// Random histories run on the real state machine and on the simulator's model. All replies, reads, leases and watchers
+/// must agree.
 /// </summary>
 public class ModelTests
 {
     [Fact]
-    public void The_state_machine_agrees_with_the_naive_model() =>
+    public void The_state_machine_agrees_with_the_model() =>
         Gen.Select(Gens.Batch.Array[0, 25], Gens.HistoricRange.Array[6])
             .Sample(
                 (batches, queries) =>
                 {
                     var machine = new StateMachineHarness();
-                    var model = new NaiveModel();
+                    var model = new Model();
                     var oldViews = new List<(KvView View, string[] Answers)>();
                     foreach (var (seconds, commands) in batches)
                     {
                         machine.Time += TimeSpan.FromSeconds(seconds);
-                        model.Advance(machine.Time);
+                        model.Advance(term: 1, machine.Time, wallClock: 0);
                         var results = machine.RunAll(commands);
                         for (var i = 0; i < commands.Length; i++)
                         {
-                            Assert.Equal(Expect(model, commands[i]), Show(results[i].Result));
+                            Assert.Equal(
+                                model.Execute(commands[i], results[i].Result),
+                                ReplyText.Of(results[i].Result)
+                            );
                         }
 
-                        Assert.Equal(model.Revision, machine.View.Revision);
-                        Assert.Equal(model.Compact, machine.View.CompactRevision);
+                        Assert.Equal(model.Keys.Revision, machine.View.Revision);
+                        Assert.Equal(model.Keys.Compacted, machine.View.CompactRevision);
                         oldViews.Add((machine.View, [.. queries.Select(q => Query(machine.View, (RangeOp)q))]));
                         CompareReads(machine.View, model, queries);
                     }
 
                     machine.Tick(0);
                     machine.Tick(0);
-                    model.Advance(machine.Time);
+                    model.Advance(term: 1, machine.Time, wallClock: 0);
                     CompareReads(machine.View, model, queries);
                     foreach (var (view, answers) in oldViews)
                     {
@@ -54,30 +58,24 @@ public class ModelTests
                 threads: 2
             );
 
-    private static void CompareReads(KvView view, NaiveModel model, KvOp[] queries)
+    private static void CompareReads(KvView view, Model model, KvOp[] queries)
     {
         foreach (var query in queries.Cast<RangeOp>())
         {
-            string expected;
-            try
-            {
-                expected = Bytes.Hex(model.Range(query, model.Revision));
-            }
-            catch (KvException e)
-            {
-                expected = e.Code.ToString();
-            }
-
+            var refusal = ModelKeys.MayRead(query.Revision, model.Keys.Revision, model.Keys.Compacted);
+            var expected = refusal == KvErrorCode.None ? model.Keys.Range(query, model.Keys.Revision) : $"{refusal}";
             Assert.Equal(expected, Query(view, query));
         }
 
-        Assert.Equal(model.LeaseIds, view.LeaseIds());
-        foreach (var id in model.LeaseIds)
+        Assert.Equal(model.Leases.Select(lease => lease.Id), view.LeaseIds());
+        foreach (var lease in model.Leases)
         {
-            Assert.Equal(model.KeysOf(id), view.Lease(id)!.Keys.Select(Bytes.Text));
+            var userKeys = lease.Keys.Where(key => ModelKeys.Within(Bytes.AllKeys, key));
+            Assert.Equal(userKeys, view.Lease(lease.Id)!.Keys.Select(Bytes.Text));
         }
 
-        Assert.Equal(model.At(long.MaxValue).Values.Sum(kv => kv.Key.Length + kv.Value.Length + 200L), view.DataBytes);
+        var live = Bytes.AllSpaces.SelectMany(space => model.Keys.Live(space, model.Keys.Revision));
+        Assert.Equal(live.Sum(kv => kv.Name.Length + kv.Value.Length + 200L), view.DataBytes);
     }
 
     /// <summary>After a compaction, an old view may refuse to answer, but must not change its answers.</summary>
@@ -93,9 +91,9 @@ public class ModelTests
         }
     }
 
-    private static void CompareWatchers(StateMachineHarness machine, NaiveModel model)
+    private static void CompareWatchers(StateMachineHarness machine, Model model)
     {
-        for (var start = 1; start <= model.Revision; start++)
+        for (var start = 1; start <= model.Keys.Revision; start++)
         {
             var spec = new WatchSpec(
                 (start % 2 == 0 ? Bytes.AllKeys : Bytes.Range("a", "b")) with
@@ -107,7 +105,7 @@ public class ModelTests
                 start % 7 != 0
             );
             using var watcher = machine.State.Watches.Open(spec);
-            if (start < model.Compact)
+            if (start < model.Keys.Compacted)
             {
                 Assert.Equal(
                     KvErrorCode.Compacted,
@@ -127,8 +125,13 @@ public class ModelTests
                 }
             }
 
-            Assert.Equal(Bytes.Hex(model.Events(spec, start)), Bytes.Hex(events));
-            Assert.Equal(model.Revision, watcher.DeliveredThrough);
+            var expected = model.Keys.Events.Where(e =>
+                e.After.ModRevision >= start
+                && ModelKeys.Within(spec.Range, e.After.Key)
+                && (e.After.Deleted ? spec.IncludeDeletes : spec.IncludePuts)
+            );
+            Assert.Equal(expected.Select(e => Show(e, model.Keys.Compacted)), events.Select(Show));
+            Assert.Equal(model.Keys.Revision, watcher.DeliveredThrough);
         }
     }
 
@@ -136,7 +139,7 @@ public class ModelTests
     {
         try
         {
-            return Bytes.Hex(view.Range(op));
+            return ReplyText.Of(view.Range(op));
         }
         catch (KvException e)
         {
@@ -144,46 +147,17 @@ public class ModelTests
         }
     }
 
-    private static string Show(KvResult result) =>
-        $"{result.Revision} "
-        + result switch
-        {
-            WriteResult write => Bytes.Hex(write.Op),
-            SequenceResult sequence => string.Join(';', sequence.Results.Select(Show)),
-            LeaseRevokeResult revoke => revoke.DeletedKeys.ToString(),
-            LeaseKeepAliveResult keepAlive => string.Join(',', keepAlive.TtlSeconds),
-            RefusedResult refused => refused.Code.ToString(),
-            _ => "done",
-        };
+    private static (bool, string, string?) Show(KvEvent e) =>
+        (e.IsDelete, ReplyText.Of(e.Kv), e.Previous is { } previous ? ReplyText.Of(previous) : null);
 
-    private static string Expect(NaiveModel model, KvCommand command)
+    private static (bool, string, string?) Show(ModelEvent e, long compacted)
     {
-        string text;
-        try
-        {
-            text = command switch
-            {
-                WriteCommand write => Bytes.Hex(model.Write(write.Op)),
-                LeaseRevokeCommand revoke => model.Revoke(revoke.Id).ToString(),
-                LeaseKeepAliveCommand keepAlive => string.Join(',', keepAlive.Ids.Select(model.KeepAlive)),
-                LeaseGrantCommand grant => Do(() => model.Grant(grant.Id, grant.TtlSeconds)),
-                SequenceCommand sequence => string.Join(';', sequence.Commands.Select(inner => Expect(model, inner))),
-                CompactCommand compact => Do(() => model.CompactTo(compact.Revision)),
-                _ => throw new ArgumentException("not modelled", nameof(command)),
-            };
-        }
-        catch (KvException e)
-        {
-            text = e.Code.ToString();
-        }
-
-        return $"{model.Revision} {text}";
-    }
-
-    private static string Do(Action action)
-    {
-        action();
-        return "done";
+        var kv = e.After;
+        return (
+            kv.Deleted,
+            ReplyText.KeyValue(kv.Name, kv.Value, kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease),
+            kv.ModRevision > compacted ? e.Before?.ToString() : null
+        );
     }
 
     [Fact]

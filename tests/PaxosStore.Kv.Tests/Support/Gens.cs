@@ -117,7 +117,7 @@ internal static class Gens
         )
     );
 
-    /// <summary>Includes commands that the naive model does not support.</summary>
+    /// <summary>Includes commands that the model does not support.</summary>
     public static readonly Gen<KvCommand> AnyCommand = Gen.Frequency(
         (12, Command),
         (

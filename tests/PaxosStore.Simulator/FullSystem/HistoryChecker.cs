@@ -32,13 +32,10 @@ internal sealed class HistoryChecker
     public HistoryChecker(long origin = 0)
     {
         Model = new Model(origin) { Effect = OnEffect };
-        Watches = new WatchChecker(Model);
         _catalog = new CatalogChecker(Model);
     }
 
     public Model Model { get; }
-
-    public WatchChecker Watches { get; }
 
     /// <summary>Gets the highest slot whose effect some client has seen.</summary>
     public long KnownSlot { get; private set; }

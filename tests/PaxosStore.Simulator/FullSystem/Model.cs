@@ -79,6 +79,9 @@ internal sealed class Model
 
     public ModelKeys Keys { get; }
 
+    /// <summary>Gets the leases, in the order of their IDs.</summary>
+    public IEnumerable<ModelLease> Leases => _leases.Values;
+
     /// <summary>Gets the state of the Consul API after the last slot.</summary>
     public ModelCatalog Catalog { get; }
 
@@ -114,18 +117,7 @@ internal sealed class Model
     {
         var slot = Last.Slot + 1;
         var value = chosen.Value;
-        _term = Math.Max(_term, (ulong)value.Ballot.Round);
-        _logTime = chosen.LogTime;
-        Catalog.Time = _logTime;
-        Znodes.SetClocks(_logTime, value.WallClock);
-        while (
-            Timers.Where(t => t.Until <= _logTime).OrderBy(t => t.Until).ThenBy(t => t.Id).FirstOrDefault()
-                is { End: { } end }
-        )
-        {
-            end();
-        }
-
+        Advance((ulong)value.Ballot.Round, chosen.LogTime, value.WallClock);
         _hasRun = false;
         _deferred.Clear();
         var outcomes = new ModelOutcome[value.Commands.Length];
@@ -139,6 +131,25 @@ internal sealed class Model
         );
         return Last;
     }
+
+    /// <summary>Begins a batch: sets the term and the clocks, and ends what has expired.</summary>
+    public void Advance(ulong term, TimeSpan logTime, long wallClock)
+    {
+        _term = Math.Max(_term, term);
+        _logTime = logTime;
+        Catalog.Time = _logTime;
+        Znodes.SetClocks(_logTime, wallClock);
+        while (
+            Timers.Where(t => t.Until <= _logTime).OrderBy(t => t.Until).ThenBy(t => t.Id).FirstOrDefault()
+                is { End: { } end }
+        )
+        {
+            end();
+        }
+    }
+
+    /// <summary>Runs a command, and returns its reply. Only generated IDs come from the store's result.</summary>
+    public string Execute(KvCommand command, KvResult actual) => Text(Run(command, () => ChosenId(actual)));
 
     private ModelOutcome ApplyOnce(Asked asked, long slot, AppliedCommand applied)
     {
@@ -182,7 +193,7 @@ internal sealed class Model
                 Commands = [.. sequence.Commands.Take(Math.Max(1, ran.Results.Length))],
             }
             : asked.Command;
-        var reply = Text(Run(command, () => ChosenId(applied.Result)));
+        var reply = Execute(command, applied.Result);
         session = Acknowledge(session, asked.AcknowledgedBelow);
         session.Replies[asked.Number] = reply;
         _sessions[asked.Client] = session;

@@ -28,7 +28,7 @@ internal sealed class ModelDraft(ModelKeys keys)
     public List<ModelKeyValue> FindByPrefix(string prefix) =>
         [
             .. keys
-                .UserKeys.Union(_changed.Keys)
+                .AllKeys.Union(_changed.Keys)
                 .Where(k => k.StartsWith(prefix, StringComparison.Ordinal))
                 .Order(StringComparer.Ordinal)
                 .Select(Find)

@@ -21,10 +21,13 @@ internal sealed record ModelKeyValue(
     /// <summary>Gets the number of times that the key was locked through the Consul API.</summary>
     public long LockIndex { get; init; }
 
+    /// <summary>Gets the key as clients see it.</summary>
+    public string Name => ModelKeys.Split(Key).Name;
+
     public override string ToString() =>
         Deleted
-            ? $"{Key} gone@{ModRevision}"
-            : ReplyText.KeyValue(Key, Value, CreateRevision, ModRevision, Version, Lease);
+            ? $"{Name} gone@{ModRevision}"
+            : ReplyText.KeyValue(Name, Value, CreateRevision, ModRevision, Version, Lease);
 }
 
 /// <summary>A change of a key, and the key before the revision of the change, or null if it did not exist.</summary>
@@ -36,6 +39,9 @@ internal sealed record ModelEvent(ModelKeyValue After, ModelKeyValue? Before);
 /// </summary>
 internal sealed class ModelKeys
 {
+    // A key outside the user's space begins with a character that is no byte: this one plus the number of its space.
+    private const char SpaceMark = '\u0100';
+
     private readonly SortedDictionary<string, List<ModelKeyValue>> _keys = new(StringComparer.Ordinal);
     private long _pendingRevision;
 
@@ -77,8 +83,8 @@ internal sealed class ModelKeys
     public IEnumerable<ModelKeyValue> Live(KeyRange range, long revision) =>
         _keys.Keys.Where(k => Within(range, k)).Select(k => Find(k, revision)).OfType<ModelKeyValue>();
 
-    /// <summary>Gets all user keys, including deleted ones.</summary>
-    public IEnumerable<string> UserKeys => _keys.Keys;
+    /// <summary>Gets all keys, including deleted ones.</summary>
+    public IEnumerable<string> AllKeys => _keys.Keys;
 
     /// <summary>Returns whether a read at a revision is allowed, given the newest and the compacted revision.</summary>
     public static KvErrorCode MayRead(long asked, long revision, long compacted)
@@ -139,15 +145,25 @@ internal sealed class ModelKeys
 
     public static bool Within(KeyRange range, string key)
     {
+        var (space, name) = Split(key);
+        if (space != range.Space)
+        {
+            return false;
+        }
+
         var start = ReplyText.Text(range.Start);
         if (range.End is not { } end)
         {
-            return key == start;
+            return name == start;
         }
 
-        return string.CompareOrdinal(key, start) >= 0
-            && (end.IsEmpty || string.CompareOrdinal(key, ReplyText.Text(end)) < 0);
+        return string.CompareOrdinal(name, start) >= 0
+            && (end.IsEmpty || string.CompareOrdinal(name, ReplyText.Text(end)) < 0);
     }
+
+    /// <summary>Returns the space of a key of the model, and the key within that space.</summary>
+    public static (KeySpace Space, string Name) Split(string key) =>
+        key is [> SpaceMark, ..] ? ((KeySpace)(key[0] - SpaceMark), key[1..]) : (KeySpace.User, key);
 
     // Writing.
 
@@ -405,5 +421,6 @@ internal sealed class ModelKeys
             _ => order < 0,
         };
 
-    private static string Key(PutOp put) => ReplyText.Text(put.Key);
+    private static string Key(PutOp put) =>
+        (put.Space == KeySpace.User ? "" : $"{(char)(SpaceMark + (int)put.Space)}") + ReplyText.Text(put.Key);
 }

@@ -76,7 +76,7 @@ internal sealed class Watchers(
     {
         var machine = MachineOf(node);
         var cursor = machine.Watches.Open(spec);
-        watch.Record ??= new WatchRecord(spec.Range, spec.IncludePuts, spec.IncludeDeletes, cursor.DeliveredThrough);
+        watch.Record ??= new WatchRecord(checker.Model, spec, cursor.DeliveredThrough);
         watch.Cursor = cursor;
         watch.Node = node;
         watch.Incarnation = node.Incarnation;
@@ -149,12 +149,11 @@ internal sealed class Watchers(
             return;
         }
 
-        watch.Record!.Resumed = true;
         var from = defect switch
         {
             FullSystemDefect.WatchResumesFromNow => 0,
-            FullSystemDefect.WatchRepeatsLast => watch.Record.Bookmark,
-            _ => watch.Record.Bookmark + 1,
+            FullSystemDefect.WatchRepeatsLast => watch.Record!.Bookmark,
+            _ => watch.Record!.Bookmark + 1,
         };
         Attach(watch, node, watch.Spec with { StartRevision = from });
     }
@@ -178,17 +177,13 @@ internal sealed class Watchers(
                 return;
             }
 
-            checker.Watches.CheckDelivery(
-                watch.Record!,
-                new Frame(batch.Events, watch.Cursor.DeliveredThrough, batch.Revision, slot)
-            );
+            watch.Record!.CheckDelivery(batch, watch.Cursor.DeliveredThrough, slot);
             watch.CaughtUp = batch.CaughtUp;
             simulation.Counters.WatchEvents += batch.Events.Count;
         }
         catch (KvException x) when (x.Code == KvErrorCode.Compacted)
         {
-            checker.Watches.Compacted(watch.Record!, x.CompactRevision, slot);
-            watch.Record!.Bookmark = x.CompactRevision - 1;
+            watch.Record!.CheckCompaction(x.CompactRevision, slot);
             watch.Cursor!.Dispose();
             Attach(watch, watch.Node!, watch.Spec with { StartRevision = x.CompactRevision });
             return;
