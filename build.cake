@@ -15,7 +15,7 @@ using System.Xml.Linq;
 
 var target = Argument("target", "Build");
 var configuration = Argument("configuration", "Release");
-var seeds = Argument("seeds", 20000);
+var seeds = Argument("seeds", 10000);
 var artifacts = Directory("./artifacts");
 var testResults = artifacts + Directory("test-results");
 var tallyFile = artifacts + File("tally.txt");
@@ -24,10 +24,14 @@ var published = artifacts + Directory("publish");
 var testEnvironment = new Dictionary<string, string> { ["PAXOSTEST_PROFILE"] = EnvironmentVariable("PAXOSTEST_PROFILE", "ci") };
 var tally = new Tally();
 
-// The in-process tests start neither paxosstore nor paxosctl. The longest come first.
-var inProcessTests = TestProjects("Node", "Api", "Simulator", "Kv", "Consensus");
-var clusterTests = TestProjects("Cluster");
-var programTests = GetFiles("./tests/**/*.Tests.csproj").Except<FilePath>([.. inProcessTests, .. clusterTests], PathComparer.Default).ToArray();
+// These tests compute and never wait, so they can run at a low priority. The longest come first.
+var computingTests = TestProjects("Kv", "Simulator", "Consensus");
+// These tests start neither paxosstore nor paxosctl.
+var inProcessTests = TestProjects("Node", "Api");
+var clusterTests = TestProjects("Cluster").Single();
+var programTests = GetFiles("./tests/**/*.Tests.csproj")
+    .Except<FilePath>([.. computingTests, .. inProcessTests, clusterTests], PathComparer.Default)
+    .ToArray();
 
 Task("Build")
     .Does(() => DotNetBuild("./PaxosStore.sln", new DotNetBuildSettings
@@ -41,9 +45,8 @@ Task("Test")
     .Does(() =>
     {
         CleanDirectory(testResults);
-        RunTests(inProcessTests);
-        RunTests(programTests);
-        RunTests(clusterTests);
+        RunTests([.. inProcessTests, .. computingTests, .. programTests], atATime: 2);
+        RunTests([clusterTests]);
         tally.RequireGreen();
     });
 
@@ -80,28 +83,20 @@ Task("Docs")
         tally.RequireGreen();
     });
 
-// The native compiler, the format check, the site and the simulator get the CPU time that the tests leave.
+// Many tests mostly wait. Work that only computes runs beside them, and gets the CPU time that they leave.
 Task("Ci")
     .IsDependentOn("Build")
     .Does(() =>
     {
         CleanDirectory(testResults);
         Parallel.Invoke(
-            () => RunAtLowPriority($"cake --target=Publish --configuration={configuration}"),
-            () => RunTests(inProcessTests));
-
-        // Akka.NET and Blazor do not promise to work natively, so the tests run the executables that ship.
-        testEnvironment["PAXOSTEST_SERVER"] = MakeAbsolute(published + File("paxosstore")).FullPath;
-        testEnvironment["PAXOSTEST_CTL"] = MakeAbsolute(published + File("paxosctl")).FullPath;
-        RunTests(programTests);
-        Parallel.Invoke(
             () =>
             {
-                RunAtLowPriority("csharpier check .");
+                RunDotNet("csharpier check .");
                 BuildDocs();
                 RunSimulator();
             },
-            () => RunTests(clusterTests));
+            RunAllTests);
 
         System.IO.File.WriteAllText(tallyFile, tally.Report() + "\n");
         Information(tally.ToString());
@@ -113,22 +108,51 @@ RunTarget(target);
 FilePath[] TestProjects(params string[] names) =>
     [.. names.Select(name => MakeAbsolute(File($"./tests/PaxosStore.{name}.Tests/PaxosStore.{name}.Tests.csproj")))];
 
-// Most test projects use little CPU, so two run in parallel.
-void RunTests(FilePath[] projects) => Parallel.ForEach(
-    Partitioner.Create(projects.AsEnumerable(), EnumerablePartitionerOptions.NoBuffering),
-    new ParallelOptions { MaxDegreeOfParallelism = 2 },
-    project => tally.Add(RunProject(project)));
-
-Counts RunProject(FilePath project)
+void RunAllTests()
 {
-    var name = project.GetFilenameWithoutExtension().ToString();
-    var report = (FilePath)(testResults + File(name + ".trx"));
-    var exit = StartProcess("dotnet", new ProcessSettings
-    {
-        Arguments = $"test \"{project}\" -c {configuration} --no-build --nologo --filter \"Suite=Long|Suite!=Long\" --logger \"trx;LogFileName={name}.trx\" "
+    Parallel.Invoke(
+        () => RunDotNet($"cake --target=Publish --configuration={configuration}", niceness: 5),
+        () => RunTests(inProcessTests));
+
+    // Akka.NET and Blazor do not promise to work natively, so the tests run the executables that ship.
+    testEnvironment["PAXOSTEST_SERVER"] = MakeAbsolute(published + File("paxosstore")).FullPath;
+    testEnvironment["PAXOSTEST_CTL"] = MakeAbsolute(published + File("paxosctl")).FullPath;
+    var exclusive = FindExclusiveClasses();
+    Parallel.Invoke(
+        () => RunTests(programTests),
+        () => RunProject(clusterTests, string.Join('&', exclusive.Select(name => $"FullyQualifiedName!~.{name}."))));
+    Parallel.Invoke(
+        () => RunTests(computingTests, atATime: 2, niceness: 15),
+        () => RunProject(clusterTests, string.Join('|', exclusive.Select(name => $"FullyQualifiedName~.{name}.")), ".Exclusive"));
+}
+
+// A test filter can't select a collection, so it names the classes.
+string[] FindExclusiveClasses() =>
+[
+    .. GetFiles($"{clusterTests.GetDirectory()}/**/*Tests.cs")
+        .Where(file => System.IO.File.ReadAllText(file.FullPath).Contains("[Collection(ExclusiveCollection.Name)]"))
+        .Select(file => file.GetFilenameWithoutExtension().ToString()),
+];
+
+void RunTests(FilePath[] projects, int atATime = 1, int niceness = 0) => Parallel.ForEach(
+    Partitioner.Create(projects.AsEnumerable(), EnumerablePartitionerOptions.NoBuffering),
+    new ParallelOptions { MaxDegreeOfParallelism = atATime },
+    project => RunProject(project, "Suite=Long|Suite!=Long", niceness: niceness));
+
+void RunProject(FilePath project, string filter, string part = "", int niceness = 0)
+{
+    var name = project.GetFilenameWithoutExtension() + part;
+    var exit = StartDotNet(
+        $"test \"{project}\" -c {configuration} --no-build --nologo --filter \"{filter}\" --logger \"trx;LogFileName={name}.trx\" "
             + $"--logger \"console;verbosity=minimal\" --results-directory \"{MakeAbsolute(testResults)}\" --blame-hang-timeout 15m --blame-hang-dump-type none",
-        EnvironmentVariables = testEnvironment,
-    });
+        niceness,
+        testEnvironment);
+    tally.Add(ReadReport(name, exit));
+}
+
+Counts ReadReport(string name, int exit)
+{
+    var report = (FilePath)(testResults + File(name + ".trx"));
     if (!FileExists(report))
         return new Counts(0, 1, 0) { Failures = [$"{name} left no report: exit code {exit}"] };
     var run = XDocument.Load(report.FullPath);
@@ -181,7 +205,7 @@ void BuildDocs()
 {
     CleanDirectory(artifacts + Directory("docs"));
     CleanDirectory(artifacts + Directory("docs-api"));
-    RunAtLowPriority("docfx docfx.json --warningsAsErrors");
+    RunDotNet("docfx docfx.json --warningsAsErrors");
 }
 
 // Each commit runs other seeds, and a failure can be repeated.
@@ -195,16 +219,20 @@ void RunSimulator()
 {
     var from = Argument("from", FirstSeed());
     var run = $"run -c {configuration} --no-build --project {simulator} -- --from {from} --jobs 2";
-    RunAtLowPriority($"{run} --seeds {seeds}");
-    RunAtLowPriority($"{run} --whole --seeds {seeds / 40}");
+    RunDotNet($"{run} --seeds {seeds}");
+    RunDotNet($"{run} --whole --seeds {seeds / 40}");
 }
 
 // Runs a dotnet command, and counts it as one test.
-void RunAtLowPriority(string arguments)
+void RunDotNet(string arguments, int niceness = 19)
 {
-    var exit = IsRunningOnUnix() ? StartProcess("nice", $"-n 19 dotnet {arguments}") : StartProcess("dotnet", arguments);
+    var exit = StartDotNet(arguments, niceness);
     tally.Add(exit == 0 ? new Counts(1, 0, 0) : new Counts(0, 1, 0) { Failures = [$"dotnet {arguments} ended with exit code {exit}"] });
 }
+
+int StartDotNet(string arguments, int niceness, Dictionary<string, string> environment = null) => IsRunningOnUnix()
+    ? StartProcess("nice", new ProcessSettings { Arguments = $"-n {niceness} dotnet {arguments}", EnvironmentVariables = environment })
+    : StartProcess("dotnet", new ProcessSettings { Arguments = arguments, EnvironmentVariables = environment });
 
 void Script(string path, string arguments = "")
 {

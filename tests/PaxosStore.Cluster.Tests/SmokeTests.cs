@@ -5,7 +5,6 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests;
 
 /// <summary>Tests a cluster of real server processes as part of the quick suite.</summary>
-[Collection(ExclusiveCollection.Name)]
 public class SmokeTests
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);

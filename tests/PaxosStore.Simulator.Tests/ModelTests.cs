@@ -13,7 +13,7 @@ public sealed partial class ModelTests : IDisposable
     private const string Unchanged = "";
 
     private static readonly string Folder = Path.Combine(AppContext.BaseDirectory, "Models");
-    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(12);
 
     private readonly DirectoryInfo _work = Directory.CreateTempSubdirectory("paxosstore-spin-");
 

@@ -10,7 +10,6 @@ namespace PaxosStore.Cluster.Tests.Capacity;
 /// Verifies that the store rejects writes with etcd's errors while it exceeds its quota, and recovers when space is
 /// freed.
 /// </summary>
-[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public class QuotaTests
 {

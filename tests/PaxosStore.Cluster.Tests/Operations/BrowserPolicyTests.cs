@@ -4,7 +4,6 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Operations;
 
 /// <summary>No web page can use a member's HTTP ports unless the operator allows it.</summary>
-[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class BrowserPolicyTests
 {

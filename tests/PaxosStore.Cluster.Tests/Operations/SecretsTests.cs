@@ -6,7 +6,6 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Operations;
 
 /// <summary>Whoever takes a copy of all secrets leaves a trace, and no secret leaves one.</summary>
-[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class SecretsTests : IDisposable
 {

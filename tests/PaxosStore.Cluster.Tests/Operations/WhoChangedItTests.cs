@@ -14,7 +14,6 @@ namespace PaxosStore.Cluster.Tests.Operations;
 /// In each API, the user <c>eraser</c> deletes entries at one member, and <c>flooder</c> floods another with reads. The
 /// operator uses the third.
 /// </summary>
-[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class WhoChangedItTests(ITestOutputHelper output) : IDisposable
 {

@@ -8,7 +8,6 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Storage;
 
 /// <summary>Kills the leader during restores.</summary>
-[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class OnlineRestoreTests(ITestOutputHelper output)
 {
