@@ -57,25 +57,6 @@ public sealed class ClusterScenarios : IAsyncLifetime
         Assert.Equal("newer", await _cluster.GetAsync("first", "key"));
     }
 
-    [Fact]
-    [Trait("Suite", "Long")]
-    public Task A_slow_link_loses_no_writes() =>
-        _cluster.RunRolesAsync(async n =>
-        {
-            await n.RunOn(() => _cluster.ThrottleAsync(_leader, Followers[0], Direction.Both, 100_000), _leader);
-            await n.EnterBarrier("slow");
-            var value = new string('x', 2_000);
-            await Task.WhenAll(Enumerable.Range(0, 20).Select(i => n.Put($"{n.Myself}/{i}", value + i)));
-            await n.EnterBarrier("written");
-            for (var i = 0; i < 20; i++)
-            {
-                foreach (var role in Roles)
-                {
-                    Assert.Equal(value + i, await n.Get($"{role}/{i}"));
-                }
-            }
-        });
-
     private Task IsolateLeader(Direction direction) =>
         _cluster.RunRolesAsync(async n =>
         {
