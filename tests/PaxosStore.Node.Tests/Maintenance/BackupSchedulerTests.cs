@@ -11,56 +11,56 @@ public sealed class BackupSchedulerTests
     [Fact]
     public async Task The_schedule_and_the_age_survive_a_restart_unless_the_backup_is_damaged()
     {
-        await using var fleet = new InProcessCluster();
-        var schedule = new BackupSettings(fleet.DirectoryOf("backups"), TimeSpan.FromHours(1), Keep: 1);
-        Start(fleet, "a", ["a"], schedule);
-        await fleet.EventuallyAsync("a backup", () => Member(fleet, "a", "a").Backups?.Age is not null);
-        await fleet.StopAsync("a");
+        await using var cluster = new InProcessCluster();
+        var schedule = new BackupSettings(cluster.DirectoryOf("backups"), TimeSpan.FromHours(1), Keep: 1);
+        Start(cluster, "a", ["a"], schedule);
+        await cluster.EventuallyAsync("a backup", () => Member(cluster, "a", "a").Backups?.Age is not null);
+        await cluster.StopAsync("a");
         var file = Backdate(Assert.Single(Directory.GetFiles(schedule.Directory)), TimeSpan.FromMinutes(30));
 
-        Start(fleet, "a", ["a"], schedule);
-        await fleet.ReadyAsync("a");
-        await fleet.EventuallyAsync("the old age", () => Member(fleet, "a", "a").Backups?.Age?.TotalMinutes >= 30);
-        await fleet.FillAsync("a", "key", 20);
-        await fleet.StopAsync("a");
+        Start(cluster, "a", ["a"], schedule);
+        await cluster.ReadyAsync("a");
+        await cluster.EventuallyAsync("the old age", () => Member(cluster, "a", "a").Backups?.Age?.TotalMinutes >= 30);
+        await cluster.FillAsync("a", "key", 20);
+        await cluster.StopAsync("a");
         Assert.Equal([file], Directory.GetFiles(schedule.Directory));
 
         await File.WriteAllTextAsync(file, "damaged");
-        Start(fleet, "a", ["a"], schedule);
-        await fleet.EventuallyAsync("a new backup replaces the damaged one", () => !File.Exists(file));
+        Start(cluster, "a", ["a"], schedule);
+        await cluster.EventuallyAsync("a new backup replaces the damaged one", () => !File.Exists(file));
         Assert.Single(Directory.GetFiles(schedule.Directory));
-        Assert.Equal(1, Count(fleet, "a", "the newest backup is unreadable"));
+        Assert.Equal(1, Count(cluster, "a", "the newest backup is unreadable"));
     }
 
     [Fact]
     [Trait("Suite", "Long")]
     public async Task A_member_takes_backups_only_with_a_majority_and_reports_them_to_its_peers()
     {
-        await using var fleet = new InProcessCluster();
-        var schedule = new BackupSettings(fleet.DirectoryOf("backups"), TimeSpan.FromSeconds(1), Keep: 2);
-        Start(fleet, "a", ["a", "b"], schedule);
-        await fleet.EventuallyAsync("a failure without state", () => Count(fleet, "a", Failed) > 0);
+        await using var cluster = new InProcessCluster();
+        var schedule = new BackupSettings(cluster.DirectoryOf("backups"), TimeSpan.FromSeconds(1), Keep: 2);
+        Start(cluster, "a", ["a", "b"], schedule);
+        await cluster.EventuallyAsync("a failure without state", () => Count(cluster, "a", Failed) > 0);
         Assert.False(Directory.Exists(schedule.Directory));
 
-        fleet.Start("b", ["a", "b"]);
-        await fleet.ReadyAsync("a");
-        await fleet.ReadyAsync("b");
-        await fleet.PutAsync("a", "key", "value");
-        var slot = fleet["a"].Store.Status.AppliedSlot;
-        await fleet.EventuallyAsync("b has a's report", () =>
-            Member(fleet, "b", "a") is { StorageBytes: > 0, Backups.Age: not null } a && a.AppliedSlot >= slot
+        cluster.Start("b", ["a", "b"]);
+        await cluster.ReadyAsync("a");
+        await cluster.ReadyAsync("b");
+        await cluster.PutAsync("a", "key", "value");
+        var slot = cluster["a"].Store.Status.AppliedSlot;
+        await cluster.EventuallyAsync("b has a's report", () =>
+            Member(cluster, "b", "a") is { StorageBytes: > 0, Backups.Age: not null } a && a.AppliedSlot >= slot
         );
-        Assert.Equal(schedule.Interval, Member(fleet, "b", "a").Backups?.Interval);
-        await fleet.EventuallyAsync("a has b's report", () => Member(fleet, "a", "b").AppliedSlot >= slot);
-        Assert.Null(Member(fleet, "a", "b").Backups);
+        Assert.Equal(schedule.Interval, Member(cluster, "b", "a").Backups?.Interval);
+        await cluster.EventuallyAsync("a has b's report", () => Member(cluster, "a", "b").AppliedSlot >= slot);
+        Assert.Null(Member(cluster, "a", "b").Backups);
 
-        await fleet.StopAsync("b");
-        var failures = Count(fleet, "a", Failed);
-        await fleet.EventuallyAsync("a failure without a majority", () => Count(fleet, "a", Failed) > failures);
+        await cluster.StopAsync("b");
+        var failures = Count(cluster, "a", Failed);
+        await cluster.EventuallyAsync("a failure without a majority", () => Count(cluster, "a", Failed) > failures);
         var files = Directory.GetFiles(schedule.Directory);
-        await fleet.EventuallyAsync("another failure", () => Count(fleet, "a", Failed) > failures + 1);
+        await cluster.EventuallyAsync("another failure", () => Count(cluster, "a", Failed) > failures + 1);
         Assert.Equal(files, Directory.GetFiles(schedule.Directory));
-        Assert.True(Member(fleet, "a", "a").Backups?.Age > schedule.Interval);
+        Assert.True(Member(cluster, "a", "a").Backups?.Age > schedule.Interval);
     }
 
     [Theory]
@@ -75,14 +75,14 @@ public sealed class BackupSchedulerTests
         Assert.Contains(expected, error.Message, StringComparison.Ordinal);
     }
 
-    private static void Start(InProcessCluster fleet, string name, string[] cluster, BackupSettings schedule) =>
-        fleet.Start(name, cluster, adjust: settings => settings with { Backups = schedule });
+    private static void Start(InProcessCluster cluster, string name, string[] members, BackupSettings schedule) =>
+        cluster.Start(name, members, adjust: settings => settings with { Backups = schedule });
 
-    private static MemberInfo Member(InProcessCluster fleet, string observer, string name) =>
-        fleet[observer].Store.Status.Members.Single(member => member.PeerUrls[0] == fleet.PeerUrl(name));
+    private static MemberInfo Member(InProcessCluster cluster, string observer, string name) =>
+        cluster[observer].Store.Status.Members.Single(member => member.PeerUrls[0] == cluster.PeerUrl(name));
 
-    private static int Count(InProcessCluster fleet, string name, string text) =>
-        fleet.LogOf(name).Count(line => line.Contains(text, StringComparison.Ordinal));
+    private static int Count(InProcessCluster cluster, string name, string text) =>
+        cluster.LogOf(name).Count(line => line.Contains(text, StringComparison.Ordinal));
 
     private static string Backdate(string file, TimeSpan age)
     {

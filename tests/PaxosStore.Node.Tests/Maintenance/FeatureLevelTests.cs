@@ -26,74 +26,74 @@ public sealed class FeatureLevelTests
     [Fact]
     public async Task A_command_reaches_the_log_only_at_its_level()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", "a");
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
         var write = new NewCommand(Commands.Put("key", "value"));
         foreach (var command in (KvCommand[])[write, new SequenceCommand([write])])
         {
             var error = await Assert.ThrowsAsync<KvException>(() =>
-                fleet["a"].Store.ExecuteAsync(command, fleet.End).AsTask()
+                cluster["a"].Store.ExecuteAsync(command, cluster.End).AsTask()
             );
             Assert.Equal(KvErrorCode.FeatureLevelTooLow, error.Code);
         }
 
-        Assert.Null(fleet.Local("a", "key"));
+        Assert.Null(cluster.Local("a", "key"));
 
-        await RestartAsync(fleet, "a", New);
-        await WaitForLevelAsync(fleet, New);
-        await fleet["a"].Store.ExecuteAsync(write, fleet.End);
-        Assert.Equal("value", fleet.Local("a", "key"));
+        await RestartAsync(cluster, "a", New);
+        await WaitForLevelAsync(cluster, New);
+        await cluster["a"].Store.ExecuteAsync(write, cluster.End);
+        Assert.Equal("value", cluster.Local("a", "key"));
     }
 
     [Fact]
     public async Task A_member_below_the_cluster_feature_level_cannot_join()
     {
-        await using var fleet = new InProcessCluster();
-        fleet.Start("a", ["a"], adjust: Version(New));
-        await WaitForLevelAsync(fleet, New);
-        await fleet["a"].Admin.AddMemberAsync(fleet.PeerUrl("b"), nonVoting: false, fleet.End);
+        await using var cluster = new InProcessCluster();
+        cluster.Start("a", ["a"], adjust: Version(New));
+        await WaitForLevelAsync(cluster, New);
+        await cluster["a"].Admin.AddMemberAsync(cluster.PeerUrl("b"), nonVoting: false, cluster.End);
 
-        fleet.Start("b", ["a", "b"], existing: true, Version(Old));
+        cluster.Start("b", ["a", "b"], existing: true, Version(Old));
 
         Assert.StartsWith(
             $"the cluster is at feature level {New}",
-            await fleet.FailureAsync("b"),
+            await cluster.FailureAsync("b"),
             StringComparison.Ordinal
         );
-        await fleet.PutAsync("a", "key", "value");
+        await cluster.PutAsync("a", "key", "value");
     }
 
     [Fact]
     [Trait("Suite", "Long")]
     public async Task A_member_can_roll_back_until_the_last_one_is_upgraded()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", Names);
+        await using var cluster = await InProcessCluster.FormAsync("", Names);
         (string Name, int Level)[] restarts = [("a", New), ("b", New), ("a", Old), ("c", New)];
         foreach (var (name, level) in restarts)
         {
-            await RestartAsync(fleet, name, level);
-            await fleet.PutAsync(name, $"{name}{level}", "value");
-            Assert.Equal(Old, fleet[name].Store.View.Cluster.Settings.FeatureLevel);
+            await RestartAsync(cluster, name, level);
+            await cluster.PutAsync(name, $"{name}{level}", "value");
+            Assert.Equal(Old, cluster[name].Store.View.Cluster.Settings.FeatureLevel);
         }
 
-        await RestartAsync(fleet, "a", New);
+        await RestartAsync(cluster, "a", New);
 
-        await WaitForLevelAsync(fleet, New);
-        Assert.All(restarts, restart => Assert.Equal("value", fleet.Local("a", $"{restart.Name}{restart.Level}")));
+        await WaitForLevelAsync(cluster, New);
+        Assert.All(restarts, restart => Assert.Equal("value", cluster.Local("a", $"{restart.Name}{restart.Level}")));
 
-        await fleet.StopAsync("b");
-        var files = HashFiles(fleet.DirectoryOf("b"));
-        var refusal = Assert.Throws<NodeStartupException>(() => fleet.Start("b", Names, adjust: Version(Old)));
+        await cluster.StopAsync("b");
+        var files = HashFiles(cluster.DirectoryOf("b"));
+        var refusal = Assert.Throws<NodeStartupException>(() => cluster.Start("b", Names, adjust: Version(Old)));
         Assert.Contains($"needs feature level {New}", refusal.Message, StringComparison.Ordinal);
-        Assert.Equal(files, HashFiles(fleet.DirectoryOf("b")));
+        Assert.Equal(files, HashFiles(cluster.DirectoryOf("b")));
     }
 
     [Fact]
     public async Task The_leader_forgets_removed_members()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", "a");
-        var store = fleet["a"].Store;
-        await store.ExecuteAsync(new PublishMemberCommand(7, "removed", []), fleet.End);
-        await fleet.EventuallyAsync("one member is left", () =>
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        var store = cluster["a"].Store;
+        await store.ExecuteAsync(new PublishMemberCommand(7, "removed", []), cluster.End);
+        await cluster.EventuallyAsync("one member is left", () =>
             store.View.Members.Keys.SequenceEqual([store.Status.MemberId])
         );
     }
@@ -102,20 +102,20 @@ public sealed class FeatureLevelTests
         settings => settings with { MaxFeatureLevel = level };
 
     /// <summary>Restarts a member in another version, and waits until it has published its level.</summary>
-    private static async Task RestartAsync(InProcessCluster fleet, string name, int level)
+    private static async Task RestartAsync(InProcessCluster cluster, string name, int level)
     {
-        var members = fleet.Nodes.Select(fleet.NameOf).ToArray();
-        await fleet.StopAsync(name);
-        var store = fleet.Start(name, members, adjust: Version(level)).Store;
-        await fleet.ReadyAsync(name);
-        await fleet.EventuallyAsync($"{name} has published level {level}", () =>
+        var members = cluster.Nodes.Select(cluster.NameOf).ToArray();
+        await cluster.StopAsync(name);
+        var store = cluster.Start(name, members, adjust: Version(level)).Store;
+        await cluster.ReadyAsync(name);
+        await cluster.EventuallyAsync($"{name} has published level {level}", () =>
             store.View.Cluster.Published.GetValueOrDefault(store.Status.MemberId).SupportedLevel == level
         );
     }
 
-    private static Task WaitForLevelAsync(InProcessCluster fleet, int level) =>
-        fleet.EventuallyAsync($"the cluster is at level {level}", () =>
-            fleet.Nodes.All(node => node.Store.View.Cluster.Settings.FeatureLevel == level)
+    private static Task WaitForLevelAsync(InProcessCluster cluster, int level) =>
+        cluster.EventuallyAsync($"the cluster is at level {level}", () =>
+            cluster.Nodes.All(node => node.Store.View.Cluster.Settings.FeatureLevel == level)
         );
 
     private static Dictionary<string, string> HashFiles(string directory) =>

@@ -13,36 +13,39 @@ public sealed class CatchUpScenarios
     [InlineData(true)]
     public async Task A_member_catches_up_from_the_journals_of_its_peers(bool usesDatabase)
     {
-        await using var fleet = new InProcessCluster();
+        await using var cluster = new InProcessCluster();
         foreach (var name in Names)
         {
             Start(name);
         }
 
-        await fleet.EventuallyAsync("every member votes", () =>
-            fleet.Nodes.All(node => node.Store.HasState && !node.Store.Status.LacksVote)
+        await cluster.EventuallyAsync("every member votes", () =>
+            cluster.Nodes.All(node => node.Store.HasState && !node.Store.Status.LacksVote)
         );
-        await fleet.StopAsync("c");
-        await fleet.FillAsync("a", "missed/", 200);
+        await cluster.StopAsync("c");
+        await cluster.FillAsync("a", "missed/", 200);
 
         // After its restart, "b" knows the places of the values only from reading its journal.
-        await fleet.StopAsync("b");
+        await cluster.StopAsync("b");
         Start("b");
-        await fleet.ReadyAsync("b");
-        await fleet.StopAsync("a");
+        await cluster.ReadyAsync("b");
+        await cluster.StopAsync("a");
         Start("c");
-        await fleet.ReadyAsync("c");
+        await cluster.ReadyAsync("c");
 
-        await fleet.EqualDigestsAsync();
-        Assert.DoesNotContain(fleet.LogOf("c"), line => line.Contains("snapshot", StringComparison.Ordinal));
+        await cluster.EqualDigestsAsync();
+        Assert.DoesNotContain(cluster.LogOf("c"), line => line.Contains("snapshot", StringComparison.Ordinal));
 
         void Start(string name) =>
-            fleet.Start(name, Names, adjust: settings =>
+            cluster.Start(name, Names, adjust: settings =>
                 settings with
                 {
                     Paxos = settings.Paxos with { LogMemoryBytes = 0, MessageBytes = 4 << 10 },
                     Sql = usesDatabase
-                        ? new SqlStorage("SQLite.MS", $"Data Source={Path.Combine(fleet.DirectoryOf(name), "log.db")}")
+                        ? new SqlStorage(
+                            "SQLite.MS",
+                            $"Data Source={Path.Combine(cluster.DirectoryOf(name), "log.db")}"
+                        )
                         : null,
                 }
             );
@@ -95,25 +98,25 @@ public sealed class CatchUpScenarios
     [Fact]
     public async Task A_new_member_gets_a_snapshot_if_an_evicted_value_is_damaged()
     {
-        await using var fleet = new InProcessCluster();
-        fleet.Start("a", ["a"], adjust: settings =>
+        await using var cluster = new InProcessCluster();
+        cluster.Start("a", ["a"], adjust: settings =>
             settings with
             {
                 Paxos = settings.Paxos with { LogMemoryBytes = 0 },
             }
         );
-        await fleet.ReadyAsync("a");
-        await fleet.FillAsync("a", "old/", 100);
-        var segment = Path.Combine(fleet.JournalOf("a"), "0000000000000001.log");
+        await cluster.ReadyAsync("a");
+        await cluster.FillAsync("a", "old/", 100);
+        var segment = Path.Combine(cluster.JournalOf("a"), "0000000000000001.log");
         using (var file = File.OpenHandle(segment, FileMode.Open, FileAccess.Write, FileShare.ReadWrite))
         {
             RandomAccess.Write(file, "damage"u8, fileOffset: 2_000);
         }
 
-        await fleet.JoinAsync("b", via: "a");
-        await fleet.ReadyAsync("b");
+        await cluster.JoinAsync("b", via: "a");
+        await cluster.ReadyAsync("b");
 
-        await fleet.EqualDigestsAsync();
-        Assert.Single(fleet.LogOf("a"), line => line.Contains("the journal can't be read", StringComparison.Ordinal));
+        await cluster.EqualDigestsAsync();
+        Assert.Single(cluster.LogOf("a"), line => line.Contains("the journal can't be read", StringComparison.Ordinal));
     }
 }

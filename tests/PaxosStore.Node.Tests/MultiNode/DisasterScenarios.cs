@@ -30,75 +30,75 @@ public sealed class DisasterScenarios
             backup = Backup(old, "x", out revision);
         }
 
-        await using var fleet = new InProcessCluster();
+        await using var cluster = new InProcessCluster();
         foreach (var name in Three)
         {
-            await RestoreAsync(fleet, name, backup);
+            await RestoreAsync(cluster, name, backup);
         }
 
         foreach (var name in Three)
         {
-            await fleet.ReadyAsync(name);
+            await cluster.ReadyAsync(name);
         }
 
-        await fleet.EqualDigestsAsync();
-        var view = fleet["b"].Store.View;
+        await cluster.EqualDigestsAsync();
+        var view = cluster["b"].Store.View;
         Assert.True(view.Revision >= revision + 1000, $"{view.Revision} after {revision}");
         for (var i = 0; i < 50; i++)
         {
-            Assert.Equal($"{i}", fleet.Local("b", $"k{i}"));
+            Assert.Equal($"{i}", cluster.Local("b", $"k{i}"));
         }
 
         var watching = Assert.Throws<KvException>(() =>
-            fleet["c"].Store.Watch(new WatchSpec(Commands.Prefix("k"), revision)).TryRead(1 << 20)
+            cluster["c"].Store.Watch(new WatchSpec(Commands.Prefix("k"), revision)).TryRead(1 << 20)
         );
         Assert.Equal(KvErrorCode.Compacted, watching.Code);
 
         // The restore files apply only once. The next start uses the current data.
-        await fleet.PutAsync("a", "k0", "new");
-        await fleet.EventuallyAsync("the markers are gone", () =>
-            Directory.GetFiles(fleet.DirectoryOf("a"), "restore.*").Length == 0
+        await cluster.PutAsync("a", "k0", "new");
+        await cluster.EventuallyAsync("the markers are gone", () =>
+            Directory.GetFiles(cluster.DirectoryOf("a"), "restore.*").Length == 0
         );
-        await fleet.StopAsync("a");
-        fleet.Start("a", Three);
-        await fleet.ReadyAsync("a");
-        await fleet.EqualDigestsAsync();
-        Assert.Equal("new", fleet.Local("a", "k0"));
+        await cluster.StopAsync("a");
+        cluster.Start("a", Three);
+        await cluster.ReadyAsync("a");
+        await cluster.EqualDigestsAsync();
+        Assert.Equal("new", cluster.Local("a", "k0"));
     }
 
     /// <summary>Both backups have the same revision, so only the state checksums reveal the difference.</summary>
     [Fact]
     public async Task A_node_restored_from_a_different_backup_stops()
     {
-        await using var fleet = new InProcessCluster();
+        await using var cluster = new InProcessCluster();
         foreach (var (name, value) in Three.Zip((string[])["same", "same", "other"]))
         {
             using var old = new InMemoryKvStore();
-            await old.ExecuteAsync(Commands.Put("k", value), fleet.End);
+            await old.ExecuteAsync(Commands.Put("k", value), cluster.End);
             using var backup = old.OpenBackup();
-            await RestoreAsync(fleet, name, [.. backup.Chunks().SelectMany(piece => piece.ToArray())]);
+            await RestoreAsync(cluster, name, [.. backup.Chunks().SelectMany(piece => piece.ToArray())]);
         }
 
         Assert.Contains(
             "differs from that of the other members",
-            await fleet.FailureAsync("c"),
+            await cluster.FailureAsync("c"),
             StringComparison.Ordinal
         );
-        Assert.False(fleet["a"].Failed.IsCompleted || fleet["b"].Failed.IsCompleted);
+        Assert.False(cluster["a"].Failed.IsCompleted || cluster["b"].Failed.IsCompleted);
     }
 
     [Fact]
     public async Task A_new_member_catches_up_although_the_snapshots_of_the_running_leader_are_damaged()
     {
-        await using var fleet = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
-        await fleet.FillUntilTruncatedAsync("a");
-        foreach (var file in Directory.GetFiles(Path.Combine(fleet.DirectoryOf("a"), "snapshots"), "*.snapshot"))
+        await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
+        await cluster.FillUntilTruncatedAsync("a");
+        foreach (var file in Directory.GetFiles(Path.Combine(cluster.DirectoryOf("a"), "snapshots"), "*.snapshot"))
         {
             DiskDamage.Flip(file);
         }
 
-        await fleet.JoinAsync("b", via: "a");
-        await fleet.EqualDigestsAsync();
+        await cluster.JoinAsync("b", via: "a");
+        await cluster.EqualDigestsAsync();
     }
 
     [Theory]
@@ -106,86 +106,86 @@ public sealed class DisasterScenarios
     [InlineData(true)]
     public async Task The_last_surviving_member_recovers_as_a_new_cluster(bool truncateLog)
     {
-        await using var fleet = await InProcessCluster.FormAsync(FrequentSnapshots, Three);
-        await fleet.FillAsync("a", "k", 10);
+        await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, Three);
+        await cluster.FillAsync("a", "k", 10);
         if (truncateLog)
         {
-            await fleet.FillUntilTruncatedAsync("a");
+            await cluster.FillUntilTruncatedAsync("a");
         }
 
-        await fleet.PutAsync("a", "last", "1");
-        await fleet.EventuallyAsync("c has applied the write", () => fleet.Local("c", "last") == "1");
-        var cluster = fleet["c"].Store.Status.ClusterId;
-        var revision = fleet["c"].Store.View.Revision;
+        await cluster.PutAsync("a", "last", "1");
+        await cluster.EventuallyAsync("c has applied the write", () => cluster.Local("c", "last") == "1");
+        var clusterId = cluster["c"].Store.Status.ClusterId;
+        var revision = cluster["c"].Store.View.Revision;
         foreach (var name in Three)
         {
-            await fleet.StopAsync(name);
+            await cluster.StopAsync(name);
         }
 
-        await File.WriteAllTextAsync(Path.Combine(fleet.DirectoryOf("c"), "recover.json"), "{}", fleet.End);
-        fleet.Start("c", Three);
-        await fleet.ReadyAsync("c");
-        var status = fleet["c"].Store.Status;
-        Assert.NotEqual(cluster, status.ClusterId);
+        await File.WriteAllTextAsync(Path.Combine(cluster.DirectoryOf("c"), "recover.json"), "{}", cluster.End);
+        cluster.Start("c", Three);
+        await cluster.ReadyAsync("c");
+        var status = cluster["c"].Store.Status;
+        Assert.NotEqual(clusterId, status.ClusterId);
         Assert.Equal(status.MemberId, Assert.Single(status.Members).Id);
-        Assert.True(fleet["c"].Store.View.Revision > revision);
+        Assert.True(cluster["c"].Store.View.Revision > revision);
         for (var i = 0; i < 10; i++)
         {
-            Assert.Equal($"{i}", fleet.Local("c", $"k{i}"));
+            Assert.Equal($"{i}", cluster.Local("c", $"k{i}"));
         }
 
-        Assert.Equal("1", fleet.Local("c", "last"));
-        await fleet.EventuallyAsync("the marker is gone", () =>
-            !File.Exists(Path.Combine(fleet.DirectoryOf("c"), "recover.json"))
+        Assert.Equal("1", cluster.Local("c", "last"));
+        await cluster.EventuallyAsync("the marker is gone", () =>
+            !File.Exists(Path.Combine(cluster.DirectoryOf("c"), "recover.json"))
         );
 
-        fleet.Wipe("a");
-        await fleet.JoinAsync("a", "c");
-        await fleet.ReadyAsync("a");
-        await fleet.PutAsync("a", "after", "2");
-        await fleet.EqualDigestsAsync();
+        cluster.Wipe("a");
+        await cluster.JoinAsync("a", "c");
+        await cluster.ReadyAsync("a");
+        await cluster.PutAsync("a", "after", "2");
+        await cluster.EqualDigestsAsync();
 
         // The node stays in the new cluster.
-        await fleet.StopAsync("c");
-        fleet.Start("c", Three);
-        await fleet.ReadyAsync("c");
-        Assert.Equal(status.ClusterId, fleet["c"].Store.Status.ClusterId);
-        Assert.Equal("2", fleet.Local("c", "after"));
+        await cluster.StopAsync("c");
+        cluster.Start("c", Three);
+        await cluster.ReadyAsync("c");
+        Assert.Equal(status.ClusterId, cluster["c"].Store.Status.ClusterId);
+        Assert.Equal("2", cluster.Local("c", "after"));
     }
 
     [Fact]
     public async Task A_member_with_a_damaged_journal_replaces_itself_while_another_is_down()
     {
         string[] five = ["a", "b", "c", "d", "e"];
-        await using var fleet = await InProcessCluster.FormAsync("", five);
-        await fleet.FillAsync("c", "k", 60);
-        var id = fleet["c"].Store.Status.MemberId;
-        await fleet.StopAsync("e");
-        await fleet.StopAsync("c");
-        Damage(fleet, "c", "k20");
+        await using var cluster = await InProcessCluster.FormAsync("", five);
+        await cluster.FillAsync("c", "k", 60);
+        var id = cluster["c"].Store.Status.MemberId;
+        await cluster.StopAsync("e");
+        await cluster.StopAsync("c");
+        Damage(cluster, "c", "k20");
 
-        fleet.Start("c", five);
+        cluster.Start("c", five);
 
-        await fleet.VotesAsync("c", voters: 5);
-        Assert.NotEqual(id, fleet["c"].Store.Status.MemberId);
-        Assert.NotEmpty(DiskDamage.Segments(Path.Combine(fleet.DirectoryOf("c"), "member.damaged-1")));
+        await cluster.VotesAsync("c", voters: 5);
+        Assert.NotEqual(id, cluster["c"].Store.Status.MemberId);
+        Assert.NotEmpty(DiskDamage.Segments(Path.Combine(cluster.DirectoryOf("c"), "member.damaged-1")));
 
         // The quorum needs the new vote, also after a restart.
-        await fleet.StopAsync("b");
-        await fleet.StopAsync("c");
-        fleet.Start("c", five);
-        await fleet.PutAsync("c", "after", "1");
-        Assert.Equal("20", fleet.Local("c", "k20"));
+        await cluster.StopAsync("b");
+        await cluster.StopAsync("c");
+        cluster.Start("c", five);
+        await cluster.PutAsync("c", "after", "1");
+        Assert.Equal("20", cluster.Local("c", "k20"));
     }
 
     [Fact]
     public async Task A_single_node_with_a_damaged_journal_fails_with_restore_instructions()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", "a");
-        await fleet.FillAsync("a", "k", 60);
-        await fleet.StopAsync("a");
-        Damage(fleet, "a", "k20");
-        var reason = Assert.Throws<NodeStartupException>(() => fleet.Start("a", ["a"])).Message;
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        await cluster.FillAsync("a", "k", 60);
+        await cluster.StopAsync("a");
+        Damage(cluster, "a", "k20");
+        var reason = Assert.Throws<NodeStartupException>(() => cluster.Start("a", ["a"])).Message;
         Assert.Contains("is damaged", reason, StringComparison.Ordinal);
         Assert.Contains("paxosctl offline restore", reason, StringComparison.Ordinal);
     }
@@ -193,57 +193,57 @@ public sealed class DisasterScenarios
     [Fact]
     public async Task A_node_with_a_damaged_snapshot_falls_back_to_the_previous_snapshot()
     {
-        await using var fleet = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
-        var count = await fleet.FillUntilTruncatedAsync("a");
-        await fleet.StopAsync("a");
-        Assert.True(Directory.GetFiles(Path.Combine(fleet.DirectoryOf("a"), "snapshots")).Length >= 2);
-        DamageSnapshots(fleet, "a", newestOnly: true);
-        fleet.Start("a", ["a"]);
-        await fleet.ReadyAsync("a");
-        Assert.Contains(fleet.LogOf("a"), l => l.StartsWith("a snapshot is damaged", StringComparison.Ordinal));
+        await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
+        var count = await cluster.FillUntilTruncatedAsync("a");
+        await cluster.StopAsync("a");
+        Assert.True(Directory.GetFiles(Path.Combine(cluster.DirectoryOf("a"), "snapshots")).Length >= 2);
+        DamageSnapshots(cluster, "a", newestOnly: true);
+        cluster.Start("a", ["a"]);
+        await cluster.ReadyAsync("a");
+        Assert.Contains(cluster.LogOf("a"), l => l.StartsWith("a snapshot is damaged", StringComparison.Ordinal));
         for (var i = 0; i < count; i++)
         {
-            Assert.Equal($"{i}", fleet.Local("a", $"k{i}"));
+            Assert.Equal($"{i}", cluster.Local("a", $"k{i}"));
         }
     }
 
     [Fact]
     public async Task A_single_node_without_a_valid_snapshot_fails_with_restore_instructions()
     {
-        await using var fleet = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
-        await fleet.FillUntilTruncatedAsync("a");
-        await fleet.StopAsync("a");
-        DamageSnapshots(fleet, "a", newestOnly: false);
-        var reason = Assert.Throws<NodeStartupException>(() => fleet.Start("a", ["a"])).Message;
+        await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
+        await cluster.FillUntilTruncatedAsync("a");
+        await cluster.StopAsync("a");
+        DamageSnapshots(cluster, "a", newestOnly: false);
+        var reason = Assert.Throws<NodeStartupException>(() => cluster.Start("a", ["a"])).Message;
         Assert.Contains("paxosctl offline restore", reason, StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task A_member_whose_state_differs_stops_and_raises_the_alarm()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", Three);
-        await fleet.PutAsync("a", "victim", "original");
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
+        await cluster.PutAsync("a", "victim", "original");
 
         // A restart applies only the slots that the journal records as chosen. Later votes write that record.
-        await fleet.FillAsync("a", "w", 20);
-        await fleet.EventuallyAsync("c has applied the write", () => fleet.Local("c", "w19") == "19");
-        var tampered = fleet["c"].Store.Status.MemberId;
-        await fleet.StopAsync("c");
-        Tamper(fleet, "c", "original", "tampered");
-        fleet.Start("c", Three);
+        await cluster.FillAsync("a", "w", 20);
+        await cluster.EventuallyAsync("c has applied the write", () => cluster.Local("c", "w19") == "19");
+        var tampered = cluster["c"].Store.Status.MemberId;
+        await cluster.StopAsync("c");
+        Tamper(cluster, "c", "original", "tampered");
+        cluster.Start("c", Three);
 
         // The cluster is idle.
         Assert.Contains(
             "differs from that of the other members",
-            await fleet.FailureAsync("c"),
+            await cluster.FailureAsync("c"),
             StringComparison.Ordinal
         );
-        Assert.False(fleet["c"].Ready.IsCompletedSuccessfully);
-        await fleet.EventuallyAsync("the alarm is raised", () => fleet["a"].Store.View.HasAlarm(AlarmKind.Corrupt));
-        Assert.Equal(tampered, Assert.Single(fleet["a"].Store.View.Alarms).MemberId);
-        var refused = await Assert.ThrowsAsync<KvException>(() => fleet.PutAsync("a", "k", "v"));
+        Assert.False(cluster["c"].Ready.IsCompletedSuccessfully);
+        await cluster.EventuallyAsync("the alarm is raised", () => cluster["a"].Store.View.HasAlarm(AlarmKind.Corrupt));
+        Assert.Equal(tampered, Assert.Single(cluster["a"].Store.View.Alarms).MemberId);
+        var refused = await Assert.ThrowsAsync<KvException>(() => cluster.PutAsync("a", "k", "v"));
         Assert.Equal((KvErrorCode.Corrupt, KvOutcome.DidNotHappen), (refused.Code, refused.Outcome));
-        Assert.False(fleet["a"].Failed.IsCompleted || fleet["b"].Failed.IsCompleted);
+        Assert.False(cluster["a"].Failed.IsCompleted || cluster["b"].Failed.IsCompleted);
     }
 
     /// <summary>
@@ -253,33 +253,33 @@ public sealed class DisasterScenarios
     [Fact]
     public async Task A_member_with_writes_that_the_others_lost_serves_nothing_and_keeps_them()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", Three);
-        await fleet.PutAsync("a", "k", "old");
-        await fleet.StopAsync("c");
-        await fleet.StopAsync("b");
-        DiskDamage.Copy(fleet.DirectoryOf("b"), fleet.DirectoryOf("image"));
-        fleet.Start("b", Three);
-        await fleet.PutAsync("a", "k", "new");
-        await fleet.FillAsync("a", "lost", 5);
-        await fleet.StopAsync("a");
-        await fleet.StopAsync("b");
-        fleet.Wipe("b");
-        DiskDamage.Copy(fleet.DirectoryOf("image"), fleet.DirectoryOf("b"));
-        fleet.Start("b", Three);
-        fleet.Start("c", Three);
-        await fleet.FillAsync("b", "other", 20);
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
+        await cluster.PutAsync("a", "k", "old");
+        await cluster.StopAsync("c");
+        await cluster.StopAsync("b");
+        DiskDamage.Copy(cluster.DirectoryOf("b"), cluster.DirectoryOf("image"));
+        cluster.Start("b", Three);
+        await cluster.PutAsync("a", "k", "new");
+        await cluster.FillAsync("a", "lost", 5);
+        await cluster.StopAsync("a");
+        await cluster.StopAsync("b");
+        cluster.Wipe("b");
+        DiskDamage.Copy(cluster.DirectoryOf("image"), cluster.DirectoryOf("b"));
+        cluster.Start("b", Three);
+        cluster.Start("c", Three);
+        await cluster.FillAsync("b", "other", 20);
 
-        var diverged = fleet.Start("a", Three);
-        var read = diverged.Store.ReadAsync(ReadConsistency.Linearizable, fleet.End).AsTask();
-        var write = diverged.Store.ExecuteAsync(Commands.Put("k", "newer"), fleet.End).AsTask();
+        var diverged = cluster.Start("a", Three);
+        var read = diverged.Store.ReadAsync(ReadConsistency.Linearizable, cluster.End).AsTask();
+        var write = diverged.Store.ExecuteAsync(Commands.Put("k", "newer"), cluster.End).AsTask();
 
-        var advice = await fleet.FailureAsync("a");
+        var advice = await cluster.FailureAsync("a");
         await Assert.ThrowsAsync<KvException>(() => read);
         await Assert.ThrowsAsync<KvException>(() => write);
-        Assert.Contains($"Keep {fleet.DirectoryOf("a")}", advice, StringComparison.Ordinal);
+        Assert.Contains($"Keep {cluster.DirectoryOf("a")}", advice, StringComparison.Ordinal);
         Assert.Contains("paxosctl offline export", advice, StringComparison.Ordinal);
-        await fleet.StopAsync("a");
-        var kept = OfflineLog.Read(fleet.DirectoryOf("a"), long.MaxValue).Replay(fleet.End).View;
+        await cluster.StopAsync("a");
+        var kept = OfflineLog.Read(cluster.DirectoryOf("a"), long.MaxValue).Replay(cluster.End).View;
         Assert.Equal("new", Commands.Text(kept.Range(Commands.Range("k"))));
     }
 
@@ -289,19 +289,19 @@ public sealed class DisasterScenarios
     [Fact]
     public async Task Defragmentation_waits_for_a_running_backup()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", "one");
+        await using var cluster = await InProcessCluster.FormAsync("", "one");
         for (var i = 0; i < 20; i++)
         {
-            await fleet.PutAsync("one", "key", $"{i}");
+            await cluster.PutAsync("one", "key", $"{i}");
         }
 
-        var node = fleet["one"];
+        var node = cluster["one"];
         Task defragmentation;
         using (node.Admin.OpenBackup())
         {
-            await node.Store.ExecuteAsync(new CompactCommand(node.Store.View.Revision), fleet.End);
-            defragmentation = node.Admin.DefragmentAsync(fleet.End).AsTask();
-            await Task.WhenAny(defragmentation, Task.Delay(300, fleet.End));
+            await node.Store.ExecuteAsync(new CompactCommand(node.Store.View.Revision), cluster.End);
+            defragmentation = node.Admin.DefragmentAsync(cluster.End).AsTask();
+            await Task.WhenAny(defragmentation, Task.Delay(300, cluster.End));
             Assert.False(defragmentation.IsCompleted);
         }
 
@@ -313,9 +313,9 @@ public sealed class DisasterScenarios
     /// Changes the content of a journal and corrects its checksums, so that only the other members' states reveal the
     /// damage.
     /// </summary>
-    private static void Tamper(InProcessCluster fleet, string name, string from, string to)
+    private static void Tamper(InProcessCluster cluster, string name, string from, string to)
     {
-        var disk = new SegmentDirectory(fleet.JournalOf(name));
+        var disk = new SegmentDirectory(cluster.JournalOf(name));
         var events = new List<JournalBatch>();
         SegmentLog.Open(disk, (_, bytes) => events.Add(JournalCodec.Decode(bytes.Span))).Dispose();
         foreach (var file in disk.List())
@@ -359,22 +359,22 @@ public sealed class DisasterScenarios
     }
 
     /// <summary>Prepares a data directory as <c>paxosctl offline restore</c> does, and starts a node on it.</summary>
-    private static async Task RestoreAsync(InProcessCluster fleet, string name, byte[] backup)
+    private static async Task RestoreAsync(InProcessCluster cluster, string name, byte[] backup)
     {
-        Directory.CreateDirectory(fleet.DirectoryOf(name));
-        await File.WriteAllBytesAsync(Path.Combine(fleet.DirectoryOf(name), "restore.snapshot"), backup, fleet.End);
+        Directory.CreateDirectory(cluster.DirectoryOf(name));
+        await File.WriteAllBytesAsync(Path.Combine(cluster.DirectoryOf(name), "restore.snapshot"), backup, cluster.End);
         await File.WriteAllTextAsync(
-            Path.Combine(fleet.DirectoryOf(name), "restore.json"),
+            Path.Combine(cluster.DirectoryOf(name), "restore.json"),
             """{ "revisionBump": 1000 }""",
-            fleet.End
+            cluster.End
         );
-        fleet.Start(name, Three);
+        cluster.Start(name, Three);
     }
 
-    private static byte[] Backup(InProcessCluster fleet, string name, out long revision)
+    private static byte[] Backup(InProcessCluster cluster, string name, out long revision)
     {
-        using var backup = fleet[name].Admin.OpenBackup();
-        revision = fleet[name].Store.View.Revision;
+        using var backup = cluster[name].Admin.OpenBackup();
+        revision = cluster[name].Store.View.Revision;
         var bytes = new MemoryStream();
         foreach (var piece in backup.Chunks())
         {
@@ -385,9 +385,9 @@ public sealed class DisasterScenarios
     }
 
     /// <summary>Flips one bit of a key in the journal, so that its record fails its checksum.</summary>
-    private static void Damage(InProcessCluster fleet, string name, string key)
+    private static void Damage(InProcessCluster cluster, string name, string key)
     {
-        foreach (var path in Directory.GetFiles(fleet.JournalOf(name), "*.log"))
+        foreach (var path in Directory.GetFiles(cluster.JournalOf(name), "*.log"))
         {
             var bytes = File.ReadAllBytes(path);
             var at = bytes.AsSpan().IndexOf(Encoding.UTF8.GetBytes(key));
@@ -404,9 +404,9 @@ public sealed class DisasterScenarios
         Assert.Fail($"{key} is not in the journal");
     }
 
-    private static void DamageSnapshots(InProcessCluster fleet, string name, bool newestOnly)
+    private static void DamageSnapshots(InProcessCluster cluster, string name, bool newestOnly)
     {
-        var files = new DirectoryInfo(Path.Combine(fleet.DirectoryOf(name), "snapshots"))
+        var files = new DirectoryInfo(Path.Combine(cluster.DirectoryOf(name), "snapshots"))
             .GetFiles()
             .OrderByDescending(f => long.Parse(Path.GetFileNameWithoutExtension(f.Name)));
         foreach (var file in files.Take(newestOnly ? 1 : int.MaxValue))

@@ -13,107 +13,107 @@ public sealed class HealingScenarios
     [Fact]
     public async Task A_member_that_lost_its_directory_replaces_itself_unless_that_is_switched_off()
     {
-        await using var fleet = await InProcessCluster.FormAsync("snapshot-count = 40", Three);
-        await fleet.FillUntilTruncatedAsync("a");
-        var old = await WipeAsync(fleet, "c");
-        fleet.Start("c", Three, adjust: settings => settings with { AutoJoin = false });
-        Assert.Contains("paxosctl member replace c", await fleet.FailureAsync("c"), StringComparison.Ordinal);
-        await fleet.StopAsync("c");
-        Assert.Contains(fleet["a"].Store.Status.Members, member => member.Id == old);
+        await using var cluster = await InProcessCluster.FormAsync("snapshot-count = 40", Three);
+        await cluster.FillUntilTruncatedAsync("a");
+        var old = await WipeAsync(cluster, "c");
+        cluster.Start("c", Three, adjust: settings => settings with { AutoJoin = false });
+        Assert.Contains("paxosctl member replace c", await cluster.FailureAsync("c"), StringComparison.Ordinal);
+        await cluster.StopAsync("c");
+        Assert.Contains(cluster["a"].Store.Status.Members, member => member.Id == old);
 
-        fleet.Start("c", Three);
+        cluster.Start("c", Three);
 
-        await fleet.VotesAsync("c", voters: 3);
-        Assert.NotEqual(old, fleet["c"].Store.Status.MemberId);
-        await fleet.StopAsync("a");
-        await fleet.PutAsync("c", "after", "1");
-        Assert.Equal("0", fleet.Local("c", "k0"));
+        await cluster.VotesAsync("c", voters: 3);
+        Assert.NotEqual(old, cluster["c"].Store.Status.MemberId);
+        await cluster.StopAsync("a");
+        await cluster.PutAsync("c", "after", "1");
+        Assert.Equal("0", cluster.Local("c", "k0"));
     }
 
     [Fact]
     public async Task Two_members_that_lost_their_directories_wait_and_write_nothing()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", Three);
-        await fleet.PutAsync("a", "k", "v");
-        await WipeAsync(fleet, "b");
-        await WipeAsync(fleet, "c");
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
+        await cluster.PutAsync("a", "k", "v");
+        await WipeAsync(cluster, "b");
+        await WipeAsync(cluster, "c");
 
         foreach (var name in Three[1..])
         {
-            fleet.Start(name, Three);
+            cluster.Start(name, Three);
         }
 
         foreach (var name in Three[1..])
         {
-            await fleet.LogsAsync(name, "run 'paxosctl offline recover' on a survivor");
-            Assert.False(PaxosNode.HasMember(fleet.DirectoryOf(name)));
+            await cluster.LogsAsync(name, "run 'paxosctl offline recover' on a survivor");
+            Assert.False(PaxosNode.HasMember(cluster.DirectoryOf(name)));
         }
 
-        Assert.Equal("v", fleet.Local("a", "k"));
+        Assert.Equal("v", cluster.Local("a", "k"));
     }
 
     [Fact]
     public async Task Neither_a_twin_nor_a_copy_displaces_a_running_member()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", Three);
-        await fleet.StopAsync("c");
-        DiskDamage.Copy(fleet.DirectoryOf("c"), fleet.DirectoryOf("copy"));
-        fleet.Start("c", Three);
-        await fleet.ReadyAsync("c");
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
+        await cluster.StopAsync("c");
+        DiskDamage.Copy(cluster.DirectoryOf("c"), cluster.DirectoryOf("copy"));
+        cluster.Start("c", Three);
+        await cluster.ReadyAsync("c");
 
         var refusal = Assert.Throws<NodeStartupException>(() => StartAsC("copy"));
         Assert.Contains("belongs to member", refusal.Message, StringComparison.Ordinal);
-        Assert.Throws<NodeStartupException>(() => StartAsC("copy", new Uri(fleet.PeerUrl("a"))));
+        Assert.Throws<NodeStartupException>(() => StartAsC("copy", new Uri(cluster.PeerUrl("a"))));
         StartAsC("twin");
 
-        Assert.Contains("member 'c' has the peer URL", await fleet.FailureAsync("twin"), StringComparison.Ordinal);
-        Assert.Contains(fleet["a"].Store.Status.Members, member => member.Id == fleet["c"].Store.Status.MemberId);
+        Assert.Contains("member 'c' has the peer URL", await cluster.FailureAsync("twin"), StringComparison.Ordinal);
+        Assert.Contains(cluster["a"].Store.Status.Members, member => member.Id == cluster["c"].Store.Status.MemberId);
 
-        fleet.Start("copy", ["a", "b", "copy"], existing: true, settings => settings with { Name = "c" });
-        await fleet.LogsAsync("a", $"a process at {fleet.PeerUrl("copy")} claims to be member");
-        await fleet.StopAsync("b");
-        await fleet.PutAsync("c", "k", "v");
+        cluster.Start("copy", ["a", "b", "copy"], existing: true, settings => settings with { Name = "c" });
+        await cluster.LogsAsync("a", $"a process at {cluster.PeerUrl("copy")} claims to be member");
+        await cluster.StopAsync("b");
+        await cluster.PutAsync("c", "k", "v");
 
         void StartAsC(string node, params Uri[] join) =>
-            fleet.Start(node, ["a", "b", node], adjust: settings => settings with { Name = "c", JoinUrls = join });
+            cluster.Start(node, ["a", "b", node], adjust: settings => settings with { Name = "c", JoinUrls = join });
     }
 
     /// <summary>A restore of a whole Kubernetes namespace under another name starts such a copy.</summary>
     [Fact]
     public async Task A_copy_that_calls_under_the_peer_URL_of_a_running_member_is_named_and_refused()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", "a", "b");
-        await fleet.StopAsync("b");
-        DiskDamage.Copy(fleet.DirectoryOf("b"), fleet.DirectoryOf("copy"));
-        fleet.Start("b", ["a", "b"]);
-        await fleet.PutAsync("b", "k", "v");
-        var earlierLines = fleet.LogOf("b").Count;
-        var original = new Uri(fleet.PeerUrl("b"));
+        await using var cluster = await InProcessCluster.FormAsync("", "a", "b");
+        await cluster.StopAsync("b");
+        DiskDamage.Copy(cluster.DirectoryOf("b"), cluster.DirectoryOf("copy"));
+        cluster.Start("b", ["a", "b"]);
+        await cluster.PutAsync("b", "k", "v");
+        var earlierLines = cluster.LogOf("b").Count;
+        var original = new Uri(cluster.PeerUrl("b"));
 
-        fleet.Start("copy", ["a", "copy"], adjust: s => s with { Name = "b", AdvertisePeerUrl = original });
+        cluster.Start("copy", ["a", "copy"], adjust: s => s with { Name = "b", AdvertisePeerUrl = original });
 
-        await fleet.LogsAsync("a", $"two processes claim to be the member at {fleet.PeerUrl("b")}");
-        await fleet.FillAsync("b", "k", 100);
-        Assert.DoesNotContain(fleet.LogOf("b").Skip(earlierLines), line =>
+        await cluster.LogsAsync("a", $"two processes claim to be the member at {cluster.PeerUrl("b")}");
+        await cluster.FillAsync("b", "k", 100);
+        Assert.DoesNotContain(cluster.LogOf("b").Skip(earlierLines), line =>
             line.Contains("lost the connection", StringComparison.Ordinal)
         );
-        Assert.False(fleet["copy"].Ready.IsCompleted);
+        Assert.False(cluster["copy"].Ready.IsCompleted);
     }
 
     [Fact]
     public async Task A_short_lived_member_that_adds_itself_gets_no_vote()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", "a");
-        Join(fleet, "pod-1");
-        await fleet.ReadyAsync("pod-1");
-        await fleet.PutAsync("pod-1", "k", "v");
-        await fleet.StopAsync("pod-1");
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        Join(cluster, "pod-1");
+        await cluster.ReadyAsync("pod-1");
+        await cluster.PutAsync("pod-1", "k", "v");
+        await cluster.StopAsync("pod-1");
 
-        Join(fleet, "pod-2");
+        Join(cluster, "pod-2");
 
-        Assert.Contains("--max-learners", await fleet.FailureAsync("pod-2"), StringComparison.Ordinal);
-        await fleet.PutAsync("a", "k", "w");
-        var change = Assert.Single(fleet["a"].Admin.MemberChanges);
+        Assert.Contains("--max-learners", await cluster.FailureAsync("pod-2"), StringComparison.Ordinal);
+        await cluster.PutAsync("a", "k", "w");
+        var change = Assert.Single(cluster["a"].Admin.MemberChanges);
         Assert.Equal(("add", new Author(ChangeSource.Member, "pod-1")), (change.Operation, change.Author));
     }
 
@@ -121,22 +121,22 @@ public sealed class HealingScenarios
     [Fact]
     public async Task Members_that_were_promoted_heal_their_sole_founder()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", "a");
-        await fleet.PutAsync("a", "k", "v");
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        await cluster.PutAsync("a", "k", "v");
         foreach (var name in Three[1..])
         {
-            Join(fleet, name);
-            await fleet.ReadyAsync(name);
-            await fleet["a"].Admin.PromoteMemberAsync(fleet[name].Store.Status.MemberId, fleet.End, Root);
+            Join(cluster, name);
+            await cluster.ReadyAsync(name);
+            await cluster["a"].Admin.PromoteMemberAsync(cluster[name].Store.Status.MemberId, cluster.End, Root);
         }
 
-        await WipeAsync(fleet, "a");
-        fleet.Start("a", ["a"], adjust: InProcessCluster.ListenUntilCalled);
+        await WipeAsync(cluster, "a");
+        cluster.Start("a", ["a"], adjust: InProcessCluster.ListenUntilCalled);
 
-        await fleet.VotesAsync("a", voters: 3);
-        Assert.Equal("v", fleet.Local("a", "k"));
-        await fleet.EqualDigestsAsync();
-        var changes = fleet["b"].Admin.MemberChanges.TakeLast(4).ToList();
+        await cluster.VotesAsync("a", voters: 3);
+        Assert.Equal("v", cluster.Local("a", "k"));
+        await cluster.EqualDigestsAsync();
+        var changes = cluster["b"].Admin.MemberChanges.TakeLast(4).ToList();
         Assert.Equal(["add", "promote", "replace", "promote"], changes.Select(change => change.Operation));
         Assert.Equal(Root, changes[1].Author);
         Assert.Equal(new Author(ChangeSource.Member, "a"), changes[2].Author);
@@ -146,71 +146,71 @@ public sealed class HealingScenarios
     [Fact]
     public async Task A_member_joins_through_a_snapshot_that_lists_former_addresses()
     {
-        await using var fleet = await InProcessCluster.FormAsync("snapshot-count = 200", "a");
-        await fleet.FillUntilTruncatedAsync("a");
-        await fleet.StopAsync("a");
-        fleet.Move("a");
-        fleet.Start("a", ["a"], adjust: settings => settings with { MembersMoved = true });
-        await fleet.ReadyAsync("a");
+        await using var cluster = await InProcessCluster.FormAsync("snapshot-count = 200", "a");
+        await cluster.FillUntilTruncatedAsync("a");
+        await cluster.StopAsync("a");
+        cluster.Move("a");
+        cluster.Start("a", ["a"], adjust: settings => settings with { MembersMoved = true });
+        await cluster.ReadyAsync("a");
 
-        await fleet.JoinAsync("b", via: "a");
+        await cluster.JoinAsync("b", via: "a");
 
-        await fleet.VotesAsync("b", voters: 2);
+        await cluster.VotesAsync("b", voters: 2);
     }
 
     [Fact]
     public async Task A_voter_forms_a_quorum_with_a_member_that_moved_while_it_was_down()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", Three);
-        await fleet.StopAsync("c");
-        await fleet.StopAsync("b");
-        fleet.Move("b");
-        await fleet.StopAsync("a");
-        Array.ForEach(["a", "b"], name => fleet.Start(name, Three, adjust: s => s with { MembersMoved = true }));
-        await fleet.ReadyAsync("b");
-        await fleet.PutAsync("b", "k", "v");
-        await fleet.StopAsync("a");
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
+        await cluster.StopAsync("c");
+        await cluster.StopAsync("b");
+        cluster.Move("b");
+        await cluster.StopAsync("a");
+        Array.ForEach(["a", "b"], name => cluster.Start(name, Three, adjust: s => s with { MembersMoved = true }));
+        await cluster.ReadyAsync("b");
+        await cluster.PutAsync("b", "k", "v");
+        await cluster.StopAsync("a");
 
-        fleet.Start("c", Three);
+        cluster.Start("c", Three);
 
-        await fleet.ReadyAsync("c");
-        Assert.Equal("v", fleet.Local("c", "k"));
+        await cluster.ReadyAsync("c");
+        Assert.Equal("v", cluster.Local("c", "k"));
     }
 
     [Fact]
     public async Task A_directory_that_returns_after_it_was_replaced_is_outdated()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", Three);
-        await fleet.StopAsync("c");
-        var volume = fleet.DirectoryOf("c") + ".unmounted";
-        Directory.Move(fleet.DirectoryOf("c"), volume);
-        fleet.Start("c", Three);
-        await fleet.VotesAsync("c", voters: 3);
-        await WipeAsync(fleet, "c");
-        Directory.Move(volume, fleet.DirectoryOf("c"));
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
+        await cluster.StopAsync("c");
+        var volume = cluster.DirectoryOf("c") + ".unmounted";
+        Directory.Move(cluster.DirectoryOf("c"), volume);
+        cluster.Start("c", Three);
+        await cluster.VotesAsync("c", voters: 3);
+        await WipeAsync(cluster, "c");
+        Directory.Move(volume, cluster.DirectoryOf("c"));
 
-        fleet.Start("c", Three);
-        Assert.Contains("replaces itself", await fleet.FailureAsync("c"), StringComparison.Ordinal);
-        await fleet.StopAsync("c");
-        fleet.Start("c", Three);
+        cluster.Start("c", Three);
+        Assert.Contains("replaces itself", await cluster.FailureAsync("c"), StringComparison.Ordinal);
+        await cluster.StopAsync("c");
+        cluster.Start("c", Three);
 
-        await fleet.VotesAsync("c", voters: 3);
+        await cluster.VotesAsync("c", voters: 3);
     }
 
     /// <summary>Two members swap their addresses, and the third is no founder, so only the log names it.</summary>
     [Fact]
     public async Task Members_that_all_have_new_addresses_meet_again()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", "a", "b");
-        await fleet.JoinAsync("c", via: "a");
-        await fleet.VotesAsync("c", voters: 3);
-        await fleet.PutAsync("c", "k", "v");
-        await fleet.EqualDigestsAsync();
-        await Task.WhenAll(Three.Select(fleet.StopAsync));
-        var (first, second) = (fleet.PeerUrl("a"), fleet.PeerUrl("b"));
-        fleet.SetPeerUrl("a", second);
-        fleet.SetPeerUrl("b", first);
-        fleet.Move("c");
+        await using var cluster = await InProcessCluster.FormAsync("", "a", "b");
+        await cluster.JoinAsync("c", via: "a");
+        await cluster.VotesAsync("c", voters: 3);
+        await cluster.PutAsync("c", "k", "v");
+        await cluster.EqualDigestsAsync();
+        await Task.WhenAll(Three.Select(cluster.StopAsync));
+        var (first, second) = (cluster.PeerUrl("a"), cluster.PeerUrl("b"));
+        cluster.SetPeerUrl("a", second);
+        cluster.SetPeerUrl("b", first);
+        cluster.Move("c");
 
         // The first two are a majority only if a finds c.
         string[][] groups =
@@ -220,33 +220,33 @@ public sealed class HealingScenarios
         ];
         foreach (var group in groups)
         {
-            Array.ForEach(group, name => fleet.Start(name, Three, adjust: s => s with { MembersMoved = true }));
-            await Task.WhenAll(group.Select(fleet.ReadyAsync));
+            Array.ForEach(group, name => cluster.Start(name, Three, adjust: s => s with { MembersMoved = true }));
+            await Task.WhenAll(group.Select(cluster.ReadyAsync));
         }
 
         Assert.Equal(
-            Three.Select(name => (name, fleet.PeerUrl(name))),
-            fleet["b"].Store.Status.Members.Select(member => (member.Name, member.PeerUrls[0])).Order()
+            Three.Select(name => (name, cluster.PeerUrl(name))),
+            cluster["b"].Store.Status.Members.Select(member => (member.Name, member.PeerUrls[0])).Order()
         );
 
         // A member applies a change before its journal holds it. This write needs b's vote, which follows the change.
-        await fleet.StopAsync("c");
-        await fleet.PutAsync("b", "after", "1");
-        await fleet.StopAsync("b");
-        fleet.Start("b", Three);
-        await fleet.ReadyAsync("b");
-        Assert.Equal("v", fleet.Local("b", "k"));
+        await cluster.StopAsync("c");
+        await cluster.PutAsync("b", "after", "1");
+        await cluster.StopAsync("b");
+        cluster.Start("b", Three);
+        await cluster.ReadyAsync("b");
+        Assert.Equal("v", cluster.Local("b", "k"));
     }
 
-    private static void Join(InProcessCluster fleet, string name) =>
-        fleet.Start(name, [name], adjust: settings => settings with { JoinUrls = [new Uri(fleet.PeerUrl("a"))] });
+    private static void Join(InProcessCluster cluster, string name) =>
+        cluster.Start(name, [name], adjust: settings => settings with { JoinUrls = [new Uri(cluster.PeerUrl("a"))] });
 
     /// <summary>Returns the ID of the member.</summary>
-    private static async Task<ulong> WipeAsync(InProcessCluster fleet, string name)
+    private static async Task<ulong> WipeAsync(InProcessCluster cluster, string name)
     {
-        var id = fleet[name].Store.Status.MemberId;
-        await fleet.StopAsync(name);
-        fleet.Wipe(name);
+        var id = cluster[name].Store.Status.MemberId;
+        await cluster.StopAsync(name);
+        cluster.Wipe(name);
         return id;
     }
 }

@@ -9,53 +9,53 @@ public sealed class IdentityScenarios
     [Fact]
     public async Task A_cluster_that_is_founded_again_has_another_ID_and_incarnation()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", "a");
-        await fleet.PutAsync("a", "k", "v");
-        var first = fleet["a"].Store.View.Cluster.Incarnation;
-        var id = fleet["a"].Store.Status.ClusterId;
-        await fleet.StopAsync("a");
-        fleet.Wipe("a");
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        await cluster.PutAsync("a", "k", "v");
+        var first = cluster["a"].Store.View.Cluster.Incarnation;
+        var id = cluster["a"].Store.Status.ClusterId;
+        await cluster.StopAsync("a");
+        cluster.Wipe("a");
 
-        fleet.Start("a", ["a"]);
-        await fleet.PutAsync("a", "k", "v");
+        cluster.Start("a", ["a"]);
+        await cluster.PutAsync("a", "k", "v");
 
-        Assert.NotEqual(id, fleet["a"].Store.Status.ClusterId);
-        Assert.NotEqual(first, fleet["a"].Store.View.Cluster.Incarnation);
+        Assert.NotEqual(id, cluster["a"].Store.Status.ClusterId);
+        Assert.NotEqual(first, cluster["a"].Store.View.Cluster.Incarnation);
     }
 
     [Fact]
     public async Task A_recovery_ends_all_leases_and_starts_another_incarnation()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", "a");
-        await fleet["a"].Store.ExecuteAsync(new LeaseGrantCommand(5, 600), fleet.End);
-        var first = fleet["a"].Store.View.Cluster.Incarnation;
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        await cluster["a"].Store.ExecuteAsync(new LeaseGrantCommand(5, 600), cluster.End);
+        var first = cluster["a"].Store.View.Cluster.Incarnation;
 
-        await RecoverAsync(fleet, "a");
-        await fleet.PutAsync("a", "k", "v");
+        await RecoverAsync(cluster, "a");
+        await cluster.PutAsync("a", "k", "v");
 
-        Assert.Null(fleet["a"].Store.View.Lease(5));
-        Assert.NotEqual(first, fleet["a"].Store.View.Cluster.Incarnation);
+        Assert.Null(cluster["a"].Store.View.Lease(5));
+        Assert.NotEqual(first, cluster["a"].Store.View.Cluster.Incarnation);
     }
 
     /// <summary>The flags give neither the ID of a recovered cluster nor its other members.</summary>
     [Fact]
     public async Task A_recovered_member_that_lost_its_directory_waits_for_its_cluster()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", "a");
-        await fleet.PutAsync("a", "k", "v");
-        await RecoverAsync(fleet, "a");
-        await fleet.JoinAsync("b", via: "a");
-        await fleet.EventuallyAsync("b votes", () =>
-            fleet["b"].Store.Status is { IsNonVoting: false, LacksVote: false }
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        await cluster.PutAsync("a", "k", "v");
+        await RecoverAsync(cluster, "a");
+        await cluster.JoinAsync("b", via: "a");
+        await cluster.EventuallyAsync("b votes", () =>
+            cluster["b"].Store.Status is { IsNonVoting: false, LacksVote: false }
         );
-        await fleet.StopAsync("a");
-        fleet.Wipe("a");
+        await cluster.StopAsync("a");
+        cluster.Wipe("a");
 
-        var founder = fleet.Start("a", ["a"], adjust: InProcessCluster.ListenUntilCalled);
+        var founder = cluster.Start("a", ["a"], adjust: InProcessCluster.ListenUntilCalled);
 
-        await fleet.LogsAsync("a", "'b' has no leader");
+        await cluster.LogsAsync("a", "'b' has no leader");
         Assert.False(founder.Ready.IsCompletedSuccessfully);
-        Assert.False(fleet["b"].Failed.IsCompleted);
+        Assert.False(cluster["b"].Failed.IsCompleted);
     }
 
     [Fact]
@@ -91,11 +91,11 @@ public sealed class IdentityScenarios
         Assert.False(single["s"].Failed.IsCompleted);
     }
 
-    private static async Task RecoverAsync(InProcessCluster fleet, string name)
+    private static async Task RecoverAsync(InProcessCluster cluster, string name)
     {
-        await fleet.StopAsync(name);
-        await File.WriteAllTextAsync(Path.Combine(fleet.DirectoryOf(name), "recover.json"), "{}", fleet.End);
-        fleet.Start(name, [name]);
-        await fleet.ReadyAsync(name);
+        await cluster.StopAsync(name);
+        await File.WriteAllTextAsync(Path.Combine(cluster.DirectoryOf(name), "recover.json"), "{}", cluster.End);
+        cluster.Start(name, [name]);
+        await cluster.ReadyAsync(name);
     }
 }

@@ -75,7 +75,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
 
     public PaxosNode Start(
         string name,
-        IEnumerable<string> cluster,
+        IEnumerable<string> members,
         bool existing = false,
         Func<NodeSettings, NodeSettings>? adjust = null
     )
@@ -92,7 +92,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
                   data-dir = "{{DirectoryOf(name)}}"
                   listen-peer-urls = "{{PeerUrl(name)}}"
                   initial-advertise-peer-urls = "{{PeerUrl(name)}}"
-                  initial-cluster = "{{string.Join(',', cluster.Select(n => $"{n}={PeerUrl(n)}"))}}"
+                  initial-cluster = "{{string.Join(',', members.Select(n => $"{n}={PeerUrl(n)}"))}}"
                   initial-cluster-state = {{(existing ? "existing" : "new")}}
                 }
                 """

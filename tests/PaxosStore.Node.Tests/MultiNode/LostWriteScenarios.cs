@@ -15,16 +15,16 @@ public sealed class LostWriteScenarios
     [Fact]
     public async Task A_torn_write_and_a_lost_disk_leave_a_majority_that_serves()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", Three);
-        await fleet.PutAsync("a", "precious", "1");
-        await Task.WhenAll(Three.Select(fleet.StopAsync));
-        TearNextWrite(fleet.DirectoryOf("b"));
-        fleet.Wipe("c");
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
+        await cluster.PutAsync("a", "precious", "1");
+        await Task.WhenAll(Three.Select(cluster.StopAsync));
+        TearNextWrite(cluster.DirectoryOf("b"));
+        cluster.Wipe("c");
 
-        Array.ForEach(Three, name => fleet.Start(name, Three));
+        Array.ForEach(Three, name => cluster.Start(name, Three));
 
-        await fleet.LogsAsync("b", Unreadable);
-        await AllVoteAndHoldAsync(fleet, "precious");
+        await cluster.LogsAsync("b", Unreadable);
+        await AllVoteAndHoldAsync(cluster, "precious");
     }
 
     [Theory]
@@ -33,69 +33,73 @@ public sealed class LostWriteScenarios
     public async Task A_cluster_comes_back_after_a_power_failure_tore_a_write_on_every_member(int size)
     {
         var names = Three[..size];
-        await using var fleet = await InProcessCluster.FormAsync("", names);
-        await fleet.PutAsync("a", "precious", "1");
+        await using var cluster = await InProcessCluster.FormAsync("", names);
+        await cluster.PutAsync("a", "precious", "1");
         foreach (var name in names)
         {
-            await fleet.StopAsync(name);
-            TearNextWrite(fleet.DirectoryOf(name));
+            await cluster.StopAsync(name);
+            TearNextWrite(cluster.DirectoryOf(name));
         }
 
         foreach (var name in names)
         {
-            fleet.Start(name, names);
-            await fleet.LogsAsync(name, Unreadable);
+            cluster.Start(name, names);
+            await cluster.LogsAsync(name, Unreadable);
         }
 
-        await AllVoteAndHoldAsync(fleet, "precious");
+        await AllVoteAndHoldAsync(cluster, "precious");
     }
 
     [Fact]
     public async Task A_member_that_starts_from_an_old_copy_of_its_directory_replaces_itself()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", Three);
-        var directory = fleet.DirectoryOf("b");
-        await fleet.PutAsync("b", "old", "1");
-        await fleet.StopAsync("b");
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
+        var directory = cluster.DirectoryOf("b");
+        await cluster.PutAsync("b", "old", "1");
+        await cluster.StopAsync("b");
         DiskDamage.Copy(directory, $"{directory}.copy");
-        var copied = JournalContents.ReadFiles(fleet.JournalOf("b")).Writes[^1].Number;
-        fleet.Start("b", Three);
-        await fleet.ReadyAsync("b");
-        await fleet.PutAsync("b", "precious", "1");
-        await fleet.EventuallyAsync("a remembers the position of b", () => Remembers(fleet, "a", "b", copied + 1));
-        var old = fleet["b"].Store.Status.MemberId;
-        await fleet.StopAsync("b");
-        fleet.Wipe("b");
+        var copied = JournalContents.ReadFiles(cluster.JournalOf("b")).Writes[^1].Number;
+        cluster.Start("b", Three);
+        await cluster.ReadyAsync("b");
+        await cluster.PutAsync("b", "precious", "1");
+        await cluster.EventuallyAsync("a remembers the position of b", () => Remembers(cluster, "a", "b", copied + 1));
+        var old = cluster["b"].Store.Status.MemberId;
+        await cluster.StopAsync("b");
+        cluster.Wipe("b");
         Directory.Move($"{directory}.copy", directory);
 
-        fleet.Start("b", Three);
+        cluster.Start("b", Three);
 
-        Assert.Contains("older than another member remembers", await fleet.FailureAsync("b"), StringComparison.Ordinal);
-        Assert.True(fleet["b"].IsOutdated);
-        await fleet.StopAsync("b");
-        fleet.Start("b", Three);
-        await AllVoteAndHoldAsync(fleet, "precious");
-        Assert.NotEqual(old, fleet["b"].Store.Status.MemberId);
+        Assert.Contains(
+            "older than another member remembers",
+            await cluster.FailureAsync("b"),
+            StringComparison.Ordinal
+        );
+        Assert.True(cluster["b"].IsOutdated);
+        await cluster.StopAsync("b");
+        cluster.Start("b", Three);
+        await AllVoteAndHoldAsync(cluster, "precious");
+        Assert.NotEqual(old, cluster["b"].Store.Status.MemberId);
     }
 
-    private static bool Remembers(InProcessCluster fleet, string name, string peer, long write)
+    private static bool Remembers(InProcessCluster cluster, string name, string peer, long write)
     {
         // A journal that is being written may seem damaged at its end, so this reads whatever is valid.
-        var id = fleet[peer].Store.Status.MemberId;
+        var id = cluster[peer].Store.Status.MemberId;
         return SegmentLog
-            .Salvage(new SegmentDirectory(fleet.JournalOf(name), FileAccess.Read))
+            .Salvage(new SegmentDirectory(cluster.JournalOf(name), FileAccess.Read))
             .SelectMany(bytes => JournalCodec.Decode(bytes.Span).Records)
             .OfType<Consensus.PeerPositionRecord>()
             .Any(record => record.Node.Value == id && record.Position >= write);
     }
 
-    private static async Task AllVoteAndHoldAsync(InProcessCluster fleet, string key)
+    private static async Task AllVoteAndHoldAsync(InProcessCluster cluster, string key)
     {
-        foreach (var node in fleet.Nodes)
+        foreach (var node in cluster.Nodes)
         {
-            var name = fleet.NameOf(node);
-            await fleet.VotesAsync(name, fleet.Nodes.Count());
-            Assert.Equal("1", fleet.Local(name, key));
+            var name = cluster.NameOf(node);
+            await cluster.VotesAsync(name, cluster.Nodes.Count());
+            Assert.Equal("1", cluster.Local(name, key));
         }
     }
 

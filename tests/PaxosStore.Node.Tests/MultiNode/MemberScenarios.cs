@@ -19,14 +19,14 @@ public sealed class MemberScenarios
     [Fact]
     public async Task The_initial_cluster_state_applies_only_to_the_first_start()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", "a");
-        await fleet.PutAsync("a", "k", "v");
-        await fleet.StopAsync("a");
-        fleet.Start("a", ["a"], existing: true);
-        await fleet.ReadyAsync("a");
-        Assert.Equal("v", fleet.Local("a", "k"));
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        await cluster.PutAsync("a", "k", "v");
+        await cluster.StopAsync("a");
+        cluster.Start("a", ["a"], existing: true);
+        await cluster.ReadyAsync("a");
+        Assert.Equal("v", cluster.Local("a", "k"));
 
-        var refusal = Assert.Throws<NodeStartupException>(() => fleet.Start("b", ["b"], existing: true));
+        var refusal = Assert.Throws<NodeStartupException>(() => cluster.Start("b", ["b"], existing: true));
         Assert.Contains("knows no other member", refusal.Message, StringComparison.Ordinal);
     }
 
@@ -34,64 +34,64 @@ public sealed class MemberScenarios
     public async Task A_follower_whose_snapshot_covers_the_whole_log_serves_in_an_idle_cluster()
     {
         string[] names = ["a", "b", "c"];
-        await using var fleet = await InProcessCluster.FormAsync("snapshot-count = 1", names);
-        var leader = await fleet.LeaderAsync();
+        await using var cluster = await InProcessCluster.FormAsync("snapshot-count = 1", names);
+        var leader = await cluster.LeaderAsync();
         var follower = names.First(name => name != leader);
         do
         {
-            await fleet.PutAsync(follower, "k", new string('v', 10_000));
-            await Task.Delay(200, fleet.End);
+            await cluster.PutAsync(follower, "k", new string('v', 10_000));
+            await Task.Delay(200, cluster.End);
         } while (
             !File.Exists(
                 Path.Combine(
-                    fleet.DirectoryOf(follower),
+                    cluster.DirectoryOf(follower),
                     "snapshots",
-                    $"{fleet[follower].Store.View.AppliedSlot}.snapshot"
+                    $"{cluster[follower].Store.View.AppliedSlot}.snapshot"
                 )
             )
         );
 
-        await fleet.StopAsync(follower);
-        fleet.Start(follower, names);
-        await fleet.ReadyAsync(follower);
+        await cluster.StopAsync(follower);
+        cluster.Start(follower, names);
+        await cluster.ReadyAsync(follower);
     }
 
     [Fact]
     public async Task One_node_grows_to_three_and_shrinks_to_one_while_a_client_writes()
     {
-        await using var fleet = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
+        await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
         using var cancellation = new CancellationTokenSource();
-        var writing = WriteAsync(fleet, "a", cancellation.Token);
-        await fleet.JoinAsync("b", "a");
-        await fleet.ReadyAsync("b");
-        await WaitForVotersAsync(fleet, "a", 2);
+        var writing = WriteAsync(cluster, "a", cancellation.Token);
+        await cluster.JoinAsync("b", "a");
+        await cluster.ReadyAsync("b");
+        await WaitForVotersAsync(cluster, "a", 2);
         await WaitForWritesAsync(30);
-        await fleet.JoinAsync("c", "b");
-        await fleet.ReadyAsync("c");
-        await WaitForVotersAsync(fleet, "a", 3);
+        await cluster.JoinAsync("c", "b");
+        await cluster.ReadyAsync("c");
+        await WaitForVotersAsync(cluster, "a", 3);
         await WaitForWritesAsync(60);
-        Assert.Equal(Three, fleet["a"].Store.Status.Members.Select(m => m.Name).Order());
+        Assert.Equal(Three, cluster["a"].Store.Status.Members.Select(m => m.Name).Order());
 
         foreach (var name in (string[])["b", "c"])
         {
-            await fleet["a"].Admin.RemoveMemberAsync(Id(fleet, name), fleet.End);
-            Assert.Contains("was removed from the cluster", await fleet.FailureAsync(name), StringComparison.Ordinal);
-            await fleet.StopAsync(name);
+            await cluster["a"].Admin.RemoveMemberAsync(Id(cluster, name), cluster.End);
+            Assert.Contains("was removed from the cluster", await cluster.FailureAsync(name), StringComparison.Ordinal);
+            await cluster.StopAsync(name);
         }
 
-        await WaitForVotersAsync(fleet, "a", 1);
+        await WaitForVotersAsync(cluster, "a", 1);
         await WaitForWritesAsync(101);
         await cancellation.CancelAsync();
         var written = await writing;
         Assert.True(written > 100, $"only {written} writes");
-        var view = await fleet["a"].Store.ReadAsync(ReadConsistency.Linearizable, fleet.End);
+        var view = await cluster["a"].Store.ReadAsync(ReadConsistency.Linearizable, cluster.End);
         for (var i = 0; i < written; i++)
         {
             Assert.Equal($"{i}", Commands.Text(view.Range(Commands.Range($"w{i}"))));
         }
 
         Task WaitForWritesAsync(int writes) =>
-            fleet.EventuallyAsync($"{writes} writes", () => fleet.Local("a", $"w{writes}") == $"{writes}");
+            cluster.EventuallyAsync($"{writes} writes", () => cluster.Local("a", $"w{writes}") == $"{writes}");
     }
 
     /// <summary>The new member votes for a slot that is billions beyond the end of its log.</summary>
@@ -99,50 +99,50 @@ public sealed class MemberScenarios
     public async Task A_new_member_of_an_old_cluster_catches_up_from_a_snapshot_while_the_leader_moves()
     {
         string[] founders = ["a", "b"];
-        await using var fleet = new InProcessCluster(FrequentSnapshots);
-        OldBackup.RestoreInto(founders.Select(fleet.DirectoryOf));
-        Array.ForEach(founders, name => fleet.Start(name, founders));
-        await Task.WhenAll(founders.Select(fleet.ReadyAsync));
-        var count = await fleet.FillUntilTruncatedAsync("a");
-        var leader = await fleet.LeaderAsync();
+        await using var cluster = new InProcessCluster(FrequentSnapshots);
+        OldBackup.RestoreInto(founders.Select(cluster.DirectoryOf));
+        Array.ForEach(founders, name => cluster.Start(name, founders));
+        await Task.WhenAll(founders.Select(cluster.ReadyAsync));
+        var count = await cluster.FillUntilTruncatedAsync("a");
+        var leader = await cluster.LeaderAsync();
 
-        await fleet.JoinAsync("c", "a");
-        await fleet.LogsAsync("c", "this is the new member");
-        await fleet[leader].HandOverAsync();
+        await cluster.JoinAsync("c", "a");
+        await cluster.LogsAsync("c", "this is the new member");
+        await cluster[leader].HandOverAsync();
 
-        await fleet.VotesAsync("c", voters: 3);
-        Assert.Contains(fleet.LogOf("c"), l => l.StartsWith("caught up from a snapshot", StringComparison.Ordinal));
-        await fleet.PutAsync("c", "last", "1");
-        await fleet.EqualDigestsAsync();
-        Assert.True(fleet["c"].Store.View.AppliedSlot > OldBackup.Age);
+        await cluster.VotesAsync("c", voters: 3);
+        Assert.Contains(cluster.LogOf("c"), l => l.StartsWith("caught up from a snapshot", StringComparison.Ordinal));
+        await cluster.PutAsync("c", "last", "1");
+        await cluster.EqualDigestsAsync();
+        Assert.True(cluster["c"].Store.View.AppliedSlot > OldBackup.Age);
         for (var i = 0; i < count; i++)
         {
-            Assert.Equal($"{i}", fleet.Local("c", $"k{i}"));
+            Assert.Equal($"{i}", cluster.Local("c", $"k{i}"));
         }
     }
 
     [Fact]
     public async Task A_voter_forms_a_quorum_with_a_member_that_it_has_never_heard_of()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", Three);
-        await fleet.StopAsync("c");
-        await fleet.JoinAsync("d", "b");
-        await fleet.VotesAsync("d", voters: 4);
-        await fleet["b"].Admin.RemoveMemberAsync(Id(fleet, "a"), fleet.End);
-        await fleet.PutAsync("d", "k", "v");
-        await fleet.StopAsync("a");
-        await fleet.StopAsync("b");
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
+        await cluster.StopAsync("c");
+        await cluster.JoinAsync("d", "b");
+        await cluster.VotesAsync("d", voters: 4);
+        await cluster["b"].Admin.RemoveMemberAsync(Id(cluster, "a"), cluster.End);
+        await cluster.PutAsync("d", "k", "v");
+        await cluster.StopAsync("a");
+        await cluster.StopAsync("b");
 
-        fleet.Start("c", Three);
+        cluster.Start("c", Three);
 
-        await fleet.PutAsync("c", "after", "1");
-        Assert.Equal("v", fleet.Local("c", "k"));
+        await cluster.PutAsync("c", "after", "1");
+        Assert.Equal("v", cluster.Local("c", "k"));
     }
 
     [Fact]
     public async Task Auth_off_needs_a_majority_and_does_not_outlive_a_restart()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", Three);
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
         KvCommand[] commands =
         [
             new UserAddCommand("root", default),
@@ -152,91 +152,95 @@ public sealed class MemberScenarios
         ];
         foreach (var command in commands)
         {
-            await fleet["a"].Store.ExecuteAsync(command, fleet.End);
+            await cluster["a"].Store.ExecuteAsync(command, cluster.End);
         }
 
         await RestartAsync("a", asks: true);
-        await fleet.LogsAsync("a", "run it on 1 more of the voters b, c");
+        await cluster.LogsAsync("a", "run it on 1 more of the voters b, c");
         await RestartAsync("a", asks: false);
         await RestartAsync("b", asks: true);
-        Assert.True(fleet["b"].Store.View.Auth.Enabled);
+        Assert.True(cluster["b"].Store.View.Auth.Enabled);
 
         await RestartAsync("c", asks: true);
 
-        await fleet.EventuallyAsync("authentication is off", () => !fleet["a"].Store.View.Auth.Enabled);
+        await cluster.EventuallyAsync("authentication is off", () => !cluster["a"].Store.View.Auth.Enabled);
 
         async Task RestartAsync(string name, bool asks)
         {
-            await fleet.StopAsync(name);
+            await cluster.StopAsync(name);
             if (asks)
             {
-                await File.WriteAllTextAsync(Path.Combine(fleet.DirectoryOf(name), "auth-off.json"), "{}", fleet.End);
+                await File.WriteAllTextAsync(
+                    Path.Combine(cluster.DirectoryOf(name), "auth-off.json"),
+                    "{}",
+                    cluster.End
+                );
             }
 
-            fleet.Start(name, Three);
-            await fleet.ReadyAsync(name);
+            cluster.Start(name, Three);
+            await cluster.ReadyAsync(name);
         }
     }
 
     [Fact]
     public async Task A_restart_after_snapshots_and_log_truncation_restores_the_same_state()
     {
-        await using var fleet = await InProcessCluster.FormAsync(FrequentSnapshots, Three);
+        await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, Three);
         for (var round = 0; round < 3; round++)
         {
-            await fleet.FillAsync("a", $"r{round}-", 80);
-            await fleet.StopAsync("c");
-            await fleet.FillAsync("a", $"s{round}-", 5);
-            fleet.Start("c", Three);
-            await fleet.ReadyAsync("c");
+            await cluster.FillAsync("a", $"r{round}-", 80);
+            await cluster.StopAsync("c");
+            await cluster.FillAsync("a", $"s{round}-", 5);
+            cluster.Start("c", Three);
+            await cluster.ReadyAsync("c");
         }
 
-        Assert.True(fleet.IsTruncated("c"));
-        Assert.Contains(fleet.LogOf("c"), l => l.StartsWith("snapshot loaded", StringComparison.Ordinal));
-        await fleet.EqualDigestsAsync();
+        Assert.True(cluster.IsTruncated("c"));
+        Assert.Contains(cluster.LogOf("c"), l => l.StartsWith("snapshot loaded", StringComparison.Ordinal));
+        await cluster.EqualDigestsAsync();
     }
 
     [Fact]
     public async Task A_removed_leader_transfers_leadership_and_stops()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", Three);
-        var leader = await fleet.LeaderAsync();
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
+        var leader = await cluster.LeaderAsync();
         var other = Others(leader)[0];
-        await fleet[other].Admin.RemoveMemberAsync(Id(fleet, leader), fleet.End);
-        Assert.Contains("was removed from the cluster", await fleet.FailureAsync(leader), StringComparison.Ordinal);
-        await fleet.StopAsync(leader);
-        Assert.NotEqual(leader, await fleet.LeaderAsync());
-        await WaitForVotersAsync(fleet, other, 2);
-        await fleet.PutAsync(other, "after", "1");
+        await cluster[other].Admin.RemoveMemberAsync(Id(cluster, leader), cluster.End);
+        Assert.Contains("was removed from the cluster", await cluster.FailureAsync(leader), StringComparison.Ordinal);
+        await cluster.StopAsync(leader);
+        Assert.NotEqual(leader, await cluster.LeaderAsync());
+        await WaitForVotersAsync(cluster, other, 2);
+        await cluster.PutAsync(other, "after", "1");
 
         // After a restart, the node learns of its removal from its data directory or from the other members.
-        fleet.Start(leader, Three);
-        Assert.Contains("was removed from the cluster", await fleet.FailureAsync(leader), StringComparison.Ordinal);
+        cluster.Start(leader, Three);
+        Assert.Contains("was removed from the cluster", await cluster.FailureAsync(leader), StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task Leadership_moves_only_to_the_requested_member()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", Three);
-        var leader = await fleet.LeaderAsync();
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
+        var leader = await cluster.LeaderAsync();
         var others = Others(leader);
         Assert.Equal(
             KvErrorCode.NotLeader,
-            await CodeAsync(() => fleet[others[0]].Admin.MoveLeaderAsync(Id(fleet, others[0]), fleet.End))
+            await CodeAsync(() => cluster[others[0]].Admin.MoveLeaderAsync(Id(cluster, others[0]), cluster.End))
         );
         Assert.Equal(
             KvErrorCode.BadLeaderTarget,
-            await CodeAsync(() => fleet[leader].Admin.MoveLeaderAsync(99, fleet.End))
+            await CodeAsync(() => cluster[leader].Admin.MoveLeaderAsync(99, cluster.End))
         );
-        await fleet[leader].Admin.MoveLeaderAsync(Id(fleet, others[1]), fleet.End);
-        Assert.Equal(others[1], await fleet.LeaderAsync());
+        await cluster[leader].Admin.MoveLeaderAsync(Id(cluster, others[1]), cluster.End);
+        Assert.Equal(others[1], await cluster.LeaderAsync());
     }
 
     [Fact]
     public async Task A_graceful_shutdown_causes_at_most_one_write_retry()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", Three);
-        var leader = await fleet.LeaderAsync();
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
+        var leader = await cluster.LeaderAsync();
         var other = Others(leader)[0];
         var handedOver = false;
         var writing = Task.Run(async () =>
@@ -244,15 +248,15 @@ public sealed class MemberScenarios
             var retries = 0;
             for (var i = 0; !Volatile.Read(ref handedOver) || i < 20; i++)
             {
-                retries += await fleet.PutAsync(other, $"h{i}", $"{i}");
+                retries += await cluster.PutAsync(other, $"h{i}", $"{i}");
             }
 
             return retries;
         });
-        var earlierLines = fleet.LogOf(leader).Count;
-        await fleet[leader].HandOverAsync();
-        Assert.DoesNotContain("no leader", fleet.LogOf(leader).Skip(earlierLines));
-        Assert.NotEqual(Id(fleet, leader), fleet[leader].Store.Status.LeaderId);
+        var earlierLines = cluster.LogOf(leader).Count;
+        await cluster[leader].HandOverAsync();
+        Assert.DoesNotContain("no leader", cluster.LogOf(leader).Skip(earlierLines));
+        Assert.NotEqual(Id(cluster, leader), cluster[leader].Store.Status.LeaderId);
         Volatile.Write(ref handedOver, true);
         Assert.InRange(await writing, 0, 1);
     }
@@ -265,101 +269,105 @@ public sealed class MemberScenarios
     public async Task Newer_members_replace_a_founding_member_that_lost_its_directory()
     {
         string[] founders = ["a", "b"];
-        await using var fleet = await InProcessCluster.FormAsync("", founders);
+        await using var cluster = await InProcessCluster.FormAsync("", founders);
         foreach (var name in (string[])["c", "d"])
         {
-            await fleet.JoinAsync(name, "b");
-            await fleet.ReadyAsync(name);
-            await WaitForVotersAsync(fleet, "b", name == "c" ? 3 : 4);
+            await cluster.JoinAsync(name, "b");
+            await cluster.ReadyAsync(name);
+            await WaitForVotersAsync(cluster, "b", name == "c" ? 3 : 4);
         }
 
-        await fleet["b"].Admin.RemoveMemberAsync(Id(fleet, "a"), fleet.End);
-        Assert.Contains("was removed", await fleet.FailureAsync("a"), StringComparison.Ordinal);
-        await fleet.StopAsync("a");
-        await fleet.StopAsync("b");
-        fleet.Wipe("b");
-        fleet.Start("b", founders);
-        await fleet.PutAsync("c", "after", "1");
-        await fleet.ReadyAsync("b");
-        await fleet.EventuallyAsync("b has the write", () => fleet.Local("b", "after") == "1");
+        await cluster["b"].Admin.RemoveMemberAsync(Id(cluster, "a"), cluster.End);
+        Assert.Contains("was removed", await cluster.FailureAsync("a"), StringComparison.Ordinal);
+        await cluster.StopAsync("a");
+        await cluster.StopAsync("b");
+        cluster.Wipe("b");
+        cluster.Start("b", founders);
+        await cluster.PutAsync("c", "after", "1");
+        await cluster.ReadyAsync("b");
+        await cluster.EventuallyAsync("b has the write", () => cluster.Local("b", "after") == "1");
     }
 
     [Fact]
     public async Task A_non_voting_member_votes_only_after_promotion()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", "a");
-        var id = await fleet.JoinAsync("o", "a", nonVoting: true);
-        await fleet.ReadyAsync("o");
-        await fleet.FillAsync("o", "k", 100);
-        Assert.True(fleet["o"].Store.Status.IsNonVoting);
-        await WaitForVotersAsync(fleet, "a", 1);
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        var id = await cluster.JoinAsync("o", "a", nonVoting: true);
+        await cluster.ReadyAsync("o");
+        await cluster.FillAsync("o", "k", 100);
+        Assert.True(cluster["o"].Store.Status.IsNonVoting);
+        await WaitForVotersAsync(cluster, "a", 1);
         Assert.Equal(
             KvErrorCode.TooManyNonVoting,
-            await CodeAsync(async () => await fleet["a"].Admin.AddMemberAsync("http://127.0.0.1:1", true, fleet.End))
+            await CodeAsync(async () =>
+                await cluster["a"].Admin.AddMemberAsync("http://127.0.0.1:1", true, cluster.End)
+            )
         );
         Assert.Equal(
             KvErrorCode.PeerUrlExists,
-            await CodeAsync(async () => await fleet["a"].Admin.AddMemberAsync(fleet.PeerUrl("a"), false, fleet.End))
+            await CodeAsync(async () =>
+                await cluster["a"].Admin.AddMemberAsync(cluster.PeerUrl("a"), false, cluster.End)
+            )
         );
         Assert.Equal(
             KvErrorCode.MemberNotFound,
-            await CodeAsync(() => fleet["a"].Admin.PromoteMemberAsync(99, fleet.End))
+            await CodeAsync(() => cluster["a"].Admin.PromoteMemberAsync(99, cluster.End))
         );
 
-        await fleet["o"].Admin.PromoteMemberAsync(id, fleet.End);
-        await WaitForVotersAsync(fleet, "a", 2);
+        await cluster["o"].Admin.PromoteMemberAsync(id, cluster.End);
+        await WaitForVotersAsync(cluster, "a", 2);
         Assert.Equal(
             KvErrorCode.MemberAlreadyVoting,
-            await CodeAsync(() => fleet["a"].Admin.PromoteMemberAsync(id, fleet.End))
+            await CodeAsync(() => cluster["a"].Admin.PromoteMemberAsync(id, cluster.End))
         );
-        await fleet.EventuallyAsync("the member is a voter", () => !fleet["o"].Store.Status.IsNonVoting);
-        await fleet.PutAsync("o", "after", "1");
+        await cluster.EventuallyAsync("the member is a voter", () => !cluster["o"].Store.Status.IsNonVoting);
+        await cluster.PutAsync("o", "after", "1");
     }
 
     [Fact]
     public async Task A_non_voting_member_that_never_started_cannot_be_promoted()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", "a");
-        var id = (await fleet["a"].Admin.AddMemberAsync(fleet.PeerUrl("o"), true, fleet.End)).Id;
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        var id = (await cluster["a"].Admin.AddMemberAsync(cluster.PeerUrl("o"), true, cluster.End)).Id;
         Assert.Equal(
             KvErrorCode.NonVotingNotReady,
-            await CodeAsync(() => fleet["a"].Admin.PromoteMemberAsync(id, fleet.End))
+            await CodeAsync(() => cluster["a"].Admin.PromoteMemberAsync(id, cluster.End))
         );
-        await fleet.PutAsync("a", "key", "1");
+        await cluster.PutAsync("a", "key", "1");
     }
 
     [Fact]
     public async Task Two_concurrent_membership_changes_both_succeed()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", Three);
-        var added = fleet["a"].Admin.AddMemberAsync(fleet.PeerUrl("d"), true, fleet.End).AsTask();
-        var removed = fleet["b"].Admin.RemoveMemberAsync(Id(fleet, "c"), fleet.End).AsTask();
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
+        var added = cluster["a"].Admin.AddMemberAsync(cluster.PeerUrl("d"), true, cluster.End).AsTask();
+        var removed = cluster["b"].Admin.RemoveMemberAsync(Id(cluster, "c"), cluster.End).AsTask();
         await Task.WhenAll(added, removed);
-        await fleet.EventuallyAsync("both changes are applied", () =>
-            fleet["a"]
+        await cluster.EventuallyAsync("both changes are applied", () =>
+            cluster["a"]
                 .Store.Status.Members.Select(m => m.Id)
                 .Order()
-                .SequenceEqual(((ulong[])[Id(fleet, "a"), Id(fleet, "b"), added.Result.Id]).Order())
+                .SequenceEqual(((ulong[])[Id(cluster, "a"), Id(cluster, "b"), added.Result.Id]).Order())
         );
-        Assert.Contains("was removed", await fleet.FailureAsync("c"), StringComparison.Ordinal);
+        Assert.Contains("was removed", await cluster.FailureAsync("c"), StringComparison.Ordinal);
     }
 
     /// <summary>None of the new members runs yet. The permanent non-voting member counts towards the limit.</summary>
     [Fact]
     public async Task Concurrent_member_additions_through_different_nodes_all_succeed()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", Three);
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
         var adding = Enumerable
             .Range(0, 6)
             .Select(i =>
-                fleet[Three[i % 3]]
-                    .Admin.AddMemberAsync($"http://127.0.0.1:{i + 1}", nonVoting: i == 0, fleet.End)
+                cluster[Three[i % 3]]
+                    .Admin.AddMemberAsync($"http://127.0.0.1:{i + 1}", nonVoting: i == 0, cluster.End)
                     .AsTask()
             )
             .ToArray();
         var added = await Task.WhenAll(adding);
-        await fleet.EventuallyAsync("each member is listed once", () =>
-            fleet["a"]
+        await cluster.EventuallyAsync("each member is listed once", () =>
+            cluster["a"]
                 .Store.Status.Members.Where(m => m.Name.Length == 0)
                 .Select(m => m.Id)
                 .Order()
@@ -370,31 +378,31 @@ public sealed class MemberScenarios
     [Fact]
     public async Task A_promotion_succeeds_during_a_concurrent_member_addition()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", "a");
-        var id = await fleet.JoinAsync("o", "a", nonVoting: true);
-        await fleet.ReadyAsync("o");
-        var promoting = fleet["o"].Admin.PromoteMemberAsync(id, fleet.End).AsTask();
-        var adding = fleet["a"].Admin.AddMemberAsync("http://127.0.0.1:1", nonVoting: false, fleet.End).AsTask();
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        var id = await cluster.JoinAsync("o", "a", nonVoting: true);
+        await cluster.ReadyAsync("o");
+        var promoting = cluster["o"].Admin.PromoteMemberAsync(id, cluster.End).AsTask();
+        var adding = cluster["a"].Admin.AddMemberAsync("http://127.0.0.1:1", nonVoting: false, cluster.End).AsTask();
         await Task.WhenAll(promoting, adding);
-        await WaitForVotersAsync(fleet, "a", 2);
-        Assert.Equal(3, fleet["a"].Store.Status.Members.Count);
+        await WaitForVotersAsync(cluster, "a", 2);
+        Assert.Equal(3, cluster["a"].Store.Status.Members.Count);
     }
 
     [Fact]
     public async Task A_member_keeps_its_data_after_an_address_change()
     {
-        await using var fleet = await InProcessCluster.FormAsync(FrequentSnapshots, Three);
-        await fleet.FillUntilTruncatedAsync("a");
-        var id = Id(fleet, "c");
-        await fleet.StopAsync("c");
-        await fleet["a"].Admin.UpdateMemberAsync(id, fleet.Move("c"), fleet.End);
-        await fleet.FillAsync("a", "m", 10);
-        fleet.Start("c", Three, existing: true);
-        await fleet.ReadyAsync("c");
-        Assert.Equal(id, Id(fleet, "c"));
-        Assert.Contains(fleet.LogOf("c"), l => l.StartsWith("snapshot loaded", StringComparison.Ordinal));
-        await fleet.EqualDigestsAsync();
-        Assert.Equal(fleet.PeerUrl("c"), fleet["a"].Store.Status.Members.Single(m => m.Id == id).PeerUrls[0]);
+        await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, Three);
+        await cluster.FillUntilTruncatedAsync("a");
+        var id = Id(cluster, "c");
+        await cluster.StopAsync("c");
+        await cluster["a"].Admin.UpdateMemberAsync(id, cluster.Move("c"), cluster.End);
+        await cluster.FillAsync("a", "m", 10);
+        cluster.Start("c", Three, existing: true);
+        await cluster.ReadyAsync("c");
+        Assert.Equal(id, Id(cluster, "c"));
+        Assert.Contains(cluster.LogOf("c"), l => l.StartsWith("snapshot loaded", StringComparison.Ordinal));
+        await cluster.EqualDigestsAsync();
+        Assert.Equal(cluster.PeerUrl("c"), cluster["a"].Store.Status.Members.Single(m => m.Id == id).PeerUrls[0]);
     }
 
     [Theory]
@@ -402,33 +410,33 @@ public sealed class MemberScenarios
     [InlineData(true)]
     public async Task A_single_node_keeps_its_data_after_an_address_change(bool truncateLog)
     {
-        await using var fleet = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
-        await fleet.PutAsync("a", "k0", "0");
+        await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
+        await cluster.PutAsync("a", "k0", "0");
         if (truncateLog)
         {
-            await fleet.FillUntilTruncatedAsync("a");
+            await cluster.FillUntilTruncatedAsync("a");
         }
 
-        await fleet["a"].Admin.UpdateMemberAsync(Id(fleet, "a"), fleet.Move("a"), fleet.End);
-        await fleet.StopAsync("a");
-        fleet.Start("a", ["a"]);
-        await fleet.ReadyAsync("a");
-        Assert.Equal("0", fleet.Local("a", "k0"));
+        await cluster["a"].Admin.UpdateMemberAsync(Id(cluster, "a"), cluster.Move("a"), cluster.End);
+        await cluster.StopAsync("a");
+        cluster.Start("a", ["a"]);
+        await cluster.ReadyAsync("a");
+        Assert.Equal("0", cluster.Local("a", "k0"));
     }
 
-    private static ulong Id(InProcessCluster fleet, string name) => fleet[name].Store.Status.MemberId;
+    private static ulong Id(InProcessCluster cluster, string name) => cluster[name].Store.Status.MemberId;
 
     private static string[] Others(string name) => [.. Three.Where(n => n != name)];
 
-    private static Task WaitForVotersAsync(InProcessCluster fleet, string name, int count) =>
-        fleet.EventuallyAsync($"{count} voters", () =>
-            fleet[name].Store.Status.Members.Count(m => !m.IsNonVoting) == count
+    private static Task WaitForVotersAsync(InProcessCluster cluster, string name, int count) =>
+        cluster.EventuallyAsync($"{count} voters", () =>
+            cluster[name].Store.Status.Members.Count(m => !m.IsNonVoting) == count
         );
 
     private static async Task<KvErrorCode> CodeAsync(Func<ValueTask> action) =>
         (await Assert.ThrowsAsync<KvException>(async () => await action())).Code;
 
-    private static async Task<int> WriteAsync(InProcessCluster fleet, string name, CancellationToken cancellation)
+    private static async Task<int> WriteAsync(InProcessCluster cluster, string name, CancellationToken cancellation)
     {
         for (var i = 0; ; i++)
         {
@@ -437,7 +445,7 @@ public sealed class MemberScenarios
                 return i;
             }
 
-            await fleet.PutAsync(name, $"w{i}", $"{i}");
+            await cluster.PutAsync(name, $"w{i}", $"{i}");
         }
     }
 }

@@ -10,19 +10,19 @@ public class OfflineLogTests
     [Fact]
     public async Task An_export_holds_the_state_at_its_slot()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", "a");
-        await fleet.PutAsync("a", "key", "good");
-        var slot = fleet["a"].Store.View.AppliedSlot;
-        await fleet.PutAsync("a", "key", "bad");
-        Assert.Throws<NodeStartupException>(() => OfflineLog.Read(fleet.DirectoryOf("a"), slot));
-        await fleet.StopAsync("a");
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        await cluster.PutAsync("a", "key", "good");
+        var slot = cluster["a"].Store.View.AppliedSlot;
+        await cluster.PutAsync("a", "key", "bad");
+        Assert.Throws<NodeStartupException>(() => OfflineLog.Read(cluster.DirectoryOf("a"), slot));
+        await cluster.StopAsync("a");
 
         Assert.Equal("good", ExportedValue(slot));
         Assert.Equal("bad", ExportedValue(long.MaxValue));
 
         string? ExportedValue(long through)
         {
-            using var backup = OfflineLog.Read(fleet.DirectoryOf("a"), through).Export(fleet.End);
+            using var backup = OfflineLog.Read(cluster.DirectoryOf("a"), through).Export(cluster.End);
             var bytes = backup.Chunks().SelectMany(piece => piece.ToArray()).ToArray();
             var reader = new KvBackupReader(
                 (at, into) => bytes.AsSpan((int)at, into.Length).CopyTo(into),

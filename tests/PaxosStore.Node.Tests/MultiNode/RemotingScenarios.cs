@@ -11,7 +11,7 @@ public sealed class RemotingScenarios
     [Fact]
     public async Task The_peer_port_refuses_an_Akka_application()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", "n1");
+        await using var cluster = await InProcessCluster.FormAsync("", "n1");
         using var application = ActorSystem.Create(
             AkkaNames.SystemName,
             """
@@ -21,40 +21,40 @@ public sealed class RemotingScenarios
             """
         );
 
-        application.ActorSelection(RootOf(fleet["n1"])).Tell(new Identify(1));
+        application.ActorSelection(RootOf(cluster["n1"])).Tell(new Identify(1));
 
-        await fleet.EventuallyAsync("the member refuses the connection", () =>
-            fleet.LogOf("n1").Any(line => line.Contains("for members only", StringComparison.Ordinal))
+        await cluster.EventuallyAsync("the member refuses the connection", () =>
+            cluster.LogOf("n1").Any(line => line.Contains("for members only", StringComparison.Ordinal))
         );
-        await AssertAllServeAsync(fleet);
+        await AssertAllServeAsync(cluster);
     }
 
     [Fact]
     public async Task Members_that_quarantine_each_other_connect_again()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", "n1", "n2", "n3");
-        foreach (var node in fleet.Nodes)
+        await using var cluster = await InProcessCluster.FormAsync("", "n1", "n2", "n3");
+        foreach (var node in cluster.Nodes)
         {
-            foreach (var peer in fleet.Nodes.Except([node]))
+            foreach (var peer in cluster.Nodes.Except([node]))
             {
                 ProviderOf(node).Quarantine(ProviderOf(peer).DefaultAddress, AddressUidExtension.Uid(peer.System));
             }
         }
 
-        await AssertAllServeAsync(fleet);
+        await AssertAllServeAsync(cluster);
     }
 
     [Fact]
     public async Task A_peer_cannot_stop_the_actors_of_a_member()
     {
-        await using var fleet = await InProcessCluster.FormAsync("", "n1", "n2");
-        var root = ProviderOf(fleet["n1"]).ResolveActorRef(RootOf(fleet["n2"]).ToString());
+        await using var cluster = await InProcessCluster.FormAsync("", "n1", "n2");
+        var root = ProviderOf(cluster["n1"]).ResolveActorRef(RootOf(cluster["n2"]).ToString());
 
         root.Tell(PoisonPill.Instance);
 
-        var identity = await root.Ask<ActorIdentity>(new Identify(1), fleet.End);
+        var identity = await root.Ask<ActorIdentity>(new Identify(1), cluster.End);
         Assert.NotNull(identity.Subject);
-        await AssertAllServeAsync(fleet);
+        await AssertAllServeAsync(cluster);
     }
 
     private static RemoteActorRefProvider ProviderOf(PaxosNode node) =>
@@ -63,12 +63,12 @@ public sealed class RemotingScenarios
     private static ActorPath RootOf(PaxosNode node) =>
         new RootActorPath(ProviderOf(node).DefaultAddress) / "user" / AkkaNames.RootActor;
 
-    private static async Task AssertAllServeAsync(InProcessCluster fleet)
+    private static async Task AssertAllServeAsync(InProcessCluster cluster)
     {
-        foreach (var node in fleet.Nodes)
+        foreach (var node in cluster.Nodes)
         {
             Assert.False(node.System.WhenTerminated.IsCompleted);
-            await fleet.PutAsync(fleet.NameOf(node), "key", "value");
+            await cluster.PutAsync(cluster.NameOf(node), "key", "value");
             Assert.False(node.Failed.IsCompleted);
         }
     }

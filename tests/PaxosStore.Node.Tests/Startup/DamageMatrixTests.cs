@@ -89,8 +89,8 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
         string outcome
     )
     {
-        await using var fleet = clusters.Copy(size);
-        var directory = fleet.DirectoryOf(Victim);
+        await using var cluster = clusters.Copy(size);
+        var directory = cluster.DirectoryOf(Victim);
         var files = Targets[target](directory);
         if (fault == "foreign")
         {
@@ -103,7 +103,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
 
         var damaged = files.Where(File.Exists).Select(DiskDamage.Hash).ToHashSet();
 
-        await AssertOutcomeAsync(fleet, size, outcome);
+        await AssertOutcomeAsync(cluster, size, outcome);
 
         // The node reuses the spare file, and replaces an older snapshot without reading it.
         if (target is "spare" or "older snapshot")
@@ -121,20 +121,23 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
     [MemberData(nameof(FlagCases))]
     public async Task A_node_with_wrong_flags_starts_or_fails_safely(int size, string flag, string outcome)
     {
-        await using var fleet = clusters.Copy(size);
+        await using var cluster = clusters.Copy(size);
         if (flag.EndsWith("peer URL", StringComparison.Ordinal))
         {
-            fleet.Move(Victim);
+            cluster.Move(Victim);
         }
 
         if (flag == "feature level")
         {
-            DiskDamage.SetIdentityField(fleet.DirectoryOf(Victim), "feature-level", 1_000);
+            DiskDamage.SetIdentityField(cluster.DirectoryOf(Victim), "feature-level", 1_000);
         }
 
-        var otherMembers = new[] { Victim, "x", "y" }.ToDictionary(name => name, name => new Uri(fleet.PeerUrl(name)));
+        var otherMembers = new[] { Victim, "x", "y" }.ToDictionary(
+            name => name,
+            name => new Uri(cluster.PeerUrl(name))
+        );
 
-        await AssertOutcomeAsync(fleet, size, outcome, settings => flag switch
+        await AssertOutcomeAsync(cluster, size, outcome, settings => flag switch
             {
                 "token" => settings with { ClusterToken = "other" },
                 "initial cluster" => settings with { InitialCluster = otherMembers },
@@ -153,9 +156,9 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
     [MemberData(nameof(ReplacementSteps))]
     public async Task A_replacement_resumes_after_a_crash(string step)
     {
-        await using var fleet = clusters.Copy(3);
-        var directory = fleet.DirectoryOf(Victim);
-        await BeginReplacementAsync(fleet);
+        await using var cluster = clusters.Copy(3);
+        var directory = cluster.DirectoryOf(Victim);
+        await BeginReplacementAsync(cluster);
         var aside = Directory.CreateDirectory(Path.Combine(directory, "member.damaged-1")).FullName;
         string[] moved = step switch
         {
@@ -165,16 +168,16 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
         };
         Array.ForEach(moved, name => Directory.Move(Path.Combine(directory, name), Path.Combine(aside, name)));
 
-        await AssertOutcomeAsync(fleet, 3, Serves);
+        await AssertOutcomeAsync(cluster, 3, Serves);
     }
 
     [Fact]
     public async Task A_damaged_member_that_waits_for_its_peers_cannot_recover_as_a_new_cluster()
     {
-        await using var fleet = clusters.Copy(3);
-        await BeginReplacementAsync(fleet);
-        await File.WriteAllTextAsync(Path.Combine(fleet.DirectoryOf(Victim), "recover.json"), "{}");
-        await AssertOutcomeAsync(fleet, 3, "because it is damaged");
+        await using var cluster = clusters.Copy(3);
+        await BeginReplacementAsync(cluster);
+        await File.WriteAllTextAsync(Path.Combine(cluster.DirectoryOf(Victim), "recover.json"), "{}");
+        await AssertOutcomeAsync(cluster, 3, "because it is damaged");
     }
 
     private static string OutcomeOf(int size, string target, string fault) =>
@@ -227,19 +230,19 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
         return copies;
     }
 
-    private static async Task BeginReplacementAsync(InProcessCluster fleet)
+    private static async Task BeginReplacementAsync(InProcessCluster cluster)
     {
-        var directory = fleet.DirectoryOf(Victim);
+        var directory = cluster.DirectoryOf(Victim);
         DiskDamage.Flip(DiskDamage.Segments(directory)[1]);
         var before = DiskDamage.Segments(directory).Select(DiskDamage.Hash).ToList();
-        fleet.Start(Victim, StoppedClusters.Names(3));
-        await fleet.LogsAsync(Victim, "asks the others to replace it");
-        await fleet.StopAsync(Victim);
+        cluster.Start(Victim, StoppedClusters.Names(3));
+        await cluster.LogsAsync(Victim, "asks the others to replace it");
+        await cluster.StopAsync(Victim);
         Assert.Equal(before, DiskDamage.Segments(directory).Select(DiskDamage.Hash));
     }
 
     private static async Task AssertOutcomeAsync(
-        InProcessCluster fleet,
+        InProcessCluster cluster,
         int size,
         string outcome,
         Func<NodeSettings, NodeSettings>? adjust = null
@@ -248,8 +251,8 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
         var names = StoppedClusters.Names(size);
         if (outcome != Serves)
         {
-            var reason = await DiskDamage.AssertRefusedAsync(fleet.DirectoryOf(Victim), () =>
-                fleet.Start(Victim, names, adjust: adjust)
+            var reason = await DiskDamage.AssertRefusedAsync(cluster.DirectoryOf(Victim), () =>
+                cluster.Start(Victim, names, adjust: adjust)
             );
             Assert.Contains(outcome, reason, StringComparison.Ordinal);
             return;
@@ -257,30 +260,30 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
 
         foreach (var peer in names[1..])
         {
-            fleet.Start(peer, names);
+            cluster.Start(peer, names);
         }
 
         var written = StoppedClusters.Keys;
         for (var start = 0; start < 3; start++)
         {
-            var node = fleet.Start(Victim, names, adjust: adjust);
-            await fleet.ReadyAsync(Victim);
+            var node = cluster.Start(Victim, names, adjust: adjust);
+            await cluster.ReadyAsync(Victim);
             for (var i = 0; i < written; i++)
             {
-                Assert.Equal(StoppedClusters.Value(i), fleet.Local(Victim, $"k{i}"));
+                Assert.Equal(StoppedClusters.Value(i), cluster.Local(Victim, $"k{i}"));
             }
 
-            await fleet.EventuallyAsync("the member votes", () =>
+            await cluster.EventuallyAsync("the member votes", () =>
                 node.Store.Status is { LacksVote: false, IsNonVoting: false }
             );
 
             // Enough for a snapshot and the clean-up after it.
             for (var end = written + 45; written < end; written++)
             {
-                await fleet.PutAsync(Victim, $"k{written}", StoppedClusters.Value(written));
+                await cluster.PutAsync(Victim, $"k{written}", StoppedClusters.Value(written));
             }
 
-            await fleet.StopAsync(Victim);
+            await cluster.StopAsync(Victim);
         }
     }
 }

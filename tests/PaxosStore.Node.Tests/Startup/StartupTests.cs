@@ -11,17 +11,17 @@ namespace PaxosStore.Node.Tests.Startup;
 /// <summary>Startup never destroys existing data or replaces it with an empty cluster.</summary>
 public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
 {
-    private readonly InProcessCluster _fleet = new(
+    private readonly InProcessCluster _cluster = new(
         "snapshot-count = 200, heartbeat-interval = 50ms, election-timeout = 300ms"
     );
 
-    private string Home => _fleet.DirectoryOf("a");
+    private string Home => _cluster.DirectoryOf("a");
 
-    private SqlStorage Database => new("SQLite.MS", $"Data Source={_fleet.DirectoryOf("shared.db")}");
+    private SqlStorage Database => new("SQLite.MS", $"Data Source={_cluster.DirectoryOf("shared.db")}");
 
     public Task InitializeAsync() => Task.CompletedTask;
 
-    public ValueTask DisposeAsync() => _fleet.DisposeAsync();
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
@@ -29,8 +29,8 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     public async Task A_downgrade_preserves_snapshots_in_a_newer_format()
     {
         await StartAsync();
-        await _fleet.FillUntilTruncatedAsync("a");
-        await _fleet.StopAsync("a");
+        await _cluster.FillUntilTruncatedAsync("a");
+        await _cluster.StopAsync("a");
         Array.ForEach(DiskDamage.Snapshots(Home), DiskDamage.MakeNewer);
         await RefusedAsync("the version that wrote it");
     }
@@ -39,9 +39,9 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     public async Task A_member_that_never_received_data_cannot_recover_as_a_new_cluster()
     {
         await StartAsync();
-        await _fleet.StopAsync("a");
+        await _cluster.StopAsync("a");
         var disk = new DiskFacts { Identity = IdentityFile.Decode(File.ReadAllText(Path.Combine(Home, "identity"))) };
-        var journal = JournalContents.ReadFiles(_fleet.JournalOf("a"));
+        var journal = JournalContents.ReadFiles(_cluster.JournalOf("a"));
         var identity = disk.Identity! with { Extent = new JournalExtent { LastWrite = 1 } };
         disk = disk with
         {
@@ -82,8 +82,8 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     public async Task A_single_node_with_a_corrupt_journal_never_starts_empty()
     {
         await StartAsync();
-        await _fleet.FillAsync("a", "k", 100);
-        await _fleet.StopAsync("a");
+        await _cluster.FillAsync("a", "k", 100);
+        await _cluster.StopAsync("a");
         DiskDamage.Flip(DiskDamage.Segments(Home)[1]);
         await RefusedAsync("paxosctl offline restore");
     }
@@ -140,22 +140,22 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         string[] names = ["a", "b", "c"];
         foreach (var name in names)
         {
-            _fleet.Start(name, names);
+            _cluster.Start(name, names);
         }
 
         foreach (var name in names)
         {
-            await _fleet.ReadyAsync(name);
+            await _cluster.ReadyAsync(name);
         }
 
-        await _fleet.PutAsync("a", "k", "1");
-        await _fleet.StopAsync("a");
+        await _cluster.PutAsync("a", "k", "1");
+        await _cluster.StopAsync("a");
 
         await StartAsync(_ => TestNode.Settings($"name = a, data-dir = \"{Home}\", initial-cluster-token = other"));
 
-        Assert.Equal("1", _fleet.Local("a", "k"));
-        Assert.Equal(_fleet["b"].Store.Status.ClusterId, _fleet["a"].Store.Status.ClusterId);
-        Assert.Contains(_fleet.LogOf("a"), line => line.Contains("the flags differ", StringComparison.Ordinal));
+        Assert.Equal("1", _cluster.Local("a", "k"));
+        Assert.Equal(_cluster["b"].Store.Status.ClusterId, _cluster["a"].Store.Status.ClusterId);
+        Assert.Contains(_cluster.LogOf("a"), line => line.Contains("the flags differ", StringComparison.Ordinal));
     }
 
     [Fact]
@@ -209,7 +209,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     public async Task A_new_node_does_not_adopt_the_sql_journal_of_another_node()
     {
         await StartAsync(settings => settings with { Sql = Database });
-        var other = _fleet.DirectoryOf("other");
+        var other = _cluster.DirectoryOf("other");
         await RefusedAsync("--data-dir", settings =>
             settings with
             {
@@ -231,7 +231,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
             settings with
             {
                 Sql = Database,
-                DataDirectory = _fleet.DirectoryOf("empty"),
+                DataDirectory = _cluster.DirectoryOf("empty"),
             }
         );
     }
@@ -239,10 +239,10 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     [Fact]
     public async Task A_peer_port_in_use_fails_the_start_instead_of_hanging()
     {
-        using (var occupant = new TcpListener(IPAddress.Loopback, new Uri(_fleet.PeerUrl("a")).Port))
+        using (var occupant = new TcpListener(IPAddress.Loopback, new Uri(_cluster.PeerUrl("a")).Port))
         {
             occupant.Start();
-            var start = Task.Run(() => _fleet.Start("a", ["a"])).WaitAsync(TimeSpan.FromSeconds(30));
+            var start = Task.Run(() => _cluster.Start("a", ["a"])).WaitAsync(TimeSpan.FromSeconds(30));
 
             var error = await Assert.ThrowsAsync<NodeStartupException>(() => start);
             Assert.Contains("can't listen for peers", error.Message, StringComparison.Ordinal);
@@ -263,12 +263,12 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     public async Task A_member_with_a_database_recovers()
     {
         var old = await StartAsync(settings => settings with { Sql = Database });
-        await _fleet.PutAsync("a", "k", "1");
+        await _cluster.PutAsync("a", "k", "1");
         await RequestRecoveryAsync();
         for (var i = 0; i < 2; i++)
         {
             Assert.NotEqual(old.ClusterId, (await StartAsync(settings => settings with { Sql = Database })).ClusterId);
-            Assert.Equal("1", _fleet.Local("a", "k"));
+            Assert.Equal("1", _cluster.Local("a", "k"));
         }
     }
 
@@ -276,7 +276,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     public async Task Recovery_works_without_an_identity_file_and_keeps_the_old_files()
     {
         await StartAsync();
-        var count = await _fleet.FillUntilTruncatedAsync("a");
+        var count = await _cluster.FillUntilTruncatedAsync("a");
         await RequestRecoveryAsync();
         File.Delete(Path.Combine(Home, "identity"));
         var old = DiskDamage.Segments(Home).Concat(DiskDamage.Snapshots(Home)).Select(DiskDamage.Hash).ToHashSet();
@@ -285,11 +285,11 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
 
         for (var i = 0; i < count; i++)
         {
-            Assert.Equal($"{i}", _fleet.Local("a", $"k{i}"));
+            Assert.Equal($"{i}", _cluster.Local("a", $"k{i}"));
         }
 
-        await _fleet.FillUntilTruncatedAsync("a");
-        await _fleet.StopAsync("a");
+        await _cluster.FillUntilTruncatedAsync("a");
+        await _cluster.StopAsync("a");
         Assert.Superset(
             old,
             Directory.GetFiles(Home, "*", SearchOption.AllDirectories).Select(DiskDamage.Hash).ToHashSet()
@@ -300,8 +300,8 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     public async Task A_lost_write_after_a_clean_shutdown_is_not_treated_as_a_torn_write()
     {
         await StartAsync();
-        await _fleet.PutAsync("a", "the-last-key", "1");
-        await _fleet.StopAsync("a");
+        await _cluster.PutAsync("a", "the-last-key", "1");
+        await _cluster.StopAsync("a");
         var file = DiskDamage.Segments(Home)[^1];
         var bytes = await File.ReadAllBytesAsync(file);
         bytes.AsSpan(bytes.AsSpan().IndexOf("the-last-key"u8)).Clear();
@@ -318,8 +318,8 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         }
 
         await StartAsync();
-        await _fleet.FillUntilTruncatedAsync("a");
-        await _fleet.StopAsync("a");
+        await _cluster.FillUntilTruncatedAsync("a");
+        await _cluster.StopAsync("a");
         foreach (var path in Directory.GetFileSystemEntries(Home, "*", SearchOption.AllDirectories).Append(Home))
         {
             var mode = Convert.ToString((int)File.GetUnixFileMode(path), 8);
@@ -329,23 +329,23 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
 
     private async Task<StoreStatus> StartAsync(Func<NodeSettings, NodeSettings>? adjust = null)
     {
-        await _fleet.StopAsync("a");
-        var node = _fleet.Start("a", ["a"], adjust: adjust);
-        await _fleet.ReadyAsync("a");
-        await _fleet.PutAsync("a", "started", "1");
+        await _cluster.StopAsync("a");
+        var node = _cluster.Start("a", ["a"], adjust: adjust);
+        await _cluster.ReadyAsync("a");
+        await _cluster.PutAsync("a", "started", "1");
         return node.Store.Status;
     }
 
     private async Task RefusedAsync(string step, Func<NodeSettings, NodeSettings>? adjust = null)
     {
-        await _fleet.StopAsync("a");
-        var reason = await DiskDamage.AssertRefusedAsync(Home, () => _fleet.Start("a", ["a"], adjust: adjust));
+        await _cluster.StopAsync("a");
+        var reason = await DiskDamage.AssertRefusedAsync(Home, () => _cluster.Start("a", ["a"], adjust: adjust));
         Assert.Contains(step, reason, StringComparison.Ordinal);
     }
 
     private async Task RequestRecoveryAsync()
     {
-        await _fleet.StopAsync("a");
+        await _cluster.StopAsync("a");
         await File.WriteAllTextAsync(Path.Combine(Home, "recover.json"), "{}");
     }
 
@@ -354,10 +354,10 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     /// </summary>
     private async Task RestoreAsync(string request = """{"revisionBump":1000}""")
     {
-        using var backup = _fleet["a"].Admin.OpenBackup();
+        using var backup = _cluster["a"].Admin.OpenBackup();
         var bytes = backup.Chunks().SelectMany(piece => piece.ToArray()).ToArray();
-        await _fleet.StopAsync("a");
-        _fleet.Wipe("a");
+        await _cluster.StopAsync("a");
+        _cluster.Wipe("a");
         Directory.CreateDirectory(Home);
         await File.WriteAllBytesAsync(Path.Combine(Home, "restore.snapshot"), bytes);
         await File.WriteAllTextAsync(Path.Combine(Home, "restore.json"), request);

@@ -12,14 +12,14 @@ public sealed class StoppedClusters : IAsyncLifetime
 
     private const string Options = "snapshot-count = 40, heartbeat-interval = 50ms, election-timeout = 400ms";
 
-    private readonly Dictionary<int, InProcessCluster> _fleets = [];
+    private readonly Dictionary<int, InProcessCluster> _clusters = [];
 
     /// <summary>Gets the data directory of another member, as a source of mismatched files.</summary>
-    internal string OtherMember => _fleets[3].DirectoryOf("b");
+    internal string OtherMember => _clusters[3].DirectoryOf("b");
 
     public Task InitializeAsync() => Task.WhenAll(FillAsync(1), FillAsync(3));
 
-    public Task DisposeAsync() => Task.WhenAll(_fleets.Values.Select(fleet => fleet.DisposeAsync().AsTask()));
+    public Task DisposeAsync() => Task.WhenAll(_clusters.Values.Select(cluster => cluster.DisposeAsync().AsTask()));
 
     internal static string[] Names(int size) => size == 1 ? ["a"] : ["a", "b", "c"];
 
@@ -31,8 +31,8 @@ public sealed class StoppedClusters : IAsyncLifetime
         var copy = new InProcessCluster(Options);
         foreach (var name in Names(size))
         {
-            copy.SetPeerUrl(name, _fleets[size].PeerUrl(name));
-            DiskDamage.Copy(_fleets[size].DirectoryOf(name), copy.DirectoryOf(name));
+            copy.SetPeerUrl(name, _clusters[size].PeerUrl(name));
+            DiskDamage.Copy(_clusters[size].DirectoryOf(name), copy.DirectoryOf(name));
         }
 
         return copy;
@@ -40,20 +40,20 @@ public sealed class StoppedClusters : IAsyncLifetime
 
     private async Task FillAsync(int size)
     {
-        var fleet = await InProcessCluster.FormAsync(Options, Names(size));
-        lock (_fleets)
+        var cluster = await InProcessCluster.FormAsync(Options, Names(size));
+        lock (_clusters)
         {
-            _fleets[size] = fleet;
+            _clusters[size] = cluster;
         }
 
         for (var i = 0; i < Keys; i++)
         {
-            await fleet.PutAsync("a", $"k{i}", Value(i));
+            await cluster.PutAsync("a", $"k{i}", Value(i));
         }
 
-        await fleet.EventuallyAsync("the journals are truncated", () => Names(size).All(fleet.IsTruncated));
-        await Task.WhenAll(Names(size).Select(fleet.StopAsync));
-        foreach (var directory in Names(size).Select(fleet.DirectoryOf))
+        await cluster.EventuallyAsync("the journals are truncated", () => Names(size).All(cluster.IsTruncated));
+        await Task.WhenAll(Names(size).Select(cluster.StopAsync));
+        foreach (var directory in Names(size).Select(cluster.DirectoryOf))
         {
             var segments = DiskDamage.Segments(directory);
             Assert.True(segments.Length >= 3, "the journal must have at least three segments");
