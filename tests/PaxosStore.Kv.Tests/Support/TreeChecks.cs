@@ -8,10 +8,7 @@ internal static class TreeChecks
     public static int AssertValid(KeyNode? root)
     {
         var keys = KeyTree.Heads(root).Select(head => head.Key).ToArray();
-        Assert.True(
-            keys.Zip(keys.Skip(1)).All(pair => pair.First.AsSpan().SequenceCompareTo(pair.Second) < 0),
-            "order"
-        );
+        Assert.True(keys.Zip(keys.Skip(1), (a, b) => a.AsSpan().SequenceCompareTo(b)).All(order => order < 0), "order");
         return Check(root);
     }
 

@@ -12,7 +12,9 @@ internal sealed partial class InProcessCluster
     private readonly ConcurrentDictionary<string, Barrier> _barriers = new();
     private string[] _roles = [];
 
-    /// <summary>Forms a cluster with one member for each role. Akka's throttler can cut and slow down its links.</summary>
+    /// <summary>
+    /// Forms a cluster with one member for each role. Akka's throttler can cut and slow down its links.
+    /// </summary>
     public static Task<InProcessCluster> ConductAsync(string common, params string[] roles) =>
         new InProcessCluster(common) { _roles = roles }.FoundAsync(roles);
 
