@@ -67,6 +67,7 @@ internal static class CommandTable
             PublishSettingsCommand.Tag => PublishSettingsCommand.Read(ref reader),
             ConfigureCommand.Tag => ConfigureCommand.Read(ref reader),
             ForgetMemberCommand.Tag => ForgetMemberCommand.Read(ref reader),
+            RecordPromotionCommand.Tag => RecordPromotionCommand.Read(ref reader),
             RestoreBeginCommand.Tag => RestoreBeginCommand.Read(ref reader),
             RestorePieceCommand.Tag => RestorePieceCommand.Read(ref reader),
             RestoreCommitCommand.Tag => RestoreCommitCommand.Read(ref reader),

@@ -63,6 +63,19 @@ public sealed class ConsulMigrationTests
         Assert.Equal("a", (await Run.Async(api, "get", "/service/leader", "--user=root:secret")).Output.Trim());
         var again = await MigrateAsync(consul.Address, host, [.. token, "--user=root:secret"]);
         Assert.StartsWith("copied 0 records", again.AssertSuccess().Output, StringComparison.Ordinal);
+
+        // Only the agent's files have the definitions of its checks.
+        var agent = (string)JsonNode.Parse(await theirs.GetStringAsync("agent/self"))!["DebugConfig"]!["DataDir"]!;
+        string[] root = [.. token, "--user=root:secret", "--agent-data"];
+        (await MigrateAsync(consul.Address, host, [.. root, "/"])).AssertFailure(Ctl.Failure, "an agent's data_dir");
+        var defined = (await MigrateAsync(consul.Address, host, [.. root, agent])).AssertSuccess();
+        Assert.DoesNotContain("only its agent knows", defined.Error, StringComparison.Ordinal);
+        var catalog = new CatalogView(host.Store.View);
+        var beat = catalog.Check("n1", "beat")!.Record;
+        Assert.Equal((CheckKind.Ttl, TimeSpan.FromHours(1), CheckStatus.Passing), (beat.Kind, beat.Ttl, beat.Status));
+        var probe = catalog.Check("n1", "service:beside-the-server")!.Record;
+        Assert.Equal((CheckKind.Http, "beside-the-server"), (probe.Kind, probe.ServiceId));
+        Assert.Equal("""{"Interval":"1h0m0s","HTTP":"http://127.0.0.1:1/up","Header":{"X":["y"]}}""", probe.Definition);
     }
 
     [Fact]
@@ -112,10 +125,16 @@ public sealed class ConsulMigrationTests
     private static async Task<string> FillAsync(HttpClient consul)
     {
         await PutAsync(consul, "kv/app/lock", "");
-        await PutAsync(consul, "agent/check/register", """{"Name":"beat","TTL":"1h"}""");
+        await PutAsync(consul, "agent/check/register", """{"Name":"beat","TTL":"1h","Status":"passing"}""");
         await PutAsync(consul, $"kv/app/{Uri.EscapeDataString("a b?ä")}?flags={ulong.MaxValue}", "");
         await PutAsync(consul, "kv/app/large/x?flags=7", new string('x', 500_000));
-        await PutAsync(consul, "agent/service/register", """{"Name":"beside-the-server"}""");
+        await PutAsync(
+            consul,
+            "agent/service/register",
+            """
+            {"Name":"beside-the-server","Check":{"HTTP":"http://127.0.0.1:1/up","Interval":"1h","Header":{"X":["y"]}}}
+            """
+        );
         await PutAsync(consul, "kv/other", "hidden");
         await PutAsync(consul, "kv/public", "public");
         var session = (await PutAsync(consul, "session/create", """{"Name":"leader"}"""))!["ID"];

@@ -125,6 +125,10 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
         var run = await Run.Async(Arguments("etcd", "--yes", $"--endpoints={_etcd!.Endpoint}"));
 
         run.AssertFailure(Ctl.Usage, "--endpoints names etcd itself");
+        (await Run.Async("status", $"--endpoints={_etcd.Endpoint}")).AssertFailure(
+            Ctl.Failure,
+            "For etcd, use etcdctl"
+        );
     }
 
     [SkippableFact]

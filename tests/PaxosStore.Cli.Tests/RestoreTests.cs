@@ -131,6 +131,24 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
         (await Run.Async(_api, "restore", Backup)).AssertFailure(Ctl.Usage, "holders run:\n  /service/demo/leader\n");
     }
 
+    [Theory]
+    [InlineData("replica", "running", true)]
+    [InlineData("replica", "stopped", false)]
+    [InlineData("primary", "running", false)]
+    public async Task A_restore_refuses_while_Patroni_runs_on_a_replica(string role, string state, bool refuses)
+    {
+        var member = $$"""{"state":"{{state}}","role":"{{role}}"}""";
+        (await Run.Async(_api, "put", "/service/demo/members/p2", member, "--ttl=600")).AssertSuccess();
+        string[] restore = ["restore", Backup, "--yes", "--no-save"];
+
+        if (refuses)
+        {
+            (await Run.Async(_api, restore)).AssertFailure(Ctl.Failure, "on replicas (/service/demo/members/p2)");
+        }
+
+        (await Run.Async(_api, refuses ? [.. restore, "--ignore-replicas"] : restore)).AssertSuccess();
+    }
+
     [Fact]
     public async Task A_restore_opens_no_API_without_its_flag()
     {

@@ -44,7 +44,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         await File.WriteAllTextAsync(_folder.At("n2-20200101T000000Z-02.snapshot"), "");
         await File.WriteAllTextAsync(_folder.At("n2-20200103T000000Z-02.snapshot.part"), "");
 
-        var run = await Run.Async("offline", "restore", _folder.Path, "--data-dir", _folder.At("data"));
+        var run = await RestoreAsync(_folder.Path, "--data-dir", _folder.At("data"));
 
         run.AssertFailure(Ctl.Failure, $"such as the newest, {newest}");
     }
@@ -127,10 +127,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         bytes[at < 0 ? bytes.Length + at : at] ^= 0x80;
         await File.WriteAllBytesAsync(file, bytes);
         (await Run.Async("snapshot", "status", file)).AssertFailure(Ctl.Failure, message);
-        (await Run.Async("offline", "restore", file, "--data-dir", _folder.At("n1"))).AssertFailure(
-            Ctl.Failure,
-            message
-        );
+        (await RestoreAsync(file, "--data-dir", _folder.At("n1"))).AssertFailure(Ctl.Failure, message);
         Assert.False(Directory.Exists(_folder.At("n1")));
     }
 
@@ -154,9 +151,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     {
         var file = await SavedAsync();
         var directory = _folder.At("n1.data");
-        var run = (
-            await Run.Async("offline", "restore", file, "--data-dir", directory, "--revision-bump=500")
-        ).AssertSuccess();
+        var run = (await RestoreAsync(file, "--data-dir", directory, "--revision-bump=500")).AssertSuccess();
 
         var bytes = await File.ReadAllBytesAsync(file);
         Assert.Equal(bytes, await File.ReadAllBytesAsync(Path.Combine(directory, "restore.snapshot")));
@@ -171,7 +166,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     {
         var config = _folder.At("paxosstore.conf");
         var dataDirectory = JsonSerializer.Serialize(_folder.At("data"));
-        string[] restore = ["offline", "restore", await SavedAsync(), "--config-file", config];
+        string[] restore = ["offline", "restore", "--allow-open-access", await SavedAsync(), "--config-file", config];
 
         await File.WriteAllTextAsync(config, $"paxosstore {{ data-dir = {dataDirectory}, join = \"http://a:1\" }}");
         (await Run.Async(restore)).AssertFailure(Ctl.Failure, "would restore a cluster of its own");
@@ -183,6 +178,33 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         Assert.True(File.Exists(_folder.At("data/restore.json")));
     }
 
+    [Fact]
+    public async Task Restore_opens_no_API_that_is_in_use_without_its_flag()
+    {
+        const string Root = "--user=root:secret";
+        var config = _folder.At("paxosstore.conf");
+        var dataDirectory = JsonSerializer.Serialize(_folder.At("data"));
+        await File.WriteAllTextAsync(config, $"paxosstore {{ data-dir = {dataDirectory}, zookeeper = true }}");
+        (await SaveAndRestoreAsync()).AssertFailure(Ctl.Failure, "credentials: etcd, ZooKeeper. To accept that, add");
+
+        await _api.Client.PutAsync("consul/vault/key");
+        await _api.Client.Auth.UserAddAsync(new() { Name = "root", Password = "secret" });
+        await _api.Client.Auth.UserGrantRoleAsync(new() { User = "root", Role = "root" });
+        await _api.Client.Auth.AuthEnableAsync(new());
+        (await SaveAndRestoreAsync()).AssertFailure(Ctl.Failure, "credentials: Consul, ZooKeeper.");
+        Assert.False(Directory.Exists(_folder.At("data")));
+
+        (await Run.Async(_api, "auth", "enable", "--api=consul", Root)).AssertSuccess();
+        await File.AppendAllTextAsync(config, "\npaxosstore.zookeeper = false");
+        (await SaveAndRestoreAsync()).AssertSuccess();
+
+        async Task<Run> SaveAndRestoreAsync()
+        {
+            (await Run.Async(_api, "snapshot", "save", _folder.At("backup"), Root)).AssertSuccess();
+            return await Run.Async("offline", "restore", _folder.At("backup"), "--config-file", config);
+        }
+    }
+
     [SkippableFact]
     public async Task What_root_writes_belongs_to_the_owner_of_the_directory()
     {
@@ -192,7 +214,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         var directory = Path.Combine(home, "new", "data");
         await Programs.RunAsync("chown", ["1234:5678", home]);
 
-        (await Run.Async("offline", "restore", file, "--data-dir", directory + "/")).AssertSuccess();
+        (await RestoreAsync(file, "--data-dir", directory + "/")).AssertSuccess();
         (await Run.Async("offline", "auth-off", "--data-dir", directory)).AssertSuccess();
 
         var owners = await Programs.RunAsync("find", [home, "-printf", "%U:%G\n"]);
@@ -202,7 +224,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     [Fact]
     public async Task The_default_revision_bump_is_one_billion()
     {
-        (await Run.Async("offline", "restore", await SavedAsync(), "--data-dir", _folder.At("n1"))).AssertSuccess();
+        (await RestoreAsync(await SavedAsync(), "--data-dir", _folder.At("n1"))).AssertSuccess();
         Assert.StartsWith(
             """{"revisionBump":1000000000}""",
             await File.ReadAllTextAsync(_folder.At("n1/restore.json")),
@@ -215,13 +237,13 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     {
         var file = await SavedAsync();
         Directory.CreateDirectory(_folder.At("empty"));
-        (await Run.Async("offline", "restore", file, "--data-dir", _folder.At("empty"))).AssertSuccess();
-        (await Run.Async("offline", "restore", file, "--data-dir", _folder.At("empty"))).AssertFailure(
+        (await RestoreAsync(file, "--data-dir", _folder.At("empty"))).AssertSuccess();
+        (await RestoreAsync(file, "--data-dir", _folder.At("empty"))).AssertFailure(
             Ctl.Failure,
             "is not empty: stop its member and move the directory away"
         );
-        (await Run.Async("offline", "restore", file, "--data-dir", file)).AssertFailure(Ctl.Failure, "is a file");
-        (await Run.Async("offline", "restore", _folder.At("nothing"), "--data-dir", _folder.At("n2"))).AssertFailure(
+        (await RestoreAsync(file, "--data-dir", file)).AssertFailure(Ctl.Failure, "is a file");
+        (await RestoreAsync(_folder.At("nothing"), "--data-dir", _folder.At("n2"))).AssertFailure(
             Ctl.Failure,
             "does not exist"
         );
@@ -232,7 +254,15 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     public async Task An_interrupted_restore_leaves_an_empty_directory()
     {
         var terminal = new Terminal(Stream.Null, Stream.Null, TextWriter.Null);
-        string[] restore = ["offline", "restore", await SavedAsync(), "--data-dir", _folder.At("n1")];
+        string[] restore =
+        [
+            "offline",
+            "restore",
+            "--allow-open-access",
+            await SavedAsync(),
+            "--data-dir",
+            _folder.At("n1"),
+        ];
         Assert.Equal(
             Ctl.Failure,
             await Ctl.RunAsync(
@@ -257,15 +287,18 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         Directory.CreateDirectory(_folder.At("etcd/member/wal"));
         foreach (var source in (string[])[file, _folder.At("etcd")])
         {
-            (await Run.Async("offline", "restore", source, "--data-dir", _folder.At("n1"))).AssertFailure(
+            (await RestoreAsync(source, "--data-dir", _folder.At("n1"))).AssertFailure(
                 Ctl.Failure,
                 $"copy or link the log (etcd's --wal-dir) to {_folder.At("etcd/member/wal")}"
             );
             Assert.False(Directory.Exists(_folder.At("n1")));
         }
 
-        (await Run.Async("offline", "restore", file, "--data-dir", _folder.At("n1"), "--ignore-log")).AssertSuccess();
+        (await RestoreAsync(file, "--data-dir", _folder.At("n1"), "--ignore-log")).AssertSuccess();
     }
+
+    private static Task<Run> RestoreAsync(params string[] arguments) =>
+        Run.Async(["offline", "restore", "--allow-open-access", .. arguments]);
 
     private async Task<string> SavedAsync()
     {

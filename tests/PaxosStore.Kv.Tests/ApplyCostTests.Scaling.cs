@@ -172,6 +172,7 @@ public partial class ApplyCostTests
         typeof(OpenClientSessionCommand),
         typeof(PublishMemberCommand),
         typeof(PublishSettingsCommand),
+        typeof(RecordPromotionCommand),
         typeof(RegisterClientCommand),
         typeof(QueryDeleteCommand),
         typeof(QueryPutCommand),

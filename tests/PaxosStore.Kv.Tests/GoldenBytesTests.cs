@@ -111,6 +111,7 @@ public class GoldenBytesTests
         ),
         ("33010300000000000000", new ConfigureCommand([3])),
         ("340300000000000000", new ForgetMemberCommand(3)),
+        ("350300000000000000", new RecordPromotionCommand(3)),
         ("0806", new RegisterClientCommand(3)),
         ("0906040203016B0000", new NumberedWriteCommand(3, 2, 1, new DeleteRangeOp(KeyRange.SingleKey(Bytes.Of("k"))))),
         ("0A00000000000000000002", new AlarmCommand(false, 0, AlarmKind.Corrupt)),

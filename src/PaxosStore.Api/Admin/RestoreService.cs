@@ -40,6 +40,7 @@ internal sealed class RestoreService(IKvStore store, RestoreMonitor monitor) : R
                 ClosesZookeeper = view.Auth.Apis.ClosesZooKeeper,
                 LeasedNames = { Inventory.ListLeased(view).Take(MaxLeasedNames).Order(StringComparer.Ordinal) },
                 LeasedEntries = Inventory.ListLeased(view).LongCount(),
+                PatroniReplicas = { Inventory.ListPatroniReplicas(view).Take(MaxLeasedNames) },
             }
         );
     }

@@ -11,6 +11,9 @@ namespace PaxosStore.Api.Etcd;
 /// </summary>
 internal static class EtcdErrors
 {
+    /// <summary>The trailer with the <see cref="KvErrorCode"/>, so that paxosctl need not parse messages.</summary>
+    private const string CodeTrailer = "paxosstore-error";
+
     // Request validation.
     internal static RpcException EmptyKey => CreateError(StatusCode.InvalidArgument, "key is not provided");
     internal static RpcException KeyNotFound => CreateError(StatusCode.InvalidArgument, "key not found");
@@ -22,7 +25,8 @@ internal static class EtcdErrors
         CreateError(StatusCode.InvalidArgument, "duplicate key given in txn request");
     internal static RpcException InvalidSort => CreateError(StatusCode.InvalidArgument, "invalid sort option");
     internal static RpcException InvalidCompare => CreateError(StatusCode.InvalidArgument, "invalid compare option");
-    internal static RpcException RequestTooLarge => CreateError(StatusCode.InvalidArgument, "request is too large");
+    internal static RpcException RequestTooLarge =>
+        CreateError(StatusCode.InvalidArgument, "request is too large").WithCode(KvErrorCode.RequestTooLarge);
     internal static RpcException LeaseTtlTooLarge => CreateError(StatusCode.OutOfRange, "too large lease TTL");
     internal static RpcException BadRequestNumber =>
         CreateError(StatusCode.InvalidArgument, "paxosstore-request must be <client>/<number>/<lowest pending number>");
@@ -45,7 +49,7 @@ internal static class EtcdErrors
 
     // Membership.
     internal static RpcException MemberBadUrls =>
-        CreateError(StatusCode.InvalidArgument, "given member URLs are invalid");
+        CreateError(StatusCode.InvalidArgument, "given member URLs are invalid").WithCode(KvErrorCode.InvalidPeerUrl);
     internal static RpcException MemberNotFound => CreateError(StatusCode.NotFound, "member not found");
     internal static RpcException PeerUrlExists =>
         CreateError(StatusCode.FailedPrecondition, "Peer URLs already exists");
@@ -68,13 +72,14 @@ internal static class EtcdErrors
         CreateError(StatusCode.Unavailable, "another membership change is in progress, try again shortly");
 
     // Authentication and authorization.
-    internal static RpcException UserEmpty => CreateError(StatusCode.InvalidArgument, "user name is empty");
+    internal static RpcException UserEmpty =>
+        CreateError(StatusCode.InvalidArgument, "user name is empty").WithCode(KvErrorCode.UserEmpty);
     internal static RpcException RoleEmpty => CreateError(StatusCode.InvalidArgument, "role name is empty");
     internal static RpcException AuthFailed =>
         CreateError(StatusCode.InvalidArgument, "authentication failed, invalid user ID or password");
     internal static RpcException PermissionNotGiven => CreateError(StatusCode.InvalidArgument, "permission not given");
     internal static RpcException InvalidAuthManagement =>
-        CreateError(StatusCode.InvalidArgument, "invalid auth management");
+        CreateError(StatusCode.InvalidArgument, "invalid auth management").WithCode(KvErrorCode.InvalidAuthManagement);
     internal static RpcException AuthOldRevision =>
         CreateError(StatusCode.InvalidArgument, "revision of auth store is old");
     internal static RpcException RootUserNotExist =>
@@ -82,9 +87,11 @@ internal static class EtcdErrors
     internal static RpcException RootRoleNotExist =>
         CreateError(StatusCode.FailedPrecondition, "root user does not have root role");
     internal static RpcException UserExists => CreateError(StatusCode.FailedPrecondition, "user name already exists");
-    internal static RpcException UserNotFound => CreateError(StatusCode.FailedPrecondition, "user name not found");
+    internal static RpcException UserNotFound =>
+        CreateError(StatusCode.FailedPrecondition, "user name not found").WithCode(KvErrorCode.UserNotFound);
     internal static RpcException RoleExists => CreateError(StatusCode.FailedPrecondition, "role name already exists");
-    internal static RpcException RoleNotFound => CreateError(StatusCode.FailedPrecondition, "role name not found");
+    internal static RpcException RoleNotFound =>
+        CreateError(StatusCode.FailedPrecondition, "role name not found").WithCode(KvErrorCode.RoleNotFound);
     internal static RpcException RoleNotGranted =>
         CreateError(StatusCode.FailedPrecondition, "role is not granted to the user");
     internal static RpcException PermissionNotGranted =>
@@ -121,7 +128,8 @@ internal static class EtcdErrors
 
     internal static RpcException UnknownApi => CreateError(StatusCode.InvalidArgument, "the API is unknown");
 
-    internal static RpcException NoLeader => CreateError(StatusCode.Unavailable, "no leader");
+    internal static RpcException NoLeader =>
+        CreateError(StatusCode.Unavailable, "no leader").WithCode(KvErrorCode.NoLeader);
     internal static RpcException LeaderChanged => CreateError(StatusCode.Unavailable, "leader changed");
     internal static RpcException RequestTimedOut => CreateError(StatusCode.Unavailable, "request timed out");
     internal static RpcException ServerStopped => CreateError(StatusCode.Unavailable, "server stopped");
@@ -166,10 +174,8 @@ internal static class EtcdErrors
     /// version.
     /// </summary>
     internal static RpcException NotForLearner(bool atLeast36) =>
-        CreateError(
-            atLeast36 ? StatusCode.FailedPrecondition : StatusCode.Unavailable,
-            "rpc not supported for learner"
-        );
+        CreateError(atLeast36 ? StatusCode.FailedPrecondition : StatusCode.Unavailable, "rpc not supported for learner")
+            .WithCode(KvErrorCode.AwaitsPromotion);
 
     /// <summary>Clients take "too many requests" to mean that the write did not happen.</summary>
     internal static RpcException FromStore(KvException error) =>
@@ -203,7 +209,12 @@ internal static class EtcdErrors
     private static RpcException Cancelled(ServerCallContext context) =>
         context.Deadline <= DateTime.UtcNow ? DeadlineExceeded : RequestCanceled;
 
-    internal static RpcException FromStore(KvErrorCode code) =>
+    internal static RpcException FromStore(KvErrorCode code) => Describe(code).WithCode(code);
+
+    private static RpcException WithCode(this RpcException error, KvErrorCode code) =>
+        new(error.Status, new Metadata { { CodeTrailer, code.ToString() } });
+
+    private static RpcException Describe(KvErrorCode code) =>
         code switch
         {
             KvErrorCode.KeyNotFound => KeyNotFound,
@@ -226,6 +237,7 @@ internal static class EtcdErrors
             KvErrorCode.TooManyNonVoting => TooManyLearners,
             KvErrorCode.MemberAlreadyVoting => MemberNotLearner,
             KvErrorCode.MemberIsReplica => CreateError(StatusCode.FailedPrecondition, "cannot promote a read replica"),
+            KvErrorCode.AwaitsPromotion => NotForLearner(atLeast36: true),
             KvErrorCode.NonVotingNotReady => LearnerNotReady,
             KvErrorCode.UnhealthyCluster => MemberNotEnoughStarted,
             KvErrorCode.NotLeader => NotLeader,

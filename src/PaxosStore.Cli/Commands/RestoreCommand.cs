@@ -1,9 +1,9 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Restores;
 using PaxosStore.Cli.Setup;
 using PaxosStore.Cli.Snapshots;
-using PaxosStore.Kv.Auth;
 
 namespace PaxosStore.Cli.Commands;
 
@@ -34,7 +34,7 @@ internal static class RestoreCommand
             "restore",
             "Create a data directory for a new cluster from a backup or from etcd data.",
             RunAsync,
-            [Source, .. NodeDirectory.Options, RevisionBump, IgnoreLog],
+            [Source, .. NodeDirectory.Options, RevisionBump, IgnoreLog, AccessChange.Allow],
             "Run the command on every host, with the same FILE and a new directory. Each member loads the data when it "
                 + "first starts. etcd data keeps its revisions and history. For a PaxosStore backup, the revision is "
                 + "increased and the history is compacted, so clients reload their data and never see the revision "
@@ -85,14 +85,7 @@ internal static class RestoreCommand
             );
         }
 
-        // An empty directory has no access settings to keep.
-        if (Enum.GetValues<ClientApi>().Where(view.Auth.IsOpen).ToArray() is [_, ..] open)
-        {
-            session.Output.Warn(
-                $"note: the backup leaves these APIs open to callers without credentials: {string.Join(", ", open)}"
-            );
-        }
-
+        AccessChange.RequireClosed(session, view, directory.Config);
         await RestoredDirectory.WriteAsync(directory, snapshot, bump, session.Cancellation);
         var summary =
             bump > 0

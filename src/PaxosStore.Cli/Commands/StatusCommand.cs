@@ -61,7 +61,11 @@ internal static class StatusCommand
     {
         if (answer is not { Report: { } report, Member: { } member })
         {
-            return new StatusRow(answer.Endpoint.Authority, "unreachable", [answer.Reason])
+            return new StatusRow(
+                answer.Endpoint.Authority,
+                answer.IsForeign ? "foreign" : "unreachable",
+                [answer.Reason]
+            )
             {
                 Name = best?.Members.FirstOrDefault(other => HealthAnswer.GetEndpoint(other) == answer.Endpoint)?.Name,
             };

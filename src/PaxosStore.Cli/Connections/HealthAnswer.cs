@@ -16,10 +16,10 @@ internal sealed record HealthAnswer(Uri Endpoint, HealthReport? Report, PaxosSto
     internal MemberCondition? Member => Report?.Members.First(member => member.Id == Report.MemberId);
 
     /// <summary>Gets why there is no report.</summary>
-    internal string Reason =>
-        Failure!.InnerException is RpcException { StatusCode: StatusCode.Unimplemented }
-            ? "it is no member of PaxosStore"
-            : Failure.Reason;
+    internal string Reason => IsForeign ? "it is no member of PaxosStore" : Failure!.Reason;
+
+    /// <summary>Gets whether the server runs but lacks the call, as etcd does.</summary>
+    internal bool IsForeign => Failure?.InnerException is RpcException { StatusCode: StatusCode.Unimplemented };
 
     internal static Task<HealthReport> ReadAsync(
         PaxosStoreClient client,

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Net.Sockets;
 using PaxosStore.Cli.Connections;
 using Paxosstorepb;
 using Verdict = Paxosstorepb.Finding.Types.Verdict;
@@ -59,6 +60,33 @@ internal sealed class Examination(Session session)
             MayPass = true,
         };
 
+    /// <summary>Peers only know that a member is silent. Its client port tells why.</summary>
+    private static Finding AddCause(Finding finding, HealthReport report, HealthAnswer[] answers)
+    {
+        if (
+            report.Members.FirstOrDefault(member => member.Id == finding.MemberId)
+            is not { IsUnreachable: true, IsPending: false } silent
+        )
+        {
+            return finding;
+        }
+
+        var asked = Array.Find(answers, answer => answer.Report?.MemberId == silent.Id)
+            ?? Array.Find(answers, answer => answer.Endpoint == HealthAnswer.GetEndpoint(silent));
+        var advice = asked switch
+        {
+            { Report: { } own } when own.MemberId == silent.Id =>
+                "It runs, so check the network and the certificates between the peer ports.",
+            { Failure: { } failure }
+                when Hints.FindCause(failure) is SocketException { SocketErrorCode: SocketError.ConnectionRefused } =>
+                $"It has stopped: nothing listens on its client port. {finding.Advice}",
+            { Failure: { } failure } when Hints.IsSilence(failure) =>
+                $"It hangs, or its host is down or cut off: its client port is silent too. {finding.Advice}",
+            _ => finding.Advice,
+        };
+        return new Finding(finding) { Advice = advice };
+    }
+
     /// <summary>Returns the problems that the other members have found with themselves, and the report lacks.</summary>
     private static IEnumerable<Finding> FindOwn(HealthReport report, HealthAnswer[] answers) =>
         from answer in answers.DistinctBy(answer => answer.Report?.MemberId)
@@ -87,7 +115,9 @@ internal sealed class Examination(Session session)
         var checks = report.Findings.ToLookup(finding => finding.Check == Quorum);
         Finding[] all =
         [
-            .. checks[true].Where(finding => added.Length == 0 || finding.Verdict != Verdict.Ok),
+            .. checks[true]
+                .Where(finding => added.Length == 0 || finding.Verdict != Verdict.Ok)
+                .Select(finding => AddCause(finding, report, answers)),
             .. added,
             .. checks[false],
         ];

@@ -55,9 +55,12 @@ internal static class BackCommand
             The cluster is retired, and {file} has its last revision, {revision}. Now, on each host of etcd:
 
               systemctl disable --now paxosstore
-              etcdutl snapshot restore {Format.Quote(Path.GetFileName(file))} --data-dir NEW-DIRECTORY ...
+              etcdutl snapshot restore {Format.Quote(
+                Path.GetFileName(file)
+            )} --data-dir NEW-DIRECTORY --initial-cluster-token NEW-TOKEN ...
 
             Then start etcd on the new directories. Its old ones lack the later writes, and stay frozen.
+            The new token keeps a member with an old directory out of the restored etcd.
             """,
             new JsonObject { ["file"] = file, ["revision"] = revision }
         );

@@ -97,7 +97,7 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
                 .Where(field => IsSet(field.Value))
         );
 
-    private static JsonObject PickAll(JsonNode? source) =>
+    internal static JsonObject PickAll(JsonNode? source) =>
         source is JsonObject fields ? Pick(fields, fields.Select(field => field.Key)) : [];
 
     private static bool IsSet(JsonNode? value) =>

@@ -36,6 +36,7 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
         "Replace the cluster's records that differ from Consul's."
     );
 
+    private readonly CheckFiles _definitions = CheckFiles.Read(session);
     private string _datacenter = "";
     private bool _withAcls;
 
@@ -49,6 +50,7 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
                 To,
                 Token,
                 .. SourceOptions.Tls,
+                CheckFiles.Directories,
                 NoAcls,
                 Overwrite,
                 Confirmation.DryRun,
@@ -134,6 +136,7 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
         await session.Prompts.ShowProgressAsync($"writing to {cluster.Authority}", report =>
             WriteAsync(missing, ours, report)
         );
+        await DefineChecksAsync(theirs);
         await CompareAsync(theirs, ours);
         plan.Finish(
             session,
@@ -210,11 +213,16 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
         }
 
         plan.Stays.AddRange(theirs.Omissions);
+        var hasDefinition = theirs.AgentChecks.ToLookup(check => _definitions.Find(check) is not null);
+        plan.Moves.AddRange(
+            hasDefinition[true].Select(check => $"the definition of the {check}, which runs from then on")
+        );
         plan.Stays.AddRange(
-            theirs.AgentChecks.Select(check =>
-                $"the definition of the {check}, which only its agent knows: it keeps its last status until an agent "
-                + "or a program registers it again"
-            )
+            hasDefinition[false]
+                .Select(check =>
+                    $"the definition of the {check}, which only its agent knows: it keeps its last status until an agent "
+                    + $"or a program registers it again. {CheckFiles.Directories.Name} moves those that programs registered"
+                )
         );
         plan.Stays.AddRange(
             from kind in theirs.LeftOut
@@ -272,6 +280,33 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
 
                 report($"wrote {Interlocked.Add(ref done, batch.Length)} of {records.Length} records");
             });
+        }
+    }
+
+    private async Task DefineChecksAsync(ConsulContents theirs)
+    {
+        foreach (var check in theirs.AgentChecks)
+        {
+            if (_definitions.Find(check) is not { } body)
+            {
+                continue;
+            }
+
+            try
+            {
+                await cluster.WriteAsync(
+                    HttpMethod.Put,
+                    $"operator/check?node={Uri.EscapeDataString(check.Owner)}",
+                    body
+                );
+            }
+            catch (CtlException e)
+            {
+                throw new CtlException(
+                    $"can't copy the definition of the {check}: {e.Message}. Correct or remove its file in the copy of "
+                        + "the agent's directory, and run the command again"
+                );
+            }
         }
     }
 
@@ -338,7 +373,10 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
             .Zip(created.Skip(1))
             .Where(pair => pair.Item1.Ours >= pair.Item2.Ours)
             .Select(pair => pair.Item2.Theirs);
-        if ((ConsulRecord[])[.. FindMissing(theirs, ours), .. misplaced] is [_, ..] different)
+        var undefined = copied
+            .AgentChecks.Where(check => _definitions.Find(check) is not null)
+            .ExceptBy(ours.AgentChecks.Select(check => check.Name), check => check.Name);
+        if ((ConsulRecord[])[.. FindMissing(theirs, ours), .. misplaced, .. undefined] is [_, ..] different)
         {
             throw new CtlException(
                 $"the copy differs from Consul in {Name(different)}: does a program write to the cluster already?"

@@ -73,7 +73,7 @@ internal static class EtcdRecovery
                 throw new CtlException(
                     status.Move != Move.None
                         ? "the cluster has taken over, and etcd lacks its writes, so etcd stays frozen. To go back, "
-                            + "see 'paxosctl migrate back --help'"
+                            + "restore etcd from the file of 'paxosctl migrate back'"
                         : "etcd was not moving into the cluster at --endpoints: specify the one of the migration, "
                             + $"or add {Force.Name} if that is gone"
                 );

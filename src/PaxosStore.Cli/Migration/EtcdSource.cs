@@ -7,6 +7,7 @@ using PaxosStore.Cli.Snapshots;
 using PaxosStore.Client;
 using PaxosStore.Client.Administration;
 using PaxosStore.Client.Transport;
+using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv.Snapshot;
 
 namespace PaxosStore.Cli.Migration;
@@ -19,11 +20,8 @@ internal sealed class EtcdSource(Session session, ClusterAccess access, IReadOnl
         "Client addresses of etcd's members, separated by commas."
     );
 
-    /// <summary>
-    /// The CORRUPT alarm stops all changes to keys and leases, even expiry, and survives a restart. No member has this
-    /// ID, which tells the freeze from a real alarm.
-    /// </summary>
-    private static readonly Alarm Freeze = new(0x70_61_78_6f_73_63_74, AlarmKind.Corrupt);
+    /// <summary>The CORRUPT alarm stops all changes to keys and leases, even expiry, and survives a restart.</summary>
+    private static readonly Alarm Freeze = new(KvBackup.FreezeMemberId, AlarmKind.Corrupt);
 
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(1);
 

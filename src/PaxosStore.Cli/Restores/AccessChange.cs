@@ -1,6 +1,10 @@
 using System.CommandLine;
 using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Setup;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 using Paxosstorepb;
 
 namespace PaxosStore.Cli.Restores;
@@ -30,6 +34,35 @@ internal static class AccessChange
                 + "'paxosctl auth enable --api consul', or add"
             : "the source has authentication off, so every client would get full access. To accept that, add";
         return settings ?? throw new CtlException($"no changes were made: {reason} {Allow.Name}");
+    }
+
+    /// <summary>
+    /// A new directory does not know what the lost cluster had closed, so each open API counts as opened, unless
+    /// neither the backup nor the member's configuration uses it.
+    /// </summary>
+    /// <exception cref="CtlException">An API is open, and the operator has not allowed that.</exception>
+    internal static void RequireClosed(Session session, KvView backup, ConfigFile? config)
+    {
+        var consulKeys = new RangeOp(KeyRange.Prefix(backup.Auth.Apis.UnderRoot([]))) { CountOnly = true };
+        var usesConsul = Serves("consul") || backup.CountKeys(KeySpace.Catalog) + backup.Range(consulKeys).Count > 0;
+        var usesZooKeeper = Serves("zookeeper") || backup.CountKeys(KeySpace.Znodes) > 0;
+        var open = Enum.GetValues<ClientApi>()
+            .Where(api => backup.Auth.IsOpen(api))
+            .Where(api => (api != ClientApi.Consul || usesConsul) && (api != ClientApi.ZooKeeper || usesZooKeeper))
+            .Select(api => api == ClientApi.Etcd ? "etcd" : api.ToString())
+            .ToList();
+        if (open.Count > 0 && !session.Get(Allow))
+        {
+            throw new CtlException(
+                "no changes were made: the backup leaves these APIs open to callers without credentials: "
+                    + $"{string.Join(", ", open)}. To accept that, add {Allow.Name}; 'paxosctl auth enable' closes "
+                    + "them afterwards"
+            );
+        }
+
+        bool Serves(string api) =>
+            config?.Get(api) is "true" or "on" or "yes"
+            || (config?.Get($"{api}-listen-urls") ?? config?.Get($"{api}-config")) is not null;
     }
 
     /// <summary>Describes whether an API serves callers without credentials.</summary>

@@ -22,13 +22,17 @@ internal static class OnlineRestoreCommand
         "New file for a backup of the present data (default before-restore-TIME.snapshot)."
     );
     private static readonly Option<bool> NoSave = Symbols.Switch("--no-save", "Take no backup of the present data.");
+    private static readonly Option<bool> IgnoreReplicas = Symbols.Switch(
+        "--ignore-replicas",
+        "Restore while Patroni runs on replicas, which may then become a second primary."
+    );
 
     internal static CtlCommand Create() =>
         CtlCommand.Online(
             "restore",
             "Replace the data of the running cluster with a backup.",
             RunAsync,
-            [Backup, SaveTo, NoSave, AccessChange.Allow, Confirmation.DryRun, Confirmation.Yes],
+            [Backup, SaveTo, NoSave, AccessChange.Allow, IgnoreReplicas, Confirmation.DryRun, Confirmation.Yes],
             "The members stay, and serve the present data until the backup has reached them and passed its checks. "
                 + "Then they replace the data of all APIs, and the users, in one step. Leases, sessions and sign-ins "
                 + "end, and all connections close, as in a restart. A closed API stays closed. An interruption changes "
@@ -59,6 +63,15 @@ internal static class OnlineRestoreCommand
         );
         RestoreCalls.RequireRoom(image, present);
         WarnOfLocks(session, present);
+        if (present.PatroniReplicas.Count > 0 && !session.Get(IgnoreReplicas))
+        {
+            throw new CtlException(
+                $"no changes were made: Patroni runs on replicas ({Format.Escape(string.Join(", ", present.PatroniReplicas))}), "
+                    + "and one could become a second primary when the restore ends the leader's lock and any pause. "
+                    + $"Stop Patroni there, or add {IgnoreReplicas.Name}"
+            );
+        }
+
         var result = new JsonObject
         {
             ["backup_revision"] = revision,

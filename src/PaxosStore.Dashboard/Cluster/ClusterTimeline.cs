@@ -67,6 +67,7 @@ internal sealed class ClusterTimeline
         var (style, text) = happened.Kind switch
         {
             ClusterEventKind.MemberJoined => (Good, $"{happened.Subject} joined"),
+            ClusterEventKind.MemberPromoted => (Good, $"{happened.Subject} got its vote"),
             ClusterEventKind.MemberRemoved => (Notable, $"{happened.Subject} was removed"),
             ClusterEventKind.AlarmRaised => (Bad, $"The alarm {happened.Subject} was raised"),
             ClusterEventKind.AlarmEnded => (Good, $"The alarm {happened.Subject} ended"),

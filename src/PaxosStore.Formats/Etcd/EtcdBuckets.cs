@@ -27,6 +27,7 @@ internal static class EtcdBuckets
     public const string Auth = "auth";
     public const string Users = "authUsers";
     public const string Roles = "authRoles";
+    public const string Alarms = "alarm";
 
     /// <summary>The meta keys for the last applied log index (64 bits) and the term.</summary>
     public const string LogIndex = "consistent_index";
@@ -55,9 +56,9 @@ internal static class EtcdBuckets
     public const string Members = "members";
 
     /// <summary>
-    /// Gets the buckets that a backup leaves empty: a restored cluster has its own members, alarms and version.
+    /// Gets the buckets that a backup leaves empty: a restored cluster has its own members and version.
     /// </summary>
-    public static IReadOnlyList<string> Empty { get; } = [Members, "alarm", "members_removed", "cluster"];
+    public static IReadOnlyList<string> Empty { get; } = [Members, "members_removed", "cluster"];
 
     public static byte[] Revision(long revision, long subRevision, bool isTombstone = false)
     {

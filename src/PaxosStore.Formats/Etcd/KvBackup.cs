@@ -16,6 +16,11 @@ namespace PaxosStore.Formats.Etcd;
 /// </summary>
 public sealed class KvBackup : IStoreBackup
 {
+    /// <summary>
+    /// The member ID of the CORRUPT alarm that freezes etcd. No member has it, which tells it from a real alarm.
+    /// </summary>
+    public const ulong FreezeMemberId = 0x70_61_78_6f_73_63_74;
+
     // Extension fields, which etcd ignores.
 
     /// <summary>The field number of a lease's <see cref="LeaseEnding"/>.</summary>
@@ -32,6 +37,7 @@ public sealed class KvBackup : IStoreBackup
 
     // The memory of a backup is its buffers, a reference to each version, and a copy of leases, users and roles.
     private const long BufferBytes = 2 << 20;
+    private const int CorruptAlarm = 2;
 
     private readonly KvPin _pin;
     private readonly BoltImage _image;
@@ -66,6 +72,7 @@ public sealed class KvBackup : IStoreBackup
             Small(EtcdBuckets.Auth, Auth(view.Auth, view.Cluster.LastIncarnation)),
             Small(EtcdBuckets.Users, view.Auth.Users.Values.Select(Entry)),
             Small(EtcdBuckets.Roles, view.Auth.Roles.Values.Select(Entry)),
+            Small(EtcdBuckets.Alarms, Alarms(view)),
             .. EtcdBuckets.Empty.Select(name => Small(name, [])),
         ]);
     }
@@ -167,6 +174,23 @@ public sealed class KvBackup : IStoreBackup
             EtcdBuckets.Revision(view.CompactRevision, 0)
         );
         yield return new BoltEntry(Name(EtcdBuckets.FinishedCompaction), EtcdBuckets.Revision(view.CompactRevision, 0));
+    }
+
+    /// <summary>
+    /// While the store serves in etcd's place, an etcd that starts from its backup is frozen. Otherwise both would take
+    /// writes, each on the hosts where it got the port first.
+    /// </summary>
+    private static IEnumerable<BoltEntry> Alarms(KvView view)
+    {
+        if (view.Cluster.Move == MovePhase.Switched)
+        {
+            var freeze = Message(writer =>
+            {
+                Protobuf.WriteVarintField(writer, 1, (long)FreezeMemberId);
+                Protobuf.WriteVarintField(writer, 2, CorruptAlarm);
+            });
+            yield return new BoltEntry(freeze, ReadOnlyMemory<byte>.Empty);
+        }
     }
 
     private static IEnumerable<BoltEntry> Auth(AuthState auth, ulong incarnation)

@@ -14,16 +14,15 @@ public static class Inventory
     /// <summary>
     /// Enumerates the names of the keys and znodes that end with a lease or a session, such as locks.
     /// </summary>
-    public static IEnumerable<string> ListLeased(KvView view)
-    {
-        ArgumentNullException.ThrowIfNull(view);
-        return from lease in view.Leases.Values
-            from key in lease.Keys
-            where key[0] != (byte)KeySpace.Catalog
-            let name = EntryNames.Of(view.Find(key)!)
-            where name is not null
-            select Show(name.Value.Span);
-    }
+    public static IEnumerable<string> ListLeased(KvView view) => ListLeased(view, _ => true);
+
+    /// <summary>Enumerates the entries with which Patroni announces a running replica, on any API.</summary>
+    public static IEnumerable<string> ListPatroniReplicas(KvView view) =>
+        ListLeased(view, entry =>
+            entry.Name.Span.IndexOf("members"u8) >= 0
+            && entry.Value.Span.IndexOf("\"role\":\"replica\""u8) >= 0
+            && entry.Value.Span.IndexOf("\"state\":\"running\""u8) >= 0
+        );
 
     /// <summary>Returns the parts of the live data that take the most space, largest first. Reads all keys.</summary>
     public static (string Name, long Bytes)[] FindLargest(KvView view, int count)
@@ -41,6 +40,19 @@ public static class Inventory
             ("ZooKeeper's znodes", view.Under([(byte)KeySpace.Znodes]).Sum(record => record.LiveBytes)),
         ];
         return [.. parts.Where(part => part.Bytes > 0).OrderByDescending(part => part.Bytes).Take(count)];
+    }
+
+    private static IEnumerable<string> ListLeased(KvView view, Func<KeyVersion, bool> isWanted)
+    {
+        ArgumentNullException.ThrowIfNull(view);
+        return from lease in view.Leases.Values
+            from key in lease.Keys
+            where key[0] != (byte)KeySpace.Catalog
+            let entry = view.Find(key)!
+            where isWanted(entry)
+            let name = EntryNames.Of(entry)
+            where name is not null
+            select Show(name.Value.Span);
     }
 
     private static string Show(ReadOnlySpan<byte> name) =>

@@ -45,6 +45,33 @@ public sealed record ConfigureCommand(ImmutableArray<ulong> Members) : KvCommand
     }
 }
 
+/// <summary>Adds a member's promotion to the timeline, because only the consensus layer knows the votes.</summary>
+public sealed record RecordPromotionCommand(ulong MemberId) : KvCommand
+{
+    internal const byte Tag = 53;
+
+    internal override bool RunsWhenCorrupt => true;
+
+    internal static RecordPromotionCommand Read(ref ByteReader reader) => new(reader.Fixed64());
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Fixed64(MemberId);
+
+    internal override KvResult Apply(KvState state)
+    {
+        // A member repeats the command after an unknown outcome.
+        if (
+            state.Members.GetValueOrDefault(MemberId)?.Name is { } name
+            && state.Cluster.Timeline.LastOrDefault(last => last.Subject == name)?.Kind
+                != ClusterEventKind.MemberPromoted
+        )
+        {
+            new TimelineRecorder(state).Add(ClusterEventKind.MemberPromoted, name, author: null);
+        }
+
+        return new DoneResult();
+    }
+}
+
 /// <summary>Deletes the name, URLs and settings of a member that was removed from the cluster.</summary>
 public sealed record ForgetMemberCommand(ulong MemberId) : KvCommand
 {

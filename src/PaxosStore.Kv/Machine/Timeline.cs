@@ -26,6 +26,9 @@ public enum ClusterEventKind : byte
 
     /// <summary>The store was retired.</summary>
     Retired = 6,
+
+    /// <summary>A member that had served without a vote got one.</summary>
+    MemberPromoted = 7,
 }
 
 /// <summary>An entry of the cluster's timeline. It informs people; no result depends on it.</summary>
@@ -112,7 +115,7 @@ internal readonly struct TimelineRecorder(KvState state)
         }
     }
 
-    private void Add(ClusterEventKind kind, string subject, Author? author)
+    public void Add(ClusterEventKind kind, string subject, Author? author)
     {
         var timeline = state.Cluster.Timeline;
         if (timeline.Count(other => other.Kind == kind) >= MaxEventsPerKind)

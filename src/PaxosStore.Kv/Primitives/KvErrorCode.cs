@@ -61,6 +61,9 @@ public enum KvErrorCode
     /// <summary>The member is a read replica, which cannot be promoted.</summary>
     MemberIsReplica = 92,
 
+    /// <summary>The member that got the request waits for its promotion, and does not serve it.</summary>
+    AwaitsPromotion = 93,
+
     /// <summary>The non-voting member has not caught up with the leader's log.</summary>
     NonVotingNotReady = 34,
 

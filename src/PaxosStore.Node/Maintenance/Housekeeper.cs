@@ -32,6 +32,7 @@ internal sealed partial class Housekeeper(
     private readonly CompactionSchedule _compaction = new();
     private long _quotaBytes = FitQuota(node.Settings, store.Memory, log);
     private bool _hasSeenData;
+    private bool _wasNonVoting;
     private ClusterSettings _loggedSettings;
     private bool _hasLoggedFull;
     private long _loggedEarlyCompaction;
@@ -49,6 +50,7 @@ internal sealed partial class Housekeeper(
         {
             var view = await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
             CoverStoredData(view);
+            _wasNonVoting |= store.Status.AwaitsPromotion;
             directory.RequireFeatureLevel(GetOwnSettings(view).StoredLevel);
             if (GetNextCommand(view) is not { } command)
             {
@@ -74,6 +76,7 @@ internal sealed partial class Housekeeper(
                     await SynchronizeAsync(stopping);
                 }
 
+                await RecordPromotionAsync(stopping);
                 await CompactAsync(view, stopping);
             }
             catch (KvException e)
@@ -176,6 +179,18 @@ internal sealed partial class Housekeeper(
         }
 
         return null;
+    }
+
+    private async Task RecordPromotionAsync(CancellationToken cancellation)
+    {
+        if (_wasNonVoting && store.Status.Members.Any(member => member.Id == node.Self.Value && !member.IsNonVoting))
+        {
+            await store.ExecuteAsync(
+                new RecordPromotionCommand(node.Self.Value) { Caller = Caller.Node },
+                cancellation
+            );
+            _wasNonVoting = false;
+        }
     }
 
     private async Task CompactAsync(KvView view, CancellationToken cancellation)

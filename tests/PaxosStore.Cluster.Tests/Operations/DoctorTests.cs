@@ -100,85 +100,6 @@ public sealed class DoctorTests : IDisposable
         });
     }
 
-    [SkippableFact]
-    public async Task Doctor_names_the_member_that_is_not_ready()
-    {
-        Skip.If(Target.UnderTest.IsEtcd, "etcd has no health report");
-        using var network = new PeerNetwork(new FaultCounts());
-        await using var cluster = TestCluster.Prepare(new ClusterPlan("doctor-faults", 3) { Ports = network.NewPorts });
-        network.Serve(() => cluster.Nodes);
-        await cluster.RunAsync(async () =>
-        {
-            await cluster.StartAllAsync();
-            var leader = await cluster.LeaderAsync(Timeout);
-            var victim = cluster.Nodes[(leader + 1) % 3];
-            _environment["PAXOSCTL_ENDPOINTS"] = cluster.Nodes[leader].ClientUrl;
-
-            victim.Pause();
-            await ExpectFaultAsync();
-            victim.Resume();
-            await ExpectHealthAsync();
-
-            // A partition, and each half of it.
-            foreach (var (outgoing, incoming) in ((bool, bool)[])[(true, true), (true, false), (false, true)])
-            {
-                var stall = new LinkRule { Stalled = true };
-                using (network.Impose(stall, node => outgoing && node == victim, node => node != victim))
-                using (network.Impose(stall, node => node != victim, node => incoming && node == victim))
-                {
-                    await ExpectFaultAsync();
-                }
-
-                await ExpectHealthAsync();
-            }
-
-            async Task ExpectFaultAsync()
-            {
-                await ExpectAmongAsync(
-                    new Problem("quorum", $"member {victim.Name} ", ""),
-                    new Problem("quorum", "the cluster tolerates no further failure", "")
-                );
-                await Poll.UntilAsync("the member is not ready", async () => !await cluster.IsReadyAsync(victim));
-            }
-
-            async Task ExpectHealthAsync()
-            {
-                await WaitForReportAsync([], allowsOthers: false, ["--skip", "flush", "access", "backup"]);
-                await Poll.UntilAsync("the member is ready", () => cluster.IsReadyAsync(victim));
-            }
-        });
-    }
-
-    [SkippableFact]
-    public async Task Doctor_finds_a_slow_disk()
-    {
-        Skip.If(Target.UnderTest.IsEtcd, "etcd lacks the metrics");
-        Programs.Require("strace");
-        await using var cluster = await TestCluster.StartAsync("doctor-disk", size: 1);
-        await cluster.RunAsync(async () =>
-        {
-            var node = cluster.Nodes[0];
-            _environment["PAXOSCTL_ENDPOINTS"] = node.ClientUrl;
-
-            // Doctor reports the share of slow flushes, so further writes outweigh a stall of this machine.
-            await Poll.UntilAsync("the flush check passes", async () =>
-            {
-                await CtlAsync("put", "key", "value");
-                var run = await RunAsync(["doctor", "-w", "json"]);
-                return ReadFindings(run).Any(finding => finding is { Check: "flush", Status: "ok" });
-            });
-
-            using var strace = Strace.Inject(node, $"{Strace.Flushes}:delay_enter=600000", At("strace"));
-            for (var i = 0; i < 4; i++)
-            {
-                await CtlAsync("put", "key", "value");
-            }
-
-            await ExpectAmongAsync(new Problem("flush", "flushes on n1 since its start took more than 500 ms", "SSD"));
-            await strace.StopAsync();
-        });
-    }
-
     private async Task<TestCluster> PrepareSecureClusterAsync(PeerNetwork network)
     {
         await CtlAsync("init", "n1=127.0.0.1", "n2=127.0.0.2", "n3=127.0.0.3", "--dir", _folder);
@@ -244,7 +165,7 @@ public sealed class DoctorTests : IDisposable
 
     /// <summary>
     /// Waits until doctor reports these problems and no others. The flush check measures this machine's disk, so
-    /// <see cref="Doctor_finds_a_slow_disk"/> covers it.
+    /// <see cref="FaultDiagnosisTests"/> covers it.
     /// </summary>
     private Task ExpectAsync(params Problem[] expected) =>
         WaitForReportAsync(expected, allowsOthers: false, ["--skip=flush"]);

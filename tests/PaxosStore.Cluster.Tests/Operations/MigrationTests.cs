@@ -151,6 +151,7 @@ public sealed class MigrationTests
                     [
                         "offline",
                         "restore",
+                        "--allow-open-access",
                         node.DataDirectory,
                         "--data-dir",
                         Path.Combine(etcd.Directory, directory),

@@ -24,6 +24,7 @@ public partial class OperationsDocumentTests
         await runner.ShellAsync($"{Etcdctl} --endpoints https://{N2}:2379 put moved 1; paxosctl get moved");
         await patroni.AssertFailsOverAsync();
 
+        await SkipMigrateBackAsync(runner);
         await runner.FollowAsync("migrate-back");
         await Task.WhenAll(Hosts.Select(host => runner.FollowAsync("start-etcd", host)));
         await WaitForEtcdAsync(runner);
@@ -96,6 +97,27 @@ public partial class OperationsDocumentTests
         );
         await runner.ShellAsync($"source=/root/n2/tls/etcd-server; {Serve}", N2);
         await runner.ShellAsync($"until paxosctl migrate etcd {N1}:2379 --dry-run; do :; done");
+    }
+
+    /// <summary>An etcd from an ordinary backup takes no write, and doctor notices that it holds the port.</summary>
+    private static async Task SkipMigrateBackAsync(DocumentRunner runner)
+    {
+        await runner.ShellAsync($"paxosctl snapshot save early.db; scp early.db root@{N2}:");
+        await runner.ShellAsync(
+            $"""
+            systemctl stop paxosstore
+            etcdutl snapshot restore early.db --data-dir /root/early
+            (set -a; . <(grep -E 'CLIENT|FILE' /etc/default/etcd); setsid -f etcd --data-dir /root/early &>early.log)
+            """,
+            N2
+        );
+        await runner.ShellAsync(
+            $"until ({Etcdctl} --endpoints https://{N2}:2379 put moved 2 2>&1 || true) | grep 'corrupt cluster'; do :; done"
+        );
+        await runner.ShellAsync("systemctl start paxosstore", N2);
+        await runner.ShellAsync("until (paxosctl doctor || true) | grep \"n2 can't listen on\"; do :; done");
+        await AssertFailsAsync(runner, $"paxosctl migrate thaw {N2}:2379", "etcd stays frozen");
+        await runner.ShellAsync("kill -KILL $(pgrep -x etcd)", N2);
     }
 
     /// <summary>

@@ -150,7 +150,7 @@ public partial class OperationsDocumentTests
 
         // The operator has not stopped the replica.
         var (primary, replica) = (patroni.Primary, patroni.Replica);
-        await AssertFailsAsync(runner, "paxosctl restore today.snapshot", $"/service/demo/members/host-{replica}");
+        await AssertFailsAsync(runner, runner.TextOf("restore"), $"on replicas (/service/demo/members/host-{replica})");
 
         await runner.FollowAsync("stop-replicas", replica);
         await runner.FollowAsync("restore");

@@ -26,7 +26,14 @@ public sealed class GeneratedIdTests
                 Directory.Delete(node.Process.DataDirectory, recursive: true);
                 if (restores)
                 {
-                    await PaxosctlAsync("offline", "restore", backup, "--data-dir", node.Process.DataDirectory);
+                    await PaxosctlAsync(
+                        "offline",
+                        "restore",
+                        "--allow-open-access",
+                        backup,
+                        "--data-dir",
+                        node.Process.DataDirectory
+                    );
                 }
 
                 await node.Cluster.StartAllAsync();

@@ -50,7 +50,14 @@ public sealed class LargeValueTests
 
             var backup = Path.Combine(cluster.Directory, "backup.db");
             await PaxosctlAsync("--endpoints", cluster.Nodes[0].ClientUrl, "snapshot", "save", backup);
-            await PaxosctlAsync("offline", "restore", backup, "--data-dir", Path.Combine(cluster.Directory, "copy"));
+            await PaxosctlAsync(
+                "offline",
+                "restore",
+                "--allow-open-access",
+                backup,
+                "--data-dir",
+                Path.Combine(cluster.Directory, "copy")
+            );
         });
     }
 

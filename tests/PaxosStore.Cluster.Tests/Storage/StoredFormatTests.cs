@@ -38,7 +38,14 @@ public sealed class StoredFormatTests
 
                 Wipe(node);
                 var backup = Path.Combine(fixture, "backup.snapshot");
-                await PaxosctlAsync("offline", "restore", backup, "--data-dir", node.Process.DataDirectory);
+                await PaxosctlAsync(
+                    "offline",
+                    "restore",
+                    "--allow-open-access",
+                    backup,
+                    "--data-dir",
+                    node.Process.DataDirectory
+                );
                 await AssertDataAsync(node, hasLeases: false);
             });
         }
@@ -60,7 +67,14 @@ public sealed class StoredFormatTests
             Wipe(node);
 
             var newest = backups.GetFiles("*.snapshot").Max(file => file.FullName)!;
-            await PaxosctlAsync("offline", "restore", newest, "--data-dir", node.Process.DataDirectory);
+            await PaxosctlAsync(
+                "offline",
+                "restore",
+                "--allow-open-access",
+                newest,
+                "--data-dir",
+                node.Process.DataDirectory
+            );
             await AssertDataAsync(node, hasLeases: false);
 
             // The restored member rotates its own backups, and leaves those of its predecessor.

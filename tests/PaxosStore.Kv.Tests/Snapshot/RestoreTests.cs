@@ -257,6 +257,8 @@ public class RestoreTests
     {
         var author = new Author(ChangeSource.Etcd, "ann", "10.0.0.9");
         Accept(new PublishMemberCommand(3, "n3", ["url"]));
+        Accept(new RecordPromotionCommand(3));
+        Accept(new RecordPromotionCommand(3));
         Accept(new ForgetMemberCommand(3));
         Upload(ImageOf(_source));
         Accept(new RestoreCommitCommand(Id) { Origin = author });
@@ -270,14 +272,15 @@ public class RestoreTests
         Assert.Equal(
             [
                 (ClusterEventKind.MemberJoined, "n3", null),
+                (ClusterEventKind.MemberPromoted, "n3", null),
                 (ClusterEventKind.MemberRemoved, "n3", null),
                 (ClusterEventKind.Restored, "", author),
                 (ClusterEventKind.AlarmRaised, "NOSPACE", null),
                 (ClusterEventKind.AlarmEnded, "NOSPACE", null),
             ],
-            timeline.Take(5).Select(happened => (happened.Kind, happened.Subject, happened.Author))
+            timeline.Take(6).Select(happened => (happened.Kind, happened.Subject, happened.Author))
         );
-        Assert.Equal(3 + (2 * TimelineRecorder.MaxEventsPerKind), timeline.Length);
+        Assert.Equal(4 + (2 * TimelineRecorder.MaxEventsPerKind), timeline.Length);
     }
 
     [Fact]

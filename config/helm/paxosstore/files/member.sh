@@ -196,7 +196,8 @@ restore() {
   rm -rf $volume/restore.part $volume/restore.request
   trap 'rm -f $volume/restore.input' EXIT
   cat >$volume/restore.input
-  paxosctl offline restore $volume/restore.input --data-dir $volume/restore.part >/dev/null
+  [ -n "${PAXOSCTL_PASSWORD:-}" ] || set -- --allow-open-access
+  paxosctl offline restore $volume/restore.input --data-dir $volume/restore.part "$@" >/dev/null
   mv $volume/restore.part $volume/restore.request
   say "$pod founds a cluster from the backup at its next start. To cancel, delete $volume/restore.request"
 }
@@ -204,5 +205,5 @@ restore() {
 case ${1:-} in
   start | stop | verify | recover | restore) "$@" ;;
   reset-password) reset_password ;;
-  *) fail "usage: /chart/member recover | reset-password | restore <BACKUP" ;;
+  *) fail "usage: /chart/member recover | reset-password | restore [--allow-open-access] <BACKUP" ;;
 esac

@@ -35,15 +35,22 @@ internal sealed class SelfObserver : IDisposable
 
     private readonly CommonOptions _options;
     private readonly CallerCertificates _callers;
+    private readonly BlockedPorts _blocked;
     private readonly MeterListener _listener = new();
     private readonly ConcurrentDictionary<string, double> _values = new();
     private readonly Lock _gate = new();
     private (long Count, long Slow, double Seconds, double RecentShare) _flushes;
 
-    public SelfObserver(IOptions<CommonOptions> options, CallerCertificates callers, IMeterFactory meters)
+    public SelfObserver(
+        IOptions<CommonOptions> options,
+        CallerCertificates callers,
+        BlockedPorts blocked,
+        IMeterFactory meters
+    )
     {
         _options = options.Value;
         _callers = callers;
+        _blocked = blocked;
         _listener.InstrumentPublished = (instrument, listener) =>
         {
             var name = instrument.Name;
@@ -102,6 +109,7 @@ internal sealed class SelfObserver : IDisposable
             },
             ServedApis = { _options.ServedApis.Select(api => (ApiName)api) },
             TakeOverUrls = { _options.TakeOverUrls.Select(url => url.OriginalString) },
+            BlockedPorts = { _blocked.All },
         };
         if (status.StuckSlot is { } slot)
         {

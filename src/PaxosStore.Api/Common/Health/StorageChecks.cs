@@ -82,6 +82,7 @@ internal static class StorageChecks
             .OfType<Finding>()
             .Select(problem => new Finding(problem) { StopsWrites = true })
             .Concat(CheckTakeover(cluster, view))
+            .Concat(CheckBlockedPorts(cluster))
             .Select(cluster.NeedsQuorum)
             .DefaultIfEmpty(Ok("no alarm is active"));
     }
@@ -177,6 +178,16 @@ internal static class StorageChecks
         select Problem(
             $"member {member.Name} does not listen on {member.Self.TakeOverUrls[0]}, where etcd's clients connect",
             "If this cluster has replaced etcd, run 'paxosctl migrate switch' with etcd's addresses.",
+            member
+        );
+
+    private static IEnumerable<Finding> CheckBlockedPorts(Diagnosis cluster) =>
+        from member in cluster.Reporting
+        from port in member.Self.BlockedPorts
+        select Problem(
+            $"member {member.Name} can't listen on {port}, where etcd's clients connect",
+            "If etcd runs there again, stop and disable it. To return to etcd instead, restore it from the file of "
+                + "'paxosctl migrate back'.",
             member
         );
 

@@ -24,6 +24,7 @@ public static class SharedPort
         // The web server adds its socket transport only when none is registered.
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IConnectionListenerFactory, SocketTransportFactory>());
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IConnectionListenerFactory, SharedPortTransport>());
+        services.TryAddSingleton<BlockedPorts>();
     }
 
     /// <summary>Serves both protocols on a port.</summary>
@@ -86,7 +87,8 @@ internal sealed class SharedPortTransport(
         {
             // The store must not be created while the web server is configured.
             var store = services.GetRequiredService<IKvStore>();
-            return new TakeoverListener(takeover, this, store, time, loggers.CreateLogger<TakeoverListener>());
+            var blocked = services.GetRequiredService<BlockedPorts>();
+            return new TakeoverListener(takeover, this, store, blocked, time, loggers.CreateLogger<TakeoverListener>());
         }
 
         if (endpoint is not SharedEndPoint shared)

@@ -17,6 +17,16 @@ public sealed class TakeoverEndPoint(EndPoint port) : EndPoint
     public override string? ToString() => Port.ToString();
 }
 
+/// <summary>The ports of etcd that this member should serve, but can't bind.</summary>
+internal sealed class BlockedPorts
+{
+    private readonly ConcurrentDictionary<EndPoint, bool> _isBlocked = new();
+
+    public IEnumerable<string> All => _isBlocked.Where(port => port.Value).Select(port => $"{port.Key}").Order();
+
+    public void Set(EndPoint port, bool isBlocked) => _isBlocked[port] = isBlocked;
+}
+
 /// <summary>
 /// Binds a port once the store has <see cref="MovePhase.Switched"/> and the port is free. A free port alone is no
 /// reason: etcd may only be restarting, and its clients would find an empty or an outdated store. The port is
@@ -26,6 +36,7 @@ internal sealed class TakeoverListener(
     TakeoverEndPoint endpoint,
     IConnectionListenerFactory ports,
     IKvStore store,
+    BlockedPorts blocked,
     TimeProvider time,
     ILogger logger
 ) : IConnectionListener
@@ -121,6 +132,7 @@ internal sealed class TakeoverListener(
         var hasWarned = false;
         while (!_unbound.IsCancellationRequested)
         {
+            var isBlocked = false;
             try
             {
                 if (IsDue)
@@ -140,6 +152,11 @@ internal sealed class TakeoverListener(
                 }
 
                 hasWarned = true;
+                isBlocked = true;
+            }
+            finally
+            {
+                blocked.Set(EndPoint, isBlocked);
             }
 
             await Task.Delay(RetryInterval, time);

@@ -23,6 +23,7 @@ internal sealed class OperatorEndpoint(ConsulStore store, ConsulOptions options)
             new("GET", "/v1/operator/autopilot/health", GetHealthAsync),
             new("PUT", "/v1/operator/index", RaiseIndexAsync),
             new("PUT", "/v1/operator/keys", ImportKeysAsync),
+            new("PUT", "/v1/operator/check", ImportCheckAsync),
         ];
 
     /// <summary>Agents choose a server by this route, so a member that is still catching up names no leader.</summary>
@@ -107,6 +108,36 @@ internal sealed class OperatorEndpoint(ConsulStore store, ConsulOptions options)
             rest = rest[results.Length..];
         }
 
+        await call.WriteJsonAsync(true);
+    }
+
+    /// <summary>
+    /// Not one of Consul's routes: <c>paxosctl migrate</c> registers a check as the agent of <c>?node</c> would.
+    /// </summary>
+    private async Task ImportCheckAsync(ConsulCall call)
+    {
+        var state = await store.ReadAsync(call, ReadConsistency.Linearizable);
+        var (view, caller) = state;
+        GuardedStore.ThrowIfError(view.Auth.CheckAdmin(caller));
+        var node = store.OpenCatalog(state).FindAnyNode(call.Parameter("node"))?.Record
+            ?? throw ConsulException.BadRequest("Invalid value for ?node: register the node first");
+        var check = (await call.ReadJsonAsync<CheckRegistration>()).ToRecord(node.Name, "Bad check status");
+        if (check.Id.Length == 0)
+        {
+            throw ConsulException.BadRequest("Missing check name");
+        }
+
+        await store.ExecuteAsync(
+            call,
+            new CatalogRegisterCommand(
+                node,
+                KeepsNode: true,
+                Service: null,
+                [check],
+                KeepsStatus: true,
+                ReplacesChecks: false
+            )
+        );
         await call.WriteJsonAsync(true);
     }
 
