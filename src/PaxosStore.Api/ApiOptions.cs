@@ -13,7 +13,7 @@ public sealed record ApiOptions
     private const int ConsulPort = 8500;
 
     /// <summary>Reads and checks the options of the APIs.</summary>
-    /// <exception cref="NodeStartupException">An option is invalid.</exception>
+    /// <exception cref="MemberStartupException">An option is invalid.</exception>
     public ApiOptions(OptionValues values)
     {
         ConsulUrls = GetUrls(values, OptionKeys.ConsulListenUrls, values.Get<bool>("consul"), ConsulPort);

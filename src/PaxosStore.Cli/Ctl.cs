@@ -35,15 +35,15 @@ public static class Ctl
         ArgumentNullException.ThrowIfNull(environment);
         ArgumentNullException.ThrowIfNull(terminal);
         var parsed = CommandTree.Parse(arguments);
-        using var session = new Session(parsed, environment, terminal, cancellation);
+        using var context = new CommandContext(parsed, environment, terminal, cancellation);
         try
         {
-            return await RunAsync(parsed, session);
+            return await RunAsync(parsed, context);
         }
         catch (UsageException e)
         {
-            session.Output.Warn($"error: {e.Message}");
-            session.Output.Warn($"Run '{CommandTree.GetPath(parsed.CommandResult)} --help' for usage.");
+            context.Output.Warn($"error: {e.Message}");
+            context.Output.Warn($"Run '{CommandTree.GetPath(parsed.CommandResult)} --help' for usage.");
             return Usage;
         }
         catch (IOException e) when (e.HResult == BrokenPipe)
@@ -51,24 +51,24 @@ public static class Ctl
             // The reader of the output has left, as 'head' does.
             return Failure;
         }
-        catch (Exception e) when (GetReason(e, session) is { } reason)
+        catch (Exception e) when (GetReason(e, context) is { } reason)
         {
-            session.Output.Warn($"error: {reason}");
+            context.Output.Warn($"error: {reason}");
             return Failure;
         }
     }
 
-    private static async Task<int> RunAsync(ParseResult parsed, Session session)
+    private static async Task<int> RunAsync(ParseResult parsed, CommandContext context)
     {
         if (parsed.GetResult(CommandTree.Help) is { Implicit: false } || parsed.Tokens.Count == 0)
         {
-            HelpPage.Print(parsed.CommandResult, session);
+            HelpPage.Print(parsed.CommandResult, context);
             return parsed.Tokens.Count == 0 ? Usage : Success;
         }
 
         if (parsed.GetResult(CommandTree.Version) is { Implicit: false })
         {
-            session.Output.Result(
+            context.Output.Result(
                 $"paxosctl {CommandTree.ProgramVersion}",
                 new JsonObject { ["version"] = CommandTree.ProgramVersion }
             );
@@ -79,24 +79,24 @@ public static class Ctl
         var command = (CtlCommand)parsed.CommandResult.Command;
         if (command.IsOnline)
         {
-            await session.Cluster.ReadCredentialsAsync();
+            await context.Cluster.ReadCredentialsAsync();
         }
 
-        var code = await command.Run(session);
-        if (session.Cluster.IsUserIgnored && session.Get(CommonOptions.User) is not null)
+        var code = await command.Run(context);
+        if (context.Cluster.IsUserIgnored && context.Get(CommonOptions.User) is not null)
         {
-            session.Output.Warn("warning: --user has no effect while authentication is disabled");
+            context.Output.Warn("warning: --user has no effect while authentication is disabled");
         }
 
         return code;
     }
 
-    private static string? GetReason(Exception failure, Session session) =>
+    private static string? GetReason(Exception failure, CommandContext context) =>
         failure switch
         {
-            OperationCanceledException when session.Cancellation.IsCancellationRequested => "interrupted",
+            OperationCanceledException when context.Cancellation.IsCancellationRequested => "interrupted",
             CtlException or IOException or UnauthorizedAccessException => failure.Message,
-            PaxosStoreException refused => Hints.Explain(refused, session.Cluster),
+            PaxosStoreException refused => Hints.Explain(refused, context.Cluster),
             _ => null,
         };
 }

@@ -1,42 +1,42 @@
 namespace PaxosStore.Consensus;
 
-/// <summary>The permanent ID of a node. A node that loses its journal needs a new ID.</summary>
+/// <summary>The permanent ID of a member. A member that loses its journal needs a new ID.</summary>
 /// <param name="Value">An opaque positive number.</param>
-public readonly record struct NodeId(ulong Value) : IComparable<NodeId>
+public readonly record struct MemberId(ulong Value) : IComparable<MemberId>
 {
     /// <inheritdoc/>
-    public int CompareTo(NodeId other) => Value.CompareTo(other.Value);
+    public int CompareTo(MemberId other) => Value.CompareTo(other.Value);
 
     /// <summary>Compares two IDs numerically.</summary>
-    public static bool operator <(NodeId a, NodeId b) => a.Value < b.Value;
+    public static bool operator <(MemberId a, MemberId b) => a.Value < b.Value;
 
     /// <summary>Compares two IDs numerically.</summary>
-    public static bool operator >(NodeId a, NodeId b) => a.Value > b.Value;
+    public static bool operator >(MemberId a, MemberId b) => a.Value > b.Value;
 
     /// <summary>Compares two IDs numerically.</summary>
-    public static bool operator <=(NodeId a, NodeId b) => a.Value <= b.Value;
+    public static bool operator <=(MemberId a, MemberId b) => a.Value <= b.Value;
 
     /// <summary>Compares two IDs numerically.</summary>
-    public static bool operator >=(NodeId a, NodeId b) => a.Value >= b.Value;
+    public static bool operator >=(MemberId a, MemberId b) => a.Value >= b.Value;
 
     /// <inheritdoc/>
     public override string ToString() => Value.ToString("x");
 }
 
 /// <summary>
-/// Identifies one attempt by a node to become leader. Ballots are totally ordered and never reused, even across
+/// Identifies one attempt by a member to become leader. Ballots are totally ordered and never reused, even across
 /// restarts (Lamport, "Paxos Made Simple" §2.2: proposers take their proposal numbers from disjoint sets).
 /// </summary>
 /// <param name="Round">Attempt counter; compared first.</param>
-/// <param name="Node">The attempting node; makes ballots of different nodes distinct.</param>
-public readonly record struct Ballot(long Round, NodeId Node) : IComparable<Ballot>
+/// <param name="Member">The member that attempts to lead, so that no two members share a ballot.</param>
+public readonly record struct Ballot(long Round, MemberId Member) : IComparable<Ballot>
 {
-    /// <summary>A ballot lower than any that a node can use.</summary>
+    /// <summary>A ballot lower than any that a member can use.</summary>
     public static readonly Ballot None;
 
     /// <inheritdoc/>
     public int CompareTo(Ballot other) =>
-        Round != other.Round ? Round.CompareTo(other.Round) : Node.CompareTo(other.Node);
+        Round != other.Round ? Round.CompareTo(other.Round) : Member.CompareTo(other.Member);
 
     /// <summary>Returns whether the first ballot is lower than the second.</summary>
     public static bool operator <(Ballot a, Ballot b) => a.CompareTo(b) < 0;
@@ -51,7 +51,7 @@ public readonly record struct Ballot(long Round, NodeId Node) : IComparable<Ball
     public static bool operator >=(Ballot a, Ballot b) => a.CompareTo(b) >= 0;
 
     /// <inheritdoc/>
-    public override string ToString() => $"{Round}.{Node}";
+    public override string ToString() => $"{Round}.{Member}";
 }
 
 /// <summary>A position in the log.</summary>

@@ -3,10 +3,10 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>A message to send.</summary>
-/// <param name="To">Receiving node; may be the sender itself.</param>
+/// <param name="To">Receiving member; may be the sender itself.</param>
 /// <param name="Role">Receiving role.</param>
 /// <param name="Message">The message.</param>
-public readonly record struct Outgoing(NodeId To, Role Role, Message Message)
+public readonly record struct Outgoing(MemberId To, Role Role, Message Message)
 {
     /// <summary>
     /// Gets the approximate memory, in bytes, that the message uses while it waits for the disk. The values in a
@@ -35,7 +35,7 @@ public abstract record JournalRecord
     /// <summary>Approximate size in bytes of a record or message without its values.</summary>
     internal const int Overhead = 128;
 
-    /// <summary>Drops the commands of a value through a slot; see <see cref="ReplicaStart.OmittedThrough"/>.</summary>
+    /// <summary>Drops the commands of a value through a slot; see <see cref="RolesStart.OmittedThrough"/>.</summary>
     public JournalRecord OmitCommands(Slot through) =>
         this switch
         {
@@ -78,28 +78,28 @@ public sealed record ChosenRecord(Slot Chosen) : JournalRecord;
 public sealed record BaseRecord(LogBase Base, Ballot Promised, Slot Chosen) : JournalRecord;
 
 /// <summary>The highest position that a peer has reported for its journal.</summary>
-/// <param name="Node">The peer.</param>
+/// <param name="Member">The peer.</param>
 /// <param name="Run">The process of the peer that reported it.</param>
 /// <param name="Position">The number of a durable write.</param>
-public sealed record PeerPositionRecord(NodeId Node, ulong Run, long Position) : JournalRecord;
+public sealed record PeerPositionRecord(MemberId Member, ulong Run, long Position) : JournalRecord;
 
-/// <summary>The reason why a node must stop permanently.</summary>
+/// <summary>The reason why a member must stop permanently.</summary>
 public enum StopReason
 {
-    /// <summary>The node keeps running.</summary>
+    /// <summary>The member keeps running.</summary>
     None,
 
     /// <summary>
-    /// A peer remembers a later position of the journal, so the node may have lost promises and votes.
+    /// A peer remembers a later position of the journal, so the member may have lost promises and votes.
     /// </summary>
     Outdated,
 
-    /// <summary>The node was removed from the cluster.</summary>
+    /// <summary>The member was removed from the cluster.</summary>
     Removed,
 }
 
 /// <summary>
-/// The output of one step of a role. <see cref="Replica"/> decides when to perform the effects. The role reuses the
+/// The output of one step of a role. <see cref="Roles"/> decides when to perform the effects. The role reuses the
 /// instance in its next step.
 /// </summary>
 public sealed class Effects
@@ -116,11 +116,11 @@ public sealed class Effects
     /// <summary>Chosen values for the state machine, contiguous.</summary>
     public List<ChosenValue> Deliver { get; } = [];
 
-    /// <summary>Gets the reason, if any, why the node must stop and never restart with this ID.</summary>
+    /// <summary>Gets the reason, if any, why the member must stop and never restart with this ID.</summary>
     public StopReason Stop { get; internal set; }
 
     /// <summary>Gets a peer's request for values that are only in the journal, or null.</summary>
-    internal (NodeId Peer, Slot First, Slot Last)? FetchFromJournal { get; set; }
+    internal (MemberId Peer, Slot First, Slot Last)? FetchFromJournal { get; set; }
 
     /// <summary>Gets the next piece of a snapshot to store, or null.</summary>
     internal SnapshotPiece? PieceToStore { get; set; }
@@ -136,18 +136,18 @@ public sealed class Effects
         Stop = StopReason.None;
     }
 
-    internal void Send(NodeId to, Role role, Message message) => ImmediateMessages.Add(new Outgoing(to, role, message));
+    internal void Send(MemberId to, Role role, Message message) => ImmediateMessages.Add(new Outgoing(to, role, message));
 
-    internal void SendTo(ImmutableArray<NodeId> nodes, Role role, Message message)
+    internal void SendTo(ImmutableArray<MemberId> members, Role role, Message message)
     {
-        foreach (var node in nodes)
+        foreach (var member in members)
         {
-            Send(node, role, message);
+            Send(member, role, message);
         }
     }
 }
 
-/// <summary>The exception thrown when a protocol invariant is violated. The node must stop.</summary>
+/// <summary>The exception thrown when a protocol invariant is violated. The member must stop.</summary>
 public sealed class InvariantViolationException(string message) : Exception(message)
 {
     internal static void ThrowUnless(bool condition, string invariant)

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Consensus;
 
-/// <summary>The role of a node that a message is for.</summary>
+/// <summary>The role of a member that a message is for.</summary>
 public enum Role
 {
     /// <summary>The role that runs for leader and proposes values.</summary>
@@ -14,12 +14,12 @@ public enum Role
     /// <summary>The role that delivers chosen values.</summary>
     Learner,
 
-    /// <summary>The client-facing side of a node, which submits commands and requests read barriers.</summary>
+    /// <summary>The client-facing side of a member, which submits commands and requests read barriers.</summary>
     Facade,
 }
 
 /// <summary>
-/// A message between roles. Between nodes it may be lost, repeated, delayed and reordered. Within a node the host
+/// A message between roles. Between members it may be lost, repeated, delayed and reordered. Within a member the host
 /// delivers it once and in order.
 /// </summary>
 public abstract record Message;
@@ -31,19 +31,19 @@ public abstract record Message;
 public readonly record struct AcceptedEntry(Slot Slot, Ballot Ballot, Value Value);
 
 /// <summary>
-/// Phase 1a for all slots after <paramref name="Held"/>: asks the acceptor to reject ballots lower than
+/// Phase 1a for all slots after <paramref name="ChosenThrough"/>: asks the acceptor to reject ballots lower than
 /// <paramref name="Ballot"/>.
 /// </summary>
 /// <param name="Ballot">The new ballot.</param>
-/// <param name="Held">
+/// <param name="ChosenThrough">
 /// The promise omits the slots through this one: the sender's chosen watermark, or the end of the parts that it has
 /// received. <see cref="Slot.End"/> stands for the acceptor's own watermark.
 /// </param>
-public sealed record Prepare(Ballot Ballot, Slot Held) : Message;
+public sealed record Prepare(Ballot Ballot, Slot ChosenThrough) : Message;
 
 /// <summary>
 /// Phase 1b: reports the votes in a range of slots. A promise may be split into parts, and is complete when they cover
-/// all slots from <see cref="Prepare.Held"/> to <see cref="Slot.End"/>. Each part states its range, because a resent
+/// all slots from <see cref="Prepare.ChosenThrough"/> to <see cref="Slot.End"/>. Each part states its range, because a resent
 /// promise may be split differently.
 /// </summary>
 /// <param name="Ballot">The ballot promised.</param>
@@ -51,14 +51,14 @@ public sealed record Prepare(Ballot Ballot, Slot Held) : Message;
 /// <param name="First">First slot this part covers.</param>
 /// <param name="Last">Last slot this part covers; <see cref="Slot.End"/> in the final part.</param>
 /// <param name="Entries">All of the acceptor's votes in the range.</param>
-/// <param name="Governing">The known configurations that govern the slots after <paramref name="Chosen"/>.</param>
+/// <param name="ActiveConfigurations">The known configurations that govern the slots after <paramref name="Chosen"/>.</param>
 public sealed record Promise(
     Ballot Ballot,
     Slot Chosen,
     Slot First,
     Slot Last,
     ImmutableArray<AcceptedEntry> Entries,
-    ImmutableArray<EffectiveConfiguration> Governing
+    ImmutableArray<EffectiveConfiguration> ActiveConfigurations
 ) : Message;
 
 /// <summary>Rejects a phase 1 request.</summary>
@@ -124,8 +124,8 @@ public sealed record Probe(long Number) : Message;
 
 /// <summary>Answer to <see cref="Probe"/>.</summary>
 /// <param name="Number">The probe answered.</param>
-/// <param name="Granted">True when the answering node follows no live leader.</param>
-/// <param name="Round">Highest round the answering node has seen.</param>
+/// <param name="Granted">True when the answering member follows no live leader.</param>
+/// <param name="Round">Highest round the answering member has seen.</param>
 public sealed record ProbeAnswer(long Number, bool Granted, long Round) : Message;
 
 /// <summary>Requests chosen values from an acceptor for a learner that is behind.</summary>
@@ -179,10 +179,10 @@ public sealed record JournalReport(ulong Run, long Start, long Current) : Messag
 /// <param name="Member">That member. Its replacement may have the same address, and then receives the message.</param>
 /// <param name="Run">The process that reported it.</param>
 /// <param name="Position">The number of a durable write.</param>
-public sealed record JournalReceipt(NodeId Member, ulong Run, long Position) : Message;
+public sealed record JournalReceipt(MemberId Member, ulong Run, long Position) : Message;
 
 /// <summary>
-/// Reply to a <see cref="Fetch"/> from a removed node. The sender has recorded as chosen every slot that the node could
+/// Reply to a <see cref="Fetch"/> from a removed member. The sender has recorded as chosen every slot that the member could
 /// vote in, and no longer needs it.
 /// </summary>
 /// <param name="Version">Version of the newest configuration that the sender knows.</param>
@@ -203,7 +203,7 @@ public sealed record Ping(TimeSpan SentAt, Role ReplyTo, bool IsOrdered = true) 
 /// <summary>Reply to <see cref="Ping"/>, with the same fields.</summary>
 public sealed record Pong(TimeSpan SentAt, Role ReplyTo, bool IsOrdered = true) : Message;
 
-// Local messages between the roles of one node.
+// Local messages between the roles of one member.
 
 /// <summary>
 /// Host to acceptor: a local snapshot covers the log through <paramref name="Base"/>, so it may be truncated.
@@ -211,19 +211,19 @@ public sealed record Pong(TimeSpan SentAt, Role ReplyTo, bool IsOrdered = true) 
 public sealed record Truncate(LogBase Base) : Message;
 
 /// <summary>
-/// Learner to acceptor: a snapshot on this node's disk replaces the log up to <paramref name="Base"/>.
+/// Learner to acceptor: a snapshot on this member's disk replaces the log up to <paramref name="Base"/>.
 /// </summary>
 public sealed record Installed(LogBase Base) : Message;
 
 /// <summary>Acceptor to its learner: a peer has delivered all slots through <paramref name="Chosen"/>.</summary>
-public sealed record PeerAhead(NodeId Peer, Slot Chosen) : Message;
+public sealed record PeerAhead(MemberId Peer, Slot Chosen) : Message;
 
 /// <summary>Learner to proposer: the configurations that govern the slots after the delivered ones.</summary>
-public sealed record Configured(ImmutableArray<EffectiveConfiguration> Governing) : Message;
+public sealed record Configured(ImmutableArray<EffectiveConfiguration> ActiveConfigurations) : Message;
 
-/// <summary>Host to proposer: transfer leadership if this node is the leader.</summary>
+/// <summary>Host to proposer: transfer leadership if this member is the leader.</summary>
 /// <param name="To">The successor, or null for the most up-to-date voter.</param>
-public sealed record HandOver(NodeId? To) : Message;
+public sealed record HandOver(MemberId? To) : Message;
 
 /// <summary>
 /// Acceptor to its learner: votes just cast. They need not be durable locally, because only the durable votes of a
@@ -244,9 +244,9 @@ public sealed record LeaderSeen(Ballot Ballot) : Message;
 public sealed record ElectionSeen(Ballot Ballot) : Message;
 
 /// <summary>Host to proposer: the process of a peer seems to have ended. A wrong report is safe.</summary>
-public sealed record PeerDown(NodeId Peer) : Message;
+public sealed record PeerDown(MemberId Peer) : Message;
 
-// Messages between the facade of any node and the leader.
+// Messages between the facade of any member and the leader.
 
 /// <summary>
 /// Submits commands to the leader. On success there is no reply: the sender sees them in its applied log.
@@ -268,7 +268,7 @@ public sealed record ProposeStatus(long Batch, bool IsReceived) : Message;
 /// <summary>Why the leader refused a request.</summary>
 public enum Rejection
 {
-    /// <summary>This node is not the leader.</summary>
+    /// <summary>This member is not the leader.</summary>
     NotLeader,
 
     /// <summary>The queue is full, and the leader discarded the whole request.</summary>
@@ -280,7 +280,7 @@ public enum Rejection
     /// </summary>
     NotNext,
 
-    /// <summary>A node to be promoted has not caught up, or can't write.</summary>
+    /// <summary>A member to be promoted has not caught up, or can't write.</summary>
     NotCaughtUp,
 
     /// <summary>Too few voters of the new configuration are alive.</summary>

@@ -7,7 +7,7 @@ public sealed record PaxosOptions
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// Minimum time without a message from the leader before a node starts an election. The actual timeout is random,
+    /// Minimum time without a message from the leader before a member starts an election. The actual timeout is random,
     /// between one and two times this value.
     /// </summary>
     public TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromMilliseconds(600);
@@ -65,7 +65,7 @@ public sealed record PaxosOptions
     public int MessageBytes { get; init; } = 1 << 20;
 
     /// <summary>
-    /// Number of bytes waiting for the disk at which the node starts to drop messages that would add more. This limits
+    /// Number of bytes waiting for the disk at which the member starts to drop messages that would add more. This limits
     /// memory use when the disk is full or stalled.
     /// </summary>
     public int BacklogBytes { get; init; } = 64 << 20;

@@ -53,7 +53,7 @@ internal class SafetyRules
     public virtual long NextRound(long seen, long promisedAtStart) => Math.Max(seen, promisedAtStart) + 1;
 
     /// <summary>
-    /// The local journal records a ballot before peers receive it, so the node cannot reuse it after a restart.
+    /// The local journal records a ballot before peers receive it, so the member cannot reuse it after a restart.
     /// </summary>
     public virtual bool OwnPromiseFirst => true;
 
@@ -132,8 +132,8 @@ internal class SafetyRules
     public virtual bool Succeeds(long newest, long next) => next == newest + 1;
 
     /// <summary>Phase 1 needs a quorum of every configuration that governs any slot of the suffix.</summary>
-    public virtual ImmutableArray<EffectiveConfiguration> ToPrepare(ImmutableArray<EffectiveConfiguration> governing) =>
-        governing;
+    public virtual ImmutableArray<EffectiveConfiguration> ToPrepare(ImmutableArray<EffectiveConfiguration> configurations) =>
+        configurations;
 
     /// <summary>
     /// A leader must be a voter in every configuration that governs the suffix. It could otherwise be removed while it
@@ -188,7 +188,7 @@ internal class SafetyRules
     public virtual bool KnowsVoters(Slot slot, Slot chosen, int alpha) => slot - chosen <= alpha;
 
     /// <summary>
-    /// A removed node leaves only after a quorum of the remaining voters has recorded as chosen every slot that it
+    /// A removed member leaves only after a quorum of the remaining voters has recorded as chosen every slot that it
     /// could vote in.
     /// </summary>
     public virtual bool MayLeave(bool dismissedByQuorum) => dismissedByQuorum;
@@ -216,7 +216,7 @@ internal class SafetyRules
     /// <summary>The memory of the log depends on its entries, never on their slot numbers.</summary>
     public virtual SlotMap<T> CreateSlotMap<T>() => new();
 
-    /// <summary>A node has lost records if a peer remembers a later position of its journal.</summary>
+    /// <summary>A member has lost records if a peer remembers a later position of its journal.</summary>
     public virtual bool HasGoneBack(bool peerRemembersMore) => peerRemembersMore;
 
     // Journal.
@@ -242,7 +242,7 @@ internal class SafetyRules
     public virtual Slot ChosenAtStart(Slot chosen, Slot last) => chosen;
 
     /// <summary>
-    /// If the node crashed after it saved a snapshot but before the journal recorded it, the log starts after the
+    /// If the member crashed after it saved a snapshot but before the journal recorded it, the log starts after the
     /// snapshot.
     /// </summary>
     public virtual bool IsNewToJournal(Slot snapshot, Slot chosen) => snapshot > chosen;

@@ -4,7 +4,7 @@ namespace PaxosStore.Consensus;
 
 /// <summary>
 /// The content of one slot: a batch of opaque commands or a new configuration, with the timestamps of its first
-/// proposer. A leader that adopts a value in phase 1 proposes it unchanged, so all nodes see the same timestamps.
+/// proposer. A leader that adopts a value in phase 1 proposes it unchanged, so all members see the same timestamps.
 /// </summary>
 /// <param name="Ballot">
 /// The ballot in which the value was first proposed, or <see cref="Ballot.None"/> for a no-op that fills a gap.

@@ -21,18 +21,18 @@ internal sealed class ApiApplication : IAsyncDisposable
     private readonly InMemoryListener _http2;
     private readonly WebApplication _app;
 
-    internal ApiApplication(PaxosNode node, MemberSettings settings, string? user, ILoggerFactory hostLoggers)
+    internal ApiApplication(PaxosMember member, EmbeddedSettings settings, string? user, ILoggerFactory hostLoggers)
     {
         _http1 = new InMemoryListener(user);
         _http2 = new InMemoryListener(user);
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.Logging.SetMinimumLevel(LogLevel.Warning).AddProvider(new HostLoggerProvider(hostLoggers));
         builder.Services.AddSingleton<IHostLifetime>(new NoOpHostLifetime());
-        builder.Services.AddSingleton(node.Store);
-        builder.Services.AddSingleton(node.Admin);
+        builder.Services.AddSingleton(member.Store);
+        builder.Services.AddSingleton(member.Admin);
         builder.AddApis(settings.Apis);
         builder.Services.AddSingleton<IConnectionListenerFactory>(new InMemoryListener.Factory());
-        builder.WebHost.ConfigureKestrel(kestrel => Listen(kestrel, settings.Node));
+        builder.WebHost.ConfigureKestrel(kestrel => Listen(kestrel, settings.Member));
         _app = builder.Build();
 
         // The API does not wait for the host's start, because the host may load its configuration from it.
@@ -64,7 +64,7 @@ internal sealed class ApiApplication : IAsyncDisposable
         return _app.StartAsync();
     }
 
-    private void Listen(KestrelServerOptions kestrel, NodeSettings settings)
+    private void Listen(KestrelServerOptions kestrel, MemberSettings settings)
     {
         kestrel.Listen(_http1, listen => listen.Protocols = HttpProtocols.Http1);
         kestrel.Listen(_http2, listen => listen.Protocols = HttpProtocols.Http2);

@@ -9,25 +9,25 @@ namespace PaxosStore.Embedded;
 /// <summary>The member that runs in this process, in an ActorSystem of its own.</summary>
 public sealed class EmbeddedMember : IAsyncDisposable, IDisposable
 {
-    private readonly PaxosNode _node;
+    private readonly PaxosMember _member;
     private readonly ApiApplication _api;
     private readonly Lazy<Task> _stop;
 
     internal EmbeddedMember(EmbeddedOptions options, ILoggerFactory loggers, IMeterFactory? meters, JournalDatabaseFactory? databases)
     {
-        var settings = MemberSettings.From(options, databases);
-        _node = PaxosNode.Start(settings.Node, loggers.CreateLogger("PaxosStore.Node"), meters);
-        _api = new ApiApplication(_node, settings, options.User, loggers);
+        var settings = EmbeddedSettings.From(options, databases);
+        _member = PaxosMember.Start(settings.Member, loggers.CreateLogger("PaxosStore.Node"), meters);
+        _api = new ApiApplication(_member, settings, options.User, loggers);
         _stop = new Lazy<Task>(() => Task.Run(StopCoreAsync));
     }
 
     /// <summary>
     /// Completes when the member first connects to a majority of the cluster. Host startup does not wait for this task.
     /// </summary>
-    public Task Ready => _node.Ready;
+    public Task Ready => _member.Ready;
 
     /// <summary>Completes, with the reason, when the member has failed, for example on a disk error.</summary>
-    public Task<string> Failed => _node.Failed;
+    public Task<string> Failed => _member.Failed;
 
     /// <summary>Completes when the member accepts connections. Fails if its client port is taken.</summary>
     internal Task Listening => _api.Started;
@@ -71,7 +71,7 @@ public sealed class EmbeddedMember : IAsyncDisposable, IDisposable
 
     private async Task StopCoreAsync()
     {
-        await using (_node)
+        await using (_member)
         {
             await _api.DisposeAsync();
         }

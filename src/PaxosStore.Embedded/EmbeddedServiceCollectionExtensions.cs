@@ -23,7 +23,7 @@ public static class EmbeddedServiceCollectionExtensions
     {
         if (!services.Any(service => service.ServiceType == typeof(EmbeddedMember)))
         {
-            // Reject unknown keys: a misspelled "Members" would silently start a separate store on every node.
+            // Reject unknown keys: a misspelled "Members" would silently start a separate store on every member.
             services
                 .AddOptions<EmbeddedOptions>()
                 .BindConfiguration("PaxosStore", binder => binder.ErrorOnUnknownConfiguration = true);

@@ -5,7 +5,7 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// Encodes and decodes log commands and messages between nodes. Every message starts with the format version. Tags must
+/// Encodes and decodes log commands and messages between members. Every message starts with the format version. Tags must
 /// never change their meaning; golden tests enforce this. Decoding throws a <see cref="FormatException"/> for
 /// non-canonical input. Decoded byte strings are slices of the input.
 /// </summary>
@@ -59,7 +59,7 @@ public static class CommandCodec
     /// <summary>Writes the caller, then the command.</summary>
     internal static void Write(ByteWriter writer, KvCommand command)
     {
-        if (command.Caller is { IsNode: true })
+        if (command.Caller is { IsMember: true })
         {
             writer.Byte(ByNode);
         }
@@ -80,7 +80,7 @@ public static class CommandCodec
     {
         if (reader.Skip(ByNode))
         {
-            return CommandTable.ReadCommand(ref reader) with { Caller = Caller.Node };
+            return CommandTable.ReadCommand(ref reader) with { Caller = Caller.Member };
         }
 
         if (reader.Skip(ByGuest))
@@ -95,7 +95,7 @@ public static class CommandCodec
         }
 
         var caller = new Caller(reader.Text(), reader.Signed());
-        return caller.IsNode
+        return caller.IsMember
             ? throw ByteReader.Malformed("caller has no name")
             : CommandTable.ReadCommand(ref reader) with
             {

@@ -6,17 +6,17 @@ using PaxosStore.Kv.Watch;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// The interface between the APIs and a node. Any node serves any request: writes go through consensus, linearizable
+/// The interface between the APIs and a member. Any member serves any request: writes go through consensus, linearizable
 /// reads wait for a read barrier from the leader, and watchers read the event history. All methods and properties are
 /// thread-safe and non-blocking.
 /// </summary>
 public interface IKvStore
 {
-    /// <summary>Gets this node's identity and its local view of the cluster. Needs no quorum.</summary>
+    /// <summary>Gets this member's identity and its local view of the cluster. Needs no quorum.</summary>
     StoreStatus Status { get; }
 
     /// <summary>
-    /// Whether this node has caught up with its cluster since it started; it never becomes false again. Until then
+    /// Whether this member has caught up with its cluster since it started; it never becomes false again. Until then
     /// reads and writes wait, and <see cref="View"/>, <see cref="Watch"/> and backups fail with
     /// <see cref="KvErrorCode.NotReady"/>.
     /// </summary>
@@ -26,7 +26,7 @@ public interface IKvStore
     /// <exception cref="KvException"><see cref="KvErrorCode.NotReady"/>.</exception>
     KvView View { get; }
 
-    /// <summary>Gets this node's memory account, to which the APIs charge their clients.</summary>
+    /// <summary>Gets this member's memory account, to which the APIs charge their clients.</summary>
     MemoryAccount Memory { get; }
 
     /// <summary>
@@ -35,7 +35,7 @@ public interface IKvStore
     /// </summary>
     TimeSpan LogTimeEstimate => View.LogTime;
 
-    /// <summary>Replicates <paramref name="command"/>, and completes when this node has applied it.</summary>
+    /// <summary>Replicates <paramref name="command"/>, and completes when this member has applied it.</summary>
     /// <exception cref="KvException">
     /// The command was rejected or timed out. <see cref="KvException.Outcome"/> indicates whether it may have been
     /// applied.
@@ -55,11 +55,11 @@ public interface IKvStore
     ValueTask<KvView> ReadAsync(ReadConsistency consistency, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Waits until this node has applied <paramref name="revision"/>, and returns its state. This provides monotonic
-    /// reads to a client that switches nodes. Needs no quorum.
+    /// Waits until this member has applied <paramref name="revision"/>, and returns its state. This provides monotonic
+    /// reads to a client that switches members. Needs no quorum.
     /// </summary>
     /// <exception cref="KvException">
-    /// <see cref="KvErrorCode.Timeout"/>: the node did not reach the revision within the request timeout.
+    /// <see cref="KvErrorCode.Timeout"/>: the member did not reach the revision within the request timeout.
     /// </exception>
     ValueTask<KvView> ReadAsync(long revision, CancellationToken cancellationToken);
 
@@ -80,20 +80,20 @@ public enum ReadConsistency
     Serializable,
 }
 
-/// <summary>A node's view of itself and the cluster. IDs are opaque positive integers, equal on all members.</summary>
+/// <summary>A member's view of itself and the cluster. IDs are opaque positive integers, equal on all members.</summary>
 /// <param name="ClusterId">The cluster ID, which never changes.</param>
-/// <param name="MemberId">Identity of this node.</param>
+/// <param name="MemberId">Identity of this member.</param>
 /// <param name="LeaderId">The ID of the leader, or 0 if it is unknown.</param>
 /// <param name="Term">
-/// The ballot round of the applied log, reported to etcd clients as <c>raft_term</c>. It never decreases on a node.
+/// The ballot round of the applied log, reported to etcd clients as <c>raft_term</c>. It never decreases on a member.
 /// </param>
-/// <param name="ChosenSlot">The slot up to which this node knows that all slots are chosen.</param>
+/// <param name="ChosenSlot">The slot up to which this member knows that all slots are chosen.</param>
 /// <param name="AppliedSlot">Highest slot applied to the state.</param>
-/// <param name="StorageBytes">Bytes that the node's durable storage occupies.</param>
+/// <param name="StorageBytes">Bytes that the member's durable storage occupies.</param>
 /// <param name="StorageBytesInUse">See <see cref="KvView.ChargedBytes"/>.</param>
-/// <param name="IsNonVoting">Whether the node is a non-voting member.</param>
+/// <param name="IsNonVoting">Whether the member is a non-voting member.</param>
 /// <param name="LacksVote">
-/// Whether the node is meant to vote, but waits for a place in the cluster or for its promotion to be done. Stopping
+/// Whether the member is meant to vote, but waits for a place in the cluster or for its promotion to be done. Stopping
 /// another member in this state may cause a loss of quorum.
 /// </param>
 /// <param name="Members">All members in the order of the configuration.</param>
@@ -111,10 +111,10 @@ public sealed record StoreStatus(
     IReadOnlyList<MemberInfo> Members
 )
 {
-    /// <summary>Whether the node is a read replica; see <see cref="MemberInfo.IsReplica"/>.</summary>
+    /// <summary>Whether the member is a read replica; see <see cref="MemberInfo.IsReplica"/>.</summary>
     public bool IsReplica { get; init; }
 
-    /// <summary>Whether the node awaits promotion. The etcd API refuses most calls on such a member.</summary>
+    /// <summary>Whether the member awaits promotion. The etcd API refuses most calls on such a member.</summary>
     public bool AwaitsPromotion => IsNonVoting && !IsReplica;
 
     /// <summary>The slot that this member has been applying for a minute or more; null if there is none.</summary>
@@ -170,7 +170,7 @@ public sealed record MemberInfo(
     /// <summary>Whether the member is a read replica: a non-voting member that is never promoted.</summary>
     public bool IsReplica { get; init; }
 
-    /// <summary>Whether the member failed to respond to this node's last ping.</summary>
+    /// <summary>Whether the member failed to respond to this member's last ping.</summary>
     public bool IsUnreachable { get; init; }
 
     /// <summary>Whether the member reports a full disk, which prevents it from voting.</summary>

@@ -3,7 +3,7 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// Administers the cluster of an <see cref="IKvStore"/>: membership, leadership, disk space and backups. Any node
+/// Administers the cluster of an <see cref="IKvStore"/>: membership, leadership, disk space and backups. Any member
 /// accepts these requests and forwards them to the leader if necessary. All methods are thread-safe and non-blocking.
 /// </summary>
 /// <remarks>
@@ -67,16 +67,16 @@ public interface IStoreAdmin
 
     /// <summary>Transfers leadership to another voting member, and waits for the transfer to complete.</summary>
     /// <exception cref="KvException">
-    /// <see cref="KvErrorCode.NotLeader"/> when this node is not the leader, <see cref="KvErrorCode.BadLeaderTarget"/>
+    /// <see cref="KvErrorCode.NotLeader"/> when this member is not the leader, <see cref="KvErrorCode.BadLeaderTarget"/>
     /// when the target is non-voting, <see cref="KvErrorCode.Timeout"/> when the target did not take over.
     /// </exception>
     ValueTask MoveLeaderAsync(ulong target, CancellationToken cancellationToken);
 
-    /// <summary>Releases this node's unused disk space incrementally, without blocking reads or writes.</summary>
+    /// <summary>Releases this member's unused disk space incrementally, without blocking reads or writes.</summary>
     ValueTask DefragmentAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// Opens a backup of this node's current state: a database that etcd's tools and <c>paxosctl offline restore</c>
+    /// Opens a backup of this member's current state: a database that etcd's tools and <c>paxosctl offline restore</c>
     /// read.
     /// </summary>
     IStoreBackup OpenBackup();
@@ -113,7 +113,7 @@ public interface IStoreBackup : IDisposable
     /// Streams the backup in chunks. Each chunk is valid only until the enumerator advances. The last chunk is the
     /// SHA-256 of all previous chunks.
     /// </summary>
-    /// <exception cref="KvException">Thrown during enumeration if the node is stopping.</exception>
+    /// <exception cref="KvException">Thrown during enumeration if the member is stopping.</exception>
     /// <exception cref="BackupCancelledException">Thrown during enumeration after <see cref="Cancelled"/>.</exception>
     IEnumerable<ReadOnlyMemory<byte>> Chunks();
 }

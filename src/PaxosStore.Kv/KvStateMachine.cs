@@ -52,7 +52,7 @@ public sealed class KvStateMachine
     /// <summary>The number of pins that <see cref="Memory"/> has cancelled.</summary>
     public long CancelledPins => _pins.Cancellations;
 
-    /// <summary>A caller's share of a batch. The simulator lowers it on all nodes, for its small requests.</summary>
+    /// <summary>A caller's share of a batch. The simulator lowers it on all members, for its small requests.</summary>
     internal long Share { get; set; } = BatchBudget.DefaultShare;
 
     private MvccStore Store => _state.Store;
@@ -60,7 +60,7 @@ public sealed class KvStateMachine
     /// <summary>Applies the next batch of the log and returns the result of each command, in their order.</summary>
     /// <exception cref="InvalidOperationException">The batch is out of order. The state is unchanged.</exception>
     /// <exception cref="FormatException">
-    /// A command cannot be decoded. The state is unchanged. The node must stop rather than skip the command.
+    /// A command cannot be decoded. The state is unchanged. The member must stop rather than skip the command.
     /// </exception>
     public IReadOnlyList<AppliedCommand> Apply(in LogBatch batch)
     {
@@ -224,7 +224,7 @@ public sealed class KvStateMachine
     private static Author? AuthorOf(KvCommand command) =>
         command switch
         {
-            { Origin: { } origin, Caller: { IsNode: false, GuestOf: null, User: var user } } => new Author(
+            { Origin: { } origin, Caller: { IsMember: false, GuestOf: null, User: var user } } => new Author(
                 origin.Source,
                 user,
                 origin.Address
@@ -233,7 +233,7 @@ public sealed class KvStateMachine
                 IsSignedIn = user != AnonymousUser,
             },
             { Origin: { } origin } => origin,
-            { Caller.IsNode: true } => Member,
+            { Caller.IsMember: true } => Member,
             _ => null,
         };
 

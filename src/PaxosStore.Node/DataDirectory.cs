@@ -5,7 +5,7 @@ using PaxosStore.Node.Storage;
 namespace PaxosStore.Node;
 
 /// <summary>
-/// The directory that holds a node's snapshots and, with file storage, its journal. A lock file restricts it to one
+/// The directory that holds a member's snapshots and, with file storage, its journal. A lock file restricts it to one
 /// process.
 /// </summary>
 internal sealed class DataDirectory : IDisposable
@@ -62,11 +62,11 @@ internal sealed class DataDirectory : IDisposable
     /// <summary>Gets the total size of the journal and the snapshots on disk.</summary>
     public long Bytes => GetSize(GetJournalPath(Path)) + GetSize(SnapshotPath);
 
-    /// <summary>The directory of the journal's files within a node's directory.</summary>
+    /// <summary>The directory of the journal's files within a member's directory.</summary>
     public static string GetJournalPath(string path) => System.IO.Path.Combine(path, Journal);
 
-    /// <summary>Opens a directory for reading, and locks it if a node has used it. Creates nothing.</summary>
-    /// <exception cref="NodeStartupException">The directory is not writable, or another process uses it.</exception>
+    /// <summary>Opens a directory for reading, and locks it if a member has used it. Creates nothing.</summary>
+    /// <exception cref="MemberStartupException">The directory is not writable, or another process uses it.</exception>
     public static DataDirectory Open(string path)
     {
         var directory = new DataDirectory(path);
@@ -82,7 +82,7 @@ internal sealed class DataDirectory : IDisposable
     /// Creates and locks the directory for writing. Fails if another process has claimed the directory since this
     /// process opened it.
     /// </summary>
-    /// <exception cref="NodeStartupException">The directory is not writable, or another process uses it.</exception>
+    /// <exception cref="MemberStartupException">The directory is not writable, or another process uses it.</exception>
     public void Claim() => _lock ??= TakeLock(Path, FileMode.CreateNew);
 
     /// <summary>The path of an entry of the directory.</summary>
@@ -161,7 +161,7 @@ internal sealed class DataDirectory : IDisposable
         UpdateExtent(extent => extent with { LastWrite = Math.Max(extent.LastWrite, number) });
 
     /// <summary>
-    /// Moves a journal or a snapshot to a name that the node never deletes, and returns the new path.
+    /// Moves a journal or a snapshot to a name that the member never deletes, and returns the new path.
     /// </summary>
     public string SetAside(string path, bool isDamaged)
     {
@@ -172,7 +172,7 @@ internal sealed class DataDirectory : IDisposable
     }
 
     /// <summary>
-    /// Moves a former member's files into a subdirectory that the node never deletes, and returns its path. The offline
+    /// Moves a former member's files into a subdirectory that the member never deletes, and returns its path. The offline
     /// commands accept it as a data directory.
     /// </summary>
     public string SetAsideMember()
@@ -241,14 +241,14 @@ internal sealed class DataDirectory : IDisposable
         }
         catch (UnauthorizedAccessException e)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"data directory {path} is not writable ({e.Message}): make the member's user the owner of it and "
                     + "of its files"
             );
         }
         catch (IOException e)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"data directory {path} is in use by another process or can't be opened ({e.Message}): stop "
                     + "that process or choose another with --data-dir"
             );

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace PaxosStore.Node;
 
-/// <summary>The node's log messages, each with its own event id.</summary>
+/// <summary>The member's log messages, each with its own event id.</summary>
 internal static partial class Log
 {
     [LoggerMessage(1, LogLevel.Information, "member={Member} cluster={Cluster} members={Members} data={DataDirectory}")]

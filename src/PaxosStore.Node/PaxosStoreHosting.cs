@@ -6,33 +6,33 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Node;
 
-/// <summary>Registers a node in a .NET host.</summary>
+/// <summary>Registers a member in a .NET host.</summary>
 public static class PaxosStoreHosting
 {
     /// <summary>
-    /// Registers a node with its <see cref="IKvStore"/> and <see cref="IStoreAdmin"/>. It starts on first use and stops
+    /// Registers a member with its <see cref="IKvStore"/> and <see cref="IStoreAdmin"/>. It starts on first use and stops
     /// with the host.
     /// </summary>
-    public static IServiceCollection AddPaxosNode(this IServiceCollection services, NodeSettings settings)
+    public static IServiceCollection AddPaxosMember(this IServiceCollection services, MemberSettings settings)
     {
         services.AddSingleton(provider =>
-            PaxosNode.Start(
+            PaxosMember.Start(
                 settings,
                 provider.GetRequiredService<ILoggerFactory>().CreateLogger("PaxosStore.Node"),
                 provider.GetService<IMeterFactory>()
             )
         );
-        services.AddSingleton(provider => provider.GetRequiredService<PaxosNode>().Store);
-        services.AddSingleton(provider => provider.GetRequiredService<PaxosNode>().Admin);
-        services.AddHostedService<NodeService>();
+        services.AddSingleton(provider => provider.GetRequiredService<PaxosMember>().Store);
+        services.AddSingleton(provider => provider.GetRequiredService<PaxosMember>().Admin);
+        services.AddHostedService<HostedMember>();
         return services;
     }
 
-    /// <summary>Starts and stops the node with the host.</summary>
-    private sealed class NodeService(PaxosNode node) : IHostedService
+    /// <summary>Starts and stops the member with the host.</summary>
+    private sealed class HostedMember(PaxosMember member) : IHostedService
     {
         public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-        public Task StopAsync(CancellationToken cancellationToken) => node.DisposeAsync().AsTask();
+        public Task StopAsync(CancellationToken cancellationToken) => member.DisposeAsync().AsTask();
     }
 }

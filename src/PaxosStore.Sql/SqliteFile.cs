@@ -7,15 +7,15 @@ internal static class SqliteFile
 {
     private const string NoFile = "--storage-connection names no SQLite file: set it to Data Source=<file>";
 
-    /// <summary>Returns whether the node has yet to create the file.</summary>
-    /// <exception cref="NodeStartupException">The connection string names no usable file.</exception>
+    /// <summary>Returns whether the member has yet to create the file.</summary>
+    /// <exception cref="MemberStartupException">The connection string names no usable file.</exception>
     public static bool IsMissing(string connectionString, string dataDirectory)
     {
         var path = PathOf(connectionString);
         var directory = Path.GetDirectoryName(path);
         if (!Directory.Exists(directory) && directory != Path.TrimEndingDirectorySeparator(dataDirectory))
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"the directory of {path} does not exist: create it, or change --storage-connection"
             );
         }
@@ -33,11 +33,11 @@ internal static class SqliteFile
 
             // The driver resolves URIs and |DataDirectory| itself, so it would open another file than the one checked.
             var isIndirect = source.StartsWith("file:", StringComparison.OrdinalIgnoreCase) || source.StartsWith('|');
-            return isInMemory || isIndirect ? throw new NodeStartupException(NoFile) : Path.GetFullPath(source);
+            return isInMemory || isIndirect ? throw new MemberStartupException(NoFile) : Path.GetFullPath(source);
         }
         catch (Exception e) when (e is ArgumentException or FormatException)
         {
-            throw new NodeStartupException(NoFile);
+            throw new MemberStartupException(NoFile);
         }
     }
 }

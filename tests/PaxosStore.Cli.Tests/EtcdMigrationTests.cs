@@ -42,7 +42,7 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
 
         var rehearsal = (await MigrateAsync("--user=root:secret", "--dry-run")).AssertSuccess();
         Assert.Contains("2 keys from etcd", rehearsal.Error, StringComparison.Ordinal);
-        Assert.Equal(MovePhase.None, _cluster.Store.View.Cluster.Move);
+        Assert.Equal(MigrationPhase.None, _cluster.Store.View.Cluster.Move);
 
         // The failed attempt leaves etcd's users in the cluster.
         (await MigrateAsync("--source-user=root:secret", "--stop-command=exit 3")).AssertFailure(Ctl.Failure, "code 3");
@@ -102,7 +102,7 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
 
         run.AssertFailure(Ctl.Failure, $"no member that answers takes over {_etcd.Endpoint}");
         Assert.True(await TakesWritesAsync(_theirs));
-        Assert.Equal(MovePhase.None, cluster.Store.View.Cluster.Move);
+        Assert.Equal(MigrationPhase.None, cluster.Store.View.Cluster.Move);
     }
 
     [SkippableFact]
@@ -314,6 +314,6 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
         run.AssertFailure(Ctl.Failure, "etcd takes writes as before");
         Assert.True(await TakesWritesAsync(_theirs));
         Assert.False(await TakesWritesAsync(_cluster.Client));
-        Assert.Equal(MovePhase.Waiting, _cluster.Store.View.Cluster.Move);
+        Assert.Equal(MigrationPhase.Waiting, _cluster.Store.View.Cluster.Move);
     }
 }

@@ -188,7 +188,7 @@ public sealed class UserTests : IAsyncLifetime
     [Fact]
     public async Task The_user_option_gives_a_warning_when_auth_is_disabled()
     {
-        await _api.Store.ExecuteAsync(new AuthSwitchCommand(Enable: false) { Caller = Caller.Node }, default);
+        await _api.Store.ExecuteAsync(new AuthSwitchCommand(Enable: false) { Caller = Caller.Member }, default);
         Assert.Contains(
             "--user has no effect",
             (await Run.Async(_api, "member", "list", "--user", "root:p:w")).AssertSuccess().Error,

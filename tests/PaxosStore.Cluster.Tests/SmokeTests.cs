@@ -29,15 +29,15 @@ public class SmokeTests
             };
             foreach (var client in cluster.Clients)
             {
-                var reply = await client.Kv.RangeAsync(range, deadline: NodeClient.Within(Timeout));
+                var reply = await client.Kv.RangeAsync(range, deadline: MemberClient.Within(Timeout));
                 Assert.Equal(["a", "b"], reply.Kvs.Select(kv => kv.Key.ToStringUtf8()));
             }
         });
     }
 
-    private static async Task PutAsync(NodeClient client, string key) =>
+    private static async Task PutAsync(MemberClient client, string key) =>
         await client.Kv.PutAsync(
             new PutRequest { Key = ByteString.CopyFromUtf8(key) },
-            deadline: NodeClient.Within(Timeout)
+            deadline: MemberClient.Within(Timeout)
         );
 }

@@ -14,11 +14,11 @@ internal sealed partial class Script
 
     /// <summary>
     /// Requests a change of the members, in the form <c>n4:candidate</c>. It follows the newest configuration of the
-    /// asked node.
+    /// asked member.
     /// </summary>
     private void Change(Node asked, string[] members)
     {
-        var newest = asked.Replica.Learner.ActiveConfigurations[^1].Configuration;
+        var newest = asked.Roles.Learner.ActiveConfigurations[^1].Configuration;
         var next = newest.With(
             members
                 .Select(m => m.Split(':'))
@@ -28,11 +28,11 @@ internal sealed partial class Script
         Into(asked, asked.Id, Role.Proposer, new Reconfigure(_number, next));
     }
 
-    private static NodeId IdOf(string name) => new(ulong.Parse(name[1..], CultureInfo.InvariantCulture));
+    private static MemberId IdOf(string name) => new(ulong.Parse(name[1..], CultureInfo.InvariantCulture));
 
     private void Join(string name, Node sourceNode)
     {
-        var joinBase = new LogBase(Slot.Zero, default, sourceNode.Replica.Learner.ActiveConfigurations);
+        var joinBase = new LogBase(Slot.Zero, default, sourceNode.Roles.Learner.ActiveConfigurations);
         Start(
             _nodes[IdOf(name).Value] = new Node(IdOf(name), joinBase, joinBase.Configurations[^1].Configuration.Version)
         );
@@ -40,13 +40,13 @@ internal sealed partial class Script
 
     private void TakeSnapshot(Node node)
     {
-        node.Snapshot = node.Replica.Learner.Base;
+        node.Snapshot = node.Roles.Learner.Base;
         _out.AppendLine($"    n{node.Id} has a snapshot of {node.Snapshot.Through}");
         Into(node, node.Id, Role.Acceptor, new Truncate(node.Snapshot));
     }
 
-    /// <summary>Snapshots have two pieces, and nodes store them at once.</summary>
-    private void MoveSnapshots(Node node, ReplicaOutput ready)
+    /// <summary>Snapshots have two pieces, and members store them at once.</summary>
+    private void MoveSnapshots(Node node, RoleOutput ready)
     {
         if (ready.PieceToServe is var (to, request))
         {
@@ -62,7 +62,7 @@ internal sealed partial class Script
             return;
         }
 
-        Perform(node, node.Replica.OnPieceStored(_now));
+        Perform(node, node.Roles.OnPieceStored(_now));
         if (piece.Index + 1 < piece.Count)
         {
             return;
@@ -70,7 +70,7 @@ internal sealed partial class Script
 
         node.Snapshot = piece.Base;
         _out.AppendLine($"    n{node.Id} has a snapshot of {piece.Base.Through} and installs it");
-        Perform(node, node.Replica.Install(piece.Base, _now));
+        Perform(node, node.Roles.Install(piece.Base, _now));
     }
 
     private static string Text(Value value) =>
@@ -125,7 +125,7 @@ internal sealed partial class Script
             Truncate m => $"Truncate {m.Base.Through}",
             Installed m => $"Installed {m.Base.Through}",
             Configured m =>
-                $"Configured {string.Join(", ", m.Governing.Select(g => $"{g.Configuration} from {g.From}"))}",
+                $"Configured {string.Join(", ", m.ActiveConfigurations.Select(g => $"{g.Configuration} from {g.From}"))}",
             Reconfigure m => $"Reconfigure {m.Number} {m.Next}",
             ReconfigureRejected m => $"ReconfigureRejected {m.Number} {m.Reason}",
             Entries m => $"Entries {m.First} {string.Join(' ', m.Values.Select(Text))} chosen {m.Chosen}",

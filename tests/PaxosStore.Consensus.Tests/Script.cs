@@ -5,9 +5,9 @@ namespace PaxosStore.Consensus.Tests;
 
 /// <summary>
 /// Runs a small cluster from a script with one step per line, and prints the effects of each step. Messages are queued
-/// in send order until delivered or dropped. Steps: <c>nodes 3 [option value]…</c>; <c>time +ms</c>; <c>tick n1</c>;
+/// in send order until delivered or dropped. Steps: <c>members 3 [option value]…</c>; <c>time +ms</c>; <c>tick n1</c>;
 /// <c>deliver [n1&gt;n2] [Type]</c> (the first match), <c>deliver all</c> (until no match is left), <c>deliver all
-/// within</c> (within nodes only); <c>drop …</c>, <c>drop all …</c>; <c>propose n1 words…</c>; <c>read n1 from n2</c>;
+/// within</c> (within members only); <c>drop …</c>, <c>drop all …</c>; <c>propose n1 words…</c>; <c>read n1 from n2</c>;
 /// <c>crash n1</c>, <c>start n1</c>; <c>state</c>; <c>change n1
 /// n2:voter…</c> (requests this membership from n1), <c>handover n1 [n2]</c>, <c>join n4 from n1</c>; <c>snapshot
 /// n1</c> (takes a snapshot and truncates the log).
@@ -15,7 +15,7 @@ namespace PaxosStore.Consensus.Tests;
 internal sealed partial class Script
 {
     private readonly StringBuilder _out = new();
-    private readonly List<(NodeId From, Outgoing Message)> _waiting = [];
+    private readonly List<(MemberId From, Outgoing Message)> _waiting = [];
     private readonly SortedDictionary<ulong, Node> _nodes = [];
     private PaxosOptions _options = new() { AnnounceDelay = TimeSpan.Zero };
     private int _alpha = Configuration.DefaultAlpha;
@@ -121,7 +121,7 @@ internal sealed partial class Script
 
         var voters = Enumerable
             .Range(1, int.Parse(words[1], CultureInfo.InvariantCulture))
-            .Select(i => new Member(new NodeId((ulong)i), MemberKind.Voter));
+            .Select(i => new Member(new MemberId((ulong)i), MemberKind.Voter));
         var first = LogBase.Initial(new Configuration(0, _alpha, voters));
         foreach (var voter in first.Configurations[0].Configuration.Voters)
         {
@@ -132,8 +132,8 @@ internal sealed partial class Script
     private void Start(Node node)
     {
         node.Start(_options);
-        Perform(node, node.Replica.Begin());
-        foreach (var ready in node.Replica.BeginLearner(Now))
+        Perform(node, node.Roles.Begin());
+        foreach (var ready in node.Roles.BeginLearner(Now))
         {
             Perform(node, ready);
         }
@@ -143,7 +143,7 @@ internal sealed partial class Script
     {
         foreach (var role in new[] { Role.Proposer, Role.Acceptor, Role.Learner })
         {
-            Perform(node, node.Replica.Tick(role, Now));
+            Perform(node, node.Roles.Tick(role, Now));
         }
     }
 
@@ -215,19 +215,19 @@ internal sealed partial class Script
         }
     }
 
-    private void Into(Node node, NodeId from, Role role, Message message)
+    private void Into(Node node, MemberId from, Role role, Message message)
     {
         _out.AppendLine($"  n{from} > n{node.Id}.{role} {Text(message)}{(node.Up ? "" : " (down)")}");
         if (node.Up && role != Role.Facade)
         {
-            Perform(node, node.Replica.Step(role, from, message, Now));
+            Perform(node, node.Roles.Step(role, from, message, Now));
         }
     }
 
     /// <summary>
-    /// Executes a replica's effects. Writes are durable immediately; the simulator covers faulty disks.
+    /// Executes the effects of the roles. Writes are durable immediately; the simulator covers faulty disks.
     /// </summary>
-    private void Perform(Node node, ReplicaOutput ready)
+    private void Perform(Node node, RoleOutput ready)
     {
         if (!node.Up)
         {
@@ -266,19 +266,19 @@ internal sealed partial class Script
         }
 
         node.Journal.Add(new JournalWrite(++node.Written, write));
-        Perform(node, node.Replica.OnWritten());
+        Perform(node, node.Roles.OnWritten());
     }
 
     private void State()
     {
         foreach (var node in _nodes.Values)
         {
-            var proposer = node.Replica.Proposer;
-            var acceptor = node.Replica.Acceptor;
+            var proposer = node.Roles.Proposer;
+            var acceptor = node.Roles.Acceptor;
             _out.AppendLine(
                 node.Up
                     ? $"  n{node.Id} {proposer.Phase} {proposer.Ballot} promised {acceptor.Promised} chosen "
-                        + $"{acceptor.Chosen} applied {node.Replica.Learner.LastDeliveredSlot}"
+                        + $"{acceptor.Chosen} applied {node.Roles.Learner.LastDeliveredSlot}"
                     : $"  n{node.Id} down"
             );
         }
@@ -286,23 +286,23 @@ internal sealed partial class Script
         _out.AppendLine($"  {_waiting.Count} messages wait");
     }
 
-    private sealed class Node(NodeId id, LogBase first, long joinedAt)
+    private sealed class Node(MemberId id, LogBase first, long joinedAt)
     {
         private ulong _run;
 
-        public NodeId Id { get; } = id;
+        public MemberId Id { get; } = id;
         public bool Up { get; private set; }
         public List<JournalWrite> Journal { get; } =
         [new JournalWrite(1, [new BaseRecord(first, Ballot.None, Slot.Zero)])];
         public long Written { get; set; } = 1;
         public LogBase? Snapshot { get; set; }
-        public Replica Replica { get; private set; } = null!;
+        public Roles Roles { get; private set; } = null!;
 
         public void Start(PaxosOptions options)
         {
             Up = true;
-            Replica = new Replica(
-                new ReplicaStart(Id, first)
+            Roles = new Roles(
+                new RolesStart(Id, first)
                 {
                     Journal = Journal,
                     Snapshot = Snapshot,

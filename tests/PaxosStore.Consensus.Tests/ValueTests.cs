@@ -6,7 +6,7 @@ public class ValueTests
     private static readonly Configuration Changed = new(
         1,
         8,
-        [new Member(new NodeId(1), MemberKind.Voter, "abc"), new Member(new NodeId(2), MemberKind.Candidate, "de")]
+        [new Member(new MemberId(1), MemberKind.Voter, "abc"), new Member(new MemberId(2), MemberKind.Candidate, "de")]
     );
 
     private static Value Example(
@@ -66,10 +66,10 @@ public class ValueTests
     {
         var entry = new AcceptedEntry(new Slot(1), Ballot.None, Example());
         var promise = new Promise(Ballot.None, Slot.Zero, new Slot(1), Slot.End, [entry, entry], []);
-        Assert.Equal(3 * 128, new Outgoing(new NodeId(1), Role.Proposer, promise).WaitingSize);
+        Assert.Equal(3 * 128, new Outgoing(new MemberId(1), Role.Proposer, promise).WaitingSize);
         Assert.Equal(
             128,
-            new Outgoing(new NodeId(1), Role.Proposer, new Accepted(Ballot.None, new Slot(1), 1)).WaitingSize
+            new Outgoing(new MemberId(1), Role.Proposer, new Accepted(Ballot.None, new Slot(1), 1)).WaitingSize
         );
     }
 
@@ -84,12 +84,12 @@ public class ValueTests
     [Fact]
     public void Nodes_ballots_and_slots_are_ordered()
     {
-        var low = new NodeId(1);
-        var high = new NodeId(2);
+        var low = new MemberId(1);
+        var high = new MemberId(2);
         Assert.True(low < high && high > low && low <= high && high >= low);
         Assert.False(high < low || low > high || high <= low || low >= high);
-        Assert.False(low < new NodeId(1) || low > new NodeId(1));
-        Assert.True(low <= new NodeId(1) && low >= new NodeId(1));
+        Assert.False(low < new MemberId(1) || low > new MemberId(1));
+        Assert.True(low <= new MemberId(1) && low >= new MemberId(1));
 
         var older = new Ballot(1, high);
         var newer = new Ballot(2, low);
@@ -129,9 +129,9 @@ public class ValueTests
     [Fact]
     public void A_member_is_found_and_changed_by_its_id()
     {
-        Assert.Equal("de", Changed.Find(new NodeId(2))!.Address);
-        Assert.Null(Changed.Find(new NodeId(3)));
-        var promoted = Changed.With(new NodeId(2), MemberKind.NonVoting);
+        Assert.Equal("de", Changed.Find(new MemberId(2))!.Address);
+        Assert.Null(Changed.Find(new MemberId(3)));
+        var promoted = Changed.With(new MemberId(2), MemberKind.NonVoting);
         Assert.Equal(
             (2, MemberKind.Voter, MemberKind.NonVoting),
             (promoted.Version, promoted.Members[0].Kind, promoted.Members[1].Kind)
@@ -141,9 +141,9 @@ public class ValueTests
     [Fact]
     public void There_are_1_to_63_voters_and_alpha_is_at_least_1()
     {
-        Assert.Equal(63, new Configuration(Enumerable.Range(1, 63).Select(i => new NodeId((ulong)i))).Voters.Length);
+        Assert.Equal(63, new Configuration(Enumerable.Range(1, 63).Select(i => new MemberId((ulong)i))).Voters.Length);
         Assert.Throws<ArgumentException>(() =>
-            new Configuration(Enumerable.Range(1, 64).Select(i => new NodeId((ulong)i)))
+            new Configuration(Enumerable.Range(1, 64).Select(i => new MemberId((ulong)i)))
         );
         Assert.Throws<ArgumentException>(() => new Configuration(0, 0, Changed.Members));
         Assert.Equal(1, new Configuration(0, 1, Changed.Members).Alpha);
@@ -163,7 +163,7 @@ public class ValueTests
         BaseRecord Record(long through = 1, long promised = 2, long chosen = 3) =>
             new(
                 new LogBase(new Slot(through), default, [new EffectiveConfiguration(new Slot(1), Changed)]),
-                new Ballot(promised, new NodeId(1)),
+                new Ballot(promised, new MemberId(1)),
                 new Slot(chosen)
             );
 

@@ -72,7 +72,7 @@ public static class LogScript
             8 or 9 => new AlarmCommand(false, 0, (AlarmKind)(1 + random.Below(2))),
             10 => Auth(ref random) with
             {
-                Caller = random.Below(2) == 0 ? Caller.Node : new Caller("müller", random.Below(5)),
+                Caller = random.Below(2) == 0 ? Caller.Member : new Caller("müller", random.Below(5)),
             },
             _ => new WriteCommand(Op(ref random, 3)),
         };

@@ -244,7 +244,7 @@ public partial class ApplyCostTests
     private static (long Allocated, long Comparisons) Measure(string scenario, int n)
     {
         var machine = new StateMachineHarness();
-        var command = Scenarios[scenario](machine, n) with { Caller = Caller.Node };
+        var command = Scenarios[scenario](machine, n) with { Caller = Caller.Member };
         var allocated = GC.GetAllocatedBytesForCurrentThread();
         var comparisons = ByteOrder.Comparisons;
         Assert.IsNotType<RefusedResult>(machine.Run(command));
@@ -293,7 +293,7 @@ public partial class ApplyCostTests
             new AclToken($"t{i}", $"d{i}", "", ["p"], false, 0, 1_050) { Grants = [new(AclGrantKind.Role, "l")] }
         )
         {
-            Caller = Caller.Node,
+            Caller = Caller.Member,
         };
 
     private static ZnodeWriteCommand Ephemerals(StateMachineHarness machine, int n)
@@ -310,7 +310,7 @@ public partial class ApplyCostTests
         new("r", new Permission(Access.Read, KeyRange.SingleKey(Bytes.Of($"k{i}"))));
 
     private static AuthenticateCommand Login(StateMachineHarness machine, int i) =>
-        new("u", machine.View.Auth.Revision, $"t{i}", 300) { Caller = Caller.Node };
+        new("u", machine.View.Auth.Revision, $"t{i}", 300) { Caller = Caller.Member };
 
     private static void AddPermissions(StateMachineHarness machine, int n) =>
         machine.RunAll([new RoleAddCommand("r"), .. Many(n, Grant)]);

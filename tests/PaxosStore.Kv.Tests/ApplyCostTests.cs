@@ -147,7 +147,7 @@ public partial class ApplyCostTests
         AddTokens(_machine, 1);
         var catalog = KeyRange.Prefix(default) with { Space = AclRule.KeyOf(AclResource.Service, "").Space };
         _machine.Run(
-            new RoleGrantCommand("r", new Permission(Access: Access.ReadWrite, Range: catalog)) { Caller = Caller.Node }
+            new RoleGrantCommand("r", new Permission(Access: Access.ReadWrite, Range: catalog)) { Caller = Caller.Member }
         );
         var checks = Many(256, i => Check($"c{i}", $"s{i % 8}"));
         var user = new Caller(Token(0).Token.User, _machine.View.Auth.Revision);
@@ -176,7 +176,7 @@ public partial class ApplyCostTests
     {
         const long QuotaBytes = 16 << 20;
         var retention = compactsAutomatically ? Retention.Default : default;
-        _machine.Run(new PublishSettingsCommand(1, new MemberSettings(1, 1, QuotaBytes, retention)));
+        _machine.Run(new PublishSettingsCommand(1, new PublishedSettings(1, 1, QuotaBytes, retention)));
         _machine.Run(new ConfigureCommand([1]));
         var checks = Many(200, i => Check($"c{i}", "") with { Ttl = TimeSpan.FromSeconds(10) });
         _machine.Run(new CatalogRegisterCommand(Node, true, null, checks, false, false));
@@ -215,7 +215,7 @@ public partial class ApplyCostTests
         Assert.Empty(Assert.IsType<CatalogTxnResult>(_machine.Run(trees)).Entries);
 
         var permission = new Permission(Access: Access.Read, Range: KeyRange.SingleKey(Bytes.Of("k7")));
-        _machine.Run(new RoleGrantCommand("r", permission) { Caller = Caller.Node });
+        _machine.Run(new RoleGrantCommand("r", permission) { Caller = Caller.Member });
         Assert.Single(new CatalogTxnCommand([tree]).Evaluate(_machine.View, User()).Entries);
 
         Caller User() => new(Token(0).Token.User, _machine.View.Auth.Revision);
@@ -228,7 +228,7 @@ public partial class ApplyCostTests
     {
         _machine.Run(ManyChecks(2_000, "c"));
         var quotaBytes = _machine.View.UsedBytes + (1 << 20);
-        _machine.Run(new PublishSettingsCommand(1, new MemberSettings(1, 1, quotaBytes, default)));
+        _machine.Run(new PublishSettingsCommand(1, new PublishedSettings(1, 1, quotaBytes, default)));
         _machine.Run(new ConfigureCommand([1]));
         var revision = _machine.View.Revision;
         var renamed = Registration("s").Service! with { Name = new string('n', nameLength) };
@@ -256,7 +256,7 @@ public partial class ApplyCostTests
         var rule = new AclRule(AclResource.Key, new string('k', 500_000), IsPrefix: true, Access.Read);
         var command = new AclPolicyCommand(new AclPolicy("p", "p", "", "", [rule]), IsNew: true)
         {
-            Caller = Caller.Node,
+            Caller = Caller.Member,
         };
 
         Assert.Equal(KvErrorCode.TooCostly, Assert.IsType<RefusedResult>(_machine.Run(command)).Code);

@@ -107,7 +107,7 @@ public class GoldenBytesTests
         ("0A01030000000000000001", new AlarmCommand(true, 3, AlarmKind.NoSpace)),
         (
             "32030000000000000004020A0C0E00",
-            new PublishSettingsCommand(3, new MemberSettings(2, 1, 5, new Retention(new TimeSpan(6), 7)))
+            new PublishSettingsCommand(3, new PublishedSettings(2, 1, 5, new Retention(new TimeSpan(6), 7)))
         ),
         ("33010300000000000000", new ConfigureCommand([3])),
         ("340300000000000000", new ForgetMemberCommand(3)),
@@ -150,7 +150,7 @@ public class GoldenBytesTests
         ),
         (
             "FF010001750161FD3000",
-            new StandbyCommand { Caller = Caller.Node, Origin = new(ChangeSource.Consul, "u", "a") }
+            new StandbyCommand { Caller = Caller.Member, Origin = new(ChangeSource.Consul, "u", "a") }
         ),
         ("0D016E010168", new UserAddCommand("n", "h")),
         ("0D016E00", new UserAddCommand("n", null)),
@@ -237,7 +237,7 @@ public class GoldenBytesTests
         ("190A0173D804", new ZnodeConnectCommand(5, Bytes.Of("s"), 300)),
         ("1A0A0CD804", new ZnodeRenewCommand(Held, 300)),
         ("1B0A0C", new ZnodeCloseCommand(Held)),
-        ("FD040A", new LeaseRevokeCommand(5) { Caller = Caller.Node }),
+        ("FD040A", new LeaseRevokeCommand(5) { Caller = Caller.Member }),
         ("FE01040A", new LeaseRevokeCommand(5) { Caller = Caller.Guest(ClientApi.Consul) }),
         ("FC03616E6E06040A", new LeaseRevokeCommand(5) { Caller = new Caller("ann", 3) }),
     ];

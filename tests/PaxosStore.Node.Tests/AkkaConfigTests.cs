@@ -14,7 +14,7 @@ public sealed class AkkaConfigTests
     [InlineData(Role.Acceptor)]
     public void The_resource_deploys_a_role_under_its_name(Role role)
     {
-        var deployments = AkkaConfig.For(TestNode.Settings(), throttler: false).GetConfig("akka.actor.deployment");
+        var deployments = AkkaConfig.For(TestMember.Settings(), throttler: false).GetConfig("akka.actor.deployment");
 
         var path = $"/{AkkaNames.RootActor}/{Routes.GetActorName(role)}";
         Assert.Equal("akka.inline", deployments.GetString($"\"{path}\".dispatcher"));

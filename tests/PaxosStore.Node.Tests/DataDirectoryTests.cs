@@ -15,7 +15,7 @@ public sealed class DataDirectoryTests : IDisposable
         using (var first = DataDirectory.Open(_path))
         {
             first.Claim();
-            var refused = Assert.Throws<NodeStartupException>(() => DataDirectory.Open(_path));
+            var refused = Assert.Throws<MemberStartupException>(() => DataDirectory.Open(_path));
             Assert.Contains("in use by another process", refused.Message, StringComparison.Ordinal);
             Assert.Contains("--data-dir", refused.Message, StringComparison.Ordinal);
         }
@@ -32,7 +32,7 @@ public sealed class DataDirectoryTests : IDisposable
             early.Claim();
         }
 
-        Assert.Throws<NodeStartupException>(late.Claim);
+        Assert.Throws<MemberStartupException>(late.Claim);
     }
 
     [Fact]
@@ -46,8 +46,8 @@ public sealed class DataDirectoryTests : IDisposable
         content[3] = 1;
         File.WriteAllBytes(file, content);
         File.Copy(file, Path.Combine(DataDirectory.GetJournalPath(_path), "0000000000000009.log"));
-        var settings = TestNode.Settings($"data-dir = \"{_path}\"");
-        var reason = Assert.Throws<NodeStartupException>(() => PaxosNode.Start(settings, NullLogger.Instance)).Message;
+        var settings = TestMember.Settings($"data-dir = \"{_path}\"");
+        var reason = Assert.Throws<MemberStartupException>(() => PaxosMember.Start(settings, NullLogger.Instance)).Message;
         Assert.Contains("'identity' is missing", reason, StringComparison.Ordinal);
         Assert.Contains("it replaces itself", reason, StringComparison.Ordinal);
         Assert.Equal(content, File.ReadAllBytes(file));
@@ -94,7 +94,7 @@ public sealed class DataDirectoryTests : IDisposable
     {
         var file = Path.Combine(_path, "file");
         File.WriteAllText(file, "");
-        var refused = Assert.Throws<NodeStartupException>(() => DataDirectory.Open(Path.Combine(file, "data")).Claim());
+        var refused = Assert.Throws<MemberStartupException>(() => DataDirectory.Open(Path.Combine(file, "data")).Claim());
         Assert.Contains(file, refused.Message, StringComparison.Ordinal);
     }
 }

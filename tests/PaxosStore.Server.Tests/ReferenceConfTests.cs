@@ -18,11 +18,11 @@ public sealed class ReferenceConfTests
     public void The_server_and_the_embedded_member_have_the_same_defaults()
     {
         var server = TestOptions.From();
-        var embedded = Embedded.MemberSettings.From(new EmbeddedOptions(), databases: null);
+        var embedded = Embedded.EmbeddedSettings.From(new EmbeddedOptions(), databases: null);
 
         // The only intended difference: an embedded member opens no client port unless it is asked to.
-        var withoutPort = server.Node with { ListenClientUrls = [], AdvertiseClientUrls = [] };
-        Assert.Equal(Describe(withoutPort, server.Apis), Describe(embedded.Node, embedded.Apis));
+        var withoutPort = server.Member with { ListenClientUrls = [], AdvertiseClientUrls = [] };
+        Assert.Equal(Describe(withoutPort, server.Apis), Describe(embedded.Member, embedded.Apis));
     }
 
     [Fact]
@@ -64,6 +64,6 @@ public sealed class ReferenceConfTests
             AutoCompaction.Parse("periodic", OptionFile.Reference["auto-compaction-retention"].Default).Age
         );
 
-    private static string Describe(NodeSettings node, ApiOptions apis) =>
-        JsonSerializer.Serialize(new { Node = node with { AkkaOverrides = null! }, Apis = apis }, Indented);
+    private static string Describe(MemberSettings member, ApiOptions apis) =>
+        JsonSerializer.Serialize(new { Member = member with { AkkaOverrides = null! }, Apis = apis }, Indented);
 }

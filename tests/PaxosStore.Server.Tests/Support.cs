@@ -11,7 +11,7 @@ internal static class TestOptions
         ServerOptions.Load(CommandLine.Parse(arguments), environment);
 
     internal static string GetError(params string[] arguments) =>
-        Assert.Throws<NodeStartupException>(() => From(arguments)).Message;
+        Assert.Throws<MemberStartupException>(() => From(arguments)).Message;
 }
 
 /// <summary>A temporary configuration file that is deleted on disposal.</summary>

@@ -263,7 +263,7 @@ public class HistoryCheckerTests
     public void Detects_an_unauthorized_write()
     {
         var put = Forbidden();
-        var allowed = CommandCodec.Encode(7, 100, 1, put.Command! with { Caller = Caller.Node });
+        var allowed = CommandCodec.Encode(7, 100, 1, put.Command! with { Caller = Caller.Member });
 
         Fails("permission", () => _bench.Again(_bench.Encode(put.Command!, put), allowed));
     }

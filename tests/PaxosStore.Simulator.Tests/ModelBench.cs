@@ -13,7 +13,7 @@ internal sealed class ModelBench
 {
     private const ulong Client = 7;
 
-    private readonly KvStateMachine _machine = KvReplica.CreateMachine();
+    private readonly KvStateMachine _machine = KvMemberState.CreateMachine();
     private long _number;
     private TimeSpan _time;
 

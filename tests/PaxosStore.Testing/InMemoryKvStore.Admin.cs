@@ -24,9 +24,9 @@ public sealed partial class InMemoryKvStore
         get => View.Cluster.Settings.QuotaBytes;
         set
         {
-            var settings = new MemberSettings(FeatureLevel.Latest, FeatureLevel.Latest, value, default);
-            Apply(new PublishSettingsCommand(Self, settings) { Caller = Caller.Node });
-            Apply(new ConfigureCommand([Self]) { Caller = Caller.Node });
+            var settings = new PublishedSettings(FeatureLevel.Latest, FeatureLevel.Latest, value, default);
+            Apply(new PublishSettingsCommand(Self, settings) { Caller = Caller.Member });
+            Apply(new ConfigureCommand([Self]) { Caller = Caller.Member });
         }
     }
 

@@ -4,7 +4,7 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Cancels streams that require a leader when this node has had no leader for the grace period. All streams share one
+/// Cancels streams that require a leader when this member has had no leader for the grace period. All streams share one
 /// timer. Each stream uses the cancellation token that was current when it began.
 /// </summary>
 internal sealed class LeaderMonitor : IDisposable
@@ -27,7 +27,7 @@ internal sealed class LeaderMonitor : IDisposable
         _timer = _time.CreateTimer(_ => Check(), null, period, period);
     }
 
-    /// <summary>Gets a token that is cancelled when this node has had no leader for the grace period.</summary>
+    /// <summary>Gets a token that is cancelled when this member has had no leader for the grace period.</summary>
     internal CancellationToken LeaderLost
     {
         get

@@ -3,8 +3,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Caches this node's status for up to <see cref="MaxAge"/>, because it describes all members. Use it for
-/// values that rarely change, such as whether the node is a voting member or has a leader.
+/// Caches this member's status for up to <see cref="MaxAge"/>, because it describes all members. Use it for
+/// values that rarely change, such as whether the member is a voting member or has a leader.
 /// </summary>
 internal sealed class RecentStatus(IKvStore store, TimeProvider time)
 {

@@ -4,7 +4,7 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Cancels long-lived streams when the server stops, or when a stream requires a leader and this node has none.
+/// Cancels long-lived streams when the server stops, or when a stream requires a leader and this member has none.
 /// </summary>
 internal sealed class StreamCancellation(LeaderMonitor leaders, IHostApplicationLifetime? lifetime = null)
 {

@@ -9,7 +9,7 @@ internal static partial class JaasFile
     private const string UserPrefix = "user_";
 
     /// <summary>Returns the passwords in the section <c>Server</c>, by user name.</summary>
-    /// <exception cref="NodeStartupException">The file can't be read or has no usable users.</exception>
+    /// <exception cref="MemberStartupException">The file can't be read or has no usable users.</exception>
     internal static Dictionary<string, string> ReadUsers(string path)
     {
         var tokens = TokenPattern()
@@ -31,7 +31,7 @@ internal static partial class JaasFile
                 var value = tokens[i + 1];
                 if (value is ";" or "}" or "\"" or "'" || value.Contains("${", StringComparison.Ordinal))
                 {
-                    throw new NodeStartupException(
+                    throw new MemberStartupException(
                         $"{path}: {name} needs a password in quotation marks; Java properties are not substituted"
                     );
                 }
@@ -42,7 +42,7 @@ internal static partial class JaasFile
 
         if (users.Count == 0)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"{path}: the section Server has no users; add user_NAME=\"PASSWORD\". Kerberos is not supported"
             );
         }

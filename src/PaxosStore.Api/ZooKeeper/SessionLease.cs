@@ -78,5 +78,5 @@ internal sealed class SessionLease(
     /// Executes a command with the node's identity, because a session exists before its client authenticates.
     /// </summary>
     private ValueTask<KvResult> ExecuteAsync(KvCommand command) =>
-        store.ExecuteAsync(command with { Caller = Caller.Node }, cancellation.Token);
+        store.ExecuteAsync(command with { Caller = Caller.Member }, cancellation.Token);
 }

@@ -52,12 +52,12 @@ public sealed class ZooKeeperOptions(OptionValues values)
 
     internal int MaxTimeoutMs => GetTimeoutMs(MaxSessionTimeout, defaultTicks: 20);
 
-    /// <exception cref="NodeStartupException">Two options conflict.</exception>
+    /// <exception cref="MemberStartupException">Two options conflict.</exception>
     internal void Check()
     {
         if (MinTimeoutMs > MaxTimeoutMs)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"--zookeeper-min-session-timeout ({MinTimeoutMs} ms) exceeds --zookeeper-max-session-timeout "
                     + $"({MaxTimeoutMs} ms); change one of them"
             );
@@ -65,7 +65,7 @@ public sealed class ZooKeeperOptions(OptionValues values)
 
         if (RequireSasl && SaslUsers.Count == 0)
         {
-            throw new NodeStartupException("--zookeeper-require-sasl needs SASL users; set --zookeeper-jaas-file");
+            throw new MemberStartupException("--zookeeper-require-sasl needs SASL users; set --zookeeper-jaas-file");
         }
     }
 

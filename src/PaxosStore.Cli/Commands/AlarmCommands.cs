@@ -18,38 +18,38 @@ internal static class AlarmCommands
             CtlCommand.Online("disarm", "Disarm all alarms. Fix their cause first.", DisarmAsync, [])
         );
 
-    private static async Task<int> ListAsync(Session session)
+    private static async Task<int> ListAsync(CommandContext context)
     {
-        var rows = await DescribeAsync(session, await session.Client.Maintenance.ListAlarmsAsync(session.Cancellation));
+        var rows = await DescribeAsync(context, await context.Client.Maintenance.ListAlarmsAsync(context.Cancellation));
         if (rows.Length == 0)
         {
-            session.Output.Result(NoAlarms, rows);
+            context.Output.Result(NoAlarms, rows);
         }
         else
         {
-            session.Output.Table(rows, new("member", row => row.Member), new("alarm", row => row.Alarm));
+            context.Output.Table(rows, new("member", row => row.Member), new("alarm", row => row.Alarm));
         }
 
         return Ctl.Success;
     }
 
-    private static async Task<int> DisarmAsync(Session session)
+    private static async Task<int> DisarmAsync(CommandContext context)
     {
-        var alarms = await session.Client.Maintenance.ListAlarmsAsync(session.Cancellation);
-        var rows = await DescribeAsync(session, alarms);
+        var alarms = await context.Client.Maintenance.ListAlarmsAsync(context.Cancellation);
+        var rows = await DescribeAsync(context, alarms);
         foreach (var alarm in alarms)
         {
-            await session.Client.Maintenance.DisarmAsync(alarm, session.Cancellation);
+            await context.Client.Maintenance.DisarmAsync(alarm, context.Cancellation);
         }
 
         var lines = rows.Select(row => $"disarmed {row.Alarm} of {row.Member}").DefaultIfEmpty(NoAlarms);
-        session.Output.Result(string.Join('\n', lines), rows);
+        context.Output.Result(string.Join('\n', lines), rows);
         return Ctl.Success;
     }
 
-    private static async Task<AlarmRow[]> DescribeAsync(Session session, IEnumerable<Alarm> alarms)
+    private static async Task<AlarmRow[]> DescribeAsync(CommandContext context, IEnumerable<Alarm> alarms)
     {
-        var directory = await MemberDirectory.ReadLocalAsync(session, session.Cluster.Endpoints);
+        var directory = await MemberDirectory.ReadLocalAsync(context, context.Cluster.Endpoints);
         return
         [
             .. alarms.Select(alarm => new AlarmRow(

@@ -23,14 +23,14 @@ internal static class AuthCommands
             CtlCommand.Online(
                 "enable",
                 "Require credentials for every request of one API.",
-                session => SwitchAsync(session, enable: true),
+                context => SwitchAsync(context, enable: true),
                 [Api],
                 "Run 'paxosctl user add root' first. Start with the etcd API, because it administers the store."
             ),
             CtlCommand.Online(
                 "disable",
                 "Serve callers without credentials. Users and roles remain.",
-                session => SwitchAsync(session, enable: false),
+                context => SwitchAsync(context, enable: false),
                 [Api],
                 "While the etcd API is open, so are the others. They close again with it."
             )
@@ -70,27 +70,27 @@ internal static class AuthCommands
         return $"{NameOf(api)} API: {access}" + (status.Served.Contains(api) ? "" : " (off on this member)");
     }
 
-    private static async Task<int> StatusAsync(Session session)
+    private static async Task<int> StatusAsync(CommandContext context)
     {
-        var client = session.Cluster.ConnectAnonymously(session.Cluster.Endpoints);
-        return Print(session, await ReadStatusAsync(client, session.Cancellation));
+        var client = context.Cluster.ConnectAnonymously(context.Cluster.Endpoints);
+        return Print(context, await ReadStatusAsync(client, context.Cancellation));
     }
 
-    private static async Task<int> SwitchAsync(Session session, bool enable)
+    private static async Task<int> SwitchAsync(CommandContext context, bool enable)
     {
-        var api = Enum.Parse<StoreApi>(session.Get(Api) ?? nameof(StoreApi.Etcd), ignoreCase: true);
+        var api = Enum.Parse<StoreApi>(context.Get(Api) ?? nameof(StoreApi.Etcd), ignoreCase: true);
         if (api != StoreApi.Etcd)
         {
-            return Print(session, await session.Client.Apis.SwitchAsync(api, enable, session.Cancellation));
+            return Print(context, await context.Client.Apis.SwitchAsync(api, enable, context.Cancellation));
         }
 
         // These requests also work with an etcd server.
-        var auth = session.Client.Auth;
-        await (enable ? auth.EnableAsync(session.Cancellation) : auth.DisableAsync(session.Cancellation));
-        return await StatusAsync(session);
+        var auth = context.Client.Auth;
+        await (enable ? auth.EnableAsync(context.Cancellation) : auth.DisableAsync(context.Cancellation));
+        return await StatusAsync(context);
     }
 
-    private static int Print(Session session, ApiStatus status)
+    private static int Print(CommandContext context, ApiStatus status)
     {
         var isEnabled = !status.Open.Contains(StoreApi.Etcd);
         string[] lines =
@@ -101,7 +101,7 @@ internal static class AuthCommands
                 .Open.Intersect(isEnabled ? status.Served : [])
                 .Select(api => $"When its clients have credentials, run 'paxosctl auth enable --api {NameOf(api)}'."),
         ];
-        session.Output.Result(
+        context.Output.Result(
             string.Join('\n', lines),
             new JsonObject
             {

@@ -12,18 +12,18 @@ internal static class AuthOffCommand
             "auth-off",
             "Ask to disable authentication at the next start, to reset a lost root password.",
             Run,
-            [.. NodeDirectory.Options],
+            [.. MemberDirectory.Options],
             "Stop a voter, run this command as root on its host, and start it again. Authentication is disabled once "
                 + "a majority of the voters has started that way within 10 minutes. Users and roles are preserved. "
                 + "Then set a new password and enable authentication again."
         );
 
-    private static Task<int> Run(Session session)
+    private static Task<int> Run(CommandContext context)
     {
-        var directory = NodeDirectory.FindExisting(session);
+        var directory = MemberDirectory.FindExisting(context);
         using var directoryLock = directory.Lock();
         var marker = directory.WriteMarker("auth-off.json", """{"version":1}""");
-        session.Output.Result(
+        context.Output.Result(
             $"""
             {directory.Path} is marked. Now {directory.HowToStart}.
             This changes nothing until a majority of the voters (2 of 3, 3 of 5) has started with such a mark within

@@ -52,19 +52,19 @@ internal static class ChangeCommands
                 + "prints one version."
         );
 
-    private static async Task<int> WatchAsync(Session session)
+    private static async Task<int> WatchAsync(CommandContext context)
     {
-        var remaining = session.Get(Count) ?? long.MaxValue;
-        var changes = session.Client.WatchAsync(
-            KeySelection.GetRange(session),
-            session.Get(Revision) ?? 0,
-            session.Cancellation
+        var remaining = context.Get(Count) ?? long.MaxValue;
+        var changes = context.Client.WatchAsync(
+            KeySelection.GetRange(context),
+            context.Get(Revision) ?? 0,
+            context.Cancellation
         );
         try
         {
             await foreach (var change in changes)
             {
-                Print(session.Output, change);
+                Print(context.Output, change);
                 if (--remaining == 0)
                 {
                     break;
@@ -72,16 +72,16 @@ internal static class ChangeCommands
             }
         }
         catch (OperationCanceledException)
-            when (session.Cancellation.IsCancellationRequested && session.Get(Count) is null)
+            when (context.Cancellation.IsCancellationRequested && context.Get(Count) is null)
         {
             // An interrupt is the normal end of a watch.
         }
         catch (PaxosStoreException e) when (e.Error == StoreError.PermissionDenied)
         {
             // The refusal of a watch is a text in etcd's format, which has no room for the user and the key.
-            var user = session.Cluster.Credentials is var (name, _) ? $"user \"{name}\"" : "the certificate's user";
+            var user = context.Cluster.Credentials is var (name, _) ? $"user \"{name}\"" : "the certificate's user";
             throw new CtlException(
-                $"permission denied ({user} may not Watch \"{session.Get(KeySelection.Key)}\"): grant a role that "
+                $"permission denied ({user} may not Watch \"{context.Get(KeySelection.Key)}\"): grant a role that "
                     + "covers it with 'paxosctl role grant-permission', or specify another user with --user"
             );
         }
@@ -96,44 +96,44 @@ internal static class ChangeCommands
         return Ctl.Success;
     }
 
-    private static async Task<int> PrintHistoryAsync(Session session)
+    private static async Task<int> PrintHistoryAsync(CommandContext context)
     {
-        var limit = (int)(session.Get(Limit) ?? DefaultLimit);
+        var limit = (int)(context.Get(Limit) ?? DefaultLimit);
         var filter = new EntryFilter(
-            HistoryWire.SpaceOf(session.Get(KeySelection.Znodes)),
-            Encoding.UTF8.GetBytes(KeySelection.GetName(session)),
-            session.Get(KeySelection.Prefix)
+            HistoryWire.SpaceOf(context.Get(KeySelection.Znodes)),
+            Encoding.UTF8.GetBytes(KeySelection.GetName(context)),
+            context.Get(KeySelection.Prefix)
         );
-        var history = await session.GetVersionsAsync(filter, limit);
+        var history = await context.GetVersionsAsync(filter, limit);
         var versions = history
             .Versions.Reverse()
             .Select(version => new Version(FromWire.Event(version.Event), version.Stamp.ToStamp()))
             .ToList();
         if (history.More)
         {
-            session.Output.Warn($"note: there are older changes; raise --limit to see them");
+            context.Output.Warn($"note: there are older changes; raise --limit to see them");
         }
         else if (history.CompactRevision > 0)
         {
-            session.Output.Warn(
+            context.Output.Warn(
                 $"note: compaction removed the older versions before revision {history.CompactRevision}"
             );
         }
 
-        if (session.Output.IsJson)
+        if (context.Output.IsJson)
         {
-            session.Output.Json(
+            context.Output.Json(
                 versions.Select(version => EntryJson.From(version.Change).With(version.Stamp)).ToArray()
             );
         }
         else if (versions.Count == 0)
         {
-            session.Output.Warn($"{session.Get(KeySelection.Key)} has no stored changes");
+            context.Output.Warn($"{context.Get(KeySelection.Key)} has no stored changes");
         }
         else
         {
             var key = new Column<Version>("key", version => Format.Escape(version.Change.Entry.Key.Memory.Span));
-            session.Output.Table(
+            context.Output.Table(
                 versions,
                 [
                     new("revision", version => version.Change.Entry.ModRevision),

@@ -16,11 +16,11 @@ internal static class CompactCommand
     internal static CtlCommand Create() =>
         CtlCommand.Online("compact", "Discard the key history before a revision.", RunAsync, [Revision]);
 
-    private static async Task<int> RunAsync(Session session)
+    private static async Task<int> RunAsync(CommandContext context)
     {
-        var revision = session.Get(Revision);
-        await session.Client.Maintenance.CompactAsync(revision, session.Cancellation);
-        session.Output.Result($"compacted revision {revision}", new JsonObject { ["compacted"] = revision });
+        var revision = context.Get(Revision);
+        await context.Client.Maintenance.CompactAsync(revision, context.Cancellation);
+        context.Output.Result($"compacted revision {revision}", new JsonObject { ["compacted"] = revision });
         return Ctl.Success;
     }
 }

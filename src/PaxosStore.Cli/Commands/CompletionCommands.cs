@@ -63,17 +63,17 @@ internal static class CompletionCommands
         return command;
     }
 
-    private static Task<int> PrintScript(Session session)
+    private static Task<int> PrintScript(CommandContext context)
     {
-        var shell = session.Get(Shell);
-        session.Output.Result(Scripts[shell], new JsonObject { ["shell"] = shell, ["script"] = Scripts[shell] });
+        var shell = context.Get(Shell);
+        context.Output.Result(Scripts[shell], new JsonObject { ["shell"] = shell, ["script"] = Scripts[shell] });
         return Task.FromResult(Ctl.Success);
     }
 
-    private static Task<int> Suggest(Session session)
+    private static Task<int> Suggest(CommandContext context)
     {
         // The first word is the program, under any path.
-        var line = "paxosctl " + session.Get(Line).TrimStart().Split(' ', 2).ElementAtOrDefault(1);
+        var line = "paxosctl " + context.Get(Line).TrimStart().Split(' ', 2).ElementAtOrDefault(1);
         var word = line[(line.LastIndexOf(' ') + 1)..];
         var candidates = CommandTree
             .Parse(line)
@@ -83,7 +83,7 @@ internal static class CompletionCommands
             .Where(label => word.Length > 0 || !label.StartsWith('-'));
         foreach (var candidate in candidates.Distinct())
         {
-            session.Output.Line(candidate);
+            context.Output.Line(candidate);
         }
 
         return Task.FromResult(Ctl.Success);

@@ -30,23 +30,23 @@ internal static class ConsulCommands
             )
         );
 
-    private static async Task<int> RootAsync(Session session)
+    private static async Task<int> RootAsync(CommandContext context)
     {
-        var root = (session.Get(Prefix), session.Get(AllKeys)) switch
+        var root = (context.Get(Prefix), context.Get(AllKeys)) switch
         {
             (not null, true) => throw new UsageException("--set and --all-keys exclude each other: specify one"),
             (_, true) => "",
             var (prefix, _) => prefix,
         };
-        var before = await session.Client.Apis.GetStatusAsync(session.Cancellation);
-        var status = root is null ? before : await session.Client.Apis.SetConsulRootAsync(root, session.Cancellation);
+        var before = await context.Client.Apis.GetStatusAsync(context.Cancellation);
+        var status = root is null ? before : await context.Client.Apis.SetConsulRootAsync(root, context.Cancellation);
         var text = $"Consul's clients see {Describe(status)}";
         if (status.ConsulRoot != before.ConsulRoot)
         {
             text += $"; before, they saw {Describe(before)}. No key has moved.";
         }
 
-        session.Output.Result(
+        context.Output.Result(
             $"{text}\n{AuthCommands.Describe(status, StoreApi.Consul)}",
             new JsonObject { ["root"] = status.ConsulRoot }
         );

@@ -85,25 +85,25 @@ internal static class KeyCommands
                 + "always needs --yes."
         );
 
-    private static async Task<int> GetAsync(Session session)
+    private static async Task<int> GetAsync(CommandContext context)
     {
-        var request = new RangeOperation(KeySelection.GetRange(session))
+        var request = new RangeOperation(KeySelection.GetRange(context))
         {
-            Revision = session.Get(Revision) ?? 0,
-            KeysOnly = session.Get(KeysOnly),
-            CountOnly = session.Get(CountOnly),
-            Serializable = session.Get(Serializable),
+            Revision = context.Get(Revision) ?? 0,
+            KeysOnly = context.Get(KeysOnly),
+            CountOnly = context.Get(CountOnly),
+            Serializable = context.Get(Serializable),
         };
-        if (session.Get(KeySelection.Prefix) && !request.CountOnly)
+        if (context.Get(KeySelection.Prefix) && !request.CountOnly)
         {
-            await PrintListAsync(session, request);
+            await PrintListAsync(context, request);
             return Ctl.Success;
         }
 
-        var result = await session.Client.RangeAsync(request, session.Cancellation);
+        var result = await context.Client.RangeAsync(request, context.Cancellation);
         if (request.CountOnly)
         {
-            session.Output.Result($"{result.Count}", new JsonObject { ["count"] = result.Count });
+            context.Output.Result($"{result.Count}", new JsonObject { ["count"] = result.Count });
         }
         else if (result.Entries is not [var entry])
         {
@@ -111,49 +111,49 @@ internal static class KeyCommands
                 $"the key {request.Range.Start} does not exist; --prefix lists the keys that start with it"
             );
         }
-        else if (session.Output.IsJson)
+        else if (context.Output.IsJson)
         {
-            session.Output.Json(EntryJson.From(entry, withValue: !request.KeysOnly));
+            context.Output.Json(EntryJson.From(entry, withValue: !request.KeysOnly));
         }
         else
         {
-            session.Output.Bytes(request.KeysOnly ? entry.Key : entry.Value, endLine: request.KeysOnly);
+            context.Output.Bytes(request.KeysOnly ? entry.Key : entry.Value, endLine: request.KeysOnly);
         }
 
         return Ctl.Success;
     }
 
-    private static async Task PrintListAsync(Session session, RangeOperation request)
+    private static async Task PrintListAsync(CommandContext context, RangeOperation request)
     {
-        var entries = ListAsync(session, request);
-        if (session.Output.IsJson)
+        var entries = ListAsync(context, request);
+        if (context.Output.IsJson)
         {
             var items = entries.Select(entry => EntryJson.From(entry, withValue: !request.KeysOnly));
-            await session.Output.JsonArrayAsync(items, session.Cancellation);
+            await context.Output.JsonArrayAsync(items, context.Cancellation);
             return;
         }
 
         await foreach (var entry in entries)
         {
-            session.Output.Bytes(entry.Key);
+            context.Output.Bytes(entry.Key);
             if (!request.KeysOnly)
             {
-                session.Output.Bytes(entry.Value);
+                context.Output.Bytes(entry.Value);
             }
         }
     }
 
     /// <summary>Reads a range in pages, all at the same revision.</summary>
-    private static async IAsyncEnumerable<Entry> ListAsync(Session session, RangeOperation request)
+    private static async IAsyncEnumerable<Entry> ListAsync(CommandContext context, RangeOperation request)
     {
-        for (var remaining = session.Get(Limit) ?? long.MaxValue; remaining > 0; remaining -= PageSize)
+        for (var remaining = context.Get(Limit) ?? long.MaxValue; remaining > 0; remaining -= PageSize)
         {
-            var page = await session.Client.RangeAsync(
+            var page = await context.Client.RangeAsync(
                 request with
                 {
                     Limit = Math.Min(remaining, PageSize),
                 },
-                session.Cancellation
+                context.Cancellation
             );
             foreach (var entry in page.Entries)
             {
@@ -174,33 +174,33 @@ internal static class KeyCommands
         }
     }
 
-    private static async Task<int> PutAsync(Session session)
+    private static async Task<int> PutAsync(CommandContext context)
     {
-        var key = session.Get(Key);
-        var put = new PutOperation(key, session.Get(Value) is { } text ? text : await ReadValueAsync(session));
-        if (session.Get(TimeToLive) is { } seconds)
+        var key = context.Get(Key);
+        var put = new PutOperation(key, context.Get(Value) is { } text ? text : await ReadValueAsync(context));
+        if (context.Get(TimeToLive) is { } seconds)
         {
-            var lease = await session.Client.GrantLeaseAsync(TimeSpan.FromSeconds(seconds), session.Cancellation);
+            var lease = await context.Client.GrantLeaseAsync(TimeSpan.FromSeconds(seconds), context.Cancellation);
             put = put with { LeaseId = lease.Id };
         }
 
-        var revision = session.Get(IfRevision) is { } expected
-            ? await PutIfAsync(session, put, expected)
-            : (await session.Client.PutAsync(put, session.Cancellation)).Revision;
-        session.Output.Result(
+        var revision = context.Get(IfRevision) is { } expected
+            ? await PutIfAsync(context, put, expected)
+            : (await context.Client.PutAsync(put, context.Cancellation)).Revision;
+        context.Output.Result(
             $"wrote {key} at revision {revision}",
             new JsonObject { ["key"] = key, ["revision"] = revision }
         );
         return Ctl.Success;
     }
 
-    private static async Task<long> PutIfAsync(Session session, PutOperation put, long expected)
+    private static async Task<long> PutIfAsync(CommandContext context, PutOperation put, long expected)
     {
         var transaction = Transaction
             .If(Condition.ModRevision(put.Key, expected))
             .Then(put)
             .Else(new RangeOperation(put.Key) { KeysOnly = true });
-        var result = await session.Client.CommitAsync(transaction, session.Cancellation);
+        var result = await context.Client.CommitAsync(transaction, context.Cancellation);
         if (result.Succeeded)
         {
             return result.Revision;
@@ -212,64 +212,64 @@ internal static class KeyCommands
         throw new CtlException($"nothing was written, because {put.Key} {state}: read it again");
     }
 
-    private static async Task<Bytes> ReadValueAsync(Session session)
+    private static async Task<Bytes> ReadValueAsync(CommandContext context)
     {
-        if (session.Prompts.CanAsk)
+        if (context.Prompts.CanAsk)
         {
             throw new UsageException("missing VALUE: give it as an argument, or pipe it in");
         }
 
         var buffer = new byte[MaxValueBytes];
-        var length = await session
-            .Terminal.Input.ReadAtLeastAsync(buffer, buffer.Length, throwOnEndOfStream: false, session.Cancellation)
+        var length = await context
+            .Terminal.Input.ReadAtLeastAsync(buffer, buffer.Length, throwOnEndOfStream: false, context.Cancellation)
             .AsTask()
-            .WaitAsync(session.Cancellation);
+            .WaitAsync(context.Cancellation);
         return length < buffer.Length
             ? new Bytes(buffer.AsMemory(0, length))
             : throw new CtlException($"the value has more than {Units.Size(MaxValueBytes)}: store a smaller value");
     }
 
-    private static async Task<int> DeleteAsync(Session session)
+    private static async Task<int> DeleteAsync(CommandContext context)
     {
-        var range = KeySelection.GetRange(session);
-        if (range == KeyRange.All && !session.Get(Confirmation.Yes))
+        var range = KeySelection.GetRange(context);
+        if (range == KeyRange.All && !context.Get(Confirmation.Yes))
         {
             // An unset shell variable must not empty the store.
             throw new UsageException("an empty prefix selects all keys; to delete them, add --yes");
         }
 
-        var isPrefix = session.Get(KeySelection.Prefix);
-        if (isPrefix && !session.Get(Confirmation.Yes))
+        var isPrefix = context.Get(KeySelection.Prefix);
+        if (isPrefix && !context.Get(Confirmation.Yes))
         {
-            await ConfirmDeleteAsync(session, range);
+            await ConfirmDeleteAsync(context, range);
         }
 
-        var result = await session.Client.DeleteAsync(range, session.Cancellation);
+        var result = await context.Client.DeleteAsync(range, context.Cancellation);
         var json = new JsonObject { ["deleted"] = result.Deleted, ["revision"] = result.Revision };
-        session.Output.Result($"deleted {Units.Count(result.Deleted, "key")}", json);
+        context.Output.Result($"deleted {Units.Count(result.Deleted, "key")}", json);
         if (isPrefix && result.Deleted > 0)
         {
-            var undo = RevertCommands.CommandLineFor(session.Get(KeySelection.Key), result.Revision - 1);
-            session.Output.Warn($"to undo this: {undo}");
+            var undo = RevertCommands.CommandLineFor(context.Get(KeySelection.Key), result.Revision - 1);
+            context.Output.Warn($"to undo this: {undo}");
         }
 
         return Ctl.Success;
     }
 
-    private static async Task ConfirmDeleteAsync(Session session, KeyRange range)
+    private static async Task ConfirmDeleteAsync(CommandContext context, KeyRange range)
     {
         // A user who may only write cannot count the keys.
         var count = new RangeOperation(range) { CountOnly = true };
-        var found = await session.Client.RangeAsync(count, session.Cancellation).TryAsync();
+        var found = await context.Client.RangeAsync(count, context.Cancellation).TryAsync();
         if (found.Failure is { Error: not StoreError.PermissionDenied } failure)
         {
             throw failure;
         }
 
-        if (found.Value is null || found.Value.Count > (session.Prompts.CanAsk ? 0 : MaxUnconfirmedKeys))
+        if (found.Value is null || found.Value.Count > (context.Prompts.CanAsk ? 0 : MaxUnconfirmedKeys))
         {
             var keys = found.Value is { } result ? Units.Count(result.Count, "key") : "all keys";
-            await Confirmation.RequireAsync(session, $"This deletes {keys} under '{session.Get(KeySelection.Key)}'.");
+            await Confirmation.RequireAsync(context, $"This deletes {keys} under '{context.Get(KeySelection.Key)}'.");
         }
     }
 }

@@ -45,36 +45,36 @@ internal static class LeaseCommands
             )
         );
 
-    private static async Task<int> ListAsync(Session session)
+    private static async Task<int> ListAsync(CommandContext context)
     {
-        var all = await session.Client.Connection.CallAsync(
+        var all = await context.Client.Connection.CallAsync(
             CallKind.Read,
             new LeaseLeasesRequest(),
             static (member, request, options) => member.Lease.LeaseLeasesAsync(request, options),
-            session.Cancellation
+            context.Cancellation
         );
-        var limit = (int)(session.Get(Limit) ?? DefaultLimit);
+        var limit = (int)(context.Get(Limit) ?? DefaultLimit);
         if (all.Leases.Count > limit)
         {
-            session.Output.Warn($"note: there are {all.Leases.Count} leases; raise --limit to see them all");
+            context.Output.Warn($"note: there are {all.Leases.Count} leases; raise --limit to see them all");
         }
 
         var leases = new List<LeaseTimeToLiveResponse>();
         foreach (var listed in all.Leases.Take(limit))
         {
-            if (await FindAsync(session, listed.ID) is { } lease)
+            if (await FindAsync(context, listed.ID) is { } lease)
             {
                 leases.Add(lease);
             }
         }
 
-        if (session.Output.IsJson)
+        if (context.Output.IsJson)
         {
-            session.Output.Json(leases.Select(ToJson).ToArray());
+            context.Output.Json(leases.Select(ToJson).ToArray());
             return Ctl.Success;
         }
 
-        session.Output.Table(
+        context.Output.Table(
             leases,
             new("id", lease => $"{lease.ID:x}"),
             new("ttl", lease => Units.Duration(lease.GrantedTTL)),
@@ -85,45 +85,45 @@ internal static class LeaseCommands
         return Ctl.Success;
     }
 
-    private static async Task<int> ShowAsync(Session session)
+    private static async Task<int> ShowAsync(CommandContext context)
     {
-        var lease = await GetAsync(session);
+        var lease = await GetAsync(context);
         var head = $"lease {lease.ID:x} has {lease.TTL} of {lease.GrantedTTL} s left, and {CountKeys(lease)}";
         var lines = lease.Keys.Select(key => Format.Escape(key.Span)).Prepend(head);
-        session.Output.Result(string.Join('\n', lines), ToJson(lease));
+        context.Output.Result(string.Join('\n', lines), ToJson(lease));
         return Ctl.Success;
     }
 
-    private static async Task<int> RevokeAsync(Session session)
+    private static async Task<int> RevokeAsync(CommandContext context)
     {
-        var lease = await GetAsync(session);
-        await Confirmation.RequireAsync(session, $"This deletes {CountKeys(lease)}, and releases the lease's locks.");
-        await session.Client.RevokeLeaseAsync(lease.ID, session.Cancellation);
-        session.Output.Result($"revoked lease {lease.ID:x} with {CountKeys(lease)}", ToJson(lease));
+        var lease = await GetAsync(context);
+        await Confirmation.RequireAsync(context, $"This deletes {CountKeys(lease)}, and releases the lease's locks.");
+        await context.Client.RevokeLeaseAsync(lease.ID, context.Cancellation);
+        context.Output.Result($"revoked lease {lease.ID:x} with {CountKeys(lease)}", ToJson(lease));
         return Ctl.Success;
     }
 
     private static string CountKeys(LeaseTimeToLiveResponse lease) => Units.Count(lease.Keys.Count, "key");
 
-    private static async Task<LeaseTimeToLiveResponse> GetAsync(Session session)
+    private static async Task<LeaseTimeToLiveResponse> GetAsync(CommandContext context)
     {
-        var text = session.Get(Id);
+        var text = context.Get(Id);
         if (!long.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id))
         {
             throw new UsageException($"ID: '{text}' is invalid; expected an ID from 'paxosctl lease list'");
         }
 
-        return await FindAsync(session, id)
+        return await FindAsync(context, id)
             ?? throw new CtlException($"lease {text} does not exist: 'paxosctl lease list' shows the leases");
     }
 
-    private static async Task<LeaseTimeToLiveResponse?> FindAsync(Session session, long id)
+    private static async Task<LeaseTimeToLiveResponse?> FindAsync(CommandContext context, long id)
     {
-        var lease = await session.Client.Connection.CallAsync(
+        var lease = await context.Client.Connection.CallAsync(
             CallKind.Read,
             new LeaseTimeToLiveRequest { ID = id, Keys = true },
             static (member, request, options) => member.Lease.LeaseTimeToLiveAsync(request, options),
-            session.Cancellation
+            context.Cancellation
         );
         return lease.GrantedTTL > 0 ? lease : null;
     }

@@ -41,42 +41,42 @@ internal static class LockCommand
                 + $"{InterruptGrace.TotalSeconds} seconds to end before it is killed."
         );
 
-    private static async Task<int> RunAsync(Session session)
+    private static async Task<int> RunAsync(CommandContext context)
     {
-        await using var held = await AcquireAsync(session);
-        if (session.Get(Program) is [var program, .. var arguments])
+        await using var held = await AcquireAsync(context);
+        if (context.Get(Program) is [var program, .. var arguments])
         {
-            return await RunProgramAsync(session, held, new ProcessStartInfo(program, arguments));
+            return await RunProgramAsync(context, held, new ProcessStartInfo(program, arguments));
         }
 
-        session.Output.Result(
+        context.Output.Result(
             $"holding {held.Key} with fencing token {held.FencingToken}",
             new JsonObject { ["key"] = held.Key, ["fencing_token"] = held.FencingToken }
         );
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(held.Lost, session.Cancellation);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(held.Lost, context.Cancellation);
         await Task.Delay(Timeout.Infinite, end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return held.IsHeld ? Ctl.Success : throw CreateLostError(session, "");
+        return held.IsHeld ? Ctl.Success : throw CreateLostError(context, "");
     }
 
-    private static async Task<StoreLock> AcquireAsync(Session session)
+    private static async Task<StoreLock> AcquireAsync(CommandContext context)
     {
-        var name = session.Get(Name);
-        var seconds = session.Get(TimeToLive) ?? DefaultTimeToLiveSeconds;
+        var name = context.Get(Name);
+        var seconds = context.Get(TimeToLive) ?? DefaultTimeToLiveSeconds;
         var options = new LeaseOptions { TimeToLive = TimeSpan.FromSeconds(seconds) };
-        if (session.Get(NoWait))
+        if (context.Get(NoWait))
         {
-            return await session.Client.TryLockAsync(name, options, session.Cancellation)
+            return await context.Client.TryLockAsync(name, options, context.Cancellation)
                 ?? throw new CtlException($"the lock {name} is taken: try again later, or omit --no-wait");
         }
 
         StoreLock? held = null;
-        await session.Prompts.ShowProgressAsync($"waiting for the lock {name}", async _ =>
-            held = await session.Client.LockAsync(name, options, session.Cancellation)
+        await context.Prompts.ShowProgressAsync($"waiting for the lock {name}", async _ =>
+            held = await context.Client.LockAsync(name, options, context.Cancellation)
         );
         return held!;
     }
 
-    private static async Task<int> RunProgramAsync(Session session, StoreLock held, ProcessStartInfo start)
+    private static async Task<int> RunProgramAsync(CommandContext context, StoreLock held, ProcessStartInfo start)
     {
         start.Environment["PAXOSCTL_FENCING_TOKEN"] = $"{held.FencingToken}";
         start.Environment["PAXOSCTL_LOCK_KEY"] = held.Key;
@@ -85,7 +85,7 @@ internal static class LockCommand
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, signal => signal.Cancel = true);
         using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, signal => signal.Cancel = true);
         using var kill = CancellationTokenSource.CreateLinkedTokenSource(held.Lost);
-        using var grace = session.Cancellation.Register(() => kill.CancelAfter(InterruptGrace));
+        using var grace = context.Cancellation.Register(() => kill.CancelAfter(InterruptGrace));
         using var process = Start(start);
         await process.WaitForExitAsync(kill.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         var mustKill = !process.HasExited;
@@ -98,7 +98,7 @@ internal static class LockCommand
 
         if (!held.IsHeld)
         {
-            throw CreateLostError(session, mustKill ? ", so the command was killed" : " before the command ended");
+            throw CreateLostError(context, mustKill ? ", so the command was killed" : " before the command ended");
         }
 
         return mustKill ? throw new CtlException("interrupted; the command was killed") : process.ExitCode;
@@ -119,9 +119,9 @@ internal static class LockCommand
         }
     }
 
-    private static CtlException CreateLostError(Session session, string effect) =>
+    private static CtlException CreateLostError(CommandContext context, string effect) =>
         new(
-            $"the lock {session.Get(Name)} was lost{effect}: its key was deleted, or no "
+            $"the lock {context.Get(Name)} was lost{effect}: its key was deleted, or no "
                 + "majority renewed it within --ttl"
         );
 }

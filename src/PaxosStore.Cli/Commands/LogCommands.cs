@@ -9,7 +9,7 @@ using PaxosStore.Node.Startup;
 
 namespace PaxosStore.Cli.Commands;
 
-/// <summary>Commands that read the log of a stopped node.</summary>
+/// <summary>Commands that read the log of a stopped member.</summary>
 internal static class LogCommands
 {
     private static readonly Argument<string> Backup = Symbols.Operand("FILE", "The backup to write.");
@@ -25,7 +25,7 @@ internal static class LogCommands
             "log",
             "List the log entries since the last snapshot.",
             List,
-            [.. NodeDirectory.Options, Slot]
+            [.. MemberDirectory.Options, Slot]
         );
 
     internal static CtlCommand CreateExport() =>
@@ -33,12 +33,12 @@ internal static class LogCommands
             "export",
             "Back up the state as of a log position.",
             ExportAsync,
-            [Backup, .. NodeDirectory.Options, Slot]
+            [Backup, .. MemberDirectory.Options, Slot]
         );
 
-    private static Task<int> List(Session session)
+    private static Task<int> List(CommandContext context)
     {
-        var log = Read(session);
+        var log = Read(context);
         var rows = log
             .Entries.Select(entry => new LogRow(
                 entry.Slot,
@@ -47,7 +47,7 @@ internal static class LogCommands
                 entry.Describe()
             ))
             .ToArray();
-        session.Output.Table(
+        context.Output.Table(
             rows,
             new("slot", row => row.Slot),
             new("status", row => row.Status),
@@ -57,21 +57,21 @@ internal static class LogCommands
         return Task.FromResult(Ctl.Success);
     }
 
-    private static async Task<int> ExportAsync(Session session)
+    private static async Task<int> ExportAsync(CommandContext context)
     {
-        var file = Path.GetFullPath(session.Get(Backup));
+        var file = Path.GetFullPath(context.Get(Backup));
         if (Path.Exists(file))
         {
             throw new CtlException($"{file} exists: choose another name");
         }
 
-        var log = Read(session);
+        var log = Read(context);
         if (log.LastSlot == 0)
         {
             throw new CtlException("there is no log entry to export: restore a backup instead");
         }
 
-        if (log.LastSlot < session.Get(Slot))
+        if (log.LastSlot < context.Get(Slot))
         {
             throw new CtlException(
                 $"the log ends at slot {log.LastSlot}: choose that slot or another member's directory"
@@ -80,12 +80,12 @@ internal static class LogCommands
 
         if (log.LastSlot > log.ChosenSlot)
         {
-            session.Output.Warn(
+            context.Output.Warn(
                 $"warning: slots after {log.ChosenSlot} may contain writes that were reported as failed"
             );
         }
 
-        using var backup = TranslateErrors(() => log.Export(session.Cancellation));
+        using var backup = TranslateErrors(() => log.Export(context.Cancellation));
         var part = file + ".part";
         try
         {
@@ -93,7 +93,7 @@ internal static class LogCommands
             {
                 foreach (var chunk in backup.Chunks())
                 {
-                    await target.WriteAsync(chunk, session.Cancellation);
+                    await target.WriteAsync(chunk, context.Cancellation);
                 }
 
                 Durable.Flush(target);
@@ -108,21 +108,21 @@ internal static class LogCommands
             File.Delete(part);
         }
 
-        session.Output.Result(
+        context.Output.Result(
             $"{file}: saved the state at slot {log.LastSlot}; restore it with 'paxosctl offline restore'",
             new JsonObject { ["file"] = file, ["slot"] = log.LastSlot }
         );
         return Ctl.Success;
     }
 
-    private static OfflineLog Read(Session session)
+    private static OfflineLog Read(CommandContext context)
     {
-        var directory = NodeDirectory.Find(session);
-        var through = session.Get(Slot) ?? long.MaxValue;
+        var directory = MemberDirectory.Find(context);
+        var through = context.Get(Slot) ?? long.MaxValue;
         var log = TranslateErrors(() => OfflineLog.Read(directory.Path, through));
         if (log.Damage is { } damage)
         {
-            session.Output.Warn($"warning: the log ends early: {damage}");
+            context.Output.Warn($"warning: the log ends early: {damage}");
         }
 
         return log;
@@ -134,7 +134,7 @@ internal static class LogCommands
         {
             return read();
         }
-        catch (NodeStartupException e)
+        catch (MemberStartupException e)
         {
             throw new CtlException(e.Message);
         }

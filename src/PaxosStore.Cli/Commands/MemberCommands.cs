@@ -65,9 +65,9 @@ internal static class MemberCommands
             ? "It serves clients once it has caught up, and never votes; see 'paxosctl status'."
             : "It is promoted to a voting member automatically once it has caught up; see 'paxosctl member list'.";
 
-    private static async Task<int> ListAsync(Session session)
+    private static async Task<int> ListAsync(CommandContext context)
     {
-        var directory = await MemberDirectory.ReadAsync(session);
+        var directory = await MemberDirectory.ReadAsync(context);
         var rows = directory
             .Members.Select(member => new MemberRow(
                 $"{member.Id:x}",
@@ -79,7 +79,7 @@ internal static class MemberCommands
                 Started: member.Name.Length > 0
             ))
             .ToArray();
-        session.Output.Table(
+        context.Output.Table(
             rows,
             new("id", row => row.Id),
             new("name", row => row.Name),
@@ -91,21 +91,21 @@ internal static class MemberCommands
         return Ctl.Success;
     }
 
-    private static async Task<int> AddAsync(Session session)
+    private static async Task<int> AddAsync(CommandContext context)
     {
-        if (session.Get(Learner) && session.Get(Replica))
+        if (context.Get(Learner) && context.Get(Replica))
         {
             throw new CtlException("a learner is promoted later and a replica never: use --learner or --replica");
         }
 
-        var url = session.Get(PeerUrl)!;
-        var added = session.Get(Replica)
-            ? await session.Client.Members.AddReplicaAsync(url, session.Cancellation)
-            : await session.Client.Members.AddAsync(url, isVoting: !session.Get(Learner), session.Cancellation);
-        var promotion = session.Get(Learner)
+        var url = context.Get(PeerUrl)!;
+        var added = context.Get(Replica)
+            ? await context.Client.Members.AddReplicaAsync(url, context.Cancellation)
+            : await context.Client.Members.AddAsync(url, isVoting: !context.Get(Learner), context.Cancellation);
+        var promotion = context.Get(Learner)
             ? $"It stays non-voting until you run: paxosctl member promote {added.Id:x}"
             : DescribePromotion(added);
-        session.Output.Result(
+        context.Output.Result(
             $"""
             added member {added.Id:x} at {url}; {DescribeRole(added)}
 
@@ -119,38 +119,38 @@ internal static class MemberCommands
         return Ctl.Success;
     }
 
-    private static Task<int> PromoteAsync(Session session) =>
+    private static Task<int> PromoteAsync(CommandContext context) =>
         ChangeAsync(
-            session,
-            (members, id) => members.PromoteAsync(id, session.Cancellation),
+            context,
+            (members, id) => members.PromoteAsync(id, context.Cancellation),
             name => $"member {name} is now a voting member"
         );
 
-    private static Task<int> UpdateAsync(Session session) =>
+    private static Task<int> UpdateAsync(CommandContext context) =>
         ChangeAsync(
-            session,
-            (members, id) => members.UpdateAsync(id, session.Get(PeerUrl)!, session.Cancellation),
-            name => $"member {name} now has the peer URL {session.Get(PeerUrl)}"
+            context,
+            (members, id) => members.UpdateAsync(id, context.Get(PeerUrl)!, context.Cancellation),
+            name => $"member {name} now has the peer URL {context.Get(PeerUrl)}"
         );
 
-    private static Task<int> RemoveAsync(Session session) =>
+    private static Task<int> RemoveAsync(CommandContext context) =>
         ChangeAsync(
-            session,
-            (members, id) => members.RemoveAsync(id, session.Cancellation),
+            context,
+            (members, id) => members.RemoveAsync(id, context.Cancellation),
             name => $"removed member {name}; its data directory can be deleted"
         );
 
     private static async Task<int> ChangeAsync(
-        Session session,
+        CommandContext context,
         Func<MemberClient, ulong, Task> change,
         Func<string, string> describe
     )
     {
-        var directory = await MemberDirectory.ReadAsync(session);
-        var id = directory.Resolve(session.Get(Member));
-        await change(session.Client.Members, id);
+        var directory = await MemberDirectory.ReadAsync(context);
+        var id = directory.Resolve(context.Get(Member));
+        await change(context.Client.Members, id);
         var name = directory.GetName(id);
-        session.Output.Result(describe(name), new JsonObject { ["id"] = $"{id:x}", ["name"] = name });
+        context.Output.Result(describe(name), new JsonObject { ["id"] = $"{id:x}", ["name"] = name });
         return Ctl.Success;
     }
 

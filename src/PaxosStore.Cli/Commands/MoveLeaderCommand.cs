@@ -11,9 +11,9 @@ internal static class MoveLeaderCommand
     internal static CtlCommand Create() =>
         CtlCommand.Online("move-leader", "Transfer leadership to another member.", RunAsync, [MemberCommands.Member]);
 
-    private static async Task<int> RunAsync(Session session)
+    private static async Task<int> RunAsync(CommandContext context)
     {
-        var probe = await MemberProbe.FindServingAsync(session);
+        var probe = await MemberProbe.FindServingAsync(context);
         var leader = probe.Status!.LeaderId;
         if (leader == 0)
         {
@@ -22,26 +22,26 @@ internal static class MoveLeaderCommand
             );
         }
 
-        var directory = await MemberDirectory.ReadAsync(session);
-        var target = directory.Resolve(session.Get(MemberCommands.Member));
+        var directory = await MemberDirectory.ReadAsync(context);
+        var target = directory.Resolve(context.Get(MemberCommands.Member));
         var from = directory.GetName(leader);
         var to = directory.GetName(target);
         var result = new JsonObject { ["from"] = from, ["to"] = to };
         if (leader == target)
         {
-            session.Output.Result($"{to} is already the leader", result);
+            context.Output.Result($"{to} is already the leader", result);
             return Ctl.Success;
         }
 
-        var client = leader == probe.Status.MemberId ? probe.Client : Connect(session, directory, leader);
-        await client.Maintenance.MoveLeaderAsync(target, session.Cancellation);
-        session.Output.Result($"leadership moved from {from} to {to}", result);
+        var client = leader == probe.Status.MemberId ? probe.Client : Connect(context, directory, leader);
+        await client.Maintenance.MoveLeaderAsync(target, context.Cancellation);
+        context.Output.Result($"leadership moved from {from} to {to}", result);
         return Ctl.Success;
     }
 
-    private static PaxosStoreClient Connect(Session session, MemberDirectory directory, ulong leader) =>
+    private static PaxosStoreClient Connect(CommandContext context, MemberDirectory directory, ulong leader) =>
         directory.Find(leader) is { } member && MemberDirectory.GetEndpoint(member) is { } endpoint
-            ? session.Cluster.Connect(endpoint)
+            ? context.Cluster.Connect(endpoint)
             : throw new CtlException(
                 $"the leader {directory.GetName(leader)} has not published a client URL: specify "
                     + "its address with --endpoints"

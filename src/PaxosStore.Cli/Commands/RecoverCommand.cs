@@ -20,15 +20,15 @@ internal static class RecoverCommand
             "recover",
             "Create a single-member cluster from a surviving member after quorum is lost.",
             RunAsync,
-            [.. NodeDirectory.Options, AcceptDataLoss],
+            [.. MemberDirectory.Options, AcceptDataLoss],
             "Use this only if you cannot restart a majority of the members. Writes that did not reach the surviving "
                 + "member are lost. Stop all members first, and choose the member with the highest applied slot. Never "
                 + "restart the other members with their old data directories."
         );
 
-    private static async Task<int> RunAsync(Session session)
+    private static async Task<int> RunAsync(CommandContext context)
     {
-        var directory = NodeDirectory.FindExisting(session);
+        var directory = MemberDirectory.FindExisting(context);
         string[] dataFiles = ["identity", "journal", "snapshots"];
         if (!dataFiles.Any(name => Path.Exists(directory.PathOf(name))))
         {
@@ -39,14 +39,14 @@ internal static class RecoverCommand
         }
 
         using var directoryLock = directory.Lock();
-        session.Output.Warn(FormatWarning(directory.Path));
-        if (!session.Get(AcceptDataLoss))
+        context.Output.Warn(FormatWarning(directory.Path));
+        if (!context.Get(AcceptDataLoss))
         {
-            await ConfirmAsync(session);
+            await ConfirmAsync(context);
         }
 
         var marker = directory.WriteMarker("recover.json", """{"version":1}""");
-        session.Output.Result(FormatNextSteps(directory, marker), new JsonObject { ["marker"] = marker });
+        context.Output.Result(FormatNextSteps(directory, marker), new JsonObject { ["marker"] = marker });
         return Ctl.Success;
     }
 
@@ -65,21 +65,21 @@ internal static class RecoverCommand
 
             """;
 
-    private static async Task ConfirmAsync(Session session)
+    private static async Task ConfirmAsync(CommandContext context)
     {
-        if (!session.Prompts.CanAsk)
+        if (!context.Prompts.CanAsk)
         {
             throw new UsageException("no changes were made; to continue, add --i-accept-data-loss");
         }
 
-        var answer = await session.Prompts.AskAsync($"Type '{Confirmation}' to continue:");
+        var answer = await context.Prompts.AskAsync($"Type '{Confirmation}' to continue:");
         if (answer.Trim() != Confirmation)
         {
             throw new CtlException("no changes were made");
         }
     }
 
-    private static string FormatNextSteps(NodeDirectory directory, string marker) =>
+    private static string FormatNextSteps(MemberDirectory directory, string marker) =>
         $"""
             {directory.Path} is marked. Now {directory.HowToStart}.
             The member forms a cluster of its own, with a new cluster ID. It keeps the old journal and snapshots

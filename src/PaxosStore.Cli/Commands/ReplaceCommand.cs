@@ -13,7 +13,7 @@ namespace PaxosStore.Cli.Commands;
 /// </summary>
 internal static class ReplaceCommand
 {
-    // Members give up on a ping after five seconds, so a node that just stopped still counts as reachable.
+    // Members give up on a ping after five seconds, so a member that just stopped still counts as reachable.
     private static readonly TimeSpan MaxPingDelay = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
 
@@ -34,10 +34,10 @@ internal static class ReplaceCommand
                 + "is needed only to continue an interrupted run."
         );
 
-    private static async Task<int> RunAsync(Session session)
+    private static async Task<int> RunAsync(CommandContext context)
     {
-        var directory = await MemberDirectory.ReadAsync(session);
-        var old = directory.Find(session.Get(MemberCommands.Member));
+        var directory = await MemberDirectory.ReadAsync(context);
+        var old = directory.Find(context.Get(MemberCommands.Member));
         if (old is { Name: "" })
         {
             throw new CtlException(
@@ -45,14 +45,14 @@ internal static class ReplaceCommand
             );
         }
 
-        if (old is { IsReplica: false } && session.Get(MemberCommands.Replica))
+        if (old is { IsReplica: false } && context.Get(MemberCommands.Replica))
         {
             throw new CtlException($"{old.Name} is not a read replica: use 'member remove' and 'member add --replica'");
         }
 
-        var isReplica = old?.IsReplica ?? session.Get(MemberCommands.Replica);
-        var name = old?.Name ?? session.Get(MemberCommands.Member);
-        var peerUrl = session.Get(PeerUrl) ?? old?.PeerUrls[0] ?? FindPendingUrl(directory, name);
+        var isReplica = old?.IsReplica ?? context.Get(MemberCommands.Replica);
+        var name = old?.Name ?? context.Get(MemberCommands.Member);
+        var peerUrl = context.Get(PeerUrl) ?? old?.PeerUrls[0] ?? FindPendingUrl(directory, name);
         var others = directory.Members.Where(member => member != old).ToArray();
         var added = Array.Find(others, member => member.PeerUrls.Any(url => new Uri(url) == new Uri(peerUrl)));
         if (added is { Name.Length: > 0 })
@@ -63,24 +63,24 @@ internal static class ReplaceCommand
         var steps = new List<string>();
         if (old is not null)
         {
-            await RequireDownAsync(session, old);
+            await RequireDownAsync(context, old);
             string[] kind = isReplica ? [MemberCommands.Replica.Name] : [];
             string[] again = [Format.Quote(name), peerUrl, .. kind];
-            session.Output.Warn($"If this is interrupted, run: paxosctl member replace {string.Join(' ', again)}");
+            context.Output.Warn($"If this is interrupted, run: paxosctl member replace {string.Join(' ', again)}");
 
             // An interrupt must not fall between the two changes, because the removal forgets the peer URL.
-            session.Cancellation.ThrowIfCancellationRequested();
-            await session.Client.Members.RemoveAsync(old.Id, CancellationToken.None);
+            context.Cancellation.ThrowIfCancellationRequested();
+            await context.Client.Members.RemoveAsync(old.Id, CancellationToken.None);
             steps.Add($"removed the old member {name} ({old.Id:x})");
         }
 
         var verb = added is null ? "added" : "found";
         added ??= isReplica
-            ? await session.Client.Members.AddReplicaAsync(peerUrl, CancellationToken.None)
-            : await session.Client.Members.AddAsync(peerUrl, isVoting: true, CancellationToken.None);
+            ? await context.Client.Members.AddReplicaAsync(peerUrl, CancellationToken.None)
+            : await context.Client.Members.AddAsync(peerUrl, isVoting: true, CancellationToken.None);
 
         steps.Add($"{verb} the new member {added.Id:x} at {peerUrl}; {MemberCommands.DescribeRole(added)}");
-        session.Output.Result(
+        context.Output.Result(
             $"""
             {string.Join('\n', steps)}
 
@@ -108,13 +108,13 @@ internal static class ReplaceCommand
                     + $"paxosctl member replace {Format.Quote(name)} PEER-URL"
             );
 
-    private static async Task RequireDownAsync(Session session, ClusterMember member)
+    private static async Task RequireDownAsync(CommandContext context, ClusterMember member)
     {
         var serves =
             MemberDirectory.GetEndpoint(member) is { } endpoint
-            && (await MemberProbe.SendAsync(session, endpoint)).Status is { LeaderId: not 0 } status
+            && (await MemberProbe.SendAsync(context, endpoint)).Status is { LeaderId: not 0 } status
             && status.MemberId == member.Id;
-        if (serves || await AnswersPeersAsync(session, member))
+        if (serves || await AnswersPeersAsync(context, member))
         {
             throw new CtlException(
                 $"{member.Name} is running, so nothing was changed: stop it first if you want to replace it"
@@ -123,9 +123,9 @@ internal static class ReplaceCommand
     }
 
     // A firewall can hide a running member from paxosctl, but not from the other members.
-    private static async Task<bool> AnswersPeersAsync(Session session, ClusterMember member)
+    private static async Task<bool> AnswersPeersAsync(CommandContext context, ClusterMember member)
     {
-        var witness = await MemberProbe.FindServingAsync(session);
+        var witness = await MemberProbe.FindServingAsync(context);
         if (witness.Status!.MemberId == member.Id)
         {
             return true;
@@ -134,11 +134,11 @@ internal static class ReplaceCommand
         for (var waited = Stopwatch.StartNew(); waited.Elapsed < MaxPingDelay; )
         {
             var (report, failure) = await HealthAnswer
-                .ReadAsync(witness.Client, withNames: false, session.Cancellation)
+                .ReadAsync(witness.Client, withNames: false, context.Cancellation)
                 .TryAsync();
             if (failure is not null)
             {
-                session.Output.Warn(
+                context.Output.Warn(
                     $"warning: can't ask the other members whether they reach {member.Name}: {failure.Reason}"
                 );
             }
@@ -148,7 +148,7 @@ internal static class ReplaceCommand
                 return false;
             }
 
-            await Task.Delay(PollInterval, session.Cancellation);
+            await Task.Delay(PollInterval, context.Cancellation);
         }
 
         return true;

@@ -7,7 +7,7 @@ using PaxosStore.Cli.Snapshots;
 
 namespace PaxosStore.Cli.Commands;
 
-/// <summary>Creates the data directory of a new cluster's node from a backup.</summary>
+/// <summary>Creates the data directory of a new cluster's member from a backup.</summary>
 internal static class RestoreCommand
 {
     private const long DefaultRevisionBump = 1_000_000_000;
@@ -34,16 +34,16 @@ internal static class RestoreCommand
             "restore",
             "Create a data directory for a new cluster from a backup or from etcd data.",
             RunAsync,
-            [Source, .. NodeDirectory.Options, RevisionBump, IgnoreLog, AccessChange.Allow],
+            [Source, .. MemberDirectory.Options, RevisionBump, IgnoreLog, AccessChange.Allow],
             "Run the command on every host, with the same FILE and a new directory. Each member loads the data when it "
                 + "first starts. etcd data keeps its revisions and history. For a PaxosStore backup, the revision is "
                 + "increased and the history is compacted, so clients reload their data and never see the revision "
                 + "decrease. All leases and sessions end. Use --revision-bump 0 to keep revisions, history and leases."
         );
 
-    private static async Task<int> RunAsync(Session session)
+    private static async Task<int> RunAsync(CommandContext context)
     {
-        var directory = NodeDirectory.Find(session);
+        var directory = MemberDirectory.Find(context);
         if (directory.Config is { } config && config.Get("join") is not null && config.Get("initial-cluster") is null)
         {
             throw new CtlException(
@@ -52,8 +52,8 @@ internal static class RestoreCommand
             );
         }
 
-        using var snapshot = SnapshotFile.Open(session.Get(Source));
-        if (!session.Get(IgnoreLog))
+        using var snapshot = SnapshotFile.Open(context.Get(Source));
+        if (!context.Get(IgnoreLog))
         {
             snapshot.CheckLog();
         }
@@ -62,7 +62,7 @@ internal static class RestoreCommand
         // after data loss, when clients may have seen later revisions.
         var etcdMembers = snapshot.Use(reader => reader.EtcdMembers);
         var defaultBump = etcdMembers > 0 ? 0 : DefaultRevisionBump;
-        var bump = session.Get(RevisionBump) ?? defaultBump;
+        var bump = context.Get(RevisionBump) ?? defaultBump;
         var view = snapshot.Load();
         if (view.Revision > long.MaxValue / 4)
         {
@@ -71,22 +71,22 @@ internal static class RestoreCommand
 
         if (!snapshot.HasHash)
         {
-            session.Output.Warn(
+            context.Output.Warn(
                 $"warning: {snapshot.Path} has no integrity hash, so corrupt values cannot be detected"
             );
         }
 
         if (!snapshot.HasHash && etcdMembers > 1)
         {
-            session.Output.Warn(
+            context.Output.Warn(
                 $"warning: this data is from one of {etcdMembers} members, and the others may have later "
                     + "writes: compare the revision below with the last output of 'etcdctl endpoint status -w "
                     + "json', or take a backup with 'etcdctl snapshot save' from a member that is up to date"
             );
         }
 
-        AccessChange.RequireClosed(session, view, directory.Config);
-        await RestoredDirectory.WriteAsync(directory, snapshot, bump, session.Cancellation);
+        AccessChange.RequireClosed(context, view, directory.Config);
+        await RestoredDirectory.WriteAsync(directory, snapshot, bump, context.Cancellation);
         var summary =
             bump > 0
                 ? $"{directory.Path} holds the backup at revision {view.Revision}; the restored member starts above "
@@ -94,7 +94,7 @@ internal static class RestoreCommand
                 : $"{directory.Path} holds revision {view.Revision} with its history; if clients wrote after it was "
                     + $"saved, empty the directory and add --revision-bump {DefaultRevisionBump}";
         var members = directory.Config?.Get("initial-cluster") is { } list ? $" ({list})" : "";
-        session.Output.Result(
+        context.Output.Result(
             $"""
             {summary}
 

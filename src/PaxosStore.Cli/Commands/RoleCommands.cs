@@ -39,12 +39,12 @@ internal static class RoleCommands
             )
         );
 
-    private static async Task<int> ListAsync(Session session)
+    private static async Task<int> ListAsync(CommandContext context)
     {
         var rows = new List<PermissionRow>();
-        foreach (var role in await session.Client.Auth.ListRolesAsync(session.Cancellation))
+        foreach (var role in await context.Client.Auth.ListRolesAsync(context.Cancellation))
         {
-            var permissions = await session.Client.Auth.GetPermissionsAsync(role, session.Cancellation);
+            var permissions = await context.Client.Auth.GetPermissionsAsync(role, context.Cancellation);
             rows.AddRange(
                 permissions
                     .Select(permission => new PermissionRow(
@@ -56,7 +56,7 @@ internal static class RoleCommands
             );
         }
 
-        session.Output.Table(
+        context.Output.Table(
             rows,
             new("role", row => row.Role),
             new("access", row => row.Access),
@@ -65,38 +65,38 @@ internal static class RoleCommands
         return Ctl.Success;
     }
 
-    private static async Task<int> AddAsync(Session session)
+    private static async Task<int> AddAsync(CommandContext context)
     {
-        var role = session.Get(Role);
-        await session.Client.Auth.AddRoleAsync(role, session.Cancellation);
-        session.Output.Result($"added the role {role}", new JsonObject { ["role"] = role });
+        var role = context.Get(Role);
+        await context.Client.Auth.AddRoleAsync(role, context.Cancellation);
+        context.Output.Result($"added the role {role}", new JsonObject { ["role"] = role });
         return Ctl.Success;
     }
 
-    private static async Task<int> DeleteAsync(Session session)
+    private static async Task<int> DeleteAsync(CommandContext context)
     {
-        var role = session.Get(Role);
-        await session.Client.Auth.DeleteRoleAsync(role, session.Cancellation);
-        session.Output.Result($"deleted the role {role}", new JsonObject { ["role"] = role });
+        var role = context.Get(Role);
+        await context.Client.Auth.DeleteRoleAsync(role, context.Cancellation);
+        context.Output.Result($"deleted the role {role}", new JsonObject { ["role"] = role });
         return Ctl.Success;
     }
 
-    private static async Task<int> GrantAsync(Session session)
+    private static async Task<int> GrantAsync(CommandContext context)
     {
-        var range = KeySelection.GetRange(session);
-        var row = new PermissionRow(session.Get(Role), session.Get(Access), Describe(range));
+        var range = KeySelection.GetRange(context);
+        var row = new PermissionRow(context.Get(Role), context.Get(Access), Describe(range));
         var access = Enum.Parse<KeyAccess>(row.Access!, ignoreCase: true);
-        await session.Client.Auth.GrantPermissionAsync(row.Role, range, access, session.Cancellation);
-        session.Output.Result($"the role {row.Role} has {row.Access} access to {row.Keys}", row);
+        await context.Client.Auth.GrantPermissionAsync(row.Role, range, access, context.Cancellation);
+        context.Output.Result($"the role {row.Role} has {row.Access} access to {row.Keys}", row);
         return Ctl.Success;
     }
 
-    private static async Task<int> RevokeAsync(Session session)
+    private static async Task<int> RevokeAsync(CommandContext context)
     {
-        var range = KeySelection.GetRange(session);
-        var row = new PermissionRow(session.Get(Role), null, Describe(range));
-        await session.Client.Auth.RevokePermissionAsync(row.Role, range, session.Cancellation);
-        session.Output.Result($"revoked the permission of {row.Role} for {row.Keys}", row);
+        var range = KeySelection.GetRange(context);
+        var row = new PermissionRow(context.Get(Role), null, Describe(range));
+        await context.Client.Auth.RevokePermissionAsync(row.Role, range, context.Cancellation);
+        context.Output.Result($"revoked the permission of {row.Role} for {row.Keys}", row);
         return Ctl.Success;
     }
 

@@ -35,11 +35,11 @@ internal static class SnapshotCommands
             CtlCommand.Offline("status", "Verify a backup and show a summary.", ShowStatus, [Backup])
         );
 
-    private static async Task<int> SaveAsync(Session session)
+    private static async Task<int> SaveAsync(CommandContext context)
     {
-        var file = Path.GetFullPath(session.Get(Backup));
-        var (revision, size, member) = await SaveAsync(session, file);
-        session.Output.Result(
+        var file = Path.GetFullPath(context.Get(Backup));
+        var (revision, size, member) = await SaveAsync(context, file);
+        context.Output.Result(
             $"{file}: revision {revision}, {Units.Size(size)}, from {member}",
             new JsonObject
             {
@@ -53,11 +53,11 @@ internal static class SnapshotCommands
     }
 
     /// <summary>Writes a backup to a file, which exists only once it is complete.</summary>
-    /// <param name="session">The command.</param>
+    /// <param name="context">The command.</param>
     /// <param name="file">The full path.</param>
     /// <param name="prepare">Runs on the member that gives the backup, before that begins.</param>
     internal static async Task<(long Revision, long Size, string Member)> SaveAsync(
-        Session session,
+        CommandContext context,
         string file,
         Func<Client.PaxosStoreClient, Task>? prepare = null
     )
@@ -72,19 +72,19 @@ internal static class SnapshotCommands
             throw new CtlException($"{Path.GetDirectoryName(file)} does not exist: create it first");
         }
 
-        var probe = await MemberProbe.FindServingAsync(session);
-        var member = (await MemberDirectory.ReadNamesAsync(session, [probe])).GetName(probe.Status!.MemberId);
+        var probe = await MemberProbe.FindServingAsync(context);
+        var member = (await MemberDirectory.ReadNamesAsync(context, [probe])).GetName(probe.Status!.MemberId);
         var part = file + ".part";
         try
         {
-            await session.Prompts.ShowProgressAsync($"receiving a backup from {member}", async report =>
+            await context.Prompts.ShowProgressAsync($"receiving a backup from {member}", async report =>
             {
                 await using var target = Durable.Create(part);
                 await (prepare?.Invoke(probe.Client) ?? Task.CompletedTask);
                 await probe.Client.Maintenance.SaveSnapshotAsync(
                     target,
                     new ProgressLine(report),
-                    session.Cancellation
+                    context.Cancellation
                 );
                 Durable.Flush(target);
             });
@@ -106,9 +106,9 @@ internal static class SnapshotCommands
             : throw new CtlException($"{member} sent an incomplete backup: try again");
     }
 
-    private static Task<int> ShowStatus(Session session)
+    private static Task<int> ShowStatus(CommandContext context)
     {
-        using var snapshot = SnapshotFile.Open(session.Get(Backup));
+        using var snapshot = SnapshotFile.Open(context.Get(Backup));
         var view = snapshot.Load();
         var summary = new BackupRow(
             WrittenBy: snapshot.Use(reader => reader.EtcdMembers) > 0 ? "etcd" : "PaxosStore",
@@ -121,13 +121,13 @@ internal static class SnapshotCommands
             Size: snapshot.Bytes,
             Hash: snapshot.HasHash ? "OK" : "none"
         );
-        if (session.Output.IsJson)
+        if (context.Output.IsJson)
         {
-            session.Output.Json(summary);
+            context.Output.Json(summary);
             return Task.FromResult(Ctl.Success);
         }
 
-        session.Output.Table(
+        context.Output.Table(
             [summary],
             new("written by", row => row.WrittenBy),
             new("revision", row => row.Revision),

@@ -19,19 +19,19 @@ internal static class StatusCommand
                 + "caught up or can't vote yet is 'waiting'. A narrow terminal shows fewer columns."
         );
 
-    private static async Task<int> RunAsync(Session session)
+    private static async Task<int> RunAsync(CommandContext context)
     {
-        var answers = session.Get(CommonOptions.WholeCluster)
-            ? await HealthAnswer.AskAllMembersAsync(session)
-            : await HealthAnswer.AskAsync(session, session.Cluster.Endpoints);
+        var answers = context.Get(CommonOptions.WholeCluster)
+            ? await HealthAnswer.AskAllMembersAsync(context)
+            : await HealthAnswer.AskAsync(context, context.Cluster.Endpoints);
         var best = HealthAnswer.FindBest(answers)?.Report;
         foreach (var problem in GetProblems(best).Where(problem => problem.Check == "quorum"))
         {
-            session.Output.Warn($"problem: {problem.Message}\n  -> {HealthAnswer.GetAdvice(problem)}");
+            context.Output.Warn($"problem: {problem.Message}\n  -> {HealthAnswer.GetAdvice(problem)}");
         }
 
         var rows = Array.ConvertAll(answers, answer => CreateRow(answer, best));
-        session.Output.Table(
+        context.Output.Table(
             rows,
             new("endpoint", row => row.Endpoint),
             new("name", row => row.Name),
@@ -48,7 +48,7 @@ internal static class StatusCommand
         );
         if (best is null)
         {
-            throw MemberProbe.CreateNoneAvailable(session, [.. answers.Select(answer => answer.Failure!)]);
+            throw MemberProbe.CreateNoneAvailable(context, [.. answers.Select(answer => answer.Failure!)]);
         }
 
         return rows.All(row => row.Errors.Count == 0) ? Ctl.Success : Ctl.Failure;

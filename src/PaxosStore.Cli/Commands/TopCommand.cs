@@ -50,22 +50,22 @@ internal static class TopCommand
                 + "root."
         );
 
-    private static async Task<int> RunAsync(Session session)
+    private static async Task<int> RunAsync(CommandContext context)
     {
-        var by = session.Get(By)?.Split(',', StringSplitOptions.TrimEntries) ?? Dimensions;
+        var by = context.Get(By)?.Split(',', StringSplitOptions.TrimEntries) ?? Dimensions;
         if (by.Except(Dimensions).FirstOrDefault() is { } unknown)
         {
             throw new UsageException($"--by: '{unknown}' is invalid; expected some of {string.Join(',', Dimensions)}");
         }
 
-        var members = await ConnectAsync(session);
-        var isLive = session.Output is { IsTerminal: true, IsJson: false } && !session.Get(Once);
+        var members = await ConnectAsync(context);
+        var isLive = context.Output is { IsTerminal: true, IsJson: false } && !context.Get(Once);
         try
         {
             do
             {
                 var replies = await Task.WhenAll(
-                    members.Select(member => ReadAsync(session, member.Client).TryAsync())
+                    members.Select(member => ReadAsync(context, member.Client).TryAsync())
                 );
                 if (replies.All(reply => reply.Failure is not null))
                 {
@@ -74,21 +74,21 @@ internal static class TopCommand
 
                 if (isLive)
                 {
-                    session.Output.ClearScreen();
+                    context.Output.ClearScreen();
                 }
 
-                Print(session, by, replies.Select(reply => reply.Value).OfType<TopReply>());
+                Print(context, by, replies.Select(reply => reply.Value).OfType<TopReply>());
                 foreach (var (i, reply) in replies.Index().Where(pair => pair.Item.Failure is not null))
                 {
-                    session.Output.Warn(
+                    context.Output.Warn(
                         $"warning: the requests at {members[i].Name} are missing: {reply.Failure!.Reason}"
                     );
                 }
 
-                await Task.Delay(isLive ? Interval : TimeSpan.Zero, session.Cancellation);
+                await Task.Delay(isLive ? Interval : TimeSpan.Zero, context.Cancellation);
             } while (isLive);
         }
-        catch (OperationCanceledException) when (isLive && session.Cancellation.IsCancellationRequested)
+        catch (OperationCanceledException) when (isLive && context.Cancellation.IsCancellationRequested)
         {
             // An interrupt is the normal end of a live table.
         }
@@ -96,13 +96,13 @@ internal static class TopCommand
         return Ctl.Success;
     }
 
-    private static async Task<(string Name, PaxosStoreClient Client)[]> ConnectAsync(Session session)
+    private static async Task<(string Name, PaxosStoreClient Client)[]> ConnectAsync(CommandContext context)
     {
-        var directory = await MemberDirectory.ReadLocalAsync(session, session.Cluster.Endpoints);
+        var directory = await MemberDirectory.ReadLocalAsync(context, context.Cluster.Endpoints);
         if (directory.Members is [var only])
         {
             // The given address works even where the advertised one does not, such as through a tunnel.
-            return [(only.Name, session.Client)];
+            return [(only.Name, context.Client)];
         }
 
         (string, PaxosStoreClient)[] members =
@@ -110,36 +110,36 @@ internal static class TopCommand
             .. from member in directory.Members
             let endpoint = MemberDirectory.GetEndpoint(member)
             where endpoint is not null
-            select (member.Name, session.Cluster.Connect(endpoint)),
+            select (member.Name, context.Cluster.Connect(endpoint)),
         ];
         return members.Length > 0 ? members : throw new CtlException("no member has published a client URL yet");
     }
 
-    private static Task<TopReply> ReadAsync(Session session, PaxosStoreClient client) =>
+    private static Task<TopReply> ReadAsync(CommandContext context, PaxosStoreClient client) =>
         client.Connection.CallAsync(
             CallKind.Read,
             new TopRequest(),
             static (member, request, options) => member.Load.TopAsync(request, options),
-            session.Cancellation
+            context.Cancellation
         );
 
-    private static void Print(Session session, string[] by, IEnumerable<TopReply> replies)
+    private static void Print(CommandContext context, string[] by, IEnumerable<TopReply> replies)
     {
         var rows = replies
             .SelectMany(reply => reply.Rows, (reply, row) => (Key: KeyOf(row, by), Rates: Rates.Of(row, reply.Seconds)))
             .GroupBy(row => row.Key, row => row.Rates)
             .Select(group => (group.Key, Rates: group.Aggregate((sum, rates) => sum.Add(rates))))
-            .OrderByDescending(row => row.Rates.Get(session.Get(Sort)))
-            .Take((int)(session.Get(Limit) ?? DefaultLimit))
+            .OrderByDescending(row => row.Rates.Get(context.Get(Sort)))
+            .Take((int)(context.Get(Limit) ?? DefaultLimit))
             .Select(row => new Row(row.Key, row.Rates))
             .ToArray();
-        if (session.Output.IsJson)
+        if (context.Output.IsJson)
         {
-            session.Output.Json(Array.ConvertAll(rows, row => ToJson(row, by)));
+            context.Output.Json(Array.ConvertAll(rows, row => ToJson(row, by)));
             return;
         }
 
-        session.Output.Table(
+        context.Output.Table(
             rows,
             [
                 new("requests/s", row => $"{row.Rates.Requests:0.#}"),

@@ -40,106 +40,106 @@ internal static class UserCommands
             CtlCommand.Online("revoke-role", "Revoke a role from a user.", RevokeAsync, [User, RoleCommands.Role])
         );
 
-    private static async Task<int> ListAsync(Session session)
+    private static async Task<int> ListAsync(CommandContext context)
     {
         var rows = new List<UserRow>();
-        foreach (var user in await session.Client.Auth.ListUsersAsync(session.Cancellation))
+        foreach (var user in await context.Client.Auth.ListUsersAsync(context.Cancellation))
         {
-            rows.Add(new UserRow(user, await session.Client.Auth.GetRolesAsync(user, session.Cancellation)));
+            rows.Add(new UserRow(user, await context.Client.Auth.GetRolesAsync(user, context.Cancellation)));
         }
 
-        session.Output.Table(rows, new("user", row => row.User), new("roles", row => string.Join(',', row.Roles)));
+        context.Output.Table(rows, new("user", row => row.User), new("roles", row => string.Join(',', row.Roles)));
         return Ctl.Success;
     }
 
-    private static async Task<int> AddAsync(Session session)
+    private static async Task<int> AddAsync(CommandContext context)
     {
-        var user = session.Get(User);
+        var user = context.Get(User);
         if (user.Contains(':', StringComparison.Ordinal))
         {
             throw new UsageException($"NAME must not contain a colon. {PasswordSources}");
         }
 
         // Check the roles first, so that a typo does not leave a user without them.
-        string[] roles = [.. (session.Get(Roles) ?? []).Union(user == Root ? [Root] : [])];
-        var known = await session.Client.Auth.ListRolesAsync(session.Cancellation);
+        string[] roles = [.. (context.Get(Roles) ?? []).Union(user == Root ? [Root] : [])];
+        var known = await context.Client.Auth.ListRolesAsync(context.Cancellation);
         if (roles.Except([.. known, Root]).FirstOrDefault() is { } missing)
         {
             throw new CtlException($"the role {missing} does not exist: create it with 'paxosctl role add'");
         }
 
-        var password = session.Get(NoPassword) ? null : await ReadPasswordAsync(session, user);
-        await session.Client.Auth.AddUserAsync(user, password, session.Cancellation);
+        var password = context.Get(NoPassword) ? null : await ReadPasswordAsync(context, user);
+        await context.Client.Auth.AddUserAsync(user, password, context.Cancellation);
         foreach (var role in roles)
         {
-            await session.Client.Auth.GrantRoleAsync(user, role, session.Cancellation);
+            await context.Client.Auth.GrantRoleAsync(user, role, context.Cancellation);
         }
 
         var granted =
             roles.Length == 0 ? "no role" : $"the role{(roles.Length > 1 ? "s" : "")} {string.Join(", ", roles)}";
-        session.Output.Result($"added the user {user} with {granted}", new UserRow(user, roles));
+        context.Output.Result($"added the user {user} with {granted}", new UserRow(user, roles));
         return Ctl.Success;
     }
 
-    private static async Task<int> ChangePasswordAsync(Session session)
+    private static async Task<int> ChangePasswordAsync(CommandContext context)
     {
-        var user = session.Get(User);
-        await session.Client.Auth.ChangePasswordAsync(
+        var user = context.Get(User);
+        await context.Client.Auth.ChangePasswordAsync(
             user,
-            await ReadPasswordAsync(session, user),
-            session.Cancellation
+            await ReadPasswordAsync(context, user),
+            context.Cancellation
         );
-        session.Output.Result($"changed the password of {user}", new JsonObject { ["user"] = user });
+        context.Output.Result($"changed the password of {user}", new JsonObject { ["user"] = user });
         return Ctl.Success;
     }
 
-    private static async Task<int> DeleteAsync(Session session)
+    private static async Task<int> DeleteAsync(CommandContext context)
     {
-        var user = session.Get(User);
-        await session.Client.Auth.DeleteUserAsync(user, session.Cancellation);
-        session.Output.Result($"deleted the user {user}", new JsonObject { ["user"] = user });
+        var user = context.Get(User);
+        await context.Client.Auth.DeleteUserAsync(user, context.Cancellation);
+        context.Output.Result($"deleted the user {user}", new JsonObject { ["user"] = user });
         return Ctl.Success;
     }
 
-    private static async Task<int> GrantAsync(Session session)
+    private static async Task<int> GrantAsync(CommandContext context)
     {
-        var user = session.Get(User);
-        var role = session.Get(RoleCommands.Role);
-        await session.Client.Auth.GrantRoleAsync(user, role, session.Cancellation);
-        session.Output.Result(
+        var user = context.Get(User);
+        var role = context.Get(RoleCommands.Role);
+        await context.Client.Auth.GrantRoleAsync(user, role, context.Cancellation);
+        context.Output.Result(
             $"granted the role {role} to {user}",
             new JsonObject { ["user"] = user, ["role"] = role }
         );
         return Ctl.Success;
     }
 
-    private static async Task<int> RevokeAsync(Session session)
+    private static async Task<int> RevokeAsync(CommandContext context)
     {
-        var user = session.Get(User);
-        var role = session.Get(RoleCommands.Role);
-        await session.Client.Auth.RevokeRoleAsync(user, role, session.Cancellation);
-        session.Output.Result(
+        var user = context.Get(User);
+        var role = context.Get(RoleCommands.Role);
+        await context.Client.Auth.RevokeRoleAsync(user, role, context.Cancellation);
+        context.Output.Result(
             $"revoked the role {role} from {user}",
             new JsonObject { ["user"] = user, ["role"] = role }
         );
         return Ctl.Success;
     }
 
-    private static async Task<string> ReadPasswordAsync(Session session, string user)
+    private static async Task<string> ReadPasswordAsync(CommandContext context, string user)
     {
-        var password = session.GetVariable("PAXOSCTL_NEW_PASSWORD");
-        if (password is null && session.Prompts.CanAsk)
+        var password = context.GetVariable("PAXOSCTL_NEW_PASSWORD");
+        if (password is null && context.Prompts.CanAsk)
         {
-            password = await session.Prompts.AskSecretAsync($"New password for {user}:");
-            if (password != await session.Prompts.AskSecretAsync("Repeat the password:"))
+            password = await context.Prompts.AskSecretAsync($"New password for {user}:");
+            if (password != await context.Prompts.AskSecretAsync("Repeat the password:"))
             {
                 throw new CtlException("the passwords differ, so nothing was changed: try again");
             }
         }
         else if (password is null)
         {
-            using var input = new StreamReader(session.Terminal.Input, leaveOpen: true);
-            password = await input.ReadLineAsync(session.Cancellation).AsTask().WaitAsync(session.Cancellation);
+            using var input = new StreamReader(context.Terminal.Input, leaveOpen: true);
+            password = await input.ReadLineAsync(context.Cancellation).AsTask().WaitAsync(context.Cancellation);
         }
 
         return string.IsNullOrEmpty(password)

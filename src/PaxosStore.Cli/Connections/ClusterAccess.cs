@@ -9,9 +9,9 @@ using PaxosStore.Platform.Options;
 namespace PaxosStore.Cli.Connections;
 
 /// <summary>Creates clients from the connection options, and disposes them when the command ends.</summary>
-/// <param name="session">The command.</param>
+/// <param name="context">The command.</param>
 /// <param name="isSource">Whether the clients are for the source of a migration, whose own options come first.</param>
-internal sealed class ClusterAccess(Session session, bool isSource = false) : IDisposable
+internal sealed class ClusterAccess(CommandContext context, bool isSource = false) : IDisposable
 {
     private const string DefaultEndpoint = "127.0.0.1:2379";
 
@@ -24,7 +24,7 @@ internal sealed class ClusterAccess(Session session, bool isSource = false) : ID
     internal (string Name, string Password)? Credentials { get; private set; }
 
     internal TimeSpan Timeout =>
-        TimeSpan.FromSeconds(session.Get(CommonOptions.Timeout) ?? CommonOptions.DefaultTimeoutSeconds);
+        TimeSpan.FromSeconds(context.Get(CommonOptions.Timeout) ?? CommonOptions.DefaultTimeoutSeconds);
 
     /// <summary>Gets the client for all endpoints.</summary>
     internal PaxosStoreClient Client => _client ??= Create(Endpoints, Timeout, Credentials);
@@ -40,7 +40,7 @@ internal sealed class ClusterAccess(Session session, bool isSource = false) : ID
 
     /// <summary>Gets the addresses of the members, in the order to try them.</summary>
     internal IReadOnlyList<Uri> Endpoints =>
-        ParseEndpoints(CommonOptions.Endpoints.Name, session.GetSetting(CommonOptions.Endpoints) ?? DefaultEndpoint);
+        ParseEndpoints(CommonOptions.Endpoints.Name, context.GetSetting(CommonOptions.Endpoints) ?? DefaultEndpoint);
 
     /// <summary>Parses the addresses in the value of an option or argument.</summary>
     internal IReadOnlyList<Uri> ParseEndpoints(string name, string value)
@@ -54,10 +54,10 @@ internal sealed class ClusterAccess(Session session, bool isSource = false) : ID
     /// <summary>Reads the user. A missing password comes from the environment or from a prompt.</summary>
     internal async Task ReadCredentialsAsync()
     {
-        if (isSource && session.GetSetting(SourceOptions.User) is null)
+        if (isSource && context.GetSetting(SourceOptions.User) is null)
         {
-            Credentials = session.Cluster.Credentials;
-            session.Cluster._isUserShared = true;
+            Credentials = context.Cluster.Credentials;
+            context.Cluster._isUserShared = true;
             return;
         }
 
@@ -66,10 +66,10 @@ internal sealed class ClusterAccess(Session session, bool isSource = false) : ID
             return;
         }
 
-        var password = rest.FirstOrDefault() ?? session.GetVariable("PAXOSCTL_PASSWORD");
-        if (password is null && session.Prompts.CanAsk)
+        var password = rest.FirstOrDefault() ?? context.GetVariable("PAXOSCTL_PASSWORD");
+        if (password is null && context.Prompts.CanAsk)
         {
-            password = await session.Prompts.AskSecretAsync($"Password for {name}:");
+            password = await context.Prompts.AskSecretAsync($"Password for {name}:");
         }
 
         if (name.Length == 0)
@@ -119,7 +119,7 @@ internal sealed class ClusterAccess(Session session, bool isSource = false) : ID
     }
 
     private string? GetSetting(Option<string> option) =>
-        (isSource ? session.GetSetting(SourceOptions.Of(option)) : null) ?? session.GetSetting(option);
+        (isSource ? context.GetSetting(SourceOptions.Of(option)) : null) ?? context.GetSetting(option);
 
     private Uri ParseEndpoint(string name, string text)
     {

@@ -33,12 +33,12 @@ internal sealed record HealthAnswer(Uri Endpoint, HealthReport? Report, PaxosSto
             cancellation
         );
 
-    internal static Task<HealthAnswer[]> AskAsync(Session session, IEnumerable<Uri> endpoints) =>
+    internal static Task<HealthAnswer[]> AskAsync(CommandContext context, IEnumerable<Uri> endpoints) =>
         Task.WhenAll(
             endpoints.Select(async endpoint =>
             {
-                var client = session.Cluster.ConnectAnonymously([endpoint]);
-                var (report, failure) = await ReadAsync(client, withNames: false, session.Cancellation).TryAsync();
+                var client = context.Cluster.ConnectAnonymously([endpoint]);
+                var (report, failure) = await ReadAsync(client, withNames: false, context.Cancellation).TryAsync();
                 return new HealthAnswer(endpoint, report, failure);
             })
         );
@@ -46,15 +46,15 @@ internal sealed record HealthAnswer(Uri Endpoint, HealthReport? Report, PaxosSto
     /// <summary>
     /// Asks the endpoints, and then the other members. A forwarded port differs from its member's URL.
     /// </summary>
-    internal static async Task<HealthAnswer[]> AskAllMembersAsync(Session session)
+    internal static async Task<HealthAnswer[]> AskAllMembersAsync(CommandContext context)
     {
-        var answers = await AskAsync(session, session.Cluster.Endpoints);
+        var answers = await AskAsync(context, context.Cluster.Endpoints);
         var others = (FindBest(answers)?.Report!.Members ?? [])
             .ExceptBy(answers.Select(answer => answer.Report?.MemberId), member => member.Id)
             .Select(GetEndpoint)
             .OfType<Uri>()
-            .Except(session.Cluster.Endpoints);
-        return [.. answers, .. await AskAsync(session, others)];
+            .Except(context.Cluster.Endpoints);
+        return [.. answers, .. await AskAsync(context, others)];
     }
 
     /// <summary>Returns the answer of the member that knows the most, or null if none answered.</summary>

@@ -12,18 +12,18 @@ internal sealed class MemberDirectory(IReadOnlyList<ClusterMember> members)
     [.. members.OrderBy(member => member.Name.Length == 0).ThenBy(member => member.Name, StringComparer.Ordinal)];
 
     /// <summary>Reads the current members. This needs a quorum.</summary>
-    internal static async Task<MemberDirectory> ReadAsync(Session session) =>
-        new(await session.Client.Members.ListAsync(serializable: false, session.Cancellation));
+    internal static async Task<MemberDirectory> ReadAsync(CommandContext context) =>
+        new(await context.Client.Members.ListAsync(serializable: false, context.Cancellation));
 
     /// <summary>Reads the members that one of the endpoints knows. This needs neither a quorum nor a user.</summary>
-    internal static async Task<MemberDirectory> ReadLocalAsync(Session session, IEnumerable<Uri> endpoints)
+    internal static async Task<MemberDirectory> ReadLocalAsync(CommandContext context, IEnumerable<Uri> endpoints)
     {
-        var client = session.Cluster.ConnectAnonymously(endpoints);
-        return new(await client.Members.ListAsync(serializable: true, session.Cancellation));
+        var client = context.Cluster.ConnectAnonymously(endpoints);
+        return new(await client.Members.ListAsync(serializable: true, context.Cancellation));
     }
 
     /// <summary>Reads the members for their names. If only learners answered, all members show as IDs.</summary>
-    internal static async Task<MemberDirectory> ReadNamesAsync(Session session, IEnumerable<MemberProbe> probes)
+    internal static async Task<MemberDirectory> ReadNamesAsync(CommandContext context, IEnumerable<MemberProbe> probes)
     {
         Uri[] serving =
         [
@@ -33,11 +33,11 @@ internal sealed class MemberDirectory(IReadOnlyList<ClusterMember> members)
         ];
         try
         {
-            return serving.Length > 0 ? await ReadLocalAsync(session, serving) : new([]);
+            return serving.Length > 0 ? await ReadLocalAsync(context, serving) : new([]);
         }
         catch (PaxosStoreException e)
         {
-            session.Output.Warn($"warning: the names of the members are unavailable: {e.Reason}");
+            context.Output.Warn($"warning: the names of the members are unavailable: {e.Reason}");
             return new([]);
         }
     }

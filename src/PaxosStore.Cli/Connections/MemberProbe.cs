@@ -16,12 +16,12 @@ internal sealed record MemberProbe(
 )
 {
     /// <exception cref="PaxosStoreException">The member refused the request.</exception>
-    internal static async Task<MemberProbe> SendAsync(Session session, Uri endpoint)
+    internal static async Task<MemberProbe> SendAsync(CommandContext context, Uri endpoint)
     {
-        var client = session.Cluster.Connect(endpoint);
+        var client = context.Cluster.Connect(endpoint);
         try
         {
-            return new(endpoint, client, await client.Maintenance.GetStatusAsync(session.Cancellation), null);
+            return new(endpoint, client, await client.Maintenance.GetStatusAsync(context.Cancellation), null);
         }
         catch (PaxosStoreException e) when (e.Error == StoreError.Unavailable)
         {
@@ -31,12 +31,12 @@ internal sealed record MemberProbe(
 
     /// <summary>Returns the first endpoint that votes and has a leader, or else the first that answers.</summary>
     /// <exception cref="CtlException">No endpoint answers.</exception>
-    internal static async Task<MemberProbe> FindServingAsync(Session session)
+    internal static async Task<MemberProbe> FindServingAsync(CommandContext context)
     {
         var probes = new List<MemberProbe>();
-        foreach (var endpoint in session.Cluster.Endpoints)
+        foreach (var endpoint in context.Cluster.Endpoints)
         {
-            var probe = await SendAsync(session, endpoint);
+            var probe = await SendAsync(context, endpoint);
             if (probe.Status is { LeaderId: not 0, IsVoting: true })
             {
                 return probe;
@@ -46,15 +46,15 @@ internal sealed record MemberProbe(
         }
 
         return probes.Find(probe => probe.Status is not null)
-            ?? throw CreateNoneAvailable(session, probes.ConvertAll(probe => probe.Failure!));
+            ?? throw CreateNoneAvailable(context, probes.ConvertAll(probe => probe.Failure!));
     }
 
-    internal static CtlException CreateNoneAvailable(Session session, IReadOnlyList<PaxosStoreException> failures)
+    internal static CtlException CreateNoneAvailable(CommandContext context, IReadOnlyList<PaxosStoreException> failures)
     {
         var reasons = failures
             .SkipLast(1)
             .Select(failure => failure.Reason)
-            .Append(Hints.Explain(failures[^1], session.Cluster));
+            .Append(Hints.Explain(failures[^1], context.Cluster));
         return new CtlException($"no member is available: {string.Join("; ", reasons)}");
     }
 }

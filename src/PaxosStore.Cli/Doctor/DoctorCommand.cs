@@ -46,12 +46,12 @@ internal static class DoctorCommand
                 + "finds a problem, and 3 if it finds none but could not make a check."
         );
 
-    private static async Task<int> RunAsync(Session session)
+    private static async Task<int> RunAsync(CommandContext context)
     {
-        var skipped = session.Get(Skip) ?? [];
+        var skipped = context.Get(Skip) ?? [];
         IReadOnlyList<Finding> findings = [];
-        await session.Prompts.ShowProgressAsync("examining the cluster", async _ =>
-            findings = await new Examination(session).RunAsync(skipped)
+        await context.Prompts.ShowProgressAsync("examining the cluster", async _ =>
+            findings = await new Examination(context).RunAsync(skipped)
         );
         CheckRow[] rows =
         [
@@ -64,16 +64,16 @@ internal static class DoctorCommand
         ];
         var problems = rows.Count(row => row.Status == Verdict.Problem);
         var unknown = rows.Where(row => row.Status == Verdict.Unknown).DistinctBy(row => row.Check).Count();
-        if (session.Output.IsJson)
+        if (context.Output.IsJson)
         {
-            session.Output.Json(rows);
+            context.Output.Json(rows);
         }
         else
         {
-            Print(session, rows);
+            Print(context, rows);
             var incomplete = unknown > 0 ? $"; {Units.Count(unknown, "check")} incomplete" : "";
             var omitted = skipped.Length > 0 ? $"; skipped {string.Join(", ", skipped)}" : "";
-            session.Output.Line(
+            context.Output.Line(
                 $"\n{(problems > 0 ? Units.Count(problems, "problem") : "no problem")} found{incomplete}{omitted}"
             );
         }
@@ -86,7 +86,7 @@ internal static class DoctorCommand
         };
     }
 
-    private static void Print(Session session, CheckRow[] rows)
+    private static void Print(CommandContext context, CheckRow[] rows)
     {
         var grid = new Grid();
         grid.AddColumn(new GridColumn { NoWrap = true, Padding = new Padding(0, 0, 2, 0) });
@@ -107,7 +107,7 @@ internal static class DoctorCommand
             }
         }
 
-        session.Output.Render(grid, Math.Max(session.Terminal.Width ?? short.MaxValue, LabelWidth + MinTextWidth));
+        context.Output.Render(grid, Math.Max(context.Terminal.Width ?? short.MaxValue, LabelWidth + MinTextWidth));
     }
 
     internal sealed record CheckRow(string Check, Verdict Status, string Message, string? Advice);

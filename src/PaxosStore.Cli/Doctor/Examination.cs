@@ -10,7 +10,7 @@ namespace PaxosStore.Cli.Doctor;
 /// Collects the findings of the member that knows the most. It adds only what that member can't see: the client ports,
 /// and what a member that is cut off or waits for its place says about itself.
 /// </summary>
-internal sealed class Examination(Session session)
+internal sealed class Examination(CommandContext context)
 {
     private const string Quorum = "quorum";
 
@@ -30,7 +30,7 @@ internal sealed class Examination(Session session)
                 return findings;
             }
 
-            await Task.Delay(Interval, session.Cancellation);
+            await Task.Delay(Interval, context.Cancellation);
         }
     }
 
@@ -98,7 +98,7 @@ internal sealed class Examination(Session session)
 
     private async Task<List<Finding>> CollectAsync(IReadOnlyCollection<string> skipped)
     {
-        var answers = await HealthAnswer.AskAllMembersAsync(session);
+        var answers = await HealthAnswer.AskAllMembersAsync(context);
         if (HealthAnswer.FindBest(answers) is not { } best)
         {
             const string Advice =
@@ -134,8 +134,8 @@ internal sealed class Examination(Session session)
             return answer.Report!;
         }
 
-        var client = session.Cluster.Connect(answer.Endpoint, Interval * 3);
-        return (await HealthAnswer.ReadAsync(client, withNames: true, session.Cancellation).TryAsync()).Value
+        var client = context.Cluster.Connect(answer.Endpoint, Interval * 3);
+        return (await HealthAnswer.ReadAsync(client, withNames: true, context.Cancellation).TryAsync()).Value
             ?? answer.Report;
     }
 }

@@ -37,7 +37,7 @@ internal static class ChangesCommand
 
     private static readonly Option<bool> NoHeartbeats = Symbols.Switch(
         "--no-heartbeats",
-        "Omit writes that keep an entry's value, or its lease or session."
+        "Omit writes that keep an entry's value, or its lease or context."
     );
 
     private static readonly Option<long?> Limit = Symbols.Integer(
@@ -59,41 +59,41 @@ internal static class ChangesCommand
                 + "of other users."
         );
 
-    private static async Task<int> RunAsync(Session session)
+    private static async Task<int> RunAsync(CommandContext context)
     {
         var request = new ChangesRequest
         {
-            Prefix = ByteString.CopyFromUtf8(session.Get(Prefix) ?? ""),
-            SinceUnixMs = GetSince(session),
-            OnlyDeletes = session.Get(Deletes),
-            OmitsHeartbeats = session.Get(NoHeartbeats),
-            Limit = (int)(session.Get(Limit) ?? DefaultLimit),
+            Prefix = ByteString.CopyFromUtf8(context.Get(Prefix) ?? ""),
+            SinceUnixMs = GetSince(context),
+            OnlyDeletes = context.Get(Deletes),
+            OmitsHeartbeats = context.Get(NoHeartbeats),
+            Limit = (int)(context.Get(Limit) ?? DefaultLimit),
         };
-        var page = session.Get(Backup) is { } path ? ReadBackup(path, request) : await ReadAsync(session, request);
+        var page = context.Get(Backup) is { } path ? ReadBackup(path, request) : await ReadAsync(context, request);
         if (page.HasMore)
         {
-            session.Output.Warn("note: there are older changes; raise --limit to see them");
+            context.Output.Warn("note: there are older changes; raise --limit to see them");
         }
         else if (page.CompactRevision > 1)
         {
-            session.Output.Warn(
+            context.Output.Warn(
                 $"note: compaction removed the values up to revision {page.CompactRevision}, and the list may lack "
                     + "some of those changes; --backup reads those of a backup"
             );
         }
 
         var changes = page.Newest.Reverse().ToArray();
-        if (session.Output.IsJson)
+        if (context.Output.IsJson)
         {
-            session.Output.Json(Array.ConvertAll(changes, ToJson));
+            context.Output.Json(Array.ConvertAll(changes, ToJson));
         }
         else if (changes.Length == 0)
         {
-            session.Output.Warn("no changes were found");
+            context.Output.Warn("no changes were found");
         }
         else
         {
-            session.Output.Table(
+            context.Output.Table(
                 changes,
                 [
                     new("revision", change => change.Revision),
@@ -106,15 +106,15 @@ internal static class ChangesCommand
         return Ctl.Success;
     }
 
-    private static long GetSince(Session session) =>
-        session.Get(Since) is not { } text
+    private static long GetSince(CommandContext context) =>
+        context.Get(Since) is not { } text
             ? 0
             : Stamps.ParseUnixMs(text)
                 ?? throw new UsageException($"--since: '{text}' is invalid; expected {Stamps.TimeExamples}");
 
-    private static async Task<Page> ReadAsync(Session session, ChangesRequest request)
+    private static async Task<Page> ReadAsync(CommandContext context, ChangesRequest request)
     {
-        var reply = await session.GetChangesAsync(request);
+        var reply = await context.GetChangesAsync(request);
         return new Page(reply.Changes.Select(change => change.ToChange()), reply.More, reply.CompactRevision);
     }
 

@@ -8,36 +8,36 @@ namespace PaxosStore.Cli.History;
 /// <summary>The calls of <c>history.proto</c>.</summary>
 internal static class HistoryCalls
 {
-    internal static Task<ChangesReply> GetChangesAsync(this Session session, ChangesRequest request) =>
-        session.Client.Connection.CallAsync(
+    internal static Task<ChangesReply> GetChangesAsync(this CommandContext context, ChangesRequest request) =>
+        context.Client.Connection.CallAsync(
             CallKind.Read,
             request,
             static (member, request, options) => member.History.ChangesAsync(request, options),
-            session.Cancellation
+            context.Cancellation
         );
 
-    internal static Task<VersionsReply> GetVersionsAsync(this Session session, EntryFilter filter, int limit) =>
-        session.Client.Connection.CallAsync(
+    internal static Task<VersionsReply> GetVersionsAsync(this CommandContext context, EntryFilter filter, int limit) =>
+        context.Client.Connection.CallAsync(
             CallKind.Read,
             new VersionsRequest { Selection = filter.ToWire(), Limit = limit },
             static (member, request, options) => member.History.VersionsAsync(request, options),
-            session.Cancellation
+            context.Cancellation
         );
 
     /// <summary>Reads all pages of a list, at the revision of the first.</summary>
     internal static async Task<(long Revision, List<EntryState> Entries)> ListAsync(
-        this Session session,
+        this CommandContext context,
         ListRequest request
     )
     {
         var entries = new List<EntryState>();
         while (true)
         {
-            var page = await session.Client.Connection.CallAsync(
+            var page = await context.Client.Connection.CallAsync(
                 CallKind.Read,
                 request,
                 static (member, request, options) => member.History.ListAsync(request, options),
-                session.Cancellation
+                context.Cancellation
             );
             if (page.Entries.Count == 0)
             {
@@ -50,9 +50,9 @@ internal static class HistoryCalls
     }
 
     /// <summary>Sends one step of a revert, and returns its revision.</summary>
-    internal static async Task<long> RevertAsync(this Session session, RevertCommand command)
+    internal static async Task<long> RevertAsync(this CommandContext context, RevertCommand command)
     {
-        var reply = await session.Client.Connection.CallAsync(
+        var reply = await context.Client.Connection.CallAsync(
             CallKind.Write,
             new RevertRequest
             {
@@ -60,7 +60,7 @@ internal static class HistoryCalls
                 Entries = { command.Steps.Select(step => step.ToWire()) },
             },
             static (member, request, options) => member.History.RevertAsync(request, options),
-            session.Cancellation
+            context.Cancellation
         );
         return reply.Revision;
     }

@@ -43,13 +43,13 @@ internal static class RevertCommands
         $"paxosctl revert --to {revision}{(znodes ? " --znodes" : "")}{(prefix.StartsWith('-') ? " --" : "")} "
         + Format.Quote(prefix);
 
-    private static async Task<int> RunAsync(Session session)
+    private static async Task<int> RunAsync(CommandContext context)
     {
-        var prefix = session.Get(Prefix);
-        var znodes = session.Get(KeySelection.Znodes);
+        var prefix = context.Get(Prefix);
+        var znodes = context.Get(KeySelection.Znodes);
         var filter = new EntryFilter(HistoryWire.SpaceOf(znodes), Encoding.UTF8.GetBytes(prefix));
-        var (source, target) = await ReadTargetAsync(session, filter);
-        var (revision, present) = await session.ListAsync(new ListRequest { Selection = filter.ToWire() });
+        var (source, target) = await ReadTargetAsync(context, filter);
+        var (revision, present) = await context.ListAsync(new ListRequest { Selection = filter.ToWire() });
         var plan = new RevertPlan(filter.Space!.Value, target, present);
         var noun = znodes ? "znode" : "key";
         if (target.Count + present.Count == 0)
@@ -61,31 +61,31 @@ internal static class RevertCommands
             );
         }
 
-        var summary = Show(session, plan, noun);
-        var result = ToJson(plan, session.Get(Confirmation.DryRun));
-        if (plan.Differences.IsEmpty || session.Get(Confirmation.DryRun))
+        var summary = Show(context, plan, noun);
+        var result = ToJson(plan, context.Get(Confirmation.DryRun));
+        if (plan.Differences.IsEmpty || context.Get(Confirmation.DryRun))
         {
             var outcome = plan.Differences.IsEmpty ? "nothing to revert" : $"a revert to {source} would {summary}";
-            session.Output.Result($"{outcome}; no changes were made", result);
+            context.Output.Result($"{outcome}; no changes were made", result);
             return Ctl.Success;
         }
 
-        await Confirmation.RequireAsync(session, $"The revert to {source} will {summary}.");
+        await Confirmation.RequireAsync(context, $"The revert to {source} will {summary}.");
         var undo = CommandLineFor(prefix, revision, znodes);
-        result["revision"] = await ApplyAsync(session, plan, noun, undo);
+        result["revision"] = await ApplyAsync(context, plan, noun, undo);
         result["undo"] = undo;
-        session.Output.Result($"reverted {Units.Count(plan.Differences.Length, noun)} to {source}", result);
-        session.Output.Warn($"to undo this: {undo}");
+        context.Output.Result($"reverted {Units.Count(plan.Differences.Length, noun)} to {source}", result);
+        context.Output.Warn($"to undo this: {undo}");
         return Ctl.Success;
     }
 
     private static async Task<(string Source, List<EntryState> Entries)> ReadTargetAsync(
-        Session session,
+        CommandContext context,
         EntryFilter filter
     )
     {
-        var to = session.Get(To) ?? throw new UsageException("missing --to: specify a revision, a time or a backup");
-        var backup = session.Get(ChangesCommand.Backup);
+        var to = context.Get(To) ?? throw new UsageException("missing --to: specify a revision, a time or a backup");
+        var backup = context.Get(ChangesCommand.Backup);
         var request = new ListRequest { Selection = filter.ToWire() };
         if (long.TryParse(to, NumberStyles.None, CultureInfo.InvariantCulture, out var number))
         {
@@ -109,7 +109,7 @@ internal static class RevertCommands
         try
         {
             var (revision, entries) = backup is null
-                ? await session.ListAsync(request)
+                ? await context.ListAsync(request)
                 : ListBackup(backup, filter, request);
             return ($"revision {revision}" + (backup is null ? "" : $" of {backup}"), entries);
         }
@@ -146,20 +146,20 @@ internal static class RevertCommands
     }
 
     /// <summary>Prints every difference, and returns their sum in words.</summary>
-    private static string Show(Session session, RevertPlan plan, string noun)
+    private static string Show(CommandContext context, RevertPlan plan, string noun)
     {
-        foreach (var difference in session.Output.IsJson ? [] : plan.Differences)
+        foreach (var difference in context.Output.IsJson ? [] : plan.Differences)
         {
             var (present, target) = (difference.Present?.Content, difference.Target?.Content);
             var values = string.Join(" -> ", new[] { present, target }.OfType<EntryContent>().Select(Preview));
             var name = Format.Escape(difference.Name.Span);
-            session.Output.Line($"{difference.Verb} {name}: {values}{difference.OtherChange}");
+            context.Output.Line($"{difference.Verb} {name}: {values}{difference.OtherChange}");
         }
 
         if (plan.Skipped > 0)
         {
             var reason = plan.Space == KeySpace.User ? "a lease or a lock" : "a session or a TTL, or depend on one";
-            session.Output.Warn($"note: leaving out {Units.Count(plan.Skipped, noun)} that have or had {reason}");
+            context.Output.Warn($"note: leaving out {Units.Count(plan.Skipped, noun)} that have or had {reason}");
         }
 
         var counts = plan.Differences.CountBy(difference => difference.Verb);
@@ -187,16 +187,16 @@ internal static class RevertCommands
         };
     }
 
-    private static async Task<long> ApplyAsync(Session session, RevertPlan plan, string noun, string undo)
+    private static async Task<long> ApplyAsync(CommandContext context, RevertPlan plan, string noun, string undo)
     {
         var (done, revision) = (0, 0L);
         try
         {
-            await session.Prompts.ShowProgressAsync("reverting", async report =>
+            await context.Prompts.ShowProgressAsync("reverting", async report =>
             {
                 foreach (var command in plan.Commands())
                 {
-                    revision = await session.RevertAsync(command);
+                    revision = await context.RevertAsync(command);
                     done += command.Steps.Length;
                     report($"reverted {done} of {plan.Differences.Length}");
                 }
@@ -209,7 +209,7 @@ internal static class RevertCommands
             {
                 "an entry has changed" => $"a {noun} has changed since it was shown",
                 "key not found" => "a parent znode is missing: use a prefix that includes it",
-                _ => Hints.ExplainStep(e, session.Cluster),
+                _ => Hints.ExplainStep(e, context.Cluster),
             };
             var isCertain = e is PaxosStoreException { Outcome: Outcome.DidNotHappen };
             throw new CtlException(

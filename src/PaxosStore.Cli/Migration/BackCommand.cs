@@ -23,34 +23,34 @@ internal static class BackCommand
                 + "the command again. To undo it, stop etcd and run 'paxosctl migrate switch'."
         );
 
-    private static async Task<int> RunAsync(Session session)
+    private static async Task<int> RunAsync(CommandContext context)
     {
-        var file = Path.GetFullPath(session.Get(Backup));
-        var calls = new RestoreCalls(session, session.Client);
+        var file = Path.GetFullPath(context.Get(Backup));
+        var calls = new RestoreCalls(context, context.Client);
         var summary = await calls.GetSummaryAsync();
         if (summary.CatalogRecords + summary.ZnodeRecords > 0)
         {
-            session.Output.Warn("warning: etcd can't serve the clients of the Consul and ZooKeeper APIs");
+            context.Output.Warn("warning: etcd can't serve the clients of the Consul and ZooKeeper APIs");
         }
 
-        await Confirmation.RequireAsync(session, "The cluster will refuse all writes, and release etcd's ports.");
+        await Confirmation.RequireAsync(context, "The cluster will refuse all writes, and release etcd's ports.");
         long revision;
         try
         {
             // The member that confirms the retirement has applied every write, so the backup comes from it.
-            (revision, _, _) = await SnapshotCommands.SaveAsync(session, file, member =>
-                new RestoreCalls(session, member).RetireAsync()
+            (revision, _, _) = await SnapshotCommands.SaveAsync(context, file, member =>
+                new RestoreCalls(context, member).RetireAsync()
             );
         }
         catch (Exception e) when (e is PaxosStoreException or IOException or OperationCanceledException)
         {
             throw new CtlException(
-                $"{Hints.ExplainStep(e, session.Cluster)}. The cluster may be retired, but {file} was not saved: run "
+                $"{Hints.ExplainStep(e, context.Cluster)}. The cluster may be retired, but {file} was not saved: run "
                     + "the command again"
             );
         }
 
-        session.Output.Result(
+        context.Output.Result(
             $"""
             The cluster is retired, and {file} has its last revision, {revision}. Now, on each host of etcd:
 

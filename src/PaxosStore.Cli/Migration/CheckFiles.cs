@@ -24,10 +24,10 @@ internal sealed class CheckFiles
     private readonly Dictionary<string, JsonObject> _definitions = [];
 
     /// <exception cref="CtlException">A directory or a file is not an agent's.</exception>
-    internal static CheckFiles Read(Session session)
+    internal static CheckFiles Read(CommandContext context)
     {
         var checks = new CheckFiles();
-        foreach (var directory in session.Get(Directories) ?? [])
+        foreach (var directory in context.Get(Directories) ?? [])
         {
             var folder = Path.Combine(directory, "checks");
             if (Directory.Exists(folder))

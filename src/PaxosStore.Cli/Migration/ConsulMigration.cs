@@ -13,7 +13,7 @@ namespace PaxosStore.Cli.Migration;
 /// Copies Consul's data through the HTTP API into a cluster that may be in use. It writes only the records that differ,
 /// so a second run continues an interrupted one.
 /// </summary>
-internal sealed class ConsulMigration(Session session, ConsulHttp consul, ConsulHttp cluster)
+internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul, ConsulHttp cluster)
 {
     // Consul's index grows with each change of a check, until its agents have stopped.
     private const long IndexMargin = 1_000_000;
@@ -36,7 +36,7 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
         "Replace the cluster's records that differ from Consul's."
     );
 
-    private readonly CheckFiles _definitions = CheckFiles.Read(session);
+    private readonly CheckFiles _definitions = CheckFiles.Read(context);
     private string _datacenter = "";
     private bool _withAcls;
 
@@ -62,15 +62,15 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
                 + "authentication, and --user with the role root."
         );
 
-    private static async Task<int> RunAsync(Session session)
+    private static async Task<int> RunAsync(CommandContext context)
     {
-        await session.Cluster.ReadCredentialsAsync();
-        using var source = new ClusterAccess(session, isSource: true);
-        var from = source.ParseEndpoints(From.Name, session.Get(From))[0];
-        var to = session.Cluster.ParseEndpoints(To.Name, session.Get(To))[0];
-        using var consul = new ConsulHttp(from, source, session.GetSetting(Token) ?? "", session.Cancellation);
-        using var cluster = new ConsulHttp(to, session.Cluster, token: null, session.Cancellation);
-        await new ConsulMigration(session, consul, cluster).RunAsync();
+        await context.Cluster.ReadCredentialsAsync();
+        using var source = new ClusterAccess(context, isSource: true);
+        var from = source.ParseEndpoints(From.Name, context.Get(From))[0];
+        var to = context.Cluster.ParseEndpoints(To.Name, context.Get(To))[0];
+        using var consul = new ConsulHttp(from, source, context.GetSetting(Token) ?? "", context.Cancellation);
+        using var cluster = new ConsulHttp(to, context.Cluster, token: null, context.Cancellation);
+        await new ConsulMigration(context, consul, cluster).RunAsync();
         return Ctl.Success;
     }
 
@@ -118,7 +118,7 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
         var ours = await ReadAsync(cluster, _datacenter, _withAcls);
         var missing = FindMissing(theirs, ours);
         var conflicts = Array.FindAll(missing, record => ours.Records.ContainsKey((record.Kind, record.Name)));
-        if (conflicts.Length > 0 && !session.Get(Overwrite))
+        if (conflicts.Length > 0 && !context.Get(Overwrite))
         {
             throw new CtlException(
                 $"the cluster has other contents for {Name(conflicts)}: remove them, or add {Overwrite.Name}"
@@ -126,20 +126,20 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
         }
 
         var plan = await PlanAsync(theirs, missing, reading.Elapsed);
-        if (!await plan.ConfirmAsync(session, "The programs that write to Consul must be stopped."))
+        if (!await plan.ConfirmAsync(context, "The programs that write to Consul must be stopped."))
         {
             return;
         }
 
         var copying = Stopwatch.StartNew();
         await RaiseIndexAsync();
-        await session.Prompts.ShowProgressAsync($"writing to {cluster.Authority}", report =>
+        await context.Prompts.ShowProgressAsync($"writing to {cluster.Authority}", report =>
             WriteAsync(missing, ours, report)
         );
         await DefineChecksAsync(theirs);
         await CompareAsync(theirs, ours);
         plan.Finish(
-            session,
+            context,
             $"copied {Units.Count(missing.Length, "record")}; all {theirs.Records.Count} are equal on both sides, "
                 + "but for what the plan has named",
             copying.Elapsed
@@ -163,7 +163,7 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
             );
         }
 
-        _withAcls = token is not null && !session.Get(NoAcls);
+        _withAcls = token is not null && !context.Get(NoAcls);
         if (_withAcls && await cluster.FindAsync("acl/policies") is null)
         {
             throw new CtlException(
@@ -263,7 +263,7 @@ internal sealed class ConsulMigration(Session session, ConsulHttp consul, Consul
             var parallel = new ParallelOptions
             {
                 MaxDegreeOfParallelism = areKeys ? 1 : ParallelWrites,
-                CancellationToken = session.Cancellation,
+                CancellationToken = context.Cancellation,
             };
             await Parallel.ForEachAsync(areKeys ? BatchInOrder(kind) : kind.Chunk(1), parallel, async (batch, _) =>
             {

@@ -12,7 +12,7 @@ namespace PaxosStore.Cli.Migration;
 /// <summary>
 /// Checks, before anything changes, that etcd's clients will reach the cluster where and how they reach etcd.
 /// </summary>
-internal sealed class EtcdHandover(Session session, EtcdSource etcd)
+internal sealed class EtcdHandover(CommandContext context, EtcdSource etcd)
 {
     internal static readonly Option<bool> ClientsMove = Symbols.Switch(
         "--clients-move",
@@ -25,12 +25,12 @@ internal sealed class EtcdHandover(Session session, EtcdSource etcd)
     /// <exception cref="CtlException">A client could not follow.</exception>
     internal async Task<string> CheckAsync(IEnumerable<EtcdMember> theirs)
     {
-        if (session.Get(ClientsMove))
+        if (context.Get(ClientsMove))
         {
             return "no client: you must lead them to the cluster's addresses, and they must accept its certificates";
         }
 
-        var answers = await HealthAnswer.AskAllMembersAsync(session);
+        var answers = await HealthAnswer.AskAllMembersAsync(context);
         Uri[] urls = [.. theirs.SelectMany(member => member.Urls)];
         foreach (var url in urls)
         {
@@ -74,7 +74,7 @@ internal sealed class EtcdHandover(Session session, EtcdSource etcd)
     {
         try
         {
-            return await Dns.GetHostAddressesAsync(url.DnsSafeHost, session.Cancellation);
+            return await Dns.GetHostAddressesAsync(url.DnsSafeHost, context.Cancellation);
         }
         catch (SocketException e)
         {
@@ -137,7 +137,7 @@ internal sealed class EtcdHandover(Session session, EtcdSource etcd)
         using var http = new HttpClient(handler) { Timeout = etcd.Access.Timeout };
         try
         {
-            using var reply = await http.GetAsync(new Uri(url, "/version"), session.Cancellation);
+            using var reply = await http.GetAsync(new Uri(url, "/version"), context.Cancellation);
             return presented;
         }
         catch (HttpRequestException)
@@ -145,7 +145,7 @@ internal sealed class EtcdHandover(Session session, EtcdSource etcd)
             presented?.Dispose();
             return null;
         }
-        catch (TaskCanceledException) when (!session.Cancellation.IsCancellationRequested)
+        catch (TaskCanceledException) when (!context.Cancellation.IsCancellationRequested)
         {
             throw new CtlException($"{url.Authority} did not reply in time: increase --timeout");
         }

@@ -17,7 +17,7 @@ namespace PaxosStore.Cli.Migration;
 /// Moves etcd into an unused cluster: standby, freeze, copy, compare, stop, switch. The cluster refuses writes from the
 /// first step to the last, and etcd from the second on, so the two never take writes together.
 /// </summary>
-internal sealed class EtcdMigration(Session session, EtcdSource etcd)
+internal sealed class EtcdMigration(CommandContext context, EtcdSource etcd)
 {
     // A round trip through the log, and the decoding of a piece.
     private static readonly TimeSpan TimePerPiece = TimeSpan.FromMilliseconds(30);
@@ -28,7 +28,7 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
         "Shell command that stops all members of etcd. Without it, you stop them while writes pause."
     );
 
-    private RestoreCalls _cluster = new(session, session.Client);
+    private RestoreCalls _cluster = new(context, context.Client);
 
     internal static CtlCommand Create() =>
         CtlCommand.Online(
@@ -48,10 +48,10 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
                 + "If paxosctl itself is killed, run 'paxosctl migrate thaw' or 'paxosctl migrate switch'."
         );
 
-    private static async Task<int> RunAsync(Session session)
+    private static async Task<int> RunAsync(CommandContext context)
     {
-        using var etcd = await EtcdSource.OpenAsync(session);
-        await new EtcdMigration(session, etcd).RunAsync();
+        using var etcd = await EtcdSource.OpenAsync(context);
+        await new EtcdMigration(context, etcd).RunAsync();
         return Ctl.Success;
     }
 
@@ -59,18 +59,18 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
     {
         var members = await etcd.SurveyAsync();
         var plan = await PlanAsync(members);
-        if (!await plan.ConfirmAsync(session, "etcd will refuse writes, and must then be stopped."))
+        if (!await plan.ConfirmAsync(context, "etcd will refuse writes, and must then be stopped."))
         {
             return;
         }
 
-        await _cluster.StandbyAsync(session.Cancellation);
-        using var stop = new EtcdStop(session, members, session.Get(StopCommand));
+        await _cluster.StandbyAsync(context.Cancellation);
+        using var stop = new EtcdStop(context, members, context.Get(StopCommand));
         var pause = Stopwatch.StartNew();
         RestoreImage image;
         try
         {
-            var freeze = await EtcdFreeze.BeginAsync(members[0], session.Cancellation);
+            var freeze = await EtcdFreeze.BeginAsync(members[0], context.Cancellation);
             image = await CopyAsync(freeze, pause);
             await stop.WaitAsync(freeze, image.View.Revision);
         }
@@ -80,18 +80,18 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
             var outcome = await UndoAsync();
             if (e is not (CtlException or PaxosStoreException or IOException or OperationCanceledException))
             {
-                session.Output.Warn(outcome);
+                context.Output.Warn(outcome);
                 throw;
             }
 
-            throw new CtlException($"{Hints.ExplainStep(e, session.Cluster)}. {outcome}");
+            throw new CtlException($"{Hints.ExplainStep(e, context.Cluster)}. {outcome}");
         }
 
         await SwitchAsync(image.Offer.Id);
         pause.Stop();
         await stop.FinishAsync();
         plan.Finish(
-            session,
+            context,
             $"the cluster serves from revision {image.View.Revision} on; writes paused for "
                 + $"{pause.Elapsed.TotalSeconds:F1} s. Keep etcd from starting again",
             pause.Elapsed
@@ -105,7 +105,7 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
         RestoreStatus status;
         try
         {
-            status = await _cluster.GetStatusAsync(session.Cancellation);
+            status = await _cluster.GetStatusAsync(context.Cancellation);
         }
         catch (PaxosStoreException e) when (e.InnerException is RpcException { StatusCode: StatusCode.Unimplemented })
         {
@@ -114,9 +114,9 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
 
         // The cluster has etcd's users from its first copy on.
         var hasEtcdUsers = status is { Move: Move.Waiting or Move.Copied, RestoreId: not 0 };
-        var client = hasEtcdUsers ? session.Cluster.ConnectAs(etcd.Access.Credentials) : session.Client;
-        _cluster = new RestoreCalls(session, client);
-        var clusterId = (await client.Maintenance.GetStatusAsync(session.Cancellation)).ClusterId;
+        var client = hasEtcdUsers ? context.Cluster.ConnectAs(etcd.Access.Credentials) : context.Client;
+        _cluster = new RestoreCalls(context, client);
+        var clusterId = (await client.Maintenance.GetStatusAsync(context.Cancellation)).ClusterId;
         return clusterId == etcdClusterId ? throw new UsageException(NamesEtcd) : status;
     }
 
@@ -140,7 +140,7 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
         var copy = image.View;
         RequireUnused(status, summary, copy.Revision);
         RestoreCalls.RequireRoom(image, summary);
-        AccessChange.Predict(session, summary, copy.Auth);
+        AccessChange.Predict(context, summary, copy.Auth);
 
         // The comparison reads the same data as the snapshot, from both sides.
         var pieces = 1 + (image.Offer.Length / RestorePieceCommand.MaxBytes);
@@ -152,7 +152,7 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
             $"{Units.Count(copy.Auth.Users.Count, "user")} and {Units.Count(copy.Auth.Roles.Count, "role")}, which "
                 + $"replace the cluster's; authentication will be {(copy.Auth.Enabled ? "on" : "off")}"
         );
-        plan.Moves.Add(await new EtcdHandover(session, etcd).CheckAsync(members));
+        plan.Moves.Add(await new EtcdHandover(context, etcd).CheckAsync(members));
         plan.Stays.AddRange(
             "simple tokens: clients sign in again",
             "the time that each lease has left",
@@ -189,17 +189,17 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
         Report($"copied revision {image.View.Revision}");
 
         // The cluster has etcd's users now. A linearizable read brings this client's member up to the copy.
-        var client = session.Cluster.ConnectAs(etcd.Access.Credentials);
-        _cluster = new RestoreCalls(session, client);
+        var client = context.Cluster.ConnectAs(etcd.Access.Credentials);
+        _cluster = new RestoreCalls(context, client);
         await _cluster.GetSummaryAsync();
-        await new EtcdComparison(image.View, session.Cancellation).RequireEqualAsync(member.Client, client);
+        await new EtcdComparison(image.View, context.Cancellation).RequireEqualAsync(member.Client, client);
 
         // A thaw from now on withdraws the copy through the cluster's log. An earlier one found no copy to withdraw.
-        await freeze.RequireIntactAsync(session.Cancellation);
+        await freeze.RequireIntactAsync(context.Cancellation);
         Report("keys, leases, users and roles are equal");
         return image;
 
-        void Report(string step) => session.Output.Warn($"{pause.Elapsed.TotalSeconds, 5:F1} s  {step}");
+        void Report(string step) => context.Output.Warn($"{pause.Elapsed.TotalSeconds, 5:F1} s  {step}");
     }
 
     private async Task SwitchAsync(ulong restoreId)
@@ -211,7 +211,7 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
         catch (PaxosStoreException e)
         {
             throw new CtlException(
-                $"{Hints.ExplainStep(e, session.Cluster)}. etcd has stopped, and the cluster has not confirmed the "
+                $"{Hints.ExplainStep(e, context.Cluster)}. etcd has stopped, and the cluster has not confirmed the "
                     + $"switch. {DescribeWaysOut()}"
             );
         }
@@ -251,7 +251,7 @@ internal sealed class EtcdMigration(Session session, EtcdSource etcd)
 
     private string DescribeWaysOut()
     {
-        var addresses = Format.Quote(session.Get(EtcdSource.Addresses));
+        var addresses = Format.Quote(context.Get(EtcdSource.Addresses));
         return $"With the same connection options, either start etcd and run 'paxosctl migrate thaw {addresses}', or "
             + $"stop all its members and run 'paxosctl migrate switch {addresses}'";
     }

@@ -38,36 +38,36 @@ internal static class EtcdRecovery
                 + "etcd', this command takes your word for a host that does not reply."
         );
 
-    private static async Task<int> ThawAsync(Session session)
+    private static async Task<int> ThawAsync(CommandContext context)
     {
-        using var etcd = await EtcdSource.OpenAsync(session);
+        using var etcd = await EtcdSource.OpenAsync(context);
         var isFrozen = await etcd.IsFrozenAsync();
 
         // The copy of an etcd that takes writes is outdated, and a later switch to it would lose them.
-        if (!session.Get(Force) && (isFrozen || await HoldsCopyAsync(session)))
+        if (!context.Get(Force) && (isFrozen || await HoldsCopyAsync(context)))
         {
-            await WithdrawCopyAsync(session, etcd);
+            await WithdrawCopyAsync(context, etcd);
         }
 
         if (!isFrozen)
         {
-            session.Output.Result("etcd is not frozen", new JsonObject { ["thawed"] = false });
+            context.Output.Result("etcd is not frozen", new JsonObject { ["thawed"] = false });
             return Ctl.Success;
         }
 
         await etcd.ThawAsync();
-        session.Output.Result("etcd takes writes again", new JsonObject { ["thawed"] = true });
+        context.Output.Result("etcd takes writes again", new JsonObject { ["thawed"] = true });
         return Ctl.Success;
     }
 
-    private static async Task<bool> HoldsCopyAsync(Session session) =>
-        (await new RestoreCalls(session, session.Client).GetStatusAsync(session.Cancellation)).Move == Move.Copied;
+    private static async Task<bool> HoldsCopyAsync(CommandContext context) =>
+        (await new RestoreCalls(context, context.Client).GetStatusAsync(context.Cancellation)).Move == Move.Copied;
 
-    private static async Task WithdrawCopyAsync(Session session, EtcdSource etcd)
+    private static async Task WithdrawCopyAsync(CommandContext context, EtcdSource etcd)
     {
         try
         {
-            var status = await new RestoreCalls(session, session.Client).GetStatusAsync(session.Cancellation);
+            var status = await new RestoreCalls(context, context.Client).GetStatusAsync(context.Cancellation);
             if (status.Move is Move.Switched or Move.Retired or Move.None)
             {
                 throw new CtlException(
@@ -80,23 +80,23 @@ internal static class EtcdRecovery
             }
 
             // The cluster has etcd's users from its first copy on.
-            var client = status.RestoreId == 0 ? session.Client : session.Cluster.ConnectAs(etcd.Access.Credentials);
-            await new RestoreCalls(session, client).StandbyAsync(session.Cancellation);
+            var client = status.RestoreId == 0 ? context.Client : context.Cluster.ConnectAs(etcd.Access.Credentials);
+            await new RestoreCalls(context, client).StandbyAsync(context.Cancellation);
         }
         catch (PaxosStoreException e)
         {
             throw new CtlException(
-                $"{Hints.ExplainStep(e, session.Cluster)}. etcd stays frozen, because the cluster may have taken over. "
+                $"{Hints.ExplainStep(e, context.Cluster)}. etcd stays frozen, because the cluster may have taken over. "
                     + $"If it is stopped for good, add {Force.Name}"
             );
         }
     }
 
-    private static async Task<int> SwitchAsync(Session session)
+    private static async Task<int> SwitchAsync(CommandContext context)
     {
-        using var etcd = await EtcdSource.OpenAsync(session);
-        var cluster = new RestoreCalls(session, session.Cluster.ConnectAs(etcd.Access.Credentials));
-        var status = await cluster.GetStatusAsync(session.Cancellation);
+        using var etcd = await EtcdSource.OpenAsync(context);
+        var cluster = new RestoreCalls(context, context.Cluster.ConnectAs(etcd.Access.Credentials));
+        var status = await cluster.GetStatusAsync(context.Cancellation);
         var summary = status.Move == Move.Waiting ? null : await cluster.GetSummaryAsync();
         if (summary is null || (status.Move == Move.None && summary.Keys == 0))
         {
@@ -107,24 +107,24 @@ internal static class EtcdRecovery
 
         if (status.Move != Move.Switched)
         {
-            await RequireStoppedAsync(session, etcd);
+            await RequireStoppedAsync(context, etcd);
             await Confirmation.RequireAsync(
-                session,
+                context,
                 $"The cluster will serve from revision {summary.Revision} on. All of etcd must stay stopped. Writes "
                     + "that etcd has taken since the two had the same data are lost."
             );
             await cluster.SwitchAsync(status.RestoreId);
         }
 
-        session.Output.Result("the cluster serves in etcd's place", new JsonObject { ["switched"] = true });
+        context.Output.Result("the cluster serves in etcd's place", new JsonObject { ["switched"] = true });
         return Ctl.Success;
     }
 
-    private static async Task RequireStoppedAsync(Session session, EtcdSource etcd)
+    private static async Task RequireStoppedAsync(CommandContext context, EtcdSource etcd)
     {
         foreach (var address in etcd.Endpoints)
         {
-            var state = await EtcdSource.ProbeAsync(address, session.Cancellation);
+            var state = await EtcdSource.ProbeAsync(address, context.Cancellation);
             if (state == PortState.Open)
             {
                 throw new CtlException($"{address.Authority} accepts connections: stop etcd there first");
@@ -132,7 +132,7 @@ internal static class EtcdRecovery
 
             if (state == PortState.Silent)
             {
-                session.Output.Warn(
+                context.Output.Warn(
                     $"warning: {address.Authority} does not reply: make sure that etcd has stopped there"
                 );
             }

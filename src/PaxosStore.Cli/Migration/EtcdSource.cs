@@ -13,7 +13,7 @@ using PaxosStore.Kv.Snapshot;
 namespace PaxosStore.Cli.Migration;
 
 /// <summary>The etcd cluster that a migration freezes, copies and waits for.</summary>
-internal sealed class EtcdSource(Session session, ClusterAccess access, IReadOnlyList<Uri> addresses) : IDisposable
+internal sealed class EtcdSource(CommandContext context, ClusterAccess access, IReadOnlyList<Uri> addresses) : IDisposable
 {
     internal static readonly Argument<string> Addresses = Symbols.Operand(
         "ETCD",
@@ -34,11 +34,11 @@ internal sealed class EtcdSource(Session session, ClusterAccess access, IReadOnl
     /// <summary>Gets a client for all addresses.</summary>
     internal PaxosStoreClient Client => field ??= access.Connect(addresses);
 
-    internal static async Task<EtcdSource> OpenAsync(Session session)
+    internal static async Task<EtcdSource> OpenAsync(CommandContext context)
     {
-        var access = new ClusterAccess(session, isSource: true);
+        var access = new ClusterAccess(context, isSource: true);
         await access.ReadCredentialsAsync();
-        return new EtcdSource(session, access, access.ParseEndpoints(Addresses.Name, session.Get(Addresses)));
+        return new EtcdSource(context, access, access.ParseEndpoints(Addresses.Name, context.Get(Addresses)));
     }
 
     /// <summary>Tries to connect to an address.</summary>
@@ -65,7 +65,7 @@ internal sealed class EtcdSource(Session session, ClusterAccess access, IReadOnl
     /// <exception cref="CtlException">A member does not answer, or etcd has an alarm.</exception>
     internal async Task<EtcdMember[]> SurveyAsync()
     {
-        var members = await Client.Members.ListAsync(cancellationToken: session.Cancellation);
+        var members = await Client.Members.ListAsync(cancellationToken: context.Cancellation);
         if (members.FirstOrDefault(member => !member.IsVoting || member.ClientUrls.Count == 0) is { } incomplete)
         {
             throw new CtlException(
@@ -73,7 +73,7 @@ internal sealed class EtcdSource(Session session, ClusterAccess access, IReadOnl
             );
         }
 
-        if ((await Client.Maintenance.ListAlarmsAsync(session.Cancellation)).Any(alarm => alarm != Freeze))
+        if ((await Client.Maintenance.ListAlarmsAsync(context.Cancellation)).Any(alarm => alarm != Freeze))
         {
             throw new CtlException("etcd has an alarm ('etcdctl alarm list'): remove its cause and disarm it first");
         }
@@ -100,7 +100,7 @@ internal sealed class EtcdSource(Session session, ClusterAccess access, IReadOnl
             var path = Path.Combine(directory.FullName, "etcd.snapshot");
             await using (var stream = File.Create(path))
             {
-                await member.Client.Maintenance.SaveSnapshotAsync(stream, cancellationToken: session.Cancellation);
+                await member.Client.Maintenance.SaveSnapshotAsync(stream, cancellationToken: context.Cancellation);
             }
 
             using var file = SnapshotFile.Open(path);
@@ -136,7 +136,7 @@ internal sealed class EtcdSource(Session session, ClusterAccess access, IReadOnl
         var client = urls.Length > 0 ? access.Connect(urls) : throw Unreachable("it has no TCP address");
         try
         {
-            var status = await client.Maintenance.GetStatusAsync(session.Cancellation);
+            var status = await client.Maintenance.GetStatusAsync(context.Cancellation);
             return status.MemberId == member.Id
                 ? new EtcdMember(member.Name, urls, client, status)
                 : throw Unreachable("another member answers there");

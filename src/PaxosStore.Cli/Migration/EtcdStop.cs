@@ -4,7 +4,7 @@ using PaxosStore.Client;
 namespace PaxosStore.Cli.Migration;
 
 /// <summary>Runs the operator's stop command, if there is one, and waits until etcd's ports are closed.</summary>
-internal sealed class EtcdStop(Session session, IReadOnlyList<EtcdMember> members, string? command) : IDisposable
+internal sealed class EtcdStop(CommandContext context, IReadOnlyList<EtcdMember> members, string? command) : IDisposable
 {
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan GuardInterval = TimeSpan.FromMilliseconds(200);
@@ -17,7 +17,7 @@ internal sealed class EtcdStop(Session session, IReadOnlyList<EtcdMember> member
     {
         if (command is null)
         {
-            session.Output.Warn(
+            context.Output.Warn(
                 $"Now stop etcd on {string.Join(", ", members.Select(m => m.Name))}. Ctrl-C thaws it instead."
             );
         }
@@ -27,7 +27,7 @@ internal sealed class EtcdStop(Session session, IReadOnlyList<EtcdMember> member
             _process = Process.Start("/bin/sh", ["-c", $"exec >&2\n{command}"]);
         }
 
-        using var done = CancellationTokenSource.CreateLinkedTokenSource(session.Cancellation);
+        using var done = CancellationTokenSource.CreateLinkedTokenSource(context.Cancellation);
         Task[] tasks =
         [
             WaitUntilClosedAsync(done.Token),
@@ -47,10 +47,10 @@ internal sealed class EtcdStop(Session session, IReadOnlyList<EtcdMember> member
             return;
         }
 
-        await _process.WaitForExitAsync(session.Cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _process.WaitForExitAsync(context.Cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (_process is not { HasExited: true, ExitCode: 0 })
         {
-            session.Output.Warn("warning: the stop command did not succeed: make sure that etcd stays stopped");
+            context.Output.Warn("warning: the stop command did not succeed: make sure that etcd stays stopped");
         }
     }
 
@@ -77,7 +77,7 @@ internal sealed class EtcdStop(Session session, IReadOnlyList<EtcdMember> member
             }
 
             sinceExit ??= _process is { HasExited: true } ? Stopwatch.StartNew() : null;
-            if (hasFailed || sinceExit?.Elapsed > session.Cluster.Timeout)
+            if (hasFailed || sinceExit?.Elapsed > context.Cluster.Timeout)
             {
                 throw new CtlException(
                     $"the stop command ended with code {_process!.ExitCode}, but etcd has not closed "

@@ -12,7 +12,7 @@ internal static class MigrateCommands
             "Move the data of etcd, Consul or ZooKeeper into this cluster, or back to etcd.",
             EtcdMigration.Create(),
             ConsulMigration.Create(),
-            TreeCopy.Create(),
+            ZooKeeperMigration.Create(),
             EtcdRecovery.CreateThaw(),
             EtcdRecovery.CreateSwitch(),
             BackCommand.Create()

@@ -17,7 +17,7 @@ internal sealed class MigrationPlan
 
     /// <summary>Shows the plan and asks. Returns false after a dry run, whose result it has written.</summary>
     /// <inheritdoc cref="Confirmation.RequireAsync" path="/exception"/>
-    internal async Task<bool> ConfirmAsync(Session session, string consequence)
+    internal async Task<bool> ConfirmAsync(CommandContext context, string consequence)
     {
         var seconds = Math.Max(1, Math.Ceiling(Pause.TotalSeconds));
         string[] lines =
@@ -28,22 +28,22 @@ internal sealed class MigrationPlan
             .. Stays.Select(line => $"  {line}"),
             $"the copy will take about {seconds} s, and nobody can write meanwhile",
         ];
-        session.Output.Warn(string.Join('\n', lines));
-        if (session.Get(Confirmation.DryRun))
+        context.Output.Warn(string.Join('\n', lines));
+        if (context.Get(Confirmation.DryRun))
         {
-            session.Output.Result("no changes were made", ToJson(isDryRun: true));
+            context.Output.Result("no changes were made", ToJson(isDryRun: true));
             return false;
         }
 
-        await Confirmation.RequireAsync(session, consequence);
+        await Confirmation.RequireAsync(context, consequence);
         return true;
     }
 
     /// <summary>Writes the result of a migration that has ended.</summary>
-    internal void Finish(Session session, string result, TimeSpan pause)
+    internal void Finish(CommandContext context, string result, TimeSpan pause)
     {
         Pause = pause;
-        session.Output.Result(result, ToJson(isDryRun: false));
+        context.Output.Result(result, ToJson(isDryRun: false));
     }
 
     private JsonObject ToJson(bool isDryRun) =>

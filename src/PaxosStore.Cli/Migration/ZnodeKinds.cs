@@ -85,7 +85,7 @@ internal sealed class ZnodeKinds
 
     private void ReadSnapshot(JuteReader reader)
     {
-        reader.Vector(static session => (session.Long(), session.Int()));
+        reader.Vector(static context => (context.Long(), context.Int()));
         reader.Vector(static cached => (cached.Long(), cached.Acl()));
         while (reader.Text() is not "/" and var path)
         {

@@ -16,7 +16,7 @@ internal readonly record struct ZnodeReply(long Zxid, ZnodeError Error, JuteRead
 /// A minimal ZooKeeper client for one server. Methods throw a <see cref="CtlException"/> if the server does not
 /// respond.
 /// </summary>
-internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
+internal sealed class ZooKeeperClient(CommandContext context, Uri server) : IDisposable
 {
     private const int MaxReplyBytes = 256 << 20;
 
@@ -34,8 +34,8 @@ internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
             _stream = server.Scheme == Uri.UriSchemeHttps ? new SslStream(_socket.GetStream()) : _socket.GetStream();
             if (_stream is SslStream tls)
             {
-                session.Cluster.Tls.TargetHost = server.DnsSafeHost;
-                await tls.AuthenticateAsClientAsync(session.Cluster.Tls, limit.Token);
+                context.Cluster.Tls.TargetHost = server.DnsSafeHost;
+                await tls.AuthenticateAsClientAsync(context.Cluster.Tls, limit.Token);
             }
 
             _output.Begin().Int(0).Long(0).Int(40_000).Long(0).Buffer(new byte[16]).End();
@@ -111,7 +111,7 @@ internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
         for (var i = 0; i < frames.Length; i++)
         {
             frames[i] = await ReadAsync((await ReadAsync(4, limit.Token)).Int(), limit.Token);
-            limit.CancelAfter(session.Cluster.Timeout);
+            limit.CancelAfter(context.Cluster.Timeout);
         }
 
         await sending;
@@ -130,14 +130,14 @@ internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
 
     private async Task<T> WithTimeoutAsync<T>(Func<CancellationTokenSource, Task<T>> step)
     {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(session.Cancellation);
-        limit.CancelAfter(session.Cluster.Timeout);
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(context.Cancellation);
+        limit.CancelAfter(context.Cluster.Timeout);
         try
         {
             return await step(limit);
         }
         catch (Exception e)
-            when (!session.Cancellation.IsCancellationRequested
+            when (!context.Cancellation.IsCancellationRequested
                 && e
                     is SocketException
                         or IOException

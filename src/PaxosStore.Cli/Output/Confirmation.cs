@@ -12,20 +12,20 @@ internal static class Confirmation
 
     /// <exception cref="CtlException">The user declined.</exception>
     /// <exception cref="UsageException">No user can answer.</exception>
-    internal static async Task RequireAsync(Session session, string consequence)
+    internal static async Task RequireAsync(CommandContext context, string consequence)
     {
-        if (session.Get(Yes))
+        if (context.Get(Yes))
         {
             return;
         }
 
-        if (!session.Prompts.CanAsk)
+        if (!context.Prompts.CanAsk)
         {
-            session.Output.Warn(consequence);
+            context.Output.Warn(consequence);
             throw new UsageException($"no changes were made; to continue, add {Yes.Name}");
         }
 
-        var answer = await session.Prompts.AskAsync($"{consequence} Type 'yes' to continue:");
+        var answer = await context.Prompts.AskAsync($"{consequence} Type 'yes' to continue:");
         if (answer.Trim() != "yes")
         {
             throw new CtlException("no changes were made");

@@ -5,7 +5,7 @@ namespace PaxosStore.Cli.Parsing;
 /// <summary>A command that can run, as opposed to a group of commands.</summary>
 internal sealed class CtlCommand : Command
 {
-    private CtlCommand(string name, string summary, Func<Session, Task<int>> run, Symbol[] symbols)
+    private CtlCommand(string name, string summary, Func<CommandContext, Task<int>> run, Symbol[] symbols)
         : base(name, summary)
     {
         Run = run;
@@ -21,7 +21,7 @@ internal sealed class CtlCommand : Command
     }
 
     /// <summary>Gets the action, which returns the exit code.</summary>
-    internal Func<Session, Task<int>> Run { get; }
+    internal Func<CommandContext, Task<int>> Run { get; }
 
     /// <summary>Gets the text that follows the options in the command's help.</summary>
     internal string Details { get; private init; } = "";
@@ -33,7 +33,7 @@ internal sealed class CtlCommand : Command
     internal static CtlCommand Online(
         string name,
         string summary,
-        Func<Session, Task<int>> run,
+        Func<CommandContext, Task<int>> run,
         Symbol[] symbols,
         string details = ""
     ) => new(name, summary, run, [.. symbols, .. CommonOptions.Connection]) { Details = details, IsOnline = true };
@@ -42,7 +42,7 @@ internal sealed class CtlCommand : Command
     internal static CtlCommand Offline(
         string name,
         string summary,
-        Func<Session, Task<int>> run,
+        Func<CommandContext, Task<int>> run,
         Symbol[] symbols,
         string details = ""
     ) => new(name, summary, run, symbols) { Details = details };

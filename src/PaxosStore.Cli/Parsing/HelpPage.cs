@@ -20,18 +20,18 @@ internal static class HelpPage
         Run 'paxosctl COMMAND --help' for details.
         """;
 
-    internal static void Print(CommandResult command, Session session)
+    internal static void Print(CommandResult command, CommandContext context)
     {
         using var page = new StringWriter();
         CommandTree
             .Parse([.. CommandTree.GetPath(command).Split(' '), CommandTree.Help.Name])
             .Invoke(new InvocationConfiguration { Output = page });
-        session.Output.Line(page.ToString().ReplaceLineEndings("\n").TrimEnd());
+        context.Output.Line(page.ToString().ReplaceLineEndings("\n").TrimEnd());
         var details = command.Parent is null ? RootDetails : (command.Command as CtlCommand)?.Details;
         if (details is { Length: > 0 })
         {
-            session.Output.Line("");
-            session.Output.Render(new Text(details), Math.Min(session.Terminal.Width ?? MaxTextWidth, MaxTextWidth));
+            context.Output.Line("");
+            context.Output.Render(new Text(details), Math.Min(context.Terminal.Width ?? MaxTextWidth, MaxTextWidth));
         }
     }
 }

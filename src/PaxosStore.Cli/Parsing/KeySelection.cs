@@ -18,13 +18,13 @@ internal static class KeySelection
         "Select znodes by path instead of keys. Needs the role root."
     );
 
-    internal static KeyRange GetRange(Session session) =>
-        session.Get(Prefix) ? KeyRange.Prefix(GetName(session)) : GetName(session);
+    internal static KeyRange GetRange(CommandContext context) =>
+        context.Get(Prefix) ? KeyRange.Prefix(GetName(context)) : GetName(context);
 
-    internal static string GetName(Session session)
+    internal static string GetName(CommandContext context)
     {
-        var key = session.Get(Key);
-        return key.Length > 0 || session.Get(Prefix)
+        var key = context.Get(Key);
+        return key.Length > 0 || context.Get(Prefix)
             ? key
             : throw new UsageException("KEY must not be empty; add --prefix to select all keys");
     }

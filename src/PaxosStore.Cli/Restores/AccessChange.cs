@@ -24,9 +24,9 @@ internal static class AccessChange
 
     /// <summary>Returns the settings that the cluster will have.</summary>
     /// <exception cref="CtlException">They would open data, and the operator has not allowed that.</exception>
-    internal static ApiSettings Predict(Session session, RestoreSummary cluster, AuthState restored)
+    internal static ApiSettings Predict(CommandContext context, RestoreSummary cluster, AuthState restored)
     {
-        var settings = session.Get(Allow)
+        var settings = context.Get(Allow)
             ? restored.Apis
             : GetPresent(cluster).KeepClosed(cluster.AuthEnabled, restored);
         var reason = restored.Enabled
@@ -41,7 +41,7 @@ internal static class AccessChange
     /// neither the backup nor the member's configuration uses it.
     /// </summary>
     /// <exception cref="CtlException">An API is open, and the operator has not allowed that.</exception>
-    internal static void RequireClosed(Session session, KvView backup, ConfigFile? config)
+    internal static void RequireClosed(CommandContext context, KvView backup, ConfigFile? config)
     {
         var consulKeys = new RangeOp(KeyRange.Prefix(backup.Auth.Apis.UnderRoot([]))) { CountOnly = true };
         var usesConsul = Serves("consul") || backup.CountKeys(KeySpace.Catalog) + backup.Range(consulKeys).Count > 0;
@@ -51,7 +51,7 @@ internal static class AccessChange
             .Where(api => (api != ClientApi.Consul || usesConsul) && (api != ClientApi.ZooKeeper || usesZooKeeper))
             .Select(api => api == ClientApi.Etcd ? "etcd" : api.ToString())
             .ToList();
-        if (open.Count > 0 && !session.Get(Allow))
+        if (open.Count > 0 && !context.Get(Allow))
         {
             throw new CtlException(
                 "no changes were made: the backup leaves these APIs open to callers without credentials: "

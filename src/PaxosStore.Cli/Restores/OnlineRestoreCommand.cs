@@ -39,22 +39,22 @@ internal static class OnlineRestoreCommand
                 + "nothing. Without a majority of the members, use 'paxosctl offline restore'."
         );
 
-    private static async Task<int> RunAsync(Session session)
+    private static async Task<int> RunAsync(CommandContext context)
     {
-        var savedFile = ChooseSavedFile(session);
-        using var file = SnapshotFile.Open(session.Get(Backup));
+        var savedFile = ChooseSavedFile(context);
+        using var file = SnapshotFile.Open(context.Get(Backup));
         file.CheckLog();
         var image = file.LoadImage(isMove: false);
-        var calls = new RestoreCalls(session, session.Client);
-        if ((await calls.GetStatusAsync(session.Cancellation)).Move == RestoreStatus.Types.Move.Retired)
+        var calls = new RestoreCalls(context, context.Client);
+        if ((await calls.GetStatusAsync(context.Cancellation)).Move == RestoreStatus.Types.Move.Retired)
         {
             throw new CtlException("the cluster was retired: stop etcd, and run 'paxosctl migrate switch' first");
         }
 
         var present = await calls.GetSummaryAsync();
         var revision = file.Use(reader => reader.FindRevision());
-        var rows = Compare(present, image.View, AccessChange.Predict(session, present, image.View.Auth), revision);
-        session.Output.Warn(
+        var rows = Compare(present, image.View, AccessChange.Predict(context, present, image.View.Auth), revision);
+        context.Output.Warn(
             string.Join(
                 '\n',
                 rows.Prepend(("", "now", "after the restore"))
@@ -62,8 +62,8 @@ internal static class OnlineRestoreCommand
             )
         );
         RestoreCalls.RequireRoom(image, present);
-        WarnOfLocks(session, present);
-        if (present.PatroniReplicas.Count > 0 && !session.Get(IgnoreReplicas))
+        WarnOfLocks(context, present);
+        if (present.PatroniReplicas.Count > 0 && !context.Get(IgnoreReplicas))
         {
             throw new CtlException(
                 $"no changes were made: Patroni runs on replicas ({Format.Escape(string.Join(", ", present.PatroniReplicas))}), "
@@ -78,31 +78,31 @@ internal static class OnlineRestoreCommand
             ["keys"] = image.View.CountKeys(KeySpace.User),
             ["replaced_keys"] = present.Keys,
             ["ended_locks"] = new JsonArray([.. present.LeasedNames.Select(name => JsonValue.Create(name))]),
-            ["dry_run"] = session.Get(Confirmation.DryRun),
+            ["dry_run"] = context.Get(Confirmation.DryRun),
         };
-        if (session.Get(Confirmation.DryRun))
+        if (context.Get(Confirmation.DryRun))
         {
-            session.Output.Result($"{file.Path} can be restored; no changes were made", result);
+            context.Output.Result($"{file.Path} can be restored; no changes were made", result);
             return Ctl.Success;
         }
 
         await Confirmation.RequireAsync(
-            session,
+            context,
             "This replaces the data of all APIs, and ends all locks and sessions."
         );
         if (savedFile is not null)
         {
-            var saved = await SnapshotCommands.SaveAsync(session, savedFile);
-            session.Output.Warn($"saved revision {saved.Revision}; to go back, restore {Format.Quote(savedFile)}");
+            var saved = await SnapshotCommands.SaveAsync(context, savedFile);
+            context.Output.Warn($"saved revision {saved.Revision}; to go back, restore {Format.Quote(savedFile)}");
             result["saved_to"] = savedFile;
         }
 
         await calls.RestoreAsync(image);
-        session.Output.Result($"restored revision {revision} from {file.Path}", result);
+        context.Output.Result($"restored revision {revision} from {file.Path}", result);
         return Ctl.Success;
     }
 
-    private static void WarnOfLocks(Session session, RestoreSummary present)
+    private static void WarnOfLocks(CommandContext context, RestoreSummary present)
     {
         if (present.LeasedEntries == 0)
         {
@@ -117,18 +117,18 @@ internal static class OnlineRestoreCommand
             .. more > 0 ? [$"  and {more} more"] : Array.Empty<string>(),
             "First stop every program that could take over a lock too early, such as Patroni on the replicas.",
         ];
-        session.Output.Warn(string.Join('\n', lines));
+        context.Output.Warn(string.Join('\n', lines));
     }
 
-    private static string? ChooseSavedFile(Session session)
+    private static string? ChooseSavedFile(CommandContext context)
     {
-        if (session.Get(NoSave))
+        if (context.Get(NoSave))
         {
-            return session.Get(SaveTo) is null ? null : throw new UsageException("--no-save excludes --save-to");
+            return context.Get(SaveTo) is null ? null : throw new UsageException("--no-save excludes --save-to");
         }
 
         var time = TimeProvider.System.GetUtcNow().ToString("yyyyMMdd'T'HHmmss'Z'", CultureInfo.InvariantCulture);
-        var file = Path.GetFullPath(session.Get(SaveTo) ?? $"before-restore-{time}.snapshot");
+        var file = Path.GetFullPath(context.Get(SaveTo) ?? $"before-restore-{time}.snapshot");
         return Path.Exists(file) ? throw new UsageException($"--save-to: {file} exists; choose a new file") : file;
     }
 

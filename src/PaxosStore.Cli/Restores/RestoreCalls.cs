@@ -10,12 +10,12 @@ using Step = Paxosstorepb.RestoreStepRequest;
 namespace PaxosStore.Cli.Restores;
 
 /// <summary>Sends restores and the steps of a move to a cluster. Each step is retried through all endpoints.</summary>
-internal sealed class RestoreCalls(Session session, PaxosStoreClient client)
+internal sealed class RestoreCalls(CommandContext context, PaxosStoreClient client)
 {
     /// <summary>Reads the status without signing in, because a restore may have replaced the user.</summary>
     internal Task<RestoreStatus> GetStatusAsync(CancellationToken cancellation) =>
-        session
-            .Cluster.ConnectAnonymously(session.Cluster.Endpoints)
+        context
+            .Cluster.ConnectAnonymously(context.Cluster.Endpoints)
             .Connection.CallAsync(
                 CallKind.Read,
                 new RestoreStatusRequest(),
@@ -28,7 +28,7 @@ internal sealed class RestoreCalls(Session session, PaxosStoreClient client)
             CallKind.Read,
             new RestoreSummaryRequest(),
             static (member, request, options) => member.Restore.SummaryAsync(request, options),
-            session.Cancellation
+            context.Cancellation
         );
 
     /// <inheritdoc cref="Kv.Machine.StandbyCommand"/>
@@ -62,8 +62,8 @@ internal sealed class RestoreCalls(Session session, PaxosStoreClient client)
         var hasSentCommit = false;
         try
         {
-            await session.Prompts.ShowProgressAsync("sending the data", report => UploadAsync(image, report));
-            session.Cancellation.ThrowIfCancellationRequested();
+            await context.Prompts.ShowProgressAsync("sending the data", report => UploadAsync(image, report));
+            context.Cancellation.ThrowIfCancellationRequested();
             hasSentCommit = true;
             await SendAsync(new Step { RestoreId = id, Commit = new() }, CancellationToken.None);
         }
@@ -84,7 +84,7 @@ internal sealed class RestoreCalls(Session session, PaxosStoreClient client)
                 !hasSentCommit || (isFinal && hasStatus)
                     ? "The cluster's data is unchanged"
                     : "All members have either the old data or the new: see which, or run the command again";
-            throw new CtlException($"{Hints.ExplainStep(e, session.Cluster)}. {outcome}");
+            throw new CtlException($"{Hints.ExplainStep(e, context.Cluster)}. {outcome}");
         }
     }
 
@@ -110,13 +110,13 @@ internal sealed class RestoreCalls(Session session, PaxosStoreClient client)
             Length = length,
             StateBytes = stateBytes,
             IsMove = isMove,
-            MayOpenAccess = session.Get(AccessChange.Allow),
+            MayOpenAccess = context.Get(AccessChange.Allow),
         };
-        await SendAsync(new Step { RestoreId = id, Begin = begin }, session.Cancellation);
+        await SendAsync(new Step { RestoreId = id, Begin = begin }, context.Cancellation);
         foreach (var (_, offset, bytes) in image.Pieces())
         {
             var piece = new Step.Types.Piece { Offset = offset, Data = UnsafeByteOperations.UnsafeWrap(bytes) };
-            await SendAsync(new Step { RestoreId = id, Piece = piece }, session.Cancellation);
+            await SendAsync(new Step { RestoreId = id, Piece = piece }, context.Cancellation);
             report($"sent {Units.Size(offset + bytes.Length)} of {Units.Size(length)}");
         }
     }

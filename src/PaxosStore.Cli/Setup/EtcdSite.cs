@@ -52,16 +52,16 @@ internal sealed record EtcdSite(int Port, string? TlsDirectory)
         TlsDirectory is not null && File.Exists(Path.Combine(TlsDirectory, "client.crt"));
 
     /// <summary>Reads the options and checks the files. Returns null without <c>--from-etcd</c>.</summary>
-    internal static EtcdSite? Read(Session session, IEnumerable<Subject> members)
+    internal static EtcdSite? Read(CommandContext context, IEnumerable<Subject> members)
     {
-        if (!session.Get(FromEtcd))
+        if (!context.Get(FromEtcd))
         {
-            return session.Get(EtcdPort) is null && session.Get(EtcdTls) is null
+            return context.Get(EtcdPort) is null && context.Get(EtcdTls) is null
                 ? null
                 : throw new UsageException($"{EtcdPort.Name} and {EtcdTls.Name} need {FromEtcd.Name}");
         }
 
-        var site = new EtcdSite((int)(session.Get(EtcdPort) ?? DefaultPort), session.Get(EtcdTls));
+        var site = new EtcdSite((int)(context.Get(EtcdPort) ?? DefaultPort), context.Get(EtcdTls));
         if (site.TlsDirectory is not null)
         {
             site.CheckFiles(members);

@@ -46,12 +46,12 @@ internal static class InitCommand
                 + "on a machine that is not a member, and keep the directory private."
         );
 
-    private static Task<int> Run(Session session)
+    private static Task<int> Run(CommandContext context)
     {
-        var directory = Path.GetFullPath(session.Get(Folder) ?? ".");
+        var directory = Path.GetFullPath(context.Get(Folder) ?? ".");
         var tls = Path.Combine(directory, HostFolder.TlsName);
         var clientFile = Path.Combine(directory, Installation.ClientFileName);
-        var layout = ReadLayout(session);
+        var layout = ReadLayout(context);
         var isNew = layout.Join.Count == 0;
         Subject[] subjects = isNew ? [.. layout.Members, new Subject(RootUser, [])] : [.. layout.Members];
         string[] folders = [.. layout.Members.Select(member => HostFolder.GetPath(directory, member.Name))];
@@ -74,7 +74,7 @@ internal static class InitCommand
         using var authority = isNew ? CertificateAuthority.Create(tls, advice) : CertificateAuthority.Open(tls);
         foreach (var subject in subjects)
         {
-            authority.Issue(subject, TlsCommands.GetDays(session), isMember: layout.Members.Contains(subject));
+            authority.Issue(subject, TlsCommands.GetDays(context), isMember: layout.Members.Contains(subject));
         }
 
         layout.Etcd?.WriteOperatorFiles(tls);
@@ -88,8 +88,8 @@ internal static class InitCommand
             Durable.WriteFile(clientFile, layout.FormatClientFile(isForHost: false));
         }
 
-        session.Output.Result(
-            DescribeNextSteps(session.Get(Folder) ?? "", layout, clientFile),
+        context.Output.Result(
+            DescribeNextSteps(context.Get(Folder) ?? "", layout, clientFile),
             new JsonObject
             {
                 ["hosts"] = new JsonArray([.. folders]),
@@ -100,9 +100,9 @@ internal static class InitCommand
         return Task.FromResult(Ctl.Success);
     }
 
-    private static ClusterLayout ReadLayout(Session session)
+    private static ClusterLayout ReadLayout(CommandContext context)
     {
-        var members = Subject.ParseAll(session.Get(Members));
+        var members = Subject.ParseAll(context.Get(Members));
         if (members.Find(member => member.Hosts.Length == 0) is { } user)
         {
             throw new UsageException(
@@ -116,13 +116,13 @@ internal static class InitCommand
             throw new UsageException($"{RootUser} is the name of a user; choose another for the member");
         }
 
-        var etcd = EtcdSite.Read(session, members);
+        var etcd = EtcdSite.Read(context, members);
         var offset = etcd is null ? 0 : PortOffsetBesideEtcd;
         var layout = new ClusterLayout(
             members,
-            session.Get(Join) is { } hosts ? Subject.ParseHosts(hosts) : [],
-            (int)(session.Get(ClientPort) ?? DefaultClientPort + offset),
-            (int)(session.Get(PeerPort) ?? DefaultPeerPort + offset),
+            context.Get(Join) is { } hosts ? Subject.ParseHosts(hosts) : [],
+            (int)(context.Get(ClientPort) ?? DefaultClientPort + offset),
+            (int)(context.Get(PeerPort) ?? DefaultPeerPort + offset),
             etcd
         );
         if (layout.Hosts.FirstOrDefault(host => host is "0.0.0.0" or "::" or ['*', ..]) is { } wildcard)

@@ -6,7 +6,7 @@ using PaxosStore.Formats;
 namespace PaxosStore.Cli.Snapshots;
 
 /// <summary>
-/// Creates a data directory that contains a backup and a marker file, which makes the node restore the backup at
+/// Creates a data directory that contains a backup and a marker file, which makes the member restore the backup at
 /// startup. The marker is written last, so an incomplete directory is never restored.
 /// </summary>
 internal static class RestoredDirectory
@@ -17,7 +17,7 @@ internal static class RestoredDirectory
     /// <summary>Creates the directory. A new one belongs to the owner of its parent.</summary>
     /// <exception cref="CtlException">The directory is not empty.</exception>
     internal static async Task WriteAsync(
-        NodeDirectory target,
+        MemberDirectory target,
         SnapshotFile snapshot,
         long revisionBump,
         CancellationToken cancellation

@@ -90,14 +90,14 @@ internal sealed class SnapshotFile : IDisposable
         return result!;
     }
 
-    /// <summary>Loads the state that a node would restore from the file.</summary>
+    /// <summary>Loads the state that a member would restore from the file.</summary>
     /// <exception cref="CtlException">The database is damaged.</exception>
     internal KvView Load() =>
         Use(reader =>
         {
             var view = reader.Restore(new RestoreOptions(RevisionBump: 0)).View;
 
-            // The node will save this state as a snapshot, so verify that the snapshot can be loaded.
+            // The member will save this state as a snapshot, so verify that the snapshot can be loaded.
             KvSnapshotReader.Verify(view, KvSnapshot.Write(view));
             return view;
         });

@@ -66,13 +66,13 @@ internal static class TlsCommands
             )
         );
 
-    internal static long GetDays(Session session) => session.Get(Days) ?? DefaultDays;
+    internal static long GetDays(CommandContext context) => context.Get(Days) ?? DefaultDays;
 
-    private static Task<int> Issue(Session session)
+    private static Task<int> Issue(CommandContext context)
     {
-        var directory = GetDirectory(session);
-        var subjects = Subject.ParseAll(session.Get(Subjects));
-        var isMember = session.Get(Member);
+        var directory = GetDirectory(context);
+        var subjects = Subject.ParseAll(context.Get(Subjects));
+        var isMember = context.Get(Member);
         if (isMember && subjects.Find(subject => subject.Hosts.Length == 0) is { } user)
         {
             throw new UsageException($"a member needs its address, such as {user.Name}=10.0.0.1");
@@ -84,26 +84,26 @@ internal static class TlsCommands
             subjects,
             "use 'paxosctl tls renew', or delete the files with this name first"
         );
-        Print(session, [.. subjects.Select(subject => authority.Issue(subject, GetDays(session), isMember))]);
+        Print(context, [.. subjects.Select(subject => authority.Issue(subject, GetDays(context), isMember))]);
         return Task.FromResult(Ctl.Success);
     }
 
-    private static Task<int> Renew(Session session)
+    private static Task<int> Renew(CommandContext context)
     {
-        string[] names = [.. session.Get(Names).Select(Subject.CheckName)];
-        if (session.Get(All) == (names.Length > 0))
+        string[] names = [.. context.Get(Names).Select(Subject.CheckName)];
+        if (context.Get(All) == (names.Length > 0))
         {
             throw new UsageException($"specify either names or {All.Name}");
         }
 
-        using var authority = CertificateAuthority.Open(GetDirectory(session));
-        var renewed = session.Get(All) ? authority.ListIssued() : names;
-        Print(session, [.. renewed.Select(name => authority.Renew(name, GetDays(session)))]);
+        using var authority = CertificateAuthority.Open(GetDirectory(context));
+        var renewed = context.Get(All) ? authority.ListIssued() : names;
+        Print(context, [.. renewed.Select(name => authority.Renew(name, GetDays(context)))]);
         return Task.FromResult(Ctl.Success);
     }
 
-    private static void Print(Session session, IssuedCertificate[] certificates) =>
-        session.Output.Table(
+    private static void Print(CommandContext context, IssuedCertificate[] certificates) =>
+        context.Output.Table(
             certificates,
             new("certificate", row => Path.GetFileName(row.Certificate)),
             new("key", row => Path.GetFileName(row.Key)),
@@ -123,5 +123,5 @@ internal static class TlsCommands
         };
     }
 
-    private static string GetDirectory(Session session) => Path.GetFullPath(session.Get(Folder) ?? HostFolder.TlsName);
+    private static string GetDirectory(CommandContext context) => Path.GetFullPath(context.Get(Folder) ?? HostFolder.TlsName);
 }

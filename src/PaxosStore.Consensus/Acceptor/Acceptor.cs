@@ -9,7 +9,7 @@ namespace PaxosStore.Consensus;
 /// </summary>
 public sealed partial class Acceptor
 {
-    private readonly NodeId _self;
+    private readonly MemberId _self;
     private readonly PaxosOptions _options;
     private readonly SafetyRules _rules;
     private readonly Effects _effects = new();
@@ -32,14 +32,14 @@ public sealed partial class Acceptor
     /// Creates an empty acceptor. Replay its journal with <see cref="Recover(IReadOnlyList{JournalRecord})"/> before
     /// the first step.
     /// </summary>
-    /// <param name="self">This node.</param>
+    /// <param name="self">This member.</param>
     /// <param name="start">The log base to use if the journal contains none.</param>
     /// <param name="options">The timeouts and limits.</param>
     /// <param name="run">A random number that identifies this process.</param>
-    public Acceptor(NodeId self, LogBase start, PaxosOptions options, ulong run = 0)
+    public Acceptor(MemberId self, LogBase start, PaxosOptions options, ulong run = 0)
         : this(self, start, options, run, SafetyRules.Paxos) { }
 
-    internal Acceptor(NodeId self, LogBase start, PaxosOptions options, ulong run, SafetyRules rules)
+    internal Acceptor(MemberId self, LogBase start, PaxosOptions options, ulong run, SafetyRules rules)
     {
         _self = self;
         _options = options;
@@ -93,8 +93,8 @@ public sealed partial class Acceptor
     internal void EvictThrough(Slot slot) => _log.EvictThrough(slot);
 
     /// <summary>Handles one input and returns all its effects.</summary>
-    /// <exception cref="InvariantViolationException">The node must stop.</exception>
-    public Effects Step(NodeId from, Message message, TimeSpan now)
+    /// <exception cref="InvariantViolationException">The member must stop.</exception>
+    public Effects Step(MemberId from, Message message, TimeSpan now)
     {
         _effects.Clear();
         switch (message)
@@ -147,7 +147,7 @@ public sealed partial class Acceptor
     /// Returns whether to drop a message because the disk is behind and the reply would have to wait for a journal
     /// write. The sender retries.
     /// </summary>
-    internal bool ShouldDropWhileDiskIsBehind(NodeId from, Message message) =>
+    internal bool ShouldDropWhileDiskIsBehind(MemberId from, Message message) =>
         message switch
         {
             Prepare or Accept or JournalReport or Confirm { Number: 0 } or Ping { ReplyTo: Role.Proposer } => true,
@@ -215,26 +215,26 @@ public sealed partial class Acceptor
     {
         _chosenRecorded = _log.Chosen;
         _effects.Records.Add(new BaseRecord(newBase, _promisedBallot, _log.Chosen));
-        Positions.RecordAll(Configurations.Nodes(), _effects);
+        Positions.RecordAll(Configurations.MemberIds(), _effects);
     }
 
-    private void OnPrepare(NodeId from, Prepare m)
+    private void OnPrepare(MemberId from, Prepare m)
     {
         // Reject a proposer that is too far behind to be sent all missing votes. Send the watermark so that it
-        // catches up, because its node may not know a leader to ask.
-        var tooFarBehind = _log.Chosen - m.Held > _options.LearnerWindow || !_rules.ReportsAll(m.Held, _log.Evicted);
+        // catches up, because its member may not know a leader to ask.
+        var tooFarBehind = _log.Chosen - m.ChosenThrough > _options.LearnerWindow || !_rules.ReportsAll(m.ChosenThrough, _log.Evicted);
         if (tooFarBehind || !_rules.MayPromise(m.Ballot, _promisedBallot))
         {
             _effects.Send(from, Role.Proposer, new PrepareRejected(m.Ballot, _promisedBallot));
             if (tooFarBehind)
             {
-                OnFetch(from, new Fetch(m.Held.Next, Count: 0));
+                OnFetch(from, new Fetch(m.ChosenThrough.Next, Count: 0));
             }
 
             return;
         }
 
-        // A node whose journal went back in time learns of it before this election can count its promise.
+        // A member whose journal went back in time learns of it before this election can count its promise.
         foreach (var peer in from == _self ? Configurations.Voters() : [from])
         {
             Positions.SendReceipt(peer, _effects);
@@ -243,8 +243,8 @@ public sealed partial class Acceptor
         Promise(m.Ballot);
         RelayElection(from, m.Ballot);
         var outbox = _rules.PromiseWaitsForDisk ? _effects.AfterDurable : _effects.ImmediateMessages;
-        var governing = Configurations;
-        var held = m.Held == Slot.End ? _log.Chosen : m.Held;
+        var configurations = Configurations;
+        var held = m.ChosenThrough == Slot.End ? _log.Chosen : m.ChosenThrough;
         var first = held.Next;
         var part = ImmutableArray.CreateBuilder<AcceptedEntry>();
         var size = 0;
@@ -283,12 +283,12 @@ public sealed partial class Acceptor
         void SendPart(Slot last)
         {
             var entries = part.ToImmutable();
-            var promise = new Promise(m.Ballot, _log.Chosen, first, last, entries, governing);
+            var promise = new Promise(m.Ballot, _log.Chosen, first, last, entries, configurations);
             outbox.Add(new Outgoing(from, Role.Proposer, promise));
         }
     }
 
-    private void OnAccept(NodeId from, Accept m, TimeSpan now)
+    private void OnAccept(MemberId from, Accept m, TimeSpan now)
     {
         if (!_rules.MayAccept(m.Ballot, _promisedBallot))
         {
@@ -338,9 +338,9 @@ public sealed partial class Acceptor
     }
 
     /// <summary>
-    /// Sends a vote to the learners that count it. Each needs the leader's vote and its own node's vote.
+    /// Sends a vote to the learners that count it. Each needs the leader's vote and its own member's vote.
     /// </summary>
-    private void SendVoteToLearners(NodeId leader, Accepted accepted, List<Outgoing> outbox)
+    private void SendVoteToLearners(MemberId leader, Accepted accepted, List<Outgoing> outbox)
     {
         if (leader != _self)
         {
@@ -377,7 +377,7 @@ public sealed partial class Acceptor
     private void Vote(Slot slot, Ballot ballot, Value value)
     {
         // The slot is chosen, and truncated or evicted. A leader with another value for it is deposed and gets no
-        // quorum, and this node's promises never report a vote for it.
+        // quorum, and this member's promises never report a vote for it.
         if (slot <= _log.Evicted)
         {
             return;
@@ -396,7 +396,7 @@ public sealed partial class Acceptor
         }
     }
 
-    private void OnConfirm(NodeId from, Confirm m, TimeSpan now)
+    private void OnConfirm(MemberId from, Confirm m, TimeSpan now)
     {
         DoneVersion = Math.Max(DoneVersion, m.DoneVersion);
         if (!_rules.MayConfirm(m.Ballot, _promisedBallot))
@@ -419,7 +419,7 @@ public sealed partial class Acceptor
     /// Answers a heartbeat of phase 1. The answer waits for the disk like the promise, so a proposer keeps its ballot
     /// only while a quorum can promise it.
     /// </summary>
-    private void OnConfirmElection(NodeId from, Ballot ballot)
+    private void OnConfirmElection(MemberId from, Ballot ballot)
     {
         if (ballot == _promisedBallot)
         {
@@ -428,7 +428,7 @@ public sealed partial class Acceptor
         }
     }
 
-    private void RelayElection(NodeId from, Ballot ballot)
+    private void RelayElection(MemberId from, Ballot ballot)
     {
         if (from != _self)
         {
@@ -440,25 +440,25 @@ public sealed partial class Acceptor
     /// Answers behind the replies that the asking role waits for. A leader gets no answer while the acceptor drops
     /// its values, because it would send them again. A higher ballot may need the answer to complete phase 1.
     /// </summary>
-    private void OnPing(NodeId from, Ping m)
+    private void OnPing(MemberId from, Ping m)
     {
         var pong = new Pong(m.SentAt, m.ReplyTo, m.IsOrdered);
         if (m.ReplyTo != Role.Proposer)
         {
             _effects.Send(from, Role.Learner, pong);
         }
-        else if (from != _dropped.Ballot.Node || _promisedBallot > _dropped.Ballot || !MustCatchUpTo(_dropped.Chosen))
+        else if (from != _dropped.Ballot.Member || _promisedBallot > _dropped.Ballot || !MustCatchUpTo(_dropped.Chosen))
         {
             _effects.AfterDurable.Add(new Outgoing(from, Role.Proposer, pong));
         }
     }
 
-    private void OnFetch(NodeId from, Fetch m)
+    private void OnFetch(MemberId from, Fetch m)
     {
         var first = m.From;
         var last = first + (m.Count - 1);
 
-        // A poll works in both directions: this node may not know the only members that are ahead of it.
+        // A poll works in both directions: this member may not know the only peers that are ahead of it.
         if (m.Count == 0 && first > _log.Chosen.Next)
         {
             _effects.Send(_self, Role.Learner, new PeerAhead(from, first + -1));
@@ -470,7 +470,7 @@ public sealed partial class Acceptor
         }
         else if (HasLeft(from, m))
         {
-            // The removed node has every slot that it could vote in. It may leave once those slots are durably recorded
+            // The removed member has every slot that it could vote in. It may leave once those slots are durably recorded
             // as chosen here.
             RecordChosen();
             _effects.AfterDurable.Add(
@@ -488,11 +488,11 @@ public sealed partial class Acceptor
         }
     }
 
-    // A node that has just entered knows configurations whose slots it does not hold yet.
-    private bool HasLeft(NodeId node, Fetch m) =>
+    // A member that has just entered knows configurations whose slots it does not hold yet.
+    private bool HasLeft(MemberId member, Fetch m) =>
         m.Count == 0
-        && Slot.Min(m.From, _log.Chosen.Next) >= _log.GoverningFrom
-        && !Configurations.Nodes().Contains(node);
+        && Slot.Min(m.From, _log.Chosen.Next) >= _log.ActiveFrom
+        && !Configurations.MemberIds().Contains(member);
 
     /// <summary>
     /// Resends consecutive votes of one ballot to the local learner, which drops votes beyond its window.
@@ -512,7 +512,7 @@ public sealed partial class Acceptor
         if (!_rules.FollowsChosen(m.First, _log.Chosen))
         {
             throw new InvariantViolationException(
-                $"the acceptor missed its learner's message about {_log.Chosen.Next}: start the node again"
+                $"the acceptor missed its learner's message about {_log.Chosen.Next}: start the member again"
             );
         }
 
@@ -543,7 +543,7 @@ public sealed partial class Acceptor
         _log.MoveChosen(m.Through);
 
         // A restart must know that a configuration governs, or phase 1 would need the former voters.
-        var passesBoundary = _chosenRecorded.Next < _log.GoverningFrom && _log.GoverningFrom <= _log.Chosen.Next;
+        var passesBoundary = _chosenRecorded.Next < _log.ActiveFrom && _log.ActiveFrom <= _log.Chosen.Next;
         if (_effects.Records.Count > 0 || (passesBoundary && _rules.BoundaryIsRecorded))
         {
             RecordChosen();

@@ -11,7 +11,7 @@ internal sealed class AcceptorLog
     /// <summary>
     /// The ballot that marks a value as chosen. It is higher than any real ballot, so no vote replaces the value.
     /// </summary>
-    public static readonly Ballot Decided = new(long.MaxValue, new NodeId(ulong.MaxValue));
+    public static readonly Ballot Decided = new(long.MaxValue, new MemberId(ulong.MaxValue));
 
     // The array header and the slice of a command.
     private const int CommandOverhead = 40;
@@ -56,7 +56,7 @@ internal sealed class AcceptorLog
     public ImmutableArray<EffectiveConfiguration> Configurations => _configurations.From(Chosen.Next);
 
     /// <summary>Gets the slot from which the first of <see cref="Configurations"/> governs.</summary>
-    public Slot GoverningFrom => _configurations.OldestFrom;
+    public Slot ActiveFrom => _configurations.OldestFrom;
 
     /// <summary>Gets the approximate memory of the votes after <see cref="Chosen"/>, which can't be evicted.</summary>
     public long UnchosenBytes { get; private set; }

@@ -4,30 +4,30 @@ namespace PaxosStore.Consensus;
 
 /// <summary>
 /// Detects a journal that went back in time. Each voter reports its position, the number of its last durable write, to
-/// the other voters, and they store it. A node whose process started before a position that an earlier process reported
+/// the other voters, and they store it. A member whose process started before a position that an earlier process reported
 /// has lost records.
 /// <para>
-/// A node reports only durable writes, so no report of an earlier process is ahead of an intact journal, however late
-/// it arrives. The node itself compares, because only it knows which process is the current one.
+/// A member reports only durable writes, so no report of an earlier process is ahead of an intact journal, however late
+/// it arrives. The member itself compares, because only it knows which process is the current one.
 /// </para>
 /// </summary>
-/// <param name="self">This node.</param>
+/// <param name="self">This member.</param>
 /// <param name="run">A random number that identifies this process.</param>
-internal sealed class JournalPositions(NodeId self, ulong run)
+internal sealed class JournalPositions(MemberId self, ulong run)
 {
     // The highest position of each peer, and the peers whose position is not in the journal yet.
-    private readonly SortedDictionary<NodeId, PeerPositionRecord> _peers = [];
-    private readonly SortedSet<NodeId> _unrecorded = [];
+    private readonly SortedDictionary<MemberId, PeerPositionRecord> _peers = [];
+    private readonly SortedSet<MemberId> _unrecorded = [];
 
     // The highest position of this process that each peer has confirmed.
-    private readonly Dictionary<NodeId, long> _receipts = [];
+    private readonly Dictionary<MemberId, long> _receipts = [];
 
     private long _start;
     private long _lastWrite;
     private bool _isRecordDue;
     private TimeSpan _nextReportAt = TimeSpan.MinValue;
 
-    public void Recover(PeerPositionRecord record) => _peers[record.Node] = record;
+    public void Recover(PeerPositionRecord record) => _peers[record.Member] = record;
 
     /// <summary>Notes the last write that the journal held when the process started.</summary>
     public void Start(long lastWrite)
@@ -46,10 +46,10 @@ internal sealed class JournalPositions(NodeId self, ulong run)
     }
 
     /// <summary>
-    /// Reports to the voters that have not confirmed the current position, once per interval. A node without a vote
+    /// Reports to the voters that have not confirmed the current position, once per interval. A member without a vote
     /// reports only its start, because an old copy may not know that it has got one.
     /// </summary>
-    public void Report(ImmutableArray<NodeId> voters, TimeSpan now, TimeSpan interval, Effects effects)
+    public void Report(ImmutableArray<MemberId> voters, TimeSpan now, TimeSpan interval, Effects effects)
     {
         if (now < _nextReportAt)
         {
@@ -67,7 +67,7 @@ internal sealed class JournalPositions(NodeId self, ulong run)
         }
     }
 
-    public void OnReport(NodeId from, JournalReport m, Effects effects)
+    public void OnReport(MemberId from, JournalReport m, Effects effects)
     {
         // A process that started behind the stored position must not replace the evidence by writing past it.
         var known = _peers.GetValueOrDefault(from);
@@ -81,8 +81,8 @@ internal sealed class JournalPositions(NodeId self, ulong run)
         SendReceipt(from, effects);
     }
 
-    /// <summary>Tells a peer the position that this node has stored for it, if any.</summary>
-    public void SendReceipt(NodeId peer, Effects effects)
+    /// <summary>Tells a peer the position that this member has stored for it, if any.</summary>
+    public void SendReceipt(MemberId peer, Effects effects)
     {
         if (_peers.TryGetValue(peer, out var known))
         {
@@ -90,8 +90,8 @@ internal sealed class JournalPositions(NodeId self, ulong run)
         }
     }
 
-    /// <summary>Handles a receipt. Returns true if it proves that this node's journal went back in time.</summary>
-    public bool OnReceipt(NodeId from, JournalReceipt m)
+    /// <summary>Handles a receipt. Returns true if it proves that this member's journal went back in time.</summary>
+    public bool OnReceipt(MemberId from, JournalReceipt m)
     {
         if (m.Member != self)
         {
@@ -131,8 +131,8 @@ internal sealed class JournalPositions(NodeId self, ulong run)
         _isRecordDue = _unrecorded.Count > 0;
     }
 
-    /// <summary>Queues all positions again for a new base of the log, and forgets the nodes that have left.</summary>
-    public void RecordAll(ImmutableArray<NodeId> members, Effects effects)
+    /// <summary>Queues all positions again for a new base of the log, and forgets the members that have left.</summary>
+    public void RecordAll(ImmutableArray<MemberId> members, Effects effects)
     {
         foreach (var peer in _peers.Keys.Except(members).ToArray())
         {

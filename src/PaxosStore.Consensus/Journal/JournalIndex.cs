@@ -40,11 +40,11 @@ internal sealed class JournalIndex(int maxBytes)
     }
 
     /// <summary>Plans a read of as many values as fit in one message. Returns null if the first is unknown.</summary>
-    /// <param name="peer">The node that needs the values.</param>
+    /// <param name="peer">The member that needs the values.</param>
     /// <param name="first">The first slot to read.</param>
     /// <param name="last">The last slot that may be read.</param>
     /// <param name="chosen">The acceptor's chosen watermark.</param>
-    public JournalRead? Locate(NodeId peer, Slot first, Slot last, Slot chosen)
+    public JournalRead? Locate(MemberId peer, Slot first, Slot last, Slot chosen)
     {
         if (Find(first) is not { } start)
         {

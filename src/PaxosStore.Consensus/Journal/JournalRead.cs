@@ -8,11 +8,11 @@ namespace PaxosStore.Consensus;
 /// </summary>
 public sealed class JournalRead
 {
-    private readonly NodeId _peer;
+    private readonly MemberId _peer;
     private readonly Value?[] _values;
     private long _nextWrite;
 
-    internal JournalRead(NodeId peer, Slot first, int count, Slot chosen, long firstWrite, long lastWrite)
+    internal JournalRead(MemberId peer, Slot first, int count, Slot chosen, long firstWrite, long lastWrite)
     {
         _peer = peer;
         First = first;

@@ -9,7 +9,7 @@ namespace PaxosStore.Consensus;
 /// </summary>
 public sealed class Learner
 {
-    private readonly NodeId _self;
+    private readonly MemberId _self;
     private readonly PaxosOptions _options;
     private readonly SafetyRules _rules;
     private readonly long _memberSince;
@@ -21,7 +21,7 @@ public sealed class Learner
     private ConfigurationHistory _configurations;
     private ImmutableArray<EffectiveConfiguration> _activeConfigurations;
 
-    // Votes of this node's acceptor in slots not yet delivered. Invariant: only slots in (_lastDeliveredSlot,
+    // Votes of this member's acceptor in slots not yet delivered. Invariant: only slots in (_lastDeliveredSlot,
     // _lastDeliveredSlot + LearnerWindow].
     private readonly Dictionary<long, (Ballot Ballot, Value Value)> _votes = [];
     private readonly ImmutableArray<(Slot, Value)>.Builder _missing = ImmutableArray.CreateBuilder<(Slot, Value)>();
@@ -34,7 +34,7 @@ public sealed class Learner
     private LogHash _hash;
 
     // The leader, or a peer other than the known voters that was ahead in a poll since the leader's last watermark.
-    private NodeId? _contact;
+    private MemberId? _contact;
 
     // The latest votes received from the local acceptor and from the leader's acceptor.
     private (Ballot Ballot, Slot Slot) _ownVote;
@@ -46,27 +46,27 @@ public sealed class Learner
     private PendingReply? _fetch;
 
     // The member to fetch from.
-    private NodeId _source;
+    private MemberId _source;
     private bool _isRereading;
 
-    // Whether this node has been removed. It keeps running until a quorum of the new configuration releases it.
+    // Whether this member has been removed. It keeps running until a quorum of the new configuration releases it.
     private bool _isLeaving;
-    private readonly HashSet<NodeId> _releasedBy = [];
+    private readonly HashSet<MemberId> _releasedBy = [];
     private TimeSpan _askedToLeaveAt;
     private TimeSpan _polledAt;
 
     /// <summary>Creates a learner that delivers the slots after <paramref name="start"/>.</summary>
-    /// <param name="self">This node.</param>
+    /// <param name="self">This member.</param>
     /// <param name="start">The base that the state machine starts from.</param>
     /// <param name="options">The timeouts and limits.</param>
     /// <param name="memberSince">
-    /// The configuration version at which this node joined. An older configuration without the node, from an old
-    /// snapshot or a lagging peer, does not mean that the node was removed.
+    /// The configuration version at which this member joined. An older configuration without the member, from an old
+    /// snapshot or a lagging peer, does not mean that the member was removed.
     /// </param>
-    public Learner(NodeId self, LogBase start, PaxosOptions options, long memberSince = 0)
+    public Learner(MemberId self, LogBase start, PaxosOptions options, long memberSince = 0)
         : this(self, start, options, memberSince, SafetyRules.Paxos) { }
 
-    internal Learner(NodeId self, LogBase start, PaxosOptions options, long memberSince, SafetyRules rules)
+    internal Learner(MemberId self, LogBase start, PaxosOptions options, long memberSince, SafetyRules rules)
     {
         _self = self;
         _options = options;
@@ -93,8 +93,8 @@ public sealed class Learner
     public Slot HighestChosenSlot => Slot.Max(_highestChosenSlot, _lastDeliveredSlot);
 
     /// <summary>Handles one input and returns all its effects.</summary>
-    /// <exception cref="InvariantViolationException">The node must stop.</exception>
-    public Effects Step(NodeId from, Message message, TimeSpan now)
+    /// <exception cref="InvariantViolationException">The member must stop.</exception>
+    public Effects Step(MemberId from, Message message, TimeSpan now)
     {
         BeginStep();
         switch (message)
@@ -103,7 +103,7 @@ public sealed class Learner
                 var before = _lastDeliveredSlot;
                 StoreVotes(m);
                 OnWatermark(m.Ballot, m.Chosen);
-                FetchThrough(m.Chosen, m.Ballot.Node);
+                FetchThrough(m.Chosen, m.Ballot.Member);
                 if (_isRereading && _lastDeliveredSlot > before && _fetchThrough > _lastDeliveredSlot)
                 {
                     RereadLocalVotes();
@@ -113,7 +113,7 @@ public sealed class Learner
             case Accepted m when from == _self:
                 _ownVote = (m.Ballot, m.First);
                 break;
-            case Accepted m when from == m.Ballot.Node:
+            case Accepted m when from == m.Ballot.Member:
                 _leadersVote = (m.Ballot, m.First);
                 break;
             case ChosenUpTo m:
@@ -231,7 +231,7 @@ public sealed class Learner
         _effects.Send(_self, Role.Proposer, new Configured(_activeConfigurations));
         var leaving =
             _configurations.LatestConfiguration.Version >= _memberSince
-            && !_activeConfigurations.Nodes().Contains(_self);
+            && !_activeConfigurations.MemberIds().Contains(_self);
         if (leaving)
         {
             _releasedBy.Clear();
@@ -246,9 +246,9 @@ public sealed class Learner
     }
 
     /// <summary>
-    /// Asks the remaining voters to release this removed node. Until a quorum of them has recorded as chosen every slot
-    /// that this node could vote in, they need this node's promises. If this node left earlier, a cluster that shrinks
-    /// from two nodes to one could stall forever.
+    /// Asks the remaining voters to release this removed member. Until a quorum of them has recorded as chosen every slot
+    /// that this member could vote in, they need this member's promises. If this member left earlier, a cluster that shrinks
+    /// from two members to one could stall forever.
     /// </summary>
     private void AskToLeave(TimeSpan now)
     {
@@ -263,7 +263,7 @@ public sealed class Learner
     }
 
     /// <summary>
-    /// Polls the voters after a long idle period, in case the cluster has stopped sending to this node.
+    /// Polls the voters after a long idle period, in case the cluster has stopped sending to this member.
     /// </summary>
     private void PollPeers(TimeSpan now)
     {
@@ -277,8 +277,8 @@ public sealed class Learner
         _effects.SendTo(WithContact(_activeConfigurations.Voters()), Role.Acceptor, poll);
     }
 
-    /// <summary>Notes how far a peer has come. It may be the only live member, and unknown to this node.</summary>
-    private void OnPolled(NodeId peer, Slot chosen)
+    /// <summary>Notes how far a peer has come. It may be the only live member, and unknown here.</summary>
+    private void OnPolled(MemberId peer, Slot chosen)
     {
         if (chosen > _lastDeliveredSlot && !_activeConfigurations.Voters().Contains(peer))
         {
@@ -290,7 +290,7 @@ public sealed class Learner
     }
 
     /// <summary>Tries the next peer after a pause, because no peer may have a usable snapshot yet.</summary>
-    private void OnSnapshotGone(NodeId from, Slot slot, TimeSpan now)
+    private void OnSnapshotGone(MemberId from, Slot slot, TimeSpan now)
     {
         if (_snapshotFetch.OnGone(from, slot))
         {
@@ -299,7 +299,7 @@ public sealed class Learner
         }
     }
 
-    private void OnReleased(NodeId from)
+    private void OnReleased(MemberId from)
     {
         _releasedBy.Add(from);
         var latestConfiguration = _configurations.LatestConfiguration;
@@ -377,7 +377,7 @@ public sealed class Learner
         }
 
         var configuration = _configurations.At(slot);
-        if (configuration.QuorumSize <= 2 && configuration.IsVoter(_self) && configuration.IsVoter(ballot.Node))
+        if (configuration.QuorumSize <= 2 && configuration.IsVoter(_self) && configuration.IsVoter(ballot.Member))
         {
             OnWatermark(ballot, slot);
         }
@@ -387,19 +387,19 @@ public sealed class Learner
     /// Handles a watermark. One from the leader has followed the values in the ordered lane. One that the local
     /// acceptor relays from a heartbeat may have overtaken them, so it is no reason to fetch.
     /// </summary>
-    private void OnChosenUpTo(NodeId from, ChosenUpTo m, TimeSpan now)
+    private void OnChosenUpTo(MemberId from, ChosenUpTo m, TimeSpan now)
     {
-        _contact = m.Ballot.Node;
+        _contact = m.Ballot.Member;
         _polledAt = now;
         OnWatermark(m.Ballot, m.Chosen);
-        if (from == m.Ballot.Node)
+        if (from == m.Ballot.Member)
         {
             FetchThrough(m.Chosen, from);
         }
     }
 
     /// <summary>Raises the goal of fetching. A new catch-up starts with the member that reported the slot.</summary>
-    private void FetchThrough(Slot chosen, NodeId reporter)
+    private void FetchThrough(Slot chosen, MemberId reporter)
     {
         if (_fetchThrough <= _lastDeliveredSlot && chosen > _lastDeliveredSlot)
         {
@@ -436,7 +436,7 @@ public sealed class Learner
         }
     }
 
-    private void OnEntries(NodeId from, Entries m, TimeSpan now)
+    private void OnEntries(MemberId from, Entries m, TimeSpan now)
     {
         _highestChosenSlot = Slot.Max(_highestChosenSlot, m.Chosen);
 
@@ -525,11 +525,11 @@ public sealed class Learner
     /// <summary>Moves on to the next peer. Only a sole member asks itself.</summary>
     private void ChangeSource()
     {
-        var peers = WithContact(_activeConfigurations.Nodes());
+        var peers = WithContact(_activeConfigurations.MemberIds());
         _source = peers.IsEmpty ? _self : peers[(peers.IndexOf(_source) + 1) % peers.Length];
     }
 
     /// <summary>Returns the other members and the contact, because all known members may have been removed.</summary>
-    private ImmutableArray<NodeId> WithContact(ImmutableArray<NodeId> members) =>
+    private ImmutableArray<MemberId> WithContact(ImmutableArray<MemberId> members) =>
         (_contact is { } contact && !members.Contains(contact) ? members.Add(contact) : members).Remove(_self);
 }

@@ -14,7 +14,7 @@ public readonly record struct LogHash(ulong Bits)
     public LogHash After(Value value)
     {
         var hash = Add((ulong)value.Ballot.Round)
-            .Add(value.Ballot.Node.Value)
+            .Add(value.Ballot.Member.Value)
             .Add((ulong)value.Stopwatch.Ticks)
             .Add((ulong)value.WallClock);
         if (value.Next is { } next)

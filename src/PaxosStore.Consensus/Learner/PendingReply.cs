@@ -7,7 +7,7 @@ namespace PaxosStore.Consensus;
 /// <param name="options">The timeouts.</param>
 /// <param name="peer">The member that was asked.</param>
 /// <param name="dueAt">The time by which the peer should have read the data. Pings start then.</param>
-internal sealed class PendingReply(PaxosOptions options, NodeId peer, TimeSpan dueAt)
+internal sealed class PendingReply(PaxosOptions options, MemberId peer, TimeSpan dueAt)
 {
     private readonly TimeSpan _dueAt = dueAt;
     private TimeSpan _pingAt = dueAt;
@@ -31,7 +31,7 @@ internal sealed class PendingReply(PaxosOptions options, NodeId peer, TimeSpan d
         effects.Send(peer, Role.Acceptor, new Ping(now, Role.Learner, IsOrdered: true));
     }
 
-    public void OnPong(NodeId from, Pong m, TimeSpan now)
+    public void OnPong(MemberId from, Pong m, TimeSpan now)
     {
         if (from == peer && m.SentAt >= _dueAt)
         {

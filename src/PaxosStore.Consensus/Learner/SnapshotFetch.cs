@@ -16,7 +16,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     private readonly HashSet<int> _requested = [];
     private readonly Dictionary<int, SnapshotPiece> _received = [];
 
-    private NodeId _from;
+    private MemberId _from;
     private Slot _above;
     private SnapshotPiece? _first;
     private int _window = 1;
@@ -31,7 +31,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     /// <summary>Whether a transfer from a peer is in progress.</summary>
     public bool IsInProgress { get; private set; }
 
-    public void Begin(NodeId from, Slot above, TimeSpan now, Effects effects)
+    public void Begin(MemberId from, Slot above, TimeSpan now, Effects effects)
     {
         if (IsInProgress)
         {
@@ -44,7 +44,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
         Advance(now, effects);
     }
 
-    public void OnPiece(NodeId from, SnapshotPiece piece, TimeSpan now, Effects effects)
+    public void OnPiece(MemberId from, SnapshotPiece piece, TimeSpan now, Effects effects)
     {
         if (!IsInProgress || from != _from || _requested.Count == 0)
         {
@@ -88,7 +88,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     }
 
     /// <summary>Ends the transfer, and returns true, if the peer no longer has the snapshot.</summary>
-    public bool OnGone(NodeId from, Slot slot)
+    public bool OnGone(MemberId from, Slot slot)
     {
         if (!IsInProgress || from != _from || slot != (_first?.Base.Through ?? Slot.Zero))
         {
@@ -99,7 +99,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
         return true;
     }
 
-    public void OnPong(NodeId from, Pong m, TimeSpan now) => _request?.OnPong(from, m, now);
+    public void OnPong(MemberId from, Pong m, TimeSpan now) => _request?.OnPong(from, m, now);
 
     /// <summary>Watches the open requests. Returns true if the transfer needs another peer.</summary>
     public bool Tick(TimeSpan now, Effects effects)

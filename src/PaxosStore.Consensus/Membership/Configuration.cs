@@ -29,7 +29,7 @@ public enum MemberKind
 /// The ID of the only data directory that may run as this member, or null until one has claimed it. It never changes
 /// afterward, so the member's promises and votes can't outlive their journal.
 /// </param>
-public sealed record Member(NodeId Id, MemberKind Kind, string Address = "", ulong? Directory = null);
+public sealed record Member(MemberId Id, MemberKind Kind, string Address = "", ulong? Directory = null);
 
 /// <summary>
 /// The members of the cluster. A configuration comes from the log, never from gossip. Voters form quorums; non-voting
@@ -41,7 +41,7 @@ public sealed class Configuration : IEquatable<Configuration>
     public const int DefaultAlpha = 64;
 
     /// <summary>Creates an initial configuration whose members have no addresses.</summary>
-    public Configuration(IEnumerable<NodeId> voters, IEnumerable<NodeId>? nonVoting = null)
+    public Configuration(IEnumerable<MemberId> voters, IEnumerable<MemberId>? nonVoting = null)
         : this(
             0,
             DefaultAlpha,
@@ -58,7 +58,7 @@ public sealed class Configuration : IEquatable<Configuration>
     /// </param>
     /// <param name="members">The distinct members, including 1 to 63 voters.</param>
     /// <param name="change">The ID of the request that created the configuration.</param>
-    /// <exception cref="ArgumentException">The number of voters is out of range, or a node is listed twice.</exception>
+    /// <exception cref="ArgumentException">The number of voters is out of range, or a member is listed twice.</exception>
     public Configuration(long version, int alpha, IEnumerable<Member> members, ulong change = 0)
     {
         Version = version;
@@ -66,15 +66,15 @@ public sealed class Configuration : IEquatable<Configuration>
         Change = change;
         Members = [.. members.OrderBy(m => m.Kind != MemberKind.Voter).ThenBy(m => m.Id)];
         Voters = [.. Members.Where(m => m.Kind == MemberKind.Voter).Select(m => m.Id)];
-        Nodes = [.. Members.Select(m => m.Id)];
+        MemberIds = [.. Members.Select(m => m.Id)];
         if (Voters.Length is 0 or > 63)
         {
             throw new ArgumentException($"A configuration needs 1 to 63 voters, not {Voters.Length}.", nameof(members));
         }
 
-        if (Nodes.Distinct().Count() != Nodes.Length)
+        if (MemberIds.Distinct().Count() != MemberIds.Length)
         {
-            throw new ArgumentException("A node is listed twice in the configuration.", nameof(members));
+            throw new ArgumentException("A member is listed twice in the configuration.", nameof(members));
         }
 
         if (alpha < 1)
@@ -104,23 +104,23 @@ public sealed class Configuration : IEquatable<Configuration>
     public ImmutableArray<Member> Members { get; }
 
     /// <summary>Gets the IDs of the voters in ascending order.</summary>
-    public ImmutableArray<NodeId> Voters { get; }
+    public ImmutableArray<MemberId> Voters { get; }
 
     /// <summary>All members' ids in the order of <see cref="Members"/>.</summary>
-    public ImmutableArray<NodeId> Nodes { get; }
+    public ImmutableArray<MemberId> MemberIds { get; }
 
     /// <summary>Gets the size of a quorum: a strict majority, so that any two quorums overlap.</summary>
     public int QuorumSize => Voters.Length / 2 + 1;
 
-    /// <summary>Whether <paramref name="node"/> votes.</summary>
-    public bool IsVoter(NodeId node) => IndexOf(node) >= 0;
+    /// <summary>Whether <paramref name="member"/> votes.</summary>
+    public bool IsVoter(MemberId member) => IndexOf(member) >= 0;
 
     /// <summary>The member with that id, or null.</summary>
-    public Member? Find(NodeId node)
+    public Member? Find(MemberId id)
     {
         foreach (var member in Members)
         {
-            if (member.Id == node)
+            if (member.Id == id)
             {
                 return member;
             }
@@ -133,9 +133,9 @@ public sealed class Configuration : IEquatable<Configuration>
     public Configuration With(IEnumerable<Member> members, ulong change, string author = "") =>
         new(Version + 1, Alpha, members, change) { Author = author };
 
-    /// <summary>Returns the next version, with the kind of <paramref name="node"/> changed.</summary>
-    public Configuration With(NodeId node, MemberKind kind, ulong change = 0) =>
-        With(Members.Select(m => m.Id == node ? m with { Kind = kind } : m), change);
+    /// <summary>Returns the next version, with the kind of <paramref name="member"/> changed.</summary>
+    public Configuration With(MemberId member, MemberKind kind, ulong change = 0) =>
+        With(Members.Select(m => m.Id == member ? m with { Kind = kind } : m), change);
 
     /// <summary>Compares by content.</summary>
     public bool Equals(Configuration? other) =>
@@ -159,23 +159,23 @@ public sealed class Configuration : IEquatable<Configuration>
         return $"v{Version}[{string.Join(' ', members)}]";
     }
 
-    /// <summary>Position of <paramref name="node"/> among the voters, or −1.</summary>
-    internal int IndexOf(NodeId node) => Voters.IndexOf(node);
+    /// <summary>Position of <paramref name="member"/> among the voters, or −1.</summary>
+    internal int IndexOf(MemberId member) => Voters.IndexOf(member);
 
-    /// <summary>Returns a set that contains only the node, or an empty set if the node is not a voter.</summary>
-    internal VoterSet SetOf(NodeId node)
+    /// <summary>Returns a set that contains only the member, or an empty set if the member is not a voter.</summary>
+    internal VoterSet SetOf(MemberId member)
     {
-        var index = IndexOf(node);
+        var index = IndexOf(member);
         return index < 0 ? default : new VoterSet(1UL << index);
     }
 
-    /// <summary>The voters among <paramref name="nodes"/>.</summary>
-    internal VoterSet SetOf(IEnumerable<NodeId> nodes)
+    /// <summary>The voters among <paramref name="members"/>.</summary>
+    internal VoterSet SetOf(IEnumerable<MemberId> members)
     {
         var set = default(VoterSet);
-        foreach (var node in nodes)
+        foreach (var member in members)
         {
-            set |= SetOf(node);
+            set |= SetOf(member);
         }
 
         return set;

@@ -111,25 +111,25 @@ internal sealed class ConfigurationHistory(IEnumerable<EffectiveConfiguration> k
 }
 
 /// <summary>Provides queries over several configurations.</summary>
-public static class GoverningExtensions
+public static class ConfigurationExtensions
 {
     /// <summary>Returns the distinct members of all configurations.</summary>
-    public static ImmutableArray<NodeId> Nodes(this ImmutableArray<EffectiveConfiguration> governing) =>
-        governing is [var only]
-            ? only.Configuration.Nodes
-            : [.. governing.SelectMany(g => g.Configuration.Nodes).Distinct()];
+    public static ImmutableArray<MemberId> MemberIds(this ImmutableArray<EffectiveConfiguration> configurations) =>
+        configurations is [var only]
+            ? only.Configuration.MemberIds
+            : [.. configurations.SelectMany(g => g.Configuration.MemberIds).Distinct()];
 
     /// <summary>Returns the distinct voters of all configurations.</summary>
-    public static ImmutableArray<NodeId> Voters(this ImmutableArray<EffectiveConfiguration> governing) =>
-        governing is [var only]
+    public static ImmutableArray<MemberId> Voters(this ImmutableArray<EffectiveConfiguration> configurations) =>
+        configurations is [var only]
             ? only.Configuration.Voters
-            : [.. governing.SelectMany(g => g.Configuration.Voters).Distinct()];
+            : [.. configurations.SelectMany(g => g.Configuration.Voters).Distinct()];
 
-    /// <summary>Returns whether the node is a voter in any of the configurations.</summary>
-    public static bool IsVoter(this ImmutableArray<EffectiveConfiguration> governing, NodeId node) =>
-        governing.Any(g => g.Configuration.IsVoter(node));
+    /// <summary>Returns whether the member is a voter in any of the configurations.</summary>
+    public static bool IsVoter(this ImmutableArray<EffectiveConfiguration> configurations, MemberId member) =>
+        configurations.Any(g => g.Configuration.IsVoter(member));
 
-    /// <summary>Returns whether the node is a voter in all of the configurations.</summary>
-    public static bool IsVoterInAll(this ImmutableArray<EffectiveConfiguration> governing, NodeId node) =>
-        governing.All(g => g.Configuration.IsVoter(node));
+    /// <summary>Returns whether the member is a voter in all of the configurations.</summary>
+    public static bool IsVoterInAll(this ImmutableArray<EffectiveConfiguration> configurations, MemberId member) =>
+        configurations.All(g => g.Configuration.IsVoter(member));
 }

@@ -3,7 +3,7 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Batches the commands that a leader has not proposed yet. Every slot costs each node a disk flush, and a client that
+/// Batches the commands that a leader has not proposed yet. Every slot costs each member a disk flush, and a client that
 /// has just received a reply often sends its next request immediately. The queue therefore waits briefly for as many
 /// commands as have just completed. A single client is never delayed.
 /// </summary>
@@ -12,7 +12,7 @@ internal sealed class CommandQueue(PaxosOptions options)
     // More than a facade has in flight. A forgotten batch only causes a resend.
     private const int RememberedBatches = 16;
 
-    private readonly Dictionary<NodeId, Queue<long>> _recentBatches = [];
+    private readonly Dictionary<MemberId, Queue<long>> _recentBatches = [];
 
     // Invariant: bounded by QueueCommands and QueueBytes.
     private readonly Queue<ReadOnlyMemory<byte>> _waiting = new();
@@ -32,7 +32,7 @@ internal sealed class CommandQueue(PaxosOptions options)
         _waiting.Count > 0 && _waiting.Count < _targetCount && now < _deadline ? _deadline : null;
 
     /// <summary>Adds all of the commands, or adds none and returns false if they do not fit.</summary>
-    public bool TryAdd(NodeId from, Propose batch)
+    public bool TryAdd(MemberId from, Propose batch)
     {
         var commands = batch.Commands;
         var bytes = commands.Sum(c => c.Length);
@@ -55,7 +55,7 @@ internal sealed class CommandQueue(PaxosOptions options)
     }
 
     /// <summary>Returns whether one of a member's recent batches was added.</summary>
-    public bool HasReceived(NodeId from, long batch) =>
+    public bool HasReceived(MemberId from, long batch) =>
         _recentBatches.TryGetValue(from, out var batches) && batches.Contains(batch);
 
     /// <summary>Sets the next batch's target size and deadline after the last slots in flight were chosen.</summary>
@@ -81,7 +81,7 @@ internal sealed class CommandQueue(PaxosOptions options)
         return commands.ToImmutable();
     }
 
-    private void Remember(NodeId from, long batch)
+    private void Remember(MemberId from, long batch)
     {
         if (!_recentBatches.TryGetValue(from, out var batches))
         {

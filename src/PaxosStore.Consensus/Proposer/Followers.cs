@@ -7,7 +7,7 @@ namespace PaxosStore.Consensus;
 /// <param name="window">The number of recent heartbeats whose replies count.</param>
 internal sealed class Followers(int window)
 {
-    private readonly Dictionary<NodeId, (Slot Chosen, Slot Durable, long Number)> _members = [];
+    private readonly Dictionary<MemberId, (Slot Chosen, Slot Durable, long Number)> _members = [];
 
     // Invariant: in ascending order, and no longer than the window.
     private readonly Queue<(long Number, Slot Chosen)> _heartbeats = new();
@@ -24,11 +24,11 @@ internal sealed class Followers(int window)
     }
 
     /// <summary>Records a reply, unless a later one has overtaken it. A restart may lower a watermark.</summary>
-    public void Acknowledge(NodeId node, Slot chosen, Slot durable, long number)
+    public void Acknowledge(MemberId member, Slot chosen, Slot durable, long number)
     {
-        if (number >= GetNumber(node))
+        if (number >= GetNumber(member))
         {
-            _members[node] = (chosen, durable, number);
+            _members[member] = (chosen, durable, number);
         }
     }
 
@@ -36,24 +36,24 @@ internal sealed class Followers(int window)
     public Slot OldestChosen => _heartbeats.Peek().Chosen;
 
     /// <summary>Returns the number of the last confirmation that the member has answered.</summary>
-    public long GetNumber(NodeId node) => _members.GetValueOrDefault(node).Number;
+    public long GetNumber(MemberId member) => _members.GetValueOrDefault(member).Number;
 
     /// <summary>Returns the member's chosen watermark.</summary>
-    public Slot GetChosenSlot(NodeId node) => _members.TryGetValue(node, out var member) ? member.Chosen : Slot.Zero;
+    public Slot GetChosenSlot(MemberId id) => _members.TryGetValue(id, out var member) ? member.Chosen : Slot.Zero;
 
     /// <summary>Returns the chosen watermark that the member would have after a restart.</summary>
-    public Slot GetDurableSlot(NodeId node) => _members.GetValueOrDefault(node).Durable;
+    public Slot GetDurableSlot(MemberId member) => _members.GetValueOrDefault(member).Durable;
 
     /// <summary>Whether the member has answered one of the last heartbeats.</summary>
-    public bool IsAlive(NodeId node) => Lag(node) is not null;
+    public bool IsAlive(MemberId member) => Lag(member) is not null;
 
     /// <summary>
     /// Returns the member's lag in slots as of the latest heartbeat that it answered, or null if it answered no recent
     /// heartbeat. Slots chosen since then are ignored; otherwise no member would ever catch up with a busy leader.
     /// </summary>
-    public long? Lag(NodeId node)
+    public long? Lag(MemberId id)
     {
-        if (!_members.TryGetValue(node, out var member))
+        if (!_members.TryGetValue(id, out var member))
         {
             return null;
         }

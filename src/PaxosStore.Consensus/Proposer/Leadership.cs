@@ -17,7 +17,7 @@ internal sealed class Leadership
     // A voter that is more confirmations behind gets only the heartbeats, so that reads can't fill a slow link.
     private const int MaxConfirmLag = 256;
 
-    private readonly NodeId _self;
+    private readonly MemberId _self;
     private readonly PaxosOptions _options;
     private readonly SafetyRules _rules;
     private readonly ImmutableArray<Value> _adoptedValues;
@@ -28,7 +28,7 @@ internal sealed class Leadership
     // the slots after _chosenSlot, and _recipients holds their members.
     private readonly ConfigurationHistory _configurations;
     private ImmutableArray<EffectiveConfiguration> _activeConfigurations;
-    private ImmutableArray<NodeId> _recipients;
+    private ImmutableArray<MemberId> _recipients;
 
     // No-ops fill the log through this slot, so that the newest configuration takes effect promptly.
     private Slot _fillThrough;
@@ -40,7 +40,7 @@ internal sealed class Leadership
     private Slot _announcedSlot;
 
     // The slot that each member's latest commands will probably get. The member waits for its watermark.
-    private readonly Dictionary<NodeId, Slot> _awaitedSlot = [];
+    private readonly Dictionary<MemberId, Slot> _awaitedSlot = [];
 
     // The leader is busy if it proposed its latest slot within the announce delay after the previous one was chosen.
     private bool _isBusy;
@@ -52,9 +52,9 @@ internal sealed class Leadership
     // The last slot whose votes are also sent to the learners.
     private Slot _lastSentToLearners;
 
-    // Highest slot that each node has voted in under this ballot.
-    private readonly Dictionary<NodeId, Slot> _votedSlot = [];
-    private readonly Dictionary<NodeId, SendWindow> _windows = [];
+    // Highest slot that each member has voted in under this ballot.
+    private readonly Dictionary<MemberId, Slot> _votedSlot = [];
+    private readonly Dictionary<MemberId, SendWindow> _windows = [];
 
     // The highest configuration version whose change is known to be done; see Confirm.
     private long _doneVersion = -1;
@@ -77,7 +77,7 @@ internal sealed class Leadership
     private long _quorumNumberSeen;
 
     public Leadership(
-        NodeId self,
+        MemberId self,
         Ballot ballot,
         PaxosOptions options,
         SafetyRules rules,
@@ -92,10 +92,10 @@ internal sealed class Leadership
         _stopwatch = new LeaderStopwatch(options.ElectionTimeout);
         _followers = new Followers(HeartbeatsInElectionTimeout);
         _queue = new CommandQueue(options);
-        _chosenSlot = _announcedSlot = preparation.Held;
+        _chosenSlot = _announcedSlot = preparation.ChosenThrough;
         _adoptedValues = [.. preparation.Adopted(now.WallClock)];
         FirstOwnSlot = _chosenSlot + _adoptedValues.Length + 1;
-        _configurations = new ConfigurationHistory(preparation.GoverningFromHeld);
+        _configurations = new ConfigurationHistory(preparation.InitialConfigurations);
         FillUntilNewestGoverns();
         _reads = new ReadRounds(options, rules, ballot);
         RefreshConfigurations();
@@ -117,7 +117,7 @@ internal sealed class Leadership
     /// </summary>
     public bool HasLostQuorum => _heartbeatsWithoutQuorum > HeartbeatsInElectionTimeout + 1;
 
-    /// <summary>Whether this node has lagged for an election timeout while a quorum kept up.</summary>
+    /// <summary>Whether this member has lagged for an election timeout while a quorum kept up.</summary>
     public bool IsLagging => _heartbeatsBehind > HeartbeatsInElectionTimeout;
 
     private int HeartbeatsInElectionTimeout => (int)(_options.ElectionTimeout / _options.HeartbeatInterval);
@@ -125,15 +125,15 @@ internal sealed class Leadership
     /// <summary>Gets the newest configuration in the log, which may not be in effect yet.</summary>
     public Configuration LatestConfiguration => _configurations.LatestConfiguration;
 
-    /// <summary>Returns the most up-to-date live voter other than this node, or null if there is none.</summary>
-    public NodeId? FindBestSuccessor() =>
+    /// <summary>Returns the most up-to-date live voter other than this member, or null if there is none.</summary>
+    public MemberId? FindBestSuccessor() =>
         LatestConfiguration
             .Voters.Where(voter => voter != _self && _followers.IsAlive(voter))
-            .Cast<NodeId?>()
+            .Cast<MemberId?>()
             .MaxBy(voter => (KeepsUp(voter!.Value), _followers.GetChosenSlot(voter.Value)));
 
     /// <summary>Returns whether this leadership has taken a member's recent batch.</summary>
-    public bool HasReceived(NodeId from, long batch) => _queue.HasReceived(from, batch);
+    public bool HasReceived(MemberId from, long batch) => _queue.HasReceived(from, batch);
 
     /// <summary>Returns when a waiting batch or watermark must be sent, or null if none waits.</summary>
     public TimeSpan? GetDeadline(Instant now) => _queue.GetBatchDeadline(now.Elapsed) ?? _announceAt;
@@ -145,9 +145,9 @@ internal sealed class Leadership
             Track(value, now);
         }
 
-        foreach (var node in _recipients)
+        foreach (var member in _recipients)
         {
-            Replicate(node, now.Elapsed, effects);
+            Replicate(member, now.Elapsed, effects);
         }
 
         StartStopwatchIfDue(now.Elapsed);
@@ -163,7 +163,7 @@ internal sealed class Leadership
         SendHeartbeat(now, effects);
     }
 
-    public void OnPropose(NodeId from, Propose m, Instant now, Effects effects)
+    public void OnPropose(MemberId from, Propose m, Instant now, Effects effects)
     {
         if (!_queue.TryAdd(from, m))
         {
@@ -180,7 +180,7 @@ internal sealed class Leadership
         Flush(now, effects);
     }
 
-    public void OnReadBarrierRequest(NodeId from, ReadBarrierRequest m, Effects effects)
+    public void OnReadBarrierRequest(MemberId from, ReadBarrierRequest m, Effects effects)
     {
         if (!_reads.TryAdd(from, m.Number))
         {
@@ -192,7 +192,7 @@ internal sealed class Leadership
         }
     }
 
-    public void OnAccepted(NodeId from, Accepted m, Instant now, Effects effects)
+    public void OnAccepted(MemberId from, Accepted m, Instant now, Effects effects)
     {
         if (!_rules.VoteCounts(Ballot, m.Ballot))
         {
@@ -239,7 +239,7 @@ internal sealed class Leadership
         StartReadRound(effects);
     }
 
-    public void OnPong(NodeId from, Pong m, Instant now, Effects effects)
+    public void OnPong(MemberId from, Pong m, Instant now, Effects effects)
     {
         _windows.GetValueOrDefault(from)?.OnPong(m.SentAt);
         Replicate(from, now.Elapsed, effects);
@@ -256,21 +256,21 @@ internal sealed class Leadership
         var chosen = new ChosenUpTo(Ballot, _chosenSlot);
         var areVotesCounted = _chosenSlot == _lastSentToLearners && HasVoted(_self, _chosenSlot);
         _announceAt = null;
-        foreach (var node in _recipients)
+        foreach (var member in _recipients)
         {
-            var hasCounted = areVotesCounted && HasVoted(node, _chosenSlot);
-            if (node != _self && (hasCounted || _windows[node].Last < _chosenSlot))
+            var hasCounted = areVotesCounted && HasVoted(member, _chosenSlot);
+            if (member != _self && (hasCounted || _windows[member].Last < _chosenSlot))
             {
                 continue;
             }
 
-            if (mayDelay && node != _self && !Awaits(node, _announcedSlot.Next))
+            if (mayDelay && member != _self && !Awaits(member, _announcedSlot.Next))
             {
                 _announceAt = _busyUntil;
             }
             else
             {
-                effects.Send(node, Role.Learner, chosen);
+                effects.Send(member, Role.Learner, chosen);
             }
         }
 
@@ -278,11 +278,11 @@ internal sealed class Leadership
     }
 
     // After an election, all members wait for the leader's first slot.
-    private bool Awaits(NodeId node, Slot from) => _awaitedSlot.GetValueOrDefault(node, FirstOwnSlot) >= from;
+    private bool Awaits(MemberId member, Slot from) => _awaitedSlot.GetValueOrDefault(member, FirstOwnSlot) >= from;
 
-    private bool HasVoted(NodeId node, Slot slot) => _votedSlot.GetValueOrDefault(node) >= slot;
+    private bool HasVoted(MemberId member, Slot slot) => _votedSlot.GetValueOrDefault(member) >= slot;
 
-    public void OnConfirmed(NodeId from, Confirmed m, Effects effects)
+    public void OnConfirmed(MemberId from, Confirmed m, Effects effects)
     {
         if (!_rules.ConfirmationCounts(Ballot, m.Ballot))
         {
@@ -407,11 +407,11 @@ internal sealed class Leadership
     /// Returns whether a member is close to the leader and can write. It learns and answers heartbeats even while its
     /// disk is full or stalled, so it must also owe no vote for an election timeout.
     /// </summary>
-    private bool HasCaughtUp(NodeId node, TimeSpan now) =>
-        node == _self
-            ? KeepsUp(node)
-            : _rules.HasCaughtUp(_followers.Lag(node))
-                && !(now - _windows.GetValueOrDefault(node)?.WaitsSince > _options.ElectionTimeout);
+    private bool HasCaughtUp(MemberId member, TimeSpan now) =>
+        member == _self
+            ? KeepsUp(member)
+            : _rules.HasCaughtUp(_followers.Lag(member))
+                && !(now - _windows.GetValueOrDefault(member)?.WaitsSince > _options.ElectionTimeout);
 
     /// <summary>
     /// Rejects the pending reads. Queued and in-flight commands have an unknown outcome, and their senders retry.
@@ -491,13 +491,13 @@ internal sealed class Leadership
         _rules.IsQuorum(_rules.CountVoters(slot.Votes, slot.Messages), slot.Configuration);
 
     /// <summary>Sends removed members a final message with the watermark that ends their membership.</summary>
-    private void NotifyRemovedMembers(ImmutableArray<NodeId> before, Effects effects)
+    private void NotifyRemovedMembers(ImmutableArray<MemberId> before, Effects effects)
     {
-        foreach (var node in before)
+        foreach (var member in before)
         {
-            if (!_recipients.Contains(node))
+            if (!_recipients.Contains(member))
             {
-                effects.Send(node, Role.Learner, new ChosenUpTo(Ballot, _chosenSlot));
+                effects.Send(member, Role.Learner, new ChosenUpTo(Ballot, _chosenSlot));
             }
         }
     }
@@ -511,17 +511,17 @@ internal sealed class Leadership
     private void RefreshConfigurations()
     {
         _activeConfigurations = _configurations.From(_chosenSlot.Next);
-        _recipients = _activeConfigurations.Nodes();
-        foreach (var node in _windows.Keys.Except(_recipients).ToArray())
+        _recipients = _activeConfigurations.MemberIds();
+        foreach (var member in _windows.Keys.Except(_recipients).ToArray())
         {
-            _windows.Remove(node);
-            _awaitedSlot.Remove(node);
+            _windows.Remove(member);
+            _awaitedSlot.Remove(member);
         }
 
         // Messages to the local acceptor cross no link.
-        foreach (var node in _recipients)
+        foreach (var member in _recipients)
         {
-            _windows.TryAdd(node, new SendWindow(node == _self ? int.MaxValue : _options.PipelineBytes));
+            _windows.TryAdd(member, new SendWindow(member == _self ? int.MaxValue : _options.PipelineBytes));
         }
     }
 
@@ -573,7 +573,7 @@ internal sealed class Leadership
         Track(value, now);
         var notifyLearners =
             value.Next is null
-            && _recipients.Any(node => node != _self && Awaits(node, slot))
+            && _recipients.Any(member => member != _self && Awaits(member, slot))
             && value.Commands.Length < _options.NotifyLearnersBelow
             && _inFlight is [{ Configuration: { QuorumSize: 2 } voters }]
             && AreAllVotersCurrent(voters);
@@ -583,9 +583,9 @@ internal sealed class Leadership
         }
 
         var accept = new Accept(Ballot, slot, [value], _chosenSlot, notifyLearners);
-        foreach (var node in _recipients)
+        foreach (var member in _recipients)
         {
-            Replicate(node, now.Elapsed, effects, accept);
+            Replicate(member, now.Elapsed, effects, accept);
         }
     }
 
@@ -654,9 +654,9 @@ internal sealed class Leadership
 
     /// <summary>Sends a member the lost and new values that are not chosen, as far as its window allows.</summary>
     /// <param name="newest">The message for the last slot, which all members share that need only this slot.</param>
-    private void Replicate(NodeId node, TimeSpan now, Effects effects, Accept? newest = null)
+    private void Replicate(MemberId member, TimeSpan now, Effects effects, Accept? newest = null)
     {
-        while (_windows.GetValueOrDefault(node) is { HasRoom: true } window)
+        while (_windows.GetValueOrDefault(member) is { HasRoom: true } window)
         {
             var (first, last) = window.TakeLost(_chosenSlot)
                 ?? (Slot.Max(window.Last, _chosenSlot).Next, NextSlot + -1);
@@ -667,7 +667,7 @@ internal sealed class Leadership
 
             var accept = first == newest?.First ? newest : CreateAccept(first, last);
             window.Add(first, first + (accept.Values.Length - 1), Lanes.GetDataBytes(accept), now);
-            effects.Send(node, Role.Acceptor, accept);
+            effects.Send(member, Role.Acceptor, accept);
         }
     }
 
@@ -698,26 +698,26 @@ internal sealed class Leadership
     private void CheckFollowers(TimeSpan now, Effects effects)
     {
         var hasQuorumKeptUp = HasQuorumKeptUp;
-        foreach (var node in _recipients)
+        foreach (var member in _recipients)
         {
             // Votes beyond a gap would fill the memory of a member that lags, and the link that it needs to catch up.
-            var window = _windows[node];
-            window.IsPaused = node != _self && hasQuorumKeptUp && !HasApplied(node);
-            Replicate(node, now, effects);
-            if (now - window.WaitsSince >= _options.HeartbeatInterval || !_followers.IsAlive(node))
+            var window = _windows[member];
+            window.IsPaused = member != _self && hasQuorumKeptUp && !HasApplied(member);
+            Replicate(member, now, effects);
+            if (now - window.WaitsSince >= _options.HeartbeatInterval || !_followers.IsAlive(member))
             {
-                effects.Send(node, Role.Acceptor, new Ping(now, Role.Proposer));
+                effects.Send(member, Role.Acceptor, new Ping(now, Role.Proposer));
             }
 
-            if (_followers.GetChosenSlot(node) < _chosenSlot || !_followers.IsAlive(node))
+            if (_followers.GetChosenSlot(member) < _chosenSlot || !_followers.IsAlive(member))
             {
-                effects.Send(node, Role.Learner, new ChosenUpTo(Ballot, _chosenSlot));
+                effects.Send(member, Role.Learner, new ChosenUpTo(Ballot, _chosenSlot));
             }
         }
     }
 
     /// <summary>
-    /// Asks another voter to take over if this node's disk or applied state lags. A quorum must have kept up, because
+    /// Asks another voter to take over if this member's disk or applied state lags. A quorum must have kept up, because
     /// a smaller group could depose this leader, but not replace it.
     /// </summary>
     private void HandOverIfBehind(Effects effects)
@@ -733,10 +733,10 @@ internal sealed class Leadership
         _activeConfigurations.All(g => g.Configuration.Voters.Count(KeepsUp) >= g.Configuration.QuorumSize);
 
     /// <summary>Returns whether a member has stored and applied what was chosen an election timeout ago.</summary>
-    private bool KeepsUp(NodeId node) =>
-        _followers.IsAlive(node) && HasVoted(node, _followers.OldestChosen) && HasApplied(node);
+    private bool KeepsUp(MemberId member) =>
+        _followers.IsAlive(member) && HasVoted(member, _followers.OldestChosen) && HasApplied(member);
 
-    private bool HasApplied(NodeId node) => _followers.GetChosenSlot(node) >= _followers.OldestChosen;
+    private bool HasApplied(MemberId member) => _followers.GetChosenSlot(member) >= _followers.OldestChosen;
 
     private sealed class InFlight(Value value, Configuration configuration)
     {

@@ -5,29 +5,29 @@ namespace PaxosStore.Consensus;
 /// <summary>
 /// Runs phase 1 for one ballot: collects promises and determines the values to propose again. It covers the suffix,
 /// that is, all slots after the local chosen watermark. This includes slots that another acceptor reports as chosen,
-/// because that acceptor may fail before this node can fetch them.
+/// because that acceptor may fail before this member can fetch them.
 /// </summary>
-internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfiguration> governing, SafetyRules rules)
+internal sealed class Preparation(MemberId self, ImmutableArray<EffectiveConfiguration> configurations, SafetyRules rules)
 {
-    private readonly HashSet<NodeId> _promised = [];
-    private readonly HashSet<NodeId> _confirmed = [];
-    private readonly Dictionary<NodeId, TimeSpan> _askedAt = [];
-    private readonly Dictionary<NodeId, SortedDictionary<long, long>> _covered = [];
+    private readonly HashSet<MemberId> _promised = [];
+    private readonly HashSet<MemberId> _confirmed = [];
+    private readonly Dictionary<MemberId, TimeSpan> _askedAt = [];
+    private readonly Dictionary<MemberId, SortedDictionary<long, long>> _covered = [];
     private readonly SortedDictionary<long, AcceptedEntry> _votes = [];
     private int _messages;
 
     // The configurations that govern the suffix: first without, then with the changes reported in promises.
-    private ImmutableArray<EffectiveConfiguration> _fromHeld = governing;
-    private ImmutableArray<EffectiveConfiguration> _activeConfigurations = governing;
+    private ImmutableArray<EffectiveConfiguration> _initialConfigurations = configurations;
+    private ImmutableArray<EffectiveConfiguration> _activeConfigurations = configurations;
     private bool _reportsNext;
 
     /// <summary>
-    /// Whether the voters of the whole suffix are known. A node that joined, or that started from such a node's
+    /// Whether the voters of the whole suffix are known. A member that joined, or that started from such a member's
     /// snapshot, does not know the voters of slots before the configurations that it received on joining.
     /// </summary>
-    public bool KnowsVoters => _activeConfigurations[0].From <= Held.Next;
+    public bool KnowsVoters => _activeConfigurations[0].From <= ChosenThrough.Next;
 
-    /// <summary>Whether this node and a quorum of every configuration that governs the suffix have promised.</summary>
+    /// <summary>Whether this member and a quorum of every configuration that governs the suffix have promised.</summary>
     public bool HasQuorum =>
         KnowsVoters
         && HasPromised(self)
@@ -36,40 +36,40 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
             .All(g => rules.IsQuorum(rules.CountVoters(g.Configuration.SetOf(_promised), _messages), g.Configuration));
 
     /// <summary>
-    /// Whether this node votes in every configuration that governs the suffix. Valid once there is a quorum.
+    /// Whether this member votes in every configuration that governs the suffix. Valid once there is a quorum.
     /// </summary>
     public bool MayLead => rules.MayLead(_activeConfigurations.IsVoterInAll(self));
 
-    /// <summary>The nodes that promised and may lead in place of this one.</summary>
-    public IEnumerable<NodeId> Successors =>
+    /// <summary>The members that promised and may lead in place of this one.</summary>
+    public IEnumerable<MemberId> Successors =>
         _promised.Where(voter => _activeConfigurations.IsVoterInAll(voter)).Order();
 
-    /// <summary>The nodes whose promises count.</summary>
-    public ImmutableArray<NodeId> Voters => _activeConfigurations.Voters();
+    /// <summary>The members whose promises count.</summary>
+    public ImmutableArray<MemberId> Voters => _activeConfigurations.Voters();
 
-    /// <summary>Gets the configurations that govern the suffix, ignoring changes after <see cref="Held"/>.</summary>
-    public ImmutableArray<EffectiveConfiguration> GoverningFromHeld => _fromHeld;
+    /// <summary>Gets the configurations that govern the suffix, ignoring changes after <see cref="ChosenThrough"/>.</summary>
+    public ImmutableArray<EffectiveConfiguration> InitialConfigurations => _initialConfigurations;
 
     /// <summary>Gets the local acceptor's chosen watermark at the time of its promise.</summary>
-    public Slot Held { get; private set; }
+    public Slot ChosenThrough { get; private set; }
 
-    public bool HasPromised(NodeId voter) => _promised.Contains(voter);
+    public bool HasPromised(MemberId voter) => _promised.Contains(voter);
 
     /// <summary>Gets the members that were asked and have not completed their promise.</summary>
-    public IEnumerable<NodeId> Pending => _askedAt.Keys.Where(voter => !HasPromised(voter));
+    public IEnumerable<MemberId> Pending => _askedAt.Keys.Where(voter => !HasPromised(voter));
 
     /// <summary>Returns when a member was last asked for its promise, or null if it never was.</summary>
-    public TimeSpan? GetAskedAt(NodeId voter) => _askedAt.TryGetValue(voter, out var time) ? time : null;
+    public TimeSpan? GetAskedAt(MemberId voter) => _askedAt.TryGetValue(voter, out var time) ? time : null;
 
     /// <summary>Records a request for a promise, and returns the slot after which its reports are missing.</summary>
-    public Slot Ask(NodeId voter, TimeSpan now)
+    public Slot Ask(MemberId voter, TimeSpan now)
     {
         _askedAt[voter] = now;
-        return _covered.TryGetValue(voter, out var covered) ? GetCoveredThrough(covered) : Held;
+        return _covered.TryGetValue(voter, out var covered) ? GetCoveredThrough(covered) : ChosenThrough;
     }
 
     /// <summary>Records an answer to a heartbeat. Returns true each time that a quorum has answered anew.</summary>
-    public bool Confirm(NodeId from)
+    public bool Confirm(MemberId from)
     {
         _confirmed.Add(from);
         if (!_activeConfigurations.All(g => rules.IsQuorum(g.Configuration.SetOf(_confirmed).Count, g.Configuration)))
@@ -81,12 +81,12 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
         return true;
     }
 
-    public void Add(NodeId from, Promise m)
+    public void Add(MemberId from, Promise m)
     {
-        if (from == self && !HasPromised(self) && m.Chosen >= Held)
+        if (from == self && !HasPromised(self) && m.Chosen >= ChosenThrough)
         {
-            Held = m.Chosen;
-            _fromHeld = m.Governing;
+            ChosenThrough = m.Chosen;
+            _initialConfigurations = m.ActiveConfigurations;
         }
 
         if (!_covered.TryGetValue(from, out var covered))
@@ -105,7 +105,7 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
             _reportsNext |= vote.Value.Next is not null;
         }
 
-        FindGoverning();
+        FindActiveConfigurations();
         if (!rules.PromiseComplete(GetCoveredThrough(covered) == Slot.End))
         {
             return;
@@ -116,34 +116,34 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
     }
 
     /// <summary>
-    /// Updates the governing configurations from the reported votes. A slot is proposed only after its configuration is
+    /// Updates the active configurations from the reported votes. A slot is proposed only after its configuration is
     /// chosen, and a quorum's promises report every chosen value. The result is therefore correct for every slot that
     /// has a vote.
     /// </summary>
-    private void FindGoverning()
+    private void FindActiveConfigurations()
     {
-        _activeConfigurations = _fromHeld;
+        _activeConfigurations = _initialConfigurations;
         if (!_reportsNext)
         {
             return;
         }
 
-        var history = new ConfigurationHistory(_fromHeld);
+        var history = new ConfigurationHistory(_initialConfigurations);
         foreach (var (slot, vote) in _votes)
         {
-            if (slot > Held.Number && vote.Value.Next is { } next)
+            if (slot > ChosenThrough.Number && vote.Value.Next is { } next)
             {
                 history.Add(new Slot(slot), next, rules);
             }
         }
 
-        _activeConfigurations = history.From(Held.Next);
+        _activeConfigurations = history.From(ChosenThrough.Next);
     }
 
     /// <summary>Returns the slot through which the parts of a promise cover the suffix without a gap.</summary>
     private Slot GetCoveredThrough(SortedDictionary<long, long> covered)
     {
-        var reached = Held.Number;
+        var reached = ChosenThrough.Number;
         foreach (var (first, last) in covered)
         {
             if (first - 1 <= reached)
@@ -156,7 +156,7 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
     }
 
     /// <summary>
-    /// Returns the values to propose again after <see cref="Held"/>. Each slot gets the reported value with the highest
+    /// Returns the values to propose again after <see cref="ChosenThrough"/>. Each slot gets the reported value with the highest
     /// ballot, or a no-op if the quorum reported no vote, in which case nothing can have been chosen.
     /// </summary>
     public IEnumerable<Value> Adopted(long wallClock)
@@ -166,7 +166,7 @@ internal sealed class Preparation(NodeId self, ImmutableArray<EffectiveConfigura
             yield break;
         }
 
-        var next = Held.Next;
+        var next = ChosenThrough.Next;
         foreach (var (slot, vote) in _votes)
         {
             if (slot < next.Number)

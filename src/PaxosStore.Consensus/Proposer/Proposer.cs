@@ -20,7 +20,7 @@ public enum ProposerPhase
 }
 
 /// <summary>The current time, which the host passes to each step.</summary>
-/// <param name="Elapsed">Monotonic time of this node, read after the input arrived.</param>
+/// <param name="Elapsed">Monotonic time of this member, read after the input arrived.</param>
 /// <param name="WallClock">Unix milliseconds, stamped on values. No decision depends on it.</param>
 public readonly record struct Instant(TimeSpan Elapsed, long WallClock);
 
@@ -33,7 +33,7 @@ public sealed class Proposer
     // The part of a heartbeat interval that the other voters get to notice the end of the leader too.
     private const double PeerDownDelay = 0.1;
 
-    private readonly NodeId _self;
+    private readonly MemberId _self;
     private readonly PaxosOptions _options;
     private readonly SafetyRules _rules;
     private readonly SplitMix _random;
@@ -42,11 +42,11 @@ public sealed class Proposer
 
     private ProposerPhase _phase;
 
-    // The configurations that govern the undelivered slots. They select the nodes to probe; phase 1 determines its own
+    // The configurations that govern the undelivered slots. They select the members to probe; phase 1 determines its own
     // configurations from the promises.
     private ImmutableArray<EffectiveConfiguration> _activeConfigurations;
 
-    // Invariant: belongs to this node and increases with each attempt.
+    // Invariant: belongs to this member and increases with each attempt.
     private Ballot _ballot;
     private long _highestRound;
 
@@ -54,39 +54,39 @@ public sealed class Proposer
     private bool _isLeaderAlive;
     private TimeSpan? _leaderSeenAt;
 
-    // Until this time the node refuses probes, because it follows a leader or waits for the end of an election.
+    // Until this time the member refuses probes, because it follows a leader or waits for the end of an election.
     private TimeSpan _followsUntil = TimeSpan.MinValue;
     private TimeSpan? _deadline;
     private TimeSpan _heartbeatAt;
     private int _failedAttempts;
 
     private long _probe;
-    private readonly HashSet<NodeId> _probeGrants = [];
+    private readonly HashSet<MemberId> _probeGrants = [];
     private Preparation _preparation;
 
     // Invariant: non-null if and only if the phase is Leading. Its ballot is _ballot.
     private Leadership? _leadership;
 
     /// <summary>Creates an idle proposer.</summary>
-    /// <param name="self">This node.</param>
-    /// <param name="governing">The configurations that govern the slots after the delivered ones.</param>
+    /// <param name="self">This member.</param>
+    /// <param name="configurations">The configurations that govern the slots after the delivered ones.</param>
     /// <param name="options">The timeouts and limits.</param>
     /// <param name="promised">
-    /// The local acceptor's promise after journal replay. This node has never used a higher ballot.
+    /// The local acceptor's promise after journal replay. This member has never used a higher ballot.
     /// </param>
     /// <param name="seed">The seed for randomized timeouts.</param>
     public Proposer(
-        NodeId self,
-        ImmutableArray<EffectiveConfiguration> governing,
+        MemberId self,
+        ImmutableArray<EffectiveConfiguration> configurations,
         PaxosOptions options,
         Ballot promised,
         ulong seed
     )
-        : this(self, governing, options, promised, seed, SafetyRules.Paxos) { }
+        : this(self, configurations, options, promised, seed, SafetyRules.Paxos) { }
 
     internal Proposer(
-        NodeId self,
-        ImmutableArray<EffectiveConfiguration> governing,
+        MemberId self,
+        ImmutableArray<EffectiveConfiguration> configurations,
         PaxosOptions options,
         Ballot promised,
         ulong seed,
@@ -94,12 +94,12 @@ public sealed class Proposer
     )
     {
         _self = self;
-        _activeConfigurations = governing;
+        _activeConfigurations = configurations;
         _options = options;
         _rules = rules;
         _random = new SplitMix(seed);
         _promisedAtStart = promised.Round;
-        _preparation = new Preparation(self, governing, rules);
+        _preparation = new Preparation(self, configurations, rules);
     }
 
     /// <summary>Gets the current phase.</summary>
@@ -108,22 +108,22 @@ public sealed class Proposer
     /// <summary>Gets the latest ballot that this proposer started.</summary>
     public Ballot Ballot => _ballot;
 
-    /// <summary>Gets the elapsed time at which this node last heard from another leader, or null.</summary>
+    /// <summary>Gets the elapsed time at which this member last heard from another leader, or null.</summary>
     public TimeSpan? LeaderSeenAt => _leaderSeenAt;
 
     /// <summary>Gets the presumed leader, or null if no live leader is known.</summary>
-    public NodeId? Leader =>
+    public MemberId? Leader =>
         _phase switch
         {
             ProposerPhase.Leading => _self,
-            _ when _isLeaderAlive => _leaderBallot.Node,
+            _ when _isLeaderAlive => _leaderBallot.Member,
             _ => null,
         };
 
-    /// <summary>Gets whether this node leads and hands over, because its disk or its applied state lags.</summary>
+    /// <summary>Gets whether this member leads and hands over, because its disk or its applied state lags.</summary>
     public bool IsLagging => _leadership?.IsLagging ?? false;
 
-    /// <summary>Gets the chosen watermark, or null if this node is not the leader.</summary>
+    /// <summary>Gets the chosen watermark, or null if this member is not the leader.</summary>
     public Slot? Chosen => _leadership?.Chosen;
 
     /// <summary>
@@ -140,8 +140,8 @@ public sealed class Proposer
     }
 
     /// <summary>Handles one input and returns all its effects.</summary>
-    /// <exception cref="InvariantViolationException">The node must stop.</exception>
-    public Effects Step(NodeId from, Message message, Instant now)
+    /// <exception cref="InvariantViolationException">The member must stop.</exception>
+    public Effects Step(MemberId from, Message message, Instant now)
     {
         _effects.Clear();
         switch (message)
@@ -169,7 +169,7 @@ public sealed class Proposer
                 break;
             case PrepareRejected m
                 when m.Ballot == _ballot && m.Promised <= _ballot && _phase == ProposerPhase.Preparing:
-                // This node is too far behind. It must not hold off the others while it catches up.
+                // This member is too far behind. It must not hold off the others while it catches up.
                 GiveUp(now.Elapsed);
                 break;
             case PrepareRejected m:
@@ -204,7 +204,7 @@ public sealed class Proposer
                 OnReconfigure(from, m, now);
                 break;
             case Configured m:
-                _activeConfigurations = m.Governing;
+                _activeConfigurations = m.ActiveConfigurations;
                 break;
             case HandOver m:
                 HandOver(m.To);
@@ -254,7 +254,7 @@ public sealed class Proposer
     // Election.
 
     /// <summary>
-    /// Cancels the election when this node is no longer a voter, so that it follows a leader even with a lower ballot.
+    /// Cancels the election when this member is no longer a voter, so that it follows a leader even with a lower ballot.
     /// </summary>
     private void CancelElection()
     {
@@ -299,7 +299,7 @@ public sealed class Proposer
         }
     }
 
-    private void OnProbe(NodeId from, Probe m, Instant now)
+    private void OnProbe(MemberId from, Probe m, Instant now)
     {
         var followsLeader =
             _phase == ProposerPhase.Leading
@@ -307,7 +307,7 @@ public sealed class Proposer
         _effects.Send(from, Role.Proposer, new ProbeAnswer(m.Number, !followsLeader, _highestRound));
     }
 
-    private void OnProbeAnswer(NodeId from, ProbeAnswer m, Instant now)
+    private void OnProbeAnswer(MemberId from, ProbeAnswer m, Instant now)
     {
         _highestRound = Math.Max(_highestRound, m.Round);
         if (_phase != ProposerPhase.Probing || m.Number != _probe || !m.Granted)
@@ -345,12 +345,12 @@ public sealed class Proposer
         }
     }
 
-    private void SendPrepare(NodeId voter, TimeSpan now)
+    private void SendPrepare(MemberId voter, TimeSpan now)
     {
         // The local acceptor promises first and reports its chosen watermark. The other acceptors then omit the slots
         // through that watermark.
         var held = _preparation.Ask(voter, now);
-        var isFirst = voter == _self && _rules.OwnPromiseFirst && held == _preparation.Held;
+        var isFirst = voter == _self && _rules.OwnPromiseFirst && held == _preparation.ChosenThrough;
         _effects.Send(voter, Role.Acceptor, new Prepare(_ballot, isFirst ? Slot.End : held));
     }
 
@@ -365,12 +365,12 @@ public sealed class Proposer
 
         if (_preparation.HasPromised(_self))
         {
-            _effects.SendTo(_preparation.Voters, Role.Acceptor, new Confirm(_ballot, 0, _preparation.Held));
+            _effects.SendTo(_preparation.Voters, Role.Acceptor, new Confirm(_ballot, 0, _preparation.ChosenThrough));
         }
     }
 
     /// <summary>Keeps the ballot while a quorum answers, however long the promises take.</summary>
-    private void OnElectionConfirmed(NodeId from, Ballot ballot, TimeSpan now)
+    private void OnElectionConfirmed(MemberId from, Ballot ballot, TimeSpan now)
     {
         if (_phase == ProposerPhase.Preparing && ballot == _ballot && _preparation.Confirm(from))
         {
@@ -378,7 +378,7 @@ public sealed class Proposer
         }
     }
 
-    private void OnPong(NodeId from, Pong m, Instant now)
+    private void OnPong(MemberId from, Pong m, Instant now)
     {
         _leadership?.OnPong(from, m, now, _effects);
         if (
@@ -391,7 +391,7 @@ public sealed class Proposer
         }
     }
 
-    private void OnPromise(NodeId from, Promise m, Instant now)
+    private void OnPromise(MemberId from, Promise m, Instant now)
     {
         _highestRound = Math.Max(_highestRound, m.Ballot.Round);
         if (!_rules.PromiseCounts(_ballot, _phase == ProposerPhase.Preparing, m.Ballot))
@@ -424,7 +424,7 @@ public sealed class Proposer
     }
 
     /// <summary>
-    /// Asks another voter to take over, because a pending membership change removes this node's vote. The proposer then
+    /// Asks another voter to take over, because a pending membership change removes this member's vote. The proposer then
     /// waits a full timeout so that it does not keep preempting that voter.
     /// </summary>
     private void Yield(TimeSpan now)
@@ -483,7 +483,7 @@ public sealed class Proposer
     /// Skips the election timeout if the leader's process has ended. The other voters probe in the order of their IDs,
     /// a heartbeat interval apart, so that they do not compete. A quorum that still hears the leader refuses them.
     /// </summary>
-    private void OnPeerDown(NodeId peer, TimeSpan now)
+    private void OnPeerDown(MemberId peer, TimeSpan now)
     {
         if (_phase != ProposerPhase.Idle || Leader != peer)
         {
@@ -521,9 +521,9 @@ public sealed class Proposer
     }
 
     /// <summary>
-    /// Asks another voter to take over. This node leads until it sees the higher ballot, so the cluster does not pause.
+    /// Asks another voter to take over. This member leads until it sees the higher ballot, so the cluster does not pause.
     /// </summary>
-    private void HandOver(NodeId? to)
+    private void HandOver(MemberId? to)
     {
         if (
             _leadership is { } leadership
@@ -536,7 +536,7 @@ public sealed class Proposer
     }
 
     /// <summary>
-    /// Starts phase 1 without probing, because the request comes from the leader or from a node that won phase 1 but
+    /// Starts phase 1 without probing, because the request comes from the leader or from a member that won phase 1 but
     /// may not lead.
     /// </summary>
     private void OnTakeOver(Ballot ballot, Instant now)
@@ -562,7 +562,7 @@ public sealed class Proposer
 
     // Client requests.
 
-    private void OnPropose(NodeId from, Propose m, Instant now)
+    private void OnPropose(MemberId from, Propose m, Instant now)
     {
         if (_leadership is not { } leadership)
         {
@@ -574,7 +574,7 @@ public sealed class Proposer
         }
     }
 
-    private void OnReadBarrierRequest(NodeId from, ReadBarrierRequest m)
+    private void OnReadBarrierRequest(MemberId from, ReadBarrierRequest m)
     {
         if (_leadership is not { } leadership)
         {
@@ -586,7 +586,7 @@ public sealed class Proposer
         }
     }
 
-    private void OnReconfigure(NodeId from, Reconfigure m, Instant now)
+    private void OnReconfigure(MemberId from, Reconfigure m, Instant now)
     {
         var refusal = _leadership is { } leadership
             ? leadership.TryReconfigure(m.Next, now, _effects)
@@ -611,7 +611,7 @@ public sealed class Proposer
             "the proposer's phase does not match its leader state"
         );
         ThrowUnless(_leadership is null || _leadership.Ballot == _ballot, "the leader state belongs to an old ballot");
-        ThrowUnless(_ballot == Ballot.None || _ballot.Node == _self, "the proposer uses another node's ballot");
+        ThrowUnless(_ballot == Ballot.None || _ballot.Member == _self, "the proposer uses another member's ballot");
         _leadership?.CheckInvariants();
     }
 }

@@ -8,10 +8,10 @@ namespace PaxosStore.Consensus;
 /// </summary>
 internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot ballot)
 {
-    // Highest confirmation number that each node has answered.
-    private readonly Dictionary<NodeId, long> _confirmed = [];
+    // Highest confirmation number that each member has answered.
+    private readonly Dictionary<MemberId, long> _confirmed = [];
     private readonly Queue<Round> _rounds = new();
-    private List<(NodeId From, long Number)> _waiting = [];
+    private List<(MemberId From, long Number)> _waiting = [];
     private int _count;
     private long _number;
 
@@ -20,7 +20,7 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
     public long NextNumber() => ++_number;
 
     /// <summary>Queues a read. Returns false if the queue is full.</summary>
-    public bool TryAdd(NodeId from, long number)
+    public bool TryAdd(MemberId from, long number)
     {
         if (_count >= options.QueueReads)
         {
@@ -48,16 +48,16 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
     }
 
     /// <summary>Records a reply and returns the highest number that a quorum has acknowledged.</summary>
-    public long Confirm(NodeId from, long number, ImmutableArray<EffectiveConfiguration> governing, Effects effects)
+    public long Confirm(MemberId from, long number, ImmutableArray<EffectiveConfiguration> configurations, Effects effects)
     {
         _confirmed[from] = Math.Max(_confirmed.GetValueOrDefault(from), number);
-        CompleteConfirmed(governing, effects);
-        return GetQuorumNumber(governing);
+        CompleteConfirmed(configurations, effects);
+        return GetQuorumNumber(configurations);
     }
 
-    public void CompleteConfirmed(ImmutableArray<EffectiveConfiguration> governing, Effects effects)
+    public void CompleteConfirmed(ImmutableArray<EffectiveConfiguration> configurations, Effects effects)
     {
-        var quorumNumber = GetQuorumNumber(governing);
+        var quorumNumber = GetQuorumNumber(configurations);
         while (_rounds.TryPeek(out var round) && rules.RoundConfirmed(quorumNumber, round.Number))
         {
             _rounds.Dequeue();
@@ -78,13 +78,13 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
     }
 
     /// <summary>
-    /// Returns the highest number acknowledged by a quorum of every governing configuration. Any newer leader needs a
+    /// Returns the highest number acknowledged by a quorum of every active configuration. Any newer leader needs a
     /// quorum of the configuration of the first unchosen slot, and one of these quorums overlaps it.
     /// </summary>
-    private long GetQuorumNumber(ImmutableArray<EffectiveConfiguration> governing)
+    private long GetQuorumNumber(ImmutableArray<EffectiveConfiguration> configurations)
     {
         var min = long.MaxValue;
-        foreach (var (_, configuration) in governing)
+        foreach (var (_, configuration) in configurations)
         {
             min = Math.Min(min, GetQuorumNumber(configuration));
         }
@@ -104,5 +104,5 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
         return numbers[^configuration.QuorumSize];
     }
 
-    private readonly record struct Round(long Number, Slot Barrier, List<(NodeId From, long Number)> Reads);
+    private readonly record struct Round(long Number, Slot Barrier, List<(MemberId From, long Number)> Reads);
 }

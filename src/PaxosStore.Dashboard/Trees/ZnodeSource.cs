@@ -245,7 +245,7 @@ internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis 
     {
         var open = new ZnodeConnectCommand(0, RandomNumberGenerator.GetBytes(32), SessionLifetimeMs);
         var session = (
-            (ZnodeConnectResult)await store.ExecuteAsync(open with { Caller = Caller.Node }, default)
+            (ZnodeConnectResult)await store.ExecuteAsync(open with { Caller = Caller.Member }, default)
         ).Session;
         try
         {
@@ -262,7 +262,7 @@ internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis 
     {
         try
         {
-            await store.ExecuteAsync(new ZnodeCloseCommand(session) { Caller = Caller.Node }, default);
+            await store.ExecuteAsync(new ZnodeCloseCommand(session) { Caller = Caller.Member }, default);
         }
         catch (KvException)
         {

@@ -182,7 +182,7 @@ public sealed class KvBackup : IStoreBackup
     /// </summary>
     private static IEnumerable<BoltEntry> Alarms(KvView view)
     {
-        if (view.Cluster.Move == MovePhase.Switched)
+        if (view.Cluster.Move == MigrationPhase.Switched)
         {
             var freeze = Message(writer =>
             {

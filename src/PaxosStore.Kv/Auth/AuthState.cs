@@ -137,7 +137,7 @@ public sealed class AuthState
     /// <summary>Checks that the caller exists and was authenticated at the current auth revision.</summary>
     public KvErrorCode CheckUser(Caller? caller)
     {
-        if (!Enabled || caller is { IsNode: true })
+        if (!Enabled || caller is { IsMember: true })
         {
             return KvErrorCode.None;
         }
@@ -220,7 +220,7 @@ public sealed class AuthState
     public KvErrorCode CheckRoleGet(Caller? caller, string role)
     {
         var error = CheckUser(caller);
-        if (error != KvErrorCode.None || !Enabled || caller is { IsNode: true })
+        if (error != KvErrorCode.None || !Enabled || caller is { IsMember: true })
         {
             return error;
         }
@@ -229,7 +229,7 @@ public sealed class AuthState
     }
 
     /// <summary>Returns whether the caller has unrestricted access. Call <see cref="CheckUser"/> first.</summary>
-    internal bool IsRoot(Caller? caller) => !Enabled || caller is { IsNode: true } || HasRole(caller!.Value, Root);
+    internal bool IsRoot(Caller? caller) => !Enabled || caller is { IsMember: true } || HasRole(caller!.Value, Root);
 
     private bool HasRole(Caller caller, string role) =>
         caller.GuestOf is null && Users[caller.User].Roles.Contains(role);

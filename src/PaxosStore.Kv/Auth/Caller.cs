@@ -6,23 +6,23 @@ namespace PaxosStore.Kv.Auth;
 /// The identity behind a command or a read. An API creates it after verifying credentials. The state machine trusts the
 /// name and checks the user's permissions. An unauthenticated client has a null caller.
 /// </summary>
-/// <param name="User">Name of the user; empty for <see cref="Node"/>.</param>
+/// <param name="User">Name of the user; empty for <see cref="Member"/>.</param>
 /// <param name="AuthRevision">
 /// The auth revision at which the credentials were verified. They must be verified again when it changes.
 /// </param>
 public readonly record struct Caller(string User, long AuthRevision)
 {
     /// <summary>
-    /// Gets the identity of the store's own nodes, which have unrestricted access. An API must never derive it from
+    /// Gets the identity of the store's own members, which have unrestricted access. An API must never derive it from
     /// client input.
     /// </summary>
-    public static Caller Node { get; } = new("", 0);
+    public static Caller Member { get; } = new("", 0);
 
-    /// <summary>Gets the API that admitted the caller as a guest, or null for a user and for a node.</summary>
+    /// <summary>Gets the API that admitted the caller as a guest, or null for a user and for a member.</summary>
     public ClientApi? GuestOf { get; private init; }
 
-    /// <summary>Whether the caller is <see cref="Node"/>.</summary>
-    public bool IsNode => string.IsNullOrEmpty(User);
+    /// <summary>Whether the caller is <see cref="Member"/>.</summary>
+    public bool IsMember => string.IsNullOrEmpty(User);
 
     /// <summary>
     /// Returns the caller of an API that is open while authentication is enabled. A guest may use the data of its own
@@ -30,10 +30,10 @@ public readonly record struct Caller(string User, long AuthRevision)
     /// </summary>
     public static Caller Guest(ClientApi api) => new($"guest of {api}", 0) { GuestOf = api };
 
-    /// <summary>Puts this user's name on a client. A node and a guest have none, so the client keeps its own.</summary>
+    /// <summary>Puts this user's name on a client. A member and a guest have none, so the client keeps its own.</summary>
     public Author Sign(Author client)
     {
         ArgumentNullException.ThrowIfNull(client);
-        return IsNode || GuestOf is not null ? client : client.As(User);
+        return IsMember || GuestOf is not null ? client : client.As(User);
     }
 }

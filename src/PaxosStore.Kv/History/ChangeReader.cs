@@ -30,7 +30,7 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
     private readonly bool _isAdmin = view.Auth.CheckAdmin(caller) == KvErrorCode.None;
 
     /// <summary>Returns a reader that sees everything.</summary>
-    public static ChangeReader Unrestricted(KvView view) => new(view, Caller.Node, [AclId.Super]);
+    public static ChangeReader Unrestricted(KvView view) => new(view, Caller.Member, [AclId.Super]);
 
     /// <summary>Enumerates the revisions that changed selected entries, newest first.</summary>
     /// <param name="filter">The entries.</param>

@@ -4,14 +4,14 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Machine;
 
 /// <summary>Publishes a member's settings. They take effect with the next <see cref="ConfigureCommand"/>.</summary>
-public sealed record PublishSettingsCommand(ulong MemberId, MemberSettings Settings) : KvCommand
+public sealed record PublishSettingsCommand(ulong MemberId, PublishedSettings Settings) : KvCommand
 {
     internal const byte Tag = 50;
 
     internal override bool RunsWhenCorrupt => true;
 
     internal static PublishSettingsCommand Read(ref ByteReader reader) =>
-        new(reader.Fixed64(), MemberSettings.Read(ref reader));
+        new(reader.Fixed64(), PublishedSettings.Read(ref reader));
 
     internal override void Write(ByteWriter writer) => Settings.Write(writer.Byte(Tag).Fixed64(MemberId));
 

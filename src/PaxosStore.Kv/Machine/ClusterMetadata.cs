@@ -8,9 +8,9 @@ namespace PaxosStore.Kv.Machine;
 /// <param name="StoredLevel">The level that its data directory requires. Older programs reject the directory.</param>
 /// <param name="QuotaBytes">The quota; 0 for none.</param>
 /// <param name="Retention">The retention.</param>
-public readonly record struct MemberSettings(int SupportedLevel, int StoredLevel, long QuotaBytes, Retention Retention)
+public readonly record struct PublishedSettings(int SupportedLevel, int StoredLevel, long QuotaBytes, Retention Retention)
 {
-    internal static MemberSettings Read(ref ByteReader reader) =>
+    internal static PublishedSettings Read(ref ByteReader reader) =>
         new(reader.Int(), reader.Int(), reader.Signed(), Retention.Read(ref reader));
 
     internal void Write(ByteWriter writer)
@@ -43,7 +43,7 @@ public sealed record ClusterMetadata
     /// <summary>Stands for the incarnation of an etcd cluster, which has none. Real incarnations are odd.</summary>
     public const ulong ForeignIncarnation = 2;
 
-    private static readonly MemberSettings Unpublished = new(FeatureLevel.Initial, FeatureLevel.Initial, 0, default);
+    private static readonly PublishedSettings Unpublished = new(FeatureLevel.Initial, FeatureLevel.Initial, 0, default);
 
     internal static ClusterMetadata Initial { get; } = new();
 
@@ -69,10 +69,10 @@ public sealed record ClusterMetadata
     public long IndexFloor { get; internal init; }
 
     /// <summary>How far this store is in taking the place of another one.</summary>
-    public MovePhase Move { get; internal init; }
+    public MigrationPhase Move { get; internal init; }
 
-    /// <summary>Whether the store leaves the clients to another one; see <see cref="MovePhase"/>.</summary>
-    public bool IsStandby => Move is MovePhase.Waiting or MovePhase.Copied or MovePhase.Retired;
+    /// <summary>Whether the store leaves the clients to another one; see <see cref="MigrationPhase"/>.</summary>
+    public bool IsStandby => Move is MigrationPhase.Waiting or MigrationPhase.Copied or MigrationPhase.Retired;
 
     /// <summary>The newest membership changes, restores and alarms, oldest first.</summary>
     public ImmutableArray<ClusterEvent> Timeline { get; internal init; } = [];
@@ -81,8 +81,8 @@ public sealed record ClusterMetadata
     public ClusterSettings Settings { get; internal init; } = new() { FeatureLevel = FeatureLevel.Initial };
 
     /// <summary>The published settings, by member ID.</summary>
-    public ImmutableSortedDictionary<ulong, MemberSettings> Published { get; internal init; } =
-        ImmutableSortedDictionary<ulong, MemberSettings>.Empty;
+    public ImmutableSortedDictionary<ulong, PublishedSettings> Published { get; internal init; } =
+        ImmutableSortedDictionary<ulong, PublishedSettings>.Empty;
 
     /// <summary>The free bytes that a full store needs before it accepts data again; 0 while it is not full.</summary>
     internal long RequiredFreeBytes { get; init; }
@@ -99,7 +99,7 @@ public sealed record ClusterMetadata
         && !IsFull
         && !AwaitsRevisionJump
         && Timeline.IsEmpty
-        && (RestoreId, IndexFloor, Move) is (0, 0, MovePhase.None);
+        && (RestoreId, IndexFloor, Move) is (0, 0, MigrationPhase.None);
 
     /// <summary>Returns the highest feature level that all <paramref name="members"/> understand.</summary>
     public int SupportedLevel(IEnumerable<ulong> members) => CommonLevel(members, member => member.SupportedLevel);
@@ -142,8 +142,8 @@ public sealed record ClusterMetadata
             RestoreId = offer.Id,
             Move = (offer.IsMove, IsStandby) switch
             {
-                (true, _) => MovePhase.Copied,
-                (false, true) => MovePhase.None,
+                (true, _) => MigrationPhase.Copied,
+                (false, true) => MigrationPhase.None,
                 (false, false) => Move,
             },
         };
@@ -156,7 +156,7 @@ public sealed record ClusterMetadata
         var published = Initial.Published;
         for (var count = reader.Count(); count > 0; count--)
         {
-            published = published.SetItem(reader.Fixed64(), MemberSettings.Read(ref reader));
+            published = published.SetItem(reader.Fixed64(), PublishedSettings.Read(ref reader));
         }
 
         return new ClusterMetadata
@@ -166,7 +166,7 @@ public sealed record ClusterMetadata
             AwaitsRevisionJump = reader.Flag(),
             RestoreId = reader.Fixed64(),
             IndexFloor = reader.Signed(),
-            Move = reader.Enum<MovePhase>(),
+            Move = reader.Enum<MigrationPhase>(),
             Timeline = reader.List(ClusterEvent.Read),
             Settings = settings,
             RequiredFreeBytes = requiredFreeBytes,
@@ -187,7 +187,7 @@ public sealed record ClusterMetadata
         writer.List(Timeline, static (writer, happened) => happened.Write(writer));
     }
 
-    private int CommonLevel(IEnumerable<ulong> members, Func<MemberSettings, int> level)
+    private int CommonLevel(IEnumerable<ulong> members, Func<PublishedSettings, int> level)
     {
         var levels = members.Select(id => level(Published.GetValueOrDefault(id, Unpublished)));
         return Math.Max(Settings.FeatureLevel, levels.DefaultIfEmpty().Min());

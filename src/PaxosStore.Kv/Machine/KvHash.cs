@@ -4,7 +4,7 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Machine;
 
 /// <summary>
-/// Hashes the key history so that operators can compare nodes. It reads the actual data, not cached checksums.
+/// Hashes the key history so that operators can compare members. It reads the actual data, not cached checksums.
 /// </summary>
 internal static class KvHash
 {

@@ -44,7 +44,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     /// <summary>The budget of the current batch.</summary>
     public BatchBudget BatchBudget => field ??= new BatchBudget(this);
 
-    /// <summary>Counts visited records and written bytes. Only its differences are equal on all nodes.</summary>
+    /// <summary>Counts visited records and written bytes. Only its differences are equal on all members.</summary>
     public long Work => Budget.Total + Store.WrittenUnits;
 
     public Quota Quota => new(this);

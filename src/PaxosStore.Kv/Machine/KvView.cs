@@ -84,7 +84,7 @@ public sealed class KvView
     /// <summary>The replicated settings: feature level, quota and retention.</summary>
     public ClusterMetadata Cluster { get; }
 
-    /// <summary>The size of live keys, leases, users, roles and readable history. It is equal on all nodes.</summary>
+    /// <summary>The size of live keys, leases, users, roles and readable history. It is equal on all members.</summary>
     public long UsedBytes { get; }
 
     /// <summary>The part of <see cref="UsedBytes"/> that counts against the quota.</summary>
@@ -109,7 +109,7 @@ public sealed class KvView
     public long DataBytes { get; }
 
     /// <summary>
-    /// The approximate size in bytes of all versions in memory. It can differ between nodes, which free compacted
+    /// The approximate size in bytes of all versions in memory. It can differ between members, which free compacted
     /// versions independently.
     /// </summary>
     public long HistoryBytes { get; }
@@ -122,7 +122,7 @@ public sealed class KvView
 
     /// <summary>
     /// The incrementally maintained checksum of live keys, leases, users, roles, tokens and counters. It is equal on
-    /// all nodes at the same slot. Use <see cref="ComputeDigest"/> to cover the entire state.
+    /// all members at the same slot. Use <see cref="ComputeDigest"/> to cover the entire state.
     /// </summary>
     public UInt128 Checksum => StateHash.Of(_sum, Revision, CompactRevision, LogTime.Ticks, DataBytes);
 
@@ -250,7 +250,7 @@ public sealed class KvView
 
     /// <summary>
     /// Hash of all versions that can be read from the compact revision through <paramref name="revision"/> (0 =
-    /// newest). Equal on all nodes for the same two revisions. Reads the whole state.
+    /// newest). Equal on all members for the same two revisions. Reads the whole state.
     /// </summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.Compacted"/> or <see cref="KvErrorCode.FutureRevision"/>. After a concurrent compaction,
@@ -275,7 +275,7 @@ public sealed class KvView
     }
 
     /// <summary>
-    /// SHA-256 over the whole state. Equal on all nodes that have applied the same log, however much compacted memory
+    /// SHA-256 over the whole state. Equal on all members that have applied the same log, however much compacted memory
     /// each has freed. Reads the whole state, so it is too slow for the hot path.
     /// </summary>
     /// <exception cref="KvException">

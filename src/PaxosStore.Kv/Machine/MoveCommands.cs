@@ -23,9 +23,9 @@ public sealed record StandbyCommand(bool Retires = false) : KvCommand
         var refusal = (Retires, state.Cluster.Move) switch
         {
             // A switch would later serve a copy that was never completed, or was withdrawn.
-            (true, MovePhase.Waiting or MovePhase.Copied) => KvErrorCode.Standby,
-            (true, _) or (false, MovePhase.Waiting or MovePhase.Copied) => KvErrorCode.None,
-            (false, MovePhase.None) when isUnused => KvErrorCode.None,
+            (true, MigrationPhase.Waiting or MigrationPhase.Copied) => KvErrorCode.Standby,
+            (true, _) or (false, MigrationPhase.Waiting or MigrationPhase.Copied) => KvErrorCode.None,
+            (false, MigrationPhase.None) when isUnused => KvErrorCode.None,
             _ => KvErrorCode.StoreInUse,
         };
         if (refusal != KvErrorCode.None)
@@ -34,7 +34,7 @@ public sealed record StandbyCommand(bool Retires = false) : KvCommand
         }
 
         state.DropRestore();
-        state.Cluster = state.Cluster with { Move = Retires ? MovePhase.Retired : MovePhase.Waiting };
+        state.Cluster = state.Cluster with { Move = Retires ? MigrationPhase.Retired : MigrationPhase.Waiting };
         return new DoneResult();
     }
 }
@@ -60,7 +60,7 @@ public sealed record SwitchCommand(ulong RestoreId) : KvCommand
     internal override KvResult Apply(KvState state)
     {
         var hasCopy =
-            state.Cluster.Move == MovePhase.None ? state.Store.DataBytes > 0 : state.Cluster.Move != MovePhase.Waiting;
+            state.Cluster.Move == MigrationPhase.None ? state.Store.DataBytes > 0 : state.Cluster.Move != MigrationPhase.Waiting;
         if (state.Cluster.RestoreId != RestoreId || !hasCopy)
         {
             return new RefusedResult(KvErrorCode.RestoreNotFound);
@@ -72,7 +72,7 @@ public sealed record SwitchCommand(ulong RestoreId) : KvCommand
             state.Store.Leases.Restart(state.LogTime + LeaseGrace);
         }
 
-        state.Cluster = state.Cluster with { Move = MovePhase.Switched };
+        state.Cluster = state.Cluster with { Move = MigrationPhase.Switched };
         return new DoneResult();
     }
 }

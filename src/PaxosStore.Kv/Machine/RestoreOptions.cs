@@ -2,7 +2,7 @@ namespace PaxosStore.Kv.Machine;
 
 /// <summary>
 /// Options for restoring a snapshot into a new cluster. A restore drops the incarnation, client sessions, alarms and
-/// member attributes, and restarts all lease TTLs. The same file and options give the same state on every node.
+/// member attributes, and restarts all lease TTLs. The same file and options give the same state on every member.
 /// </summary>
 /// <param name="RevisionBump">
 /// The amount to add to the revision. A bump also compacts the history, so clients that saw later revisions reload

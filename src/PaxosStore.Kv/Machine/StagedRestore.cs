@@ -8,7 +8,7 @@ namespace PaxosStore.Kv.Machine;
 /// <param name="Length">The size of the snapshot in bytes.</param>
 /// <param name="StateBytes">The size of the state in it, as the quota counts.</param>
 /// <param name="IsMove">
-/// Whether the state comes from a frozen store, and keeps its revisions and leases. See <see cref="MovePhase"/>.
+/// Whether the state comes from a frozen store, and keeps its revisions and leases. See <see cref="MigrationPhase"/>.
 /// </param>
 /// <param name="MayOpenAccess">
 /// Whether the state's access settings apply even if they open an API that is closed.
@@ -88,7 +88,7 @@ internal interface IRestoreLoader : IDisposable
 /// and <see cref="Retired"/> it is on <em>standby</em>: it refuses writes and linearizable reads of keys, and none of
 /// its leases expires.
 /// </summary>
-public enum MovePhase : byte
+public enum MigrationPhase : byte
 {
     /// <summary>No move has begun.</summary>
     None = 0,

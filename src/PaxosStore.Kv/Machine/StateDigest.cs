@@ -7,7 +7,7 @@ namespace PaxosStore.Kv.Machine;
 
 /// <summary>
 /// Hashes the entire replicated state. It includes only readable key versions, so the result does not depend on how
-/// much compacted history a node still has in memory.
+/// much compacted history a member still has in memory.
 /// </summary>
 internal static class StateDigest
 {

@@ -80,14 +80,14 @@ internal readonly struct TimelineRecorder(KvState state)
             RecordAlarm("CORRUPT", AlarmKind.Corrupt);
         }
 
-        if (cluster.RestoreId != _cluster.RestoreId && cluster.Move != MovePhase.Copied)
+        if (cluster.RestoreId != _cluster.RestoreId && cluster.Move != MigrationPhase.Copied)
         {
             Add(ClusterEventKind.Restored, "", author);
         }
 
-        if (cluster.Move != _cluster.Move && cluster.Move is MovePhase.Switched or MovePhase.Retired)
+        if (cluster.Move != _cluster.Move && cluster.Move is MigrationPhase.Switched or MigrationPhase.Retired)
         {
-            Add(cluster.Move == MovePhase.Retired ? ClusterEventKind.Retired : ClusterEventKind.Switched, "", author);
+            Add(cluster.Move == MigrationPhase.Retired ? ClusterEventKind.Retired : ClusterEventKind.Switched, "", author);
         }
     }
 

@@ -26,7 +26,7 @@ public enum KvErrorCode
     RequestTooLarge = 12,
 
     /// <summary>
-    /// The client session is unknown or has expired. The node opens a new session. An earlier attempt may have been
+    /// The client session is unknown or has expired. The member opens a new session. An earlier attempt may have been
     /// applied.
     /// </summary>
     ClientSessionExpired = 13,
@@ -70,7 +70,7 @@ public enum KvErrorCode
     /// <summary>The change would leave too few started voters.</summary>
     UnhealthyCluster = 35,
 
-    /// <summary>This node is not the leader.</summary>
+    /// <summary>This member is not the leader.</summary>
     NotLeader = 36,
 
     /// <summary>The target of the leadership transfer is not a voting member.</summary>
@@ -135,13 +135,13 @@ public enum KvErrorCode
     InvalidAuthManagement = 74,
 
     // Catalog errors. The request had no effect.
-    /// <summary>There is no such node.</summary>
+    /// <summary>There is no such member.</summary>
     NodeNotFound = 80,
 
-    /// <summary>There is no such service on the node.</summary>
+    /// <summary>There is no such service on the member.</summary>
     ServiceNotFound = 81,
 
-    /// <summary>There is no such check on the node.</summary>
+    /// <summary>There is no such check on the member.</summary>
     CheckNotFound = 82,
 
     /// <summary>The check is critical.</summary>
@@ -199,7 +199,7 @@ public enum KvErrorCode
     /// <summary>The leader changed, and the outcome was not known in time.</summary>
     LeaderChanged = 53,
 
-    /// <summary>The node is stopping.</summary>
+    /// <summary>The member is stopping.</summary>
     Stopped = 54,
 
     /// <summary>
@@ -207,7 +207,7 @@ public enum KvErrorCode
     /// </summary>
     Corrupt = 55,
 
-    /// <summary>The node has not caught up with its cluster since it started. The request had no effect.</summary>
+    /// <summary>The member has not caught up with its cluster since it started. The request had no effect.</summary>
     NotReady = 56,
 
     /// <summary>The command needs a higher feature level than the cluster has. The request had no effect.</summary>

@@ -27,7 +27,7 @@ internal sealed class WorkBudget
 
     public bool IsExhausted => Spent > _limit;
 
-    /// <summary>The work of all commands since this node loaded the state. Only differences are replicated.</summary>
+    /// <summary>The work of all commands since this member loaded the state. Only differences are replicated.</summary>
     public long Total { get; private set; }
 
     public void Charge(long units)

@@ -38,12 +38,12 @@ public sealed record RestoreBeginCommand(RestoreOffer Offer) : RestoreStepComman
             return new DoneResult();
         }
 
-        if (state.Cluster.Move == MovePhase.Retired)
+        if (state.Cluster.Move == MigrationPhase.Retired)
         {
             return new RefusedResult(KvErrorCode.Standby);
         }
 
-        if (Offer.IsMove && state.Cluster.Move != MovePhase.Waiting)
+        if (Offer.IsMove && state.Cluster.Move != MigrationPhase.Waiting)
         {
             return new RefusedResult(KvErrorCode.StoreInUse);
         }

@@ -5,7 +5,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Users;
 
-/// <summary>Renews tokens that were used, and ignores unknown ones. Only nodes send it.</summary>
+/// <summary>Renews tokens that were used, and ignores unknown ones. Only members send it.</summary>
 public sealed record TouchTokensCommand(ImmutableArray<string> TokenIds) : AuthCommand
 {
     internal const byte Tag = 22;

@@ -7,17 +7,17 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
 
-/// <summary>Starts the acceptor of a replica built from the journal and the snapshots.</summary>
-internal sealed record StartAcceptor(Replica Replica) : INoSerializationVerificationNeeded;
+/// <summary>Starts the acceptor, which was built from the journal and the snapshots.</summary>
+internal sealed record StartAcceptor(Roles Roles) : INoSerializationVerificationNeeded;
 
-/// <summary>The node must stop; the reason is a message for the operator.</summary>
-internal sealed record NodeFailure(string Reason) : INoSerializationVerificationNeeded;
+/// <summary>The member must stop; the reason is a message for the operator.</summary>
+internal sealed record MemberFailure(string Reason) : INoSerializationVerificationNeeded;
 
 /// <summary>A peer has shown that the journal went back in time, or belongs to a member that was replaced.</summary>
 internal sealed record JournalOutdated : INoSerializationVerificationNeeded;
 
 /// <summary>
-/// Drives the acceptor of a <see cref="Replica"/> and writes its journal. A failed or rejected write stops the node,
+/// Drives the acceptor of a <see cref="Roles"/> and writes its journal. A failed or rejected write stops the member,
 /// because the content of the disk is then unknown. A full disk, or a database that is known to be down, only
 /// delays the write.
 /// </summary>
@@ -26,27 +26,27 @@ internal sealed class AcceptorActor : UntypedPersistentActor
     // The minimum free disk space for a write. A batch with a large value needs its own size.
     private const int MinFreeBytes = 2 << 20;
 
-    private readonly NodeContext _node;
+    private readonly MemberContext _context;
     private readonly IActorRef _parent;
     private readonly Func<long, bool> _hasRoom;
     private readonly ILogger _log;
 
     private IActorRef _catchUp = ActorRefs.Nobody;
-    private Replica? _replica;
+    private Roles? _roles;
     private JournalBatch? _unwritten;
     private bool _isWriting;
     private bool _hasStarted;
     private bool _hasWarnedOfOtherCluster;
 
-    public AcceptorActor(NodeContext node, IActorRef parent, Func<long, bool> hasRoom, ILogger log)
+    public AcceptorActor(MemberContext context, IActorRef parent, Func<long, bool> hasRoom, ILogger log)
     {
-        _node = node;
+        _context = context;
         _parent = parent;
         _hasRoom = hasRoom;
         _log = log;
     }
 
-    public override string PersistenceId => field ??= _node.Identity.PersistenceId;
+    public override string PersistenceId => field ??= _context.Identity.PersistenceId;
 
     /// <summary>
     /// Disables replay. Startup has already read the journal, so the actor needs only the last sequence number.
@@ -57,7 +57,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
     {
         if (message is RecoveryCompleted)
         {
-            _node.Status.LastWrite = LastSequenceNr;
+            _context.Status.LastWrite = LastSequenceNr;
         }
     }
 
@@ -66,26 +66,26 @@ internal sealed class AcceptorActor : UntypedPersistentActor
         switch (message)
         {
             case StartAcceptor m:
-                _replica = m.Replica;
+                _roles = m.Roles;
                 var journal = Journal;
-                _catchUp = Context.ActorOf(Props.Create(() => new CatchUpActor(_node, journal, _log)), "catch-up");
-                _node.Status.MayVote = _replica.Acceptor.Configurations.IsVoterInAll(_node.Self);
-                Dispatch(_replica.Begin());
+                _catchUp = Context.ActorOf(Props.Create(() => new CatchUpActor(_context, journal, _log)), "catch-up");
+                _context.Status.MayVote = _roles.Acceptor.Configurations.IsVoterInAll(_context.Self);
+                Dispatch(_roles.Begin());
                 if (!_isWriting && _unwritten is null)
                 {
                     NotifyStarted();
                 }
 
                 break;
-            case PeerMessage m when _replica is not null && _node.Routes.Accepts(m):
-                Dispatch(_replica.Step(Role.Acceptor, m.From, m.Message, _node.Now));
+            case PeerMessage m when _roles is not null && _context.Routes.Accepts(m):
+                Dispatch(_roles.Step(Role.Acceptor, m.From, m.Message, _context.Now));
                 break;
-            case PeerMessage m when _replica is not null && !_hasWarnedOfOtherCluster:
+            case PeerMessage m when _roles is not null && !_hasWarnedOfOtherCluster:
                 _hasWarnedOfOtherCluster = true;
-                _log.OtherCluster(m.From.Value, m.ClusterId, _node.ClusterId);
+                _log.OtherCluster(m.From.Value, m.ClusterId, _context.ClusterId);
                 break;
             case Tick:
-                Dispatch(_replica!.Tick(Role.Acceptor, _node.Now));
+                Dispatch(_roles!.Tick(Role.Acceptor, _context.Now));
                 Write();
                 PublishDoneVersion();
                 break;
@@ -97,7 +97,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
 
     protected override void OnPersistFailure(Exception cause, object @event, long sequenceNr) =>
         _parent.Tell(
-            new NodeFailure(
+            new MemberFailure(
                 $"a journal write failed ({cause.GetBaseException().Message}); what reached the disk is "
                     + "unknown, so the member stops. Check the disk or the database, then start the member again"
             )
@@ -105,7 +105,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
 
     protected override void OnPersistRejected(Exception cause, object @event, long sequenceNr) =>
         _parent.Tell(
-            new NodeFailure(
+            new MemberFailure(
                 $"the journal rejected a write ({cause.GetBaseException().Message}), so the member stops. Check "
                     + "the database, then start the member again"
             )
@@ -115,27 +115,27 @@ internal sealed class AcceptorActor : UntypedPersistentActor
     {
         var cause = reason.GetBaseException();
         _parent.Tell(
-            new NodeFailure(
+            new MemberFailure(
                 $"the journal can't be read ({cause.Message}): check the disk or the database, then start the "
                     + "member again"
             )
         );
     }
 
-    private void Dispatch(ReplicaOutput output)
+    private void Dispatch(RoleOutput output)
     {
         if (output.Stop == StopReason.Outdated)
         {
             _parent.Tell(new JournalOutdated());
         }
 
-        _node.Routes.Send(output.MessagesToSend);
+        _context.Routes.Send(output.MessagesToSend);
         if (!output.RecordsToWrite.IsEmpty)
         {
             // The identity must survive the deletion of all writes before the base.
             _unwritten = new JournalBatch(
                 output.RecordsToWrite.Any(r => r is BaseRecord)
-                    ? [_node.Identity.ToRecord(_node.Settings.Name), .. output.RecordsToWrite]
+                    ? [_context.Identity.ToRecord(_context.Settings.Name), .. output.RecordsToWrite]
                     : output.RecordsToWrite
             );
             Write();
@@ -154,15 +154,15 @@ internal sealed class AcceptorActor : UntypedPersistentActor
 
     private void PublishDoneVersion()
     {
-        _node.Status.RecordDone(_replica!.Acceptor.DoneVersion);
+        _context.Status.RecordDone(_roles!.Acceptor.DoneVersion);
         if (
-            !_node.Status.MayVote
-            && _node.Newest is var newest
-            && newest.IsVoter(_node.Self)
-            && newest.Version <= _node.Status.DoneVersion
+            !_context.Status.MayVote
+            && _context.Newest is var newest
+            && newest.IsVoter(_context.Self)
+            && newest.Version <= _context.Status.DoneVersion
         )
         {
-            _node.Status.MayVote = true;
+            _context.Status.MayVote = true;
             _log.Votes();
         }
     }
@@ -170,9 +170,9 @@ internal sealed class AcceptorActor : UntypedPersistentActor
     private void Write()
     {
         var isFull = !_hasRoom(Math.Max(MinFreeBytes, _unwritten?.Records.Sum(record => record.Size) ?? 0));
-        if (isFull != _node.Health.IsDiskFull(_node.Self))
+        if (isFull != _context.Health.IsDiskFull(_context.Self))
         {
-            _node.Health.SetDiskFull(_node.Self, isFull);
+            _context.Health.SetDiskFull(_context.Self, isFull);
             if (isFull)
             {
                 _log.DiskFull();
@@ -183,21 +183,21 @@ internal sealed class AcceptorActor : UntypedPersistentActor
             }
         }
 
-        if (isFull || _node.Health.IsDatabaseDown || _unwritten is not { } batch)
+        if (isFull || _context.Health.IsDatabaseDown || _unwritten is not { } batch)
         {
             return;
         }
 
         _unwritten = null;
         _isWriting = true;
-        var startedAt = _node.Elapsed;
+        var startedAt = _context.Elapsed;
         PersistAsync(batch, _ =>
         {
-            _node.Metrics.RecordJournalWrite(_node.Elapsed - startedAt);
+            _context.Metrics.RecordJournalWrite(_context.Elapsed - startedAt);
             _isWriting = false;
-            _node.Status.LastWrite = LastSequenceNr;
+            _context.Status.LastWrite = LastSequenceNr;
             NotifyStarted();
-            Dispatch(_replica!.OnWritten());
+            Dispatch(_roles!.OnWritten());
         });
     }
 

@@ -13,7 +13,7 @@ internal sealed record ServeEntries(JournalRead Read) : INoSerializationVerifica
 /// Reads chosen values from the journal for a peer that lags. It serves one read at a time and drops the others,
 /// because a learner repeats its request. If the journal is unreadable, the peer gets a snapshot.
 /// </summary>
-internal sealed class CatchUpActor(NodeContext node, IActorRef journal, ILogger log) : UntypedActor
+internal sealed class CatchUpActor(MemberContext context, IActorRef journal, ILogger log) : UntypedActor
 {
     private readonly LogThrottle _logThrottle = new(TimeProvider.System);
     private JournalRead? _read;
@@ -26,14 +26,14 @@ internal sealed class CatchUpActor(NodeContext node, IActorRef journal, ILogger 
             case ServeEntries { Read: var m } when _read is null:
                 _read = m;
                 journal.Tell(
-                    new ReplayMessages(m.FirstWrite, m.LastWrite, long.MaxValue, node.Identity.PersistenceId, Self)
+                    new ReplayMessages(m.FirstWrite, m.LastWrite, long.MaxValue, context.Identity.PersistenceId, Self)
                 );
                 break;
             case ReplayedMessage { Persistent: { Payload: JournalBatch batch } write }:
                 _read?.Add(new JournalWrite(write.SequenceNr, batch.Records));
                 break;
             case RecoverySuccess when _read is { } read:
-                node.Routes.Send(read.Complete() ?? FallBackToSnapshot(read));
+                context.Routes.Send(read.Complete() ?? FallBackToSnapshot(read));
                 _read = null;
                 break;
             case ReplayMessagesFailure m when _read is { } read:
@@ -43,7 +43,7 @@ internal sealed class CatchUpActor(NodeContext node, IActorRef journal, ILogger 
                     log.JournalReadFailed(reason);
                 }
 
-                node.Routes.Send(FallBackToSnapshot(read));
+                context.Routes.Send(FallBackToSnapshot(read));
                 _read = null;
                 break;
         }
@@ -55,7 +55,7 @@ internal sealed class CatchUpActor(NodeContext node, IActorRef journal, ILogger 
         if (read.First > _snapshotRequestedAt)
         {
             _snapshotRequestedAt = read.Chosen;
-            node.Routes.Forward(new SnapshotNeeded(), Role.Learner);
+            context.Routes.Forward(new SnapshotNeeded(), Role.Learner);
         }
 
         return read.Fail();

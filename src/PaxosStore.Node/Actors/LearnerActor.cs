@@ -22,7 +22,7 @@ internal sealed record StateInstalled(KvView View) : INoSerializationVerificatio
 internal sealed record ConfigurationDecided(Configuration Configuration, bool IsSuperseded) : INoSerializationVerificationNeeded;
 
 /// <summary>
-/// Drives the learner of a <see cref="Replica"/>, applies the chosen values to the key-value state, and requests
+/// Drives the learner of a <see cref="Roles"/>, applies the chosen values to the key-value state, and requests
 /// snapshots of it.
 /// </summary>
 internal sealed class LearnerActor : UntypedActor
@@ -30,14 +30,14 @@ internal sealed class LearnerActor : UntypedActor
     private const int SlicesPerTick = 12;
     private static readonly TimeSpan WatchdogInterval = TimeSpan.FromSeconds(10);
 
-    private readonly NodeContext _node;
+    private readonly MemberContext _context;
     private readonly KvStateMachine _state;
-    private readonly NodeProgress _progress;
+    private readonly MemberProgress _progress;
     private readonly IActorRef _facade;
     private readonly IActorRef _snapshots;
     private readonly IActorRef _parent;
     private readonly ILogger _log;
-    private readonly Replica _replica;
+    private readonly Roles _roles;
     private readonly ChecksumLedger _checksums;
     private readonly SnapshotTrigger _snapshotTrigger;
     private readonly ICancelable _watchdogTimer;
@@ -50,19 +50,19 @@ internal sealed class LearnerActor : UntypedActor
 
     /// <param name="snapshotBytes">Size of the snapshot that the state was loaded from; 0 = none.</param>
     public LearnerActor(
-        NodeContext node,
-        Replica replica,
+        MemberContext context,
+        Roles roles,
         long snapshotBytes,
         KvStateMachine state,
-        NodeProgress progress,
+        MemberProgress progress,
         IActorRef facade,
         IActorRef snapshots,
         IActorRef parent,
         ILogger log
     )
     {
-        _node = node;
-        _replica = replica;
+        _context = context;
+        _roles = roles;
         _state = state;
         _progress = progress;
         _facade = facade;
@@ -70,28 +70,28 @@ internal sealed class LearnerActor : UntypedActor
         _parent = parent;
         _log = log;
         _appliedConfiguration = Learner.ActiveConfigurations[^1].Configuration;
-        var headStart = SnapshotTrigger.GetHeadStart(_appliedConfiguration, node.Self);
-        _snapshotTrigger = new SnapshotTrigger(node.Settings.SnapshotCount, snapshotBytes, headStart: headStart);
-        _checksums = new ChecksumLedger(node.Self, node.Settings.HeartbeatInterval);
+        var headStart = SnapshotTrigger.GetHeadStart(_appliedConfiguration, context.Self);
+        _snapshotTrigger = new SnapshotTrigger(context.Settings.SnapshotCount, snapshotBytes, headStart: headStart);
+        _checksums = new ChecksumLedger(context.Self, context.Settings.HeartbeatInterval);
         _checksums.Record(Learner.LastDeliveredSlot, Learner.Base.Hash, state.View.Checksum);
 
         // The scheduler's thread runs this check, because a stuck learner handles no message.
         _watchdogTimer = Context.System.Scheduler.Advanced.ScheduleRepeatedlyCancelable(
             WatchdogInterval,
             WatchdogInterval,
-            () => progress.Watchdog.LogIfSlow(node.Elapsed, log)
+            () => progress.Watchdog.LogIfSlow(context.Elapsed, log)
         );
         UpdateRoutes();
-        foreach (var output in replica.BeginLearner(node.Now))
+        foreach (var output in roles.BeginLearner(context.Now))
         {
             Dispatch(output);
         }
 
-        _checksums.Tick(node.Elapsed, node.Newest);
+        _checksums.Tick(context.Elapsed, context.Newest);
         CompareChecksums();
     }
 
-    private Learner Learner => _replica.Learner;
+    private Learner Learner => _roles.Learner;
 
     protected override void PostStop() => _watchdogTimer.Cancel();
 
@@ -105,12 +105,12 @@ internal sealed class LearnerActor : UntypedActor
 
         switch (message)
         {
-            case PeerMessage m when _node.Routes.Accepts(m):
+            case PeerMessage m when _context.Routes.Accepts(m):
                 OnPeer(m);
                 break;
             case Tick:
-                Dispatch(_replica.Tick(Role.Learner, _node.Now));
-                _checksums.Tick(_node.Elapsed, _node.Newest);
+                Dispatch(_roles.Tick(Role.Learner, _context.Now));
+                _checksums.Tick(_context.Elapsed, _context.Newest);
                 TrimHistory();
                 if (_needsSnapshot && !_snapshotTrigger.IsRunning)
                 {
@@ -125,14 +125,14 @@ internal sealed class LearnerActor : UntypedActor
 
                 break;
             case SnapshotPieceStored:
-                Dispatch(_replica.OnPieceStored(_node.Elapsed));
+                Dispatch(_roles.OnPieceStored(_context.Elapsed));
                 break;
             case SnapshotReceived m:
                 Install(m);
                 break;
             case SnapshotRejected m:
                 _log.SnapshotRejected(m.Reason);
-                _replica.AbandonSnapshotTransfer();
+                _roles.AbandonSnapshotTransfer();
                 break;
             case SnapshotNeeded:
                 _needsSnapshot = true;
@@ -149,21 +149,21 @@ internal sealed class LearnerActor : UntypedActor
     {
         if (m.Message is not StateChecksum other)
         {
-            Dispatch(_replica.Step(Role.Learner, m.From, m.Message, _node.Now));
+            Dispatch(_roles.Step(Role.Learner, m.From, m.Message, _context.Now));
         }
-        else if (_node.IsMember(m.From))
+        else if (_context.IsMember(m.From))
         {
             _checksums.OnReport(m.From, other);
         }
     }
 
-    private void Dispatch(ReplicaOutput output)
+    private void Dispatch(RoleOutput output)
     {
         if (output.Stop == StopReason.Removed)
         {
             // A quorum has released this member, so the change is done. The delay lets its caller get that answer.
-            _node.Status.RecordDone(_node.Newest.Version);
-            StopLater(HasSuccessor() ? new JournalOutdated() : NodeFailures.Removed(_node));
+            _context.Status.RecordDone(_context.Newest.Version);
+            StopLater(HasSuccessor() ? new JournalOutdated() : MemberFailures.Removed(_context));
         }
 
         if (output.PieceToServe is { } serve)
@@ -192,7 +192,7 @@ internal sealed class LearnerActor : UntypedActor
         }
 
         _progress.RecordChosen(Learner.HighestChosenSlot.Number);
-        _node.Routes.Send(output.MessagesToSend);
+        _context.Routes.Send(output.MessagesToSend);
         if (output.ValuesToApply.Count > 0 && _snapshotTrigger.IsDue(_state.View.HistoryBytes))
         {
             StartSnapshot();
@@ -211,12 +211,12 @@ internal sealed class LearnerActor : UntypedActor
         var (slot, value, adoptedConfiguration, logTime, hash) = chosen;
         var batch = new LogBatch(slot.Number, (ulong)value.Ballot.Round, logTime, value.WallClock, value.Commands);
         var workBefore = _state.View.Work;
-        _progress.Watchdog.Begin(batch, _node.Elapsed);
+        _progress.Watchdog.Begin(batch, _context.Elapsed);
         var commands = ApplyFailedException.ApplyOrThrow(_state, batch);
-        _progress.Watchdog.End(_node.Elapsed, _log);
+        _progress.Watchdog.End(_context.Elapsed, _log);
         var view = _state.View;
         RequireSupportedLevel(view);
-        _progress.RecordApplied(view, _node.Elapsed);
+        _progress.RecordApplied(view, _context.Elapsed);
         _snapshotTrigger.OnApplied(value.Size, view.Work - workBefore);
         _facade.Tell(new AppliedBatch(view, commands), ActorRefs.NoSender);
         if (adoptedConfiguration is not null)
@@ -260,7 +260,7 @@ internal sealed class LearnerActor : UntypedActor
         }
 
         _activeConfigurations = Learner.ActiveConfigurations;
-        _node.SetConfigurations(_activeConfigurations);
+        _context.SetConfigurations(_activeConfigurations);
     }
 
     /// <summary>
@@ -289,13 +289,13 @@ internal sealed class LearnerActor : UntypedActor
             _state.Install(received.State);
             _appliedConfiguration = received.Base.Configurations[^1].Configuration;
             _checksums.Record(received.Base.Through, received.Base.Hash, _state.View.Checksum);
-            _progress.RecordApplied(_state.View, _node.Elapsed);
+            _progress.RecordApplied(_state.View, _context.Elapsed);
             _snapshotTrigger.OnSnapshotFinished(received.Bytes);
             _facade.Tell(new StateInstalled(_state.View), ActorRefs.NoSender);
             _log.SnapshotInstalled(received.Base.Through.Number, received.Bytes);
         }
 
-        Dispatch(_replica.Install(received.Base, _node.Elapsed));
+        Dispatch(_roles.Install(received.Base, _context.Elapsed));
     }
 
     /// <summary>
@@ -305,19 +305,19 @@ internal sealed class LearnerActor : UntypedActor
     private void RequireSupportedLevel(KvView view)
     {
         var level = view.Cluster.Settings.FeatureLevel;
-        if (level > _node.Settings.MaxFeatureLevel)
+        if (level > _context.Settings.MaxFeatureLevel)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"the cluster is at feature level {level}, but this member supports only level "
-                    + $"{_node.Settings.MaxFeatureLevel}: run a newer version, or remove --max-feature-level"
+                    + $"{_context.Settings.MaxFeatureLevel}: run a newer version, or remove --max-feature-level"
             );
         }
     }
 
     private void CompareChecksums()
     {
-        _checksums.Evaluate(_node.Newest, _progress.Leader is not 0 and var leader ? new NodeId(leader) : null);
-        _node.Routes.Send(_checksums.Outbox);
+        _checksums.Evaluate(_context.Newest, _progress.Leader is not 0 and var leader ? new MemberId(leader) : null);
+        _context.Routes.Send(_checksums.Outbox);
         _checksums.Outbox.Clear();
         foreach (var (member, differsAt) in _checksums.Differences)
         {
@@ -340,7 +340,7 @@ internal sealed class LearnerActor : UntypedActor
         if (_checksums.CorruptSlot is { } slot)
         {
             // The delay lets the last reports reach the other members, which raise the alarm.
-            StopLater(NodeFailures.Corrupt(_node, slot.Number));
+            StopLater(MemberFailures.Corrupt(_context, slot.Number));
         }
     }
 
@@ -349,16 +349,16 @@ internal sealed class LearnerActor : UntypedActor
     /// </summary>
     private bool HasSuccessor()
     {
-        var address = NodeSettings.FormatUrl(_node.Settings.AdvertisePeerUrl);
-        return _node.Newest.Members.Any(member => member.Address == address && member.Directory is not null);
+        var address = MemberSettings.FormatUrl(_context.Settings.AdvertisePeerUrl);
+        return _context.Newest.Members.Any(member => member.Address == address && member.Directory is not null);
     }
 
     private void StopLater(object failure) =>
-        Context.System.Scheduler.ScheduleTellOnce(_node.Settings.ElectionTimeout, _parent, failure, Self);
+        Context.System.Scheduler.ScheduleTellOnce(_context.Settings.ElectionTimeout, _parent, failure, Self);
 }
 
 /// <summary>The log or state of another member differs from that of a quorum.</summary>
-internal sealed record PeerDiffers(NodeId Member) : INoSerializationVerificationNeeded;
+internal sealed record PeerDiffers(MemberId Member) : INoSerializationVerificationNeeded;
 
 /// <summary><see cref="ChecksumLedger.MayServe"/> has changed.</summary>
 internal sealed record ServingChange(bool MayServe) : INoSerializationVerificationNeeded;

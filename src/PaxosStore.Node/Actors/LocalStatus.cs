@@ -3,20 +3,20 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
 
-/// <summary>The facts about this node that one actor sets and others read. Thread-safe.</summary>
+/// <summary>The facts about this member that one actor sets and others read. Thread-safe.</summary>
 internal sealed class LocalStatus
 {
     private readonly Lock _gate = new();
     private long _doneVersion;
 
-    /// <summary>Whether the identity is final. Until then the node must not speak as a member.</summary>
+    /// <summary>Whether the identity is final. Until then the member must not speak as a member.</summary>
     public bool HasStarted
     {
         get => Volatile.Read(ref field);
         set => Volatile.Write(ref field, value);
     }
 
-    /// <summary>Whether this node is a voter, and the change that made it one is done.</summary>
+    /// <summary>Whether this member is a voter, and the change that made it one is done.</summary>
     public bool MayVote
     {
         get => Volatile.Read(ref field);

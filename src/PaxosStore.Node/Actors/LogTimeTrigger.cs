@@ -16,9 +16,9 @@ internal sealed class LogTimeTrigger
     /// Returns whether the leader must propose an empty batch, because a key lease or a token is due to expire, or
     /// because leases exist and the log has been idle too long.
     /// </summary>
-    /// <param name="chosen">The leader's chosen watermark; null when this node does not lead.</param>
+    /// <param name="chosen">The leader's chosen watermark; null when this member does not lead.</param>
     /// <param name="applied">The applied state.</param>
-    /// <param name="appliedAt">The elapsed time at which this node applied the last slot.</param>
+    /// <param name="appliedAt">The elapsed time at which this member applied the last slot.</param>
     /// <param name="now">The elapsed time.</param>
     public bool IsDue(Slot? chosen, KvView applied, TimeSpan appliedAt, TimeSpan now)
     {

@@ -10,13 +10,13 @@ namespace PaxosStore.Node.Actors;
 /// <see cref="Identify"/> by itself, so the members need no code for it. This member's status accompanies each
 /// ping.
 /// </summary>
-internal sealed class PeerPings(NodeContext node, PaxosKvStore store) : UntypedActor, IWithTimers
+internal sealed class PeerPings(MemberContext context, PaxosKvStore store) : UntypedActor, IWithTimers
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(5);
 
     // At most one ping for each member.
-    private readonly Dictionary<NodeId, Ping> _unanswered = [];
+    private readonly Dictionary<MemberId, Ping> _unanswered = [];
     private long _last;
 
     public ITimerScheduler Timers { get; set; } = null!;
@@ -27,11 +27,11 @@ internal sealed class PeerPings(NodeContext node, PaxosKvStore store) : UntypedA
     {
         switch (message)
         {
-            case Tick when node.Status.HasStarted:
+            case Tick when context.Status.HasStarted:
                 SendPings();
                 break;
 
-            // When a member is unreachable, this node's own ActorSystem answers, without a remote subject.
+            // When a member is unreachable, this member's own ActorSystem answers, without a remote subject.
             case ActorIdentity { MessageId: long number, Subject.Path.Address.HasGlobalScope: true }:
                 OnAnswer(number);
                 break;
@@ -40,8 +40,8 @@ internal sealed class PeerPings(NodeContext node, PaxosKvStore store) : UntypedA
 
     private void SendPings()
     {
-        var now = node.Elapsed;
-        var peers = node.Newest.Members.Where(m => m.Id != node.Self).ToList();
+        var now = context.Elapsed;
+        var peers = context.Newest.Members.Where(m => m.Id != context.Self).ToList();
         foreach (var former in _unanswered.Keys.Except(peers.Select(m => m.Id)).ToList())
         {
             _unanswered.Remove(former);
@@ -57,20 +57,20 @@ internal sealed class PeerPings(NodeContext node, PaxosKvStore store) : UntypedA
                     continue;
                 }
 
-                node.Health.SetUnreachable(peer.Id, true);
-                node.Metrics.RecordPingFailure(peer.Id);
+                context.Health.SetUnreachable(peer.Id, true);
+                context.Metrics.RecordPingFailure(peer.Id);
             }
 
-            if (!Uri.TryCreate(node.Routes.Moved.AddressOf(peer), UriKind.Absolute, out var url))
+            if (!Uri.TryCreate(context.Routes.Moved.AddressOf(peer), UriKind.Absolute, out var url))
             {
                 continue;
             }
 
-            // A node with an empty directory has no proposer, so it does not pass for the member at its address.
+            // A member with an empty directory has no proposer, so it does not pass for the member at its address.
             _unanswered[peer.Id] = new Ping(++_last, now);
-            node.Routes.RoleAt(url, Role.Proposer).Tell(new Identify(_last), Self);
-            status ??= new MemberStatus(node.Health.IsDiskFull(node.Self), store.CreateReport());
-            node.Routes.Send(new Outgoing(peer.Id, Role.Facade, status));
+            context.Routes.RoleAt(url, Role.Proposer).Tell(new Identify(_last), Self);
+            status ??= new MemberStatus(context.Health.IsDiskFull(context.Self), store.CreateReport());
+            context.Routes.Send(new Outgoing(peer.Id, Role.Facade, status));
         }
     }
 
@@ -83,8 +83,8 @@ internal sealed class PeerPings(NodeContext node, PaxosKvStore store) : UntypedA
                 continue;
             }
 
-            node.Health.SetUnreachable(peer, false);
-            node.Metrics.RecordPingReply(peer, node.Elapsed - ping.Sent);
+            context.Health.SetUnreachable(peer, false);
+            context.Metrics.RecordPingReply(peer, context.Elapsed - ping.Sent);
             _unanswered.Remove(peer);
             return;
         }

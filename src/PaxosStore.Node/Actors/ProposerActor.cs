@@ -6,39 +6,39 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.Actors;
 
 /// <summary>The known leader has changed. A null value means that there is no leader.</summary>
-internal sealed record LeaderChange(NodeId? Leader) : INoSerializationVerificationNeeded;
+internal sealed record LeaderChange(MemberId? Leader) : INoSerializationVerificationNeeded;
 
 /// <summary>
-/// Drives the proposer of a <see cref="Replica"/>. On the leader, it also advances the log time so that key leases
+/// Drives the proposer of a <see cref="Roles"/>. On the leader, it also advances the log time so that key leases
 /// expire.
 /// </summary>
 internal sealed class ProposerActor : UntypedActor
 {
-    private readonly NodeContext _node;
-    private readonly Replica _replica;
-    private readonly NodeProgress _progress;
+    private readonly MemberContext _context;
+    private readonly Roles _roles;
+    private readonly MemberProgress _progress;
     private readonly IActorRef _facade;
     private readonly ILogger _log;
     private readonly LogTimeTrigger _logTimeTrigger = new();
     private readonly ITimer _deadlineTimer;
-    private NodeId? _leader;
+    private MemberId? _leader;
     private ProposerPhase _phase;
     private bool _isLagging;
 
     // The time of the next extra tick. Later deadlines are scheduled when it arrives.
     private TimeSpan _tickDeadline = TimeSpan.MaxValue;
 
-    public ProposerActor(NodeContext node, Replica replica, NodeProgress progress, IActorRef facade, ILogger log)
+    public ProposerActor(MemberContext context, Roles roles, MemberProgress progress, IActorRef facade, ILogger log)
     {
-        _node = node;
-        _replica = replica;
+        _context = context;
+        _roles = roles;
         _progress = progress;
         _facade = facade;
         _log = log;
-        _deadlineTimer = node.CreateTickTimer(Self);
+        _deadlineTimer = context.CreateTickTimer(Self);
     }
 
-    private Proposer Proposer => _replica.Proposer;
+    private Proposer Proposer => _roles.Proposer;
 
     protected override void PreStart() => Self.Tell(Tick.Instance);
 
@@ -48,9 +48,9 @@ internal sealed class ProposerActor : UntypedActor
     {
         switch (message)
         {
-            case PeerMessage m when _node.Routes.Accepts(m):
-                var now = _node.Now;
-                Dispatch(_replica.Step(Role.Proposer, m.From, m.Message, now), now);
+            case PeerMessage m when _context.Routes.Accepts(m):
+                var now = _context.Now;
+                Dispatch(_roles.Step(Role.Proposer, m.From, m.Message, now), now);
                 break;
             case Tick:
                 OnTick();
@@ -60,19 +60,19 @@ internal sealed class ProposerActor : UntypedActor
 
     private void OnTick()
     {
-        var now = _node.Now;
+        var now = _context.Now;
         _tickDeadline = TimeSpan.MaxValue;
-        Dispatch(_replica.Tick(Role.Proposer, now), now);
+        Dispatch(_roles.Tick(Role.Proposer, now), now);
         var (view, appliedAt) = _progress.Applied;
         if (_logTimeTrigger.IsDue(Proposer.Chosen, view, appliedAt, now.Elapsed))
         {
-            Dispatch(_replica.Step(Role.Proposer, _node.Self, new Propose(0, []), now), now);
+            Dispatch(_roles.Step(Role.Proposer, _context.Self, new Propose(0, []), now), now);
         }
     }
 
-    private void Dispatch(ReplicaOutput output, Instant now)
+    private void Dispatch(RoleOutput output, Instant now)
     {
-        _node.Routes.Send(output.MessagesToSend);
+        _context.Routes.Send(output.MessagesToSend);
 
         // A new reading of the clock would miss a deadline that has passed since the step.
         if (Proposer.GetTickDeadline(now) is { } deadline && deadline < _tickDeadline)
@@ -92,7 +92,7 @@ internal sealed class ProposerActor : UntypedActor
             {
                 _log.Leading(Proposer.Ballot.Round);
             }
-            else if (_phase == ProposerPhase.Leading && !_node.Status.IsStopping)
+            else if (_phase == ProposerPhase.Leading && !_context.Status.IsStopping)
             {
                 _log.SteppedDown(Proposer.Ballot.Round);
             }
@@ -100,7 +100,7 @@ internal sealed class ProposerActor : UntypedActor
             _phase = Proposer.Phase;
         }
 
-        var contact = _phase == ProposerPhase.Leading ? _node.Elapsed : Proposer.LeaderSeenAt;
+        var contact = _phase == ProposerPhase.Leading ? _context.Elapsed : Proposer.LeaderSeenAt;
         if (contact > _progress.LeaderContactAt)
         {
             _progress.LeaderContactAt = contact.Value;
@@ -115,14 +115,14 @@ internal sealed class ProposerActor : UntypedActor
         _progress.Leader = _leader?.Value ?? 0;
         if (_leader is not null)
         {
-            _node.Metrics.LeaderChanges.Add(1);
+            _context.Metrics.LeaderChanges.Add(1);
         }
 
-        if (_leader is { } leader && leader != _node.Self)
+        if (_leader is { } leader && leader != _context.Self)
         {
             _log.Following(leader.ToString());
         }
-        else if (_leader is null && !_node.Status.IsStopping)
+        else if (_leader is null && !_context.Status.IsStopping)
         {
             _log.NoLeader();
         }
@@ -133,7 +133,7 @@ internal sealed class ProposerActor : UntypedActor
     private void TickAt(TimeSpan time)
     {
         _tickDeadline = time;
-        var wait = Math.Max(1, Math.Ceiling((time - _node.Elapsed).TotalMilliseconds));
+        var wait = Math.Max(1, Math.Ceiling((time - _context.Elapsed).TotalMilliseconds));
         _deadlineTimer.Change(TimeSpan.FromMilliseconds(wait), Timeout.InfiniteTimeSpan);
     }
 }

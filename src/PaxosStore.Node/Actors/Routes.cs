@@ -10,19 +10,19 @@ using PaxosStore.Platform.Options;
 namespace PaxosStore.Node.Actors;
 
 /// <summary>
-/// Delivers messages to the roles of this node and of its peers. A route is an actor path without a UID, so it also
+/// Delivers messages to the roles of this member and of its peers. A route is an actor path without a UID, so it also
 /// reaches a restarted process. A role actor must never be recreated within one ActorSystem, because the receiver caches
 /// the resolved path.
 /// </summary>
-internal sealed class Routes(NodeContext node)
+internal sealed class Routes(MemberContext context)
 {
     // Bounds the routes to senders that no known configuration lists.
     private const int MaxRoutes = 1024;
 
-    private readonly string _peerUrl = NodeSettings.FormatUrl(node.Settings.AdvertisePeerUrl);
+    private readonly string _peerUrl = MemberSettings.FormatUrl(context.Settings.AdvertisePeerUrl);
     private readonly IActorRef?[] _local = new IActorRef?[4];
     private readonly Lock _gate = new();
-    private volatile ImmutableDictionary<NodeId, Route> _peers = ImmutableDictionary<NodeId, Route>.Empty;
+    private volatile ImmutableDictionary<MemberId, Route> _peers = ImmutableDictionary<MemberId, Route>.Empty;
     private IActorRefProvider? _provider;
 
     public PeerLinks? Links { get; set; }
@@ -34,13 +34,13 @@ internal sealed class Routes(NodeContext node)
         set => Volatile.Write(ref field, value);
     } = MovedMembers.None;
 
-    private NodeId Self => node.Self;
+    private MemberId Self => context.Self;
 
-    /// <summary>Lets the node send messages through this ActorSystem.</summary>
+    /// <summary>Lets the member send messages through this ActorSystem.</summary>
     public void Connect(ActorSystem system)
     {
         _provider = ((ExtendedActorSystem)system).Provider;
-        Add(node.Governing);
+        Add(context.ActiveConfigurations);
     }
 
     /// <summary>
@@ -65,10 +65,10 @@ internal sealed class Routes(NodeContext node)
         }
     }
 
-    /// <summary>The root actor of the node at a peer URL.</summary>
+    /// <summary>The root actor of the member at a peer URL.</summary>
     public IActorRef RootAt(Uri url) => _provider!.ResolveActorRef(Root(url).ToString());
 
-    /// <summary>The actor of a role of the node at a peer URL.</summary>
+    /// <summary>The actor of a role of the member at a peer URL.</summary>
     public IActorRef RoleAt(Uri url, Role role) =>
         _provider!.ResolveActorRef((Root(url) / GetActorName(role)).ToString());
 
@@ -129,16 +129,16 @@ internal sealed class Routes(NodeContext node)
         }
     }
 
-    /// <summary>Forwards a message to another role of this node.</summary>
+    /// <summary>Forwards a message to another role of this member.</summary>
     public void Forward(object message, Role role) => _local[(int)role]?.Tell(message, ActorRefs.NoSender);
 
     /// <summary>
     /// Returns whether a message comes from this cluster, and remembers how to answer a sender that is unknown or has
-    /// moved. A node that has missed a membership change may need that sender for a quorum.
+    /// moved. A member that has missed a membership change may need that sender for a quorum.
     /// </summary>
     public bool Accepts(PeerMessage message)
     {
-        if (message.ClusterId != node.ClusterId)
+        if (message.ClusterId != context.ClusterId)
         {
             return false;
         }
@@ -150,8 +150,8 @@ internal sealed class Routes(NodeContext node)
 
         AddRoute(message.From, message.SenderUrl, message.SenderVersion);
         if (
-            message.SenderVersion <= node.Newest.Version
-            && node.Newest.Find(message.From) is { } member
+            message.SenderVersion <= context.Newest.Version
+            && context.Newest.Find(message.From) is { } member
             && Moved.AddressOf(member) != message.SenderUrl
         )
         {
@@ -171,7 +171,7 @@ internal sealed class Routes(NodeContext node)
         }
     }
 
-    private void AddRoute(NodeId peer, string peerUrl, long version)
+    private void AddRoute(MemberId peer, string peerUrl, long version)
     {
         lock (_gate)
         {
@@ -204,12 +204,12 @@ internal sealed class Routes(NodeContext node)
     {
         if (!PeerMessage.NeedsSenderUrl(message))
         {
-            return new PeerMessage(node.ClusterId, Self, message);
+            return new PeerMessage(context.ClusterId, Self, message);
         }
 
-        var newest = node.Newest;
+        var newest = context.Newest;
         var version = newest.Find(Self)?.Address == _peerUrl ? newest.Version : 0;
-        return new PeerMessage(node.ClusterId, Self, message) { SenderUrl = _peerUrl, SenderVersion = version };
+        return new PeerMessage(context.ClusterId, Self, message) { SenderUrl = _peerUrl, SenderVersion = version };
     }
 
     private IActorRef? Target(Outgoing message)

@@ -18,8 +18,8 @@ internal sealed record SnapshotTaken(long Slot, long Bytes) : INoSerializationVe
 /// <summary>A stored snapshot or the journal is damaged, so the learner must request a new snapshot.</summary>
 internal sealed record SnapshotNeeded : INoSerializationVerificationNeeded;
 
-/// <summary>Sends a piece of a snapshot to another node.</summary>
-internal sealed record ServeSnapshotPiece(NodeId To, SnapshotRequest Request) : INoSerializationVerificationNeeded;
+/// <summary>Sends a piece of a snapshot to another member.</summary>
+internal sealed record ServeSnapshotPiece(MemberId To, SnapshotRequest Request) : INoSerializationVerificationNeeded;
 
 /// <summary>Stores a piece that the learner has requested.</summary>
 internal sealed record ReceiveSnapshotPiece(SnapshotPiece Piece) : INoSerializationVerificationNeeded;
@@ -38,13 +38,13 @@ internal sealed record SnapshotRejected(string Reason) : INoSerializationVerific
 
 /// <summary>
 /// Writes snapshots in the background and transfers them to and from peers. It keeps two snapshots and truncates the
-/// log only up to the older one, so the node can recover if the newer one is damaged.
+/// log only up to the older one, so the member can recover if the newer one is damaged.
 /// </summary>
 internal sealed class SnapshotActor : UntypedActor, IDisposable
 {
     private const int Generations = 2;
 
-    private readonly NodeContext _node;
+    private readonly MemberContext _context;
     private readonly SnapshotFiles _files;
     private readonly Func<long, bool> _hasRoom;
     private readonly ILogger _log;
@@ -57,7 +57,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
     private bool _isReceiverObsolete;
 
     public SnapshotActor(
-        NodeContext node,
+        MemberContext context,
         SnapshotFiles files,
         IReadOnlyList<SnapshotManifest> found,
         Func<long, bool> hasRoom,
@@ -65,7 +65,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         CancellationToken stopping
     )
     {
-        _node = node;
+        _context = context;
         _files = files;
         _hasRoom = hasRoom;
         _log = log;
@@ -185,7 +185,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         Add(manifest);
         if (_manifests.Count >= Generations)
         {
-            _node.Routes.Send(new Outgoing(_node.Self, Role.Acceptor, new Truncate(_manifests[Generations - 1].Base)));
+            _context.Routes.Send(new Outgoing(_context.Self, Role.Acceptor, new Truncate(_manifests[Generations - 1].Base)));
         }
     }
 
@@ -234,7 +234,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             || request.Index >= manifest.Pieces
         )
         {
-            _node.Routes.Send(new Outgoing(m.To, Role.Learner, new SnapshotGone(request.Slot)));
+            _context.Routes.Send(new Outgoing(m.To, Role.Learner, new SnapshotGone(request.Slot)));
             return;
         }
 
@@ -246,7 +246,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             {
                 var data = _files.ReadPiece(manifest, request.Index);
                 var piece = new SnapshotPiece(manifest.Base, manifest.Pieces, request.Index, manifest.Sha256, data);
-                _node.Routes.Send(new Outgoing(m.To, Role.Learner, piece));
+                _context.Routes.Send(new Outgoing(m.To, Role.Learner, piece));
             }
             catch (SnapshotCorruptException e)
             {
@@ -264,7 +264,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             Sender.Tell(new SnapshotNeeded());
         }
 
-        _node.Routes.Send(new Outgoing(m.Peer, Role.Learner, new SnapshotGone(new Slot(m.Manifest.Slot))));
+        _context.Routes.Send(new Outgoing(m.Peer, Role.Learner, new SnapshotGone(new Slot(m.Manifest.Slot))));
     }
 
     private void Receive(SnapshotPiece piece)
@@ -344,7 +344,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         }
     }
 
-    private sealed record Damaged(NodeId Peer, SnapshotManifest Manifest, string Error) : INoSerializationVerificationNeeded;
+    private sealed record Damaged(MemberId Peer, SnapshotManifest Manifest, string Error) : INoSerializationVerificationNeeded;
 
     private sealed record Written(IActorRef Requester, long Slot, SnapshotManifest? Manifest, string Error) : INoSerializationVerificationNeeded;
 
@@ -356,7 +356,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
     ) : INoSerializationVerificationNeeded;
 }
 
-/// <summary>A complete snapshot from a peer: its state, and its manifest on this node's disk.</summary>
+/// <summary>A complete snapshot from a peer: its state, and its manifest on this member's disk.</summary>
 internal sealed record CompletedSnapshot(SnapshotManifest Manifest, KvStateMachine State);
 
 /// <summary>

@@ -23,8 +23,8 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
     /// Returns a different head start for each voter. All voters apply the same log and would otherwise write snapshots
     /// simultaneously. Staggering them leaves a quorum unaffected.
     /// </summary>
-    public static double GetHeadStart(Configuration members, NodeId node) =>
-        Math.Max(0.0, members.Voters.IndexOf(node)) / members.Voters.Length;
+    public static double GetHeadStart(Configuration members, MemberId member) =>
+        Math.Max(0.0, members.Voters.IndexOf(member)) / members.Voters.Length;
 
     /// <summary>Records an applied entry. A unit of work counts like a byte of log, since replay repeats it.</summary>
     public void OnApplied(long valueBytes, long work = 0)

@@ -8,13 +8,13 @@ using LogLevel = Microsoft.Extensions.Logging.LogLevel;
 
 namespace PaxosStore.Node.Diagnostics;
 
-/// <summary>Forwards Akka's log events to the node's <see cref="ILogger"/>.</summary>
+/// <summary>Forwards Akka's log events to the member's <see cref="ILogger"/>.</summary>
 internal sealed partial class AkkaLogger : ReceiveActor, IRequiresMessageQueue<ILoggerMessageQueueSemantics>
 {
     public AkkaLogger()
     {
         var settings = Context.System.Settings;
-        var logger = settings.Setup.Get<NodeSetup>().Value.Log;
+        var logger = settings.Setup.Get<MemberSetup>().Value.Log;
         Receive<InitializeLogger>(_ => Sender.Tell(new LoggerInitialized()));
         Receive<LogEvent>(entry =>
         {

@@ -11,7 +11,7 @@ internal enum ChangeOutcome
     Applied,
 
     /// <summary>
-    /// Another change came first, or an earlier change is not done yet. If this node caught up from a snapshot,
+    /// Another change came first, or an earlier change is not done yet. If this member caught up from a snapshot,
     /// the change may still have succeeded, so the caller must check the member list.
     /// </summary>
     Superseded,
@@ -51,7 +51,7 @@ internal sealed class PendingChange(Configuration next) : Pending<ChangeOutcome>
 internal sealed class ChangeTracker(TimeSpan requestTimeout, TimeSpan repeatAfter, long firstNumber)
 {
     private readonly List<PendingChange> _pending = [];
-    private NodeId? _leader;
+    private MemberId? _leader;
     private long _lastNumber = firstNumber - 1;
 
     public List<Outgoing> Outbox { get; } = [];
@@ -63,7 +63,7 @@ internal sealed class ChangeTracker(TimeSpan requestTimeout, TimeSpan repeatAfte
         Flush(now);
     }
 
-    public void OnLeaderChanged(NodeId? leader, TimeSpan now)
+    public void OnLeaderChanged(MemberId? leader, TimeSpan now)
     {
         _leader = leader;
         foreach (var change in _pending)

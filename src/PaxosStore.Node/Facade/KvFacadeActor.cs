@@ -23,32 +23,32 @@ internal sealed record Executed(KvResult Result) : INoSerializationVerificationN
 internal sealed record ExecuteFailed(Exception Cause) : INoSerializationVerificationNeeded;
 
 /// <summary>
-/// The facade of a node as an actor: takes the requests of the APIs, talks to the leader, and completes requests once
+/// The facade of a member as an actor: takes the requests of the APIs, talks to the leader, and completes requests once
 /// they are applied. <see cref="RequestTracker"/> and <see cref="ChangeTracker"/> make the decisions.
 /// </summary>
 internal sealed class KvFacadeActor : UntypedActor
 {
-    private readonly NodeContext _node;
+    private readonly MemberContext _context;
     private readonly PaxosKvStore _store;
     private readonly RequestTracker _requests;
     private readonly ChangeTracker _changes;
-    private NodeId? _leader;
+    private MemberId? _leader;
     private bool _mayServe;
 
-    public KvFacadeActor(NodeContext node, PaxosKvStore store)
+    public KvFacadeActor(MemberContext context, PaxosKvStore store)
     {
-        _node = node;
+        _context = context;
         _store = store;
         _requests = new RequestTracker(
             store.AppliedView,
-            node.Settings.RequestTimeout,
-            node.Settings.ElectionTimeout,
-            NodeIdentity.CreateRandomId
+            context.Settings.RequestTimeout,
+            context.Settings.ElectionTimeout,
+            MemberIdentity.CreateRandomId
         );
         _changes = new ChangeTracker(
-            node.Settings.RequestTimeout,
-            node.Settings.ElectionTimeout / 4,
-            (long)(NodeIdentity.CreateRandomId() >> 2)
+            context.Settings.RequestTimeout,
+            context.Settings.ElectionTimeout / 4,
+            (long)(MemberIdentity.CreateRandomId() >> 2)
         );
     }
 
@@ -60,7 +60,7 @@ internal sealed class KvFacadeActor : UntypedActor
 
     protected override void OnReceive(object message)
     {
-        var now = _node.Elapsed;
+        var now = _context.Elapsed;
         switch (message)
         {
             case Execute m:
@@ -82,14 +82,14 @@ internal sealed class KvFacadeActor : UntypedActor
             case ConfigurationDecided m:
                 _changes.OnDecided(m);
                 break;
-            case PeerMessage { Message: ReconfigureRejected rejected } m when _node.Routes.Accepts(m):
+            case PeerMessage { Message: ReconfigureRejected rejected } m when _context.Routes.Accepts(m):
                 _changes.Step(rejected);
                 break;
-            case PeerMessage { Message: MemberStatus status } m when _node.Routes.Accepts(m) && _node.IsMember(m.From):
-                _node.Health.SetDiskFull(m.From, status.IsDiskFull);
-                _node.Health.SetReport(m.From, status.Report, now);
+            case PeerMessage { Message: MemberStatus status } m when _context.Routes.Accepts(m) && _context.IsMember(m.From):
+                _context.Health.SetDiskFull(m.From, status.IsDiskFull);
+                _context.Health.SetReport(m.From, status.Report, now);
                 break;
-            case PeerMessage m when _node.Routes.Accepts(m):
+            case PeerMessage m when _context.Routes.Accepts(m):
                 _requests.Step(m.Message, now);
                 break;
             case LeaderChange m:
@@ -102,7 +102,7 @@ internal sealed class KvFacadeActor : UntypedActor
                 break;
             case Tick:
                 _requests.Tick(now);
-                _changes.Tick(now, _node.Newest);
+                _changes.Tick(now, _context.Newest);
                 break;
         }
 
@@ -122,7 +122,7 @@ internal sealed class KvFacadeActor : UntypedActor
 
     private void Send(List<Outgoing> outbox)
     {
-        _node.Routes.Send(outbox);
+        _context.Routes.Send(outbox);
         outbox.Clear();
     }
 

@@ -30,9 +30,9 @@ internal sealed class PaxosKvStore : IKvStore
 
     private static readonly TimeSpan StorageSizeMaxAge = TimeSpan.FromSeconds(1);
 
-    private readonly NodeContext _node;
+    private readonly MemberContext _context;
     private readonly KvStateMachine _state;
-    private readonly NodeProgress _progress;
+    private readonly MemberProgress _progress;
     private readonly Func<long> _storageBytes;
     private readonly Channel<PendingWrite> _writes;
     private readonly Channel<PendingRead> _reads;
@@ -44,9 +44,9 @@ internal sealed class PaxosKvStore : IKvStore
     private int _signalled;
     private volatile StorageSize? _storageSize;
 
-    public PaxosKvStore(NodeContext node, KvStateMachine state, NodeProgress progress, Func<long> storageBytes)
+    public PaxosKvStore(MemberContext context, KvStateMachine state, MemberProgress progress, Func<long> storageBytes)
     {
-        _node = node;
+        _context = context;
         _state = state;
         _state.Memory.LimitBytes = MemoryLimit.HeapBytes;
         _progress = progress;
@@ -80,21 +80,21 @@ internal sealed class PaxosKvStore : IKvStore
     /// <summary>Pins the current state.</summary>
     public KvPin Pin() => State.PinView();
 
-    public TimeSpan LogTimeEstimate => _progress.EstimateLogTime(_node.Elapsed);
+    public TimeSpan LogTimeEstimate => _progress.EstimateLogTime(_context.Elapsed);
 
     public StoreStatus Status
     {
         get
         {
             var view = AppliedView;
-            var configuration = _node.Newest;
-            var isVoter = configuration.IsVoter(_node.Self);
-            var isLeader = _progress.Leader == _node.Self.Value;
+            var configuration = _context.Newest;
+            var isVoter = configuration.IsVoter(_context.Self);
+            var isLeader = _progress.Leader == _context.Self.Value;
             var contactAt = _progress.LeaderContactAt;
             var own = CreateReport();
             return new StoreStatus(
-                ClusterId: _node.ClusterId,
-                MemberId: _node.Self.Value,
+                ClusterId: _context.ClusterId,
+                MemberId: _context.Self.Value,
                 LeaderId: _progress.Leader,
                 Term: view.Term,
                 ChosenSlot: _progress.ChosenSlot,
@@ -102,14 +102,14 @@ internal sealed class PaxosKvStore : IKvStore
                 StorageBytes: own.StorageBytes,
                 StorageBytesInUse: view.ChargedBytes,
                 IsNonVoting: !isVoter,
-                LacksVote: isVoter && !_node.Status.MayVote,
+                LacksVote: isVoter && !_context.Status.MayVote,
                 Members: [.. configuration.Members.Select(m => Member(m, view, own))]
             )
             {
-                IsReplica = configuration.Find(_node.Self)?.Kind == MemberKind.ReadReplica,
-                IsDatabaseDown = _node.Health.IsDatabaseDown,
-                StuckSlot = _progress.Watchdog.FindStuckSlot(_node.Elapsed),
-                TimeSinceLeaderContact = isLeader ? TimeSpan.Zero : _node.Elapsed - contactAt,
+                IsReplica = configuration.Find(_context.Self)?.Kind == MemberKind.ReadReplica,
+                IsDatabaseDown = _context.Health.IsDatabaseDown,
+                StuckSlot = _progress.Watchdog.FindStuckSlot(_context.Elapsed),
+                TimeSinceLeaderContact = isLeader ? TimeSpan.Zero : _context.Elapsed - contactAt,
             };
         }
     }
@@ -118,13 +118,13 @@ internal sealed class PaxosKvStore : IKvStore
     public MemberReport CreateReport()
     {
         var backupAt = _progress.LastBackupAt;
-        BackupStatus? backups = _node.Settings.Backups is { } schedule
-            ? new BackupStatus(schedule.Interval, _node.Elapsed - backupAt)
+        BackupStatus? backups = _context.Settings.Backups is { } schedule
+            ? new BackupStatus(schedule.Interval, _context.Elapsed - backupAt)
             : null;
         return new MemberReport(AppliedView.AppliedSlot, GetStorageBytes(), backups)
         {
             Load = _load,
-            RequestsAuthOff = _node.Status.RequestsAuthOff,
+            RequestsAuthOff = _context.Status.RequestsAuthOff,
         };
     }
 
@@ -157,7 +157,7 @@ internal sealed class PaxosKvStore : IKvStore
 
         var write = new PendingWrite(command);
         Submit(_writes.Writer, write);
-        _node.Metrics.ProposalsPending.Add(1);
+        _context.Metrics.ProposalsPending.Add(1);
         KvResult result;
         try
         {
@@ -165,13 +165,13 @@ internal sealed class PaxosKvStore : IKvStore
         }
         catch (KvException)
         {
-            _node.Metrics.ProposalsFailed.Add(1);
+            _context.Metrics.ProposalsFailed.Add(1);
             throw;
         }
         finally
         {
             write.ReleaseCommand();
-            _node.Metrics.ProposalsPending.Add(-1);
+            _context.Metrics.ProposalsPending.Add(-1);
         }
 
         return result.OrThrow(AppliedView);
@@ -200,7 +200,7 @@ internal sealed class PaxosKvStore : IKvStore
         }
 
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(_node.Settings.RequestTimeout);
+        limit.CancelAfter(_context.Settings.RequestTimeout);
         try
         {
             return await _state.Watches.WaitForRevisionAsync(revision, limit.Token).ConfigureAwait(false);
@@ -216,7 +216,7 @@ internal sealed class PaxosKvStore : IKvStore
     /// <summary>Returns a recent size, because many requests read the status and a new one lists directories.</summary>
     private long GetStorageBytes()
     {
-        var now = _node.Elapsed;
+        var now = _context.Elapsed;
         var size = _storageSize;
         if (size is null || size.Bytes == 0 || now - size.At >= StorageSizeMaxAge)
         {
@@ -258,7 +258,7 @@ internal sealed class PaxosKvStore : IKvStore
 
     private MemberInfo Member(Member member, KvView view, MemberReport own)
     {
-        var report = member.Id == _node.Self ? own : _node.Health.GetReport(member.Id, _node.Elapsed);
+        var report = member.Id == _context.Self ? own : _context.Health.GetReport(member.Id, _context.Elapsed);
         var published = view.Members.GetValueOrDefault(member.Id.Value);
         return new MemberInfo(
             member.Id.Value,
@@ -269,8 +269,8 @@ internal sealed class PaxosKvStore : IKvStore
         )
         {
             IsReplica = member.Kind == MemberKind.ReadReplica,
-            IsUnreachable = _node.Health.IsUnreachable(member.Id),
-            IsDiskFull = _node.Health.IsDiskFull(member.Id),
+            IsUnreachable = _context.Health.IsUnreachable(member.Id),
+            IsDiskFull = _context.Health.IsDiskFull(member.Id),
             AppliedSlot = report?.AppliedSlot,
             StorageBytes = report?.StorageBytes,
             Backups = report?.Backups,

@@ -62,9 +62,9 @@ internal sealed class ProposedBatch(long number, TimeSpan queryAt)
 }
 
 /// <summary>
-/// Tracks a node's pending writes and linearizable reads. It numbers writes within a client session, sends them to the
+/// Tracks a member's pending writes and linearizable reads. It numbers writes within a client session, sends them to the
 /// leader in batches and resends lost and deferred ones; the session deduplicates them. A write completes when this
-/// node applies it, and a read when this node reaches its read barrier. Single-threaded; its only side effect is to
+/// member applies it, and a read when this member reaches its read barrier. Single-threaded; its only side effect is to
 /// complete tasks.
 /// </summary>
 internal sealed class RequestTracker
@@ -97,7 +97,7 @@ internal sealed class RequestTracker
     private long _firstPending = 1;
     private long _lastBatch;
     private long _lastBarrier;
-    private NodeId? _leader;
+    private MemberId? _leader;
     private TimeSpan _pausedUntil;
 
     private KvView _view;
@@ -153,7 +153,7 @@ internal sealed class RequestTracker
         Outbox.Add(new Outgoing(leader, Role.Proposer, new ReadBarrierRequest(_lastBarrier)));
     }
 
-    public void OnLeaderChanged(NodeId? leader, TimeSpan now)
+    public void OnLeaderChanged(MemberId? leader, TimeSpan now)
     {
         _leader = leader;
         _pausedUntil = TimeSpan.Zero;
@@ -316,7 +316,7 @@ internal sealed class RequestTracker
         Flush(now);
     }
 
-    /// <summary>Fails all pending requests when the node stops.</summary>
+    /// <summary>Fails all pending requests when the member stops.</summary>
     public void Stop()
     {
         foreach (var write in _pendingWrites.Values.Concat(_unsentWrites).ToArray())
@@ -337,7 +337,7 @@ internal sealed class RequestTracker
     /// <summary>Backs off after a rejection. A leader change ends the pause.</summary>
     private void Pause(TimeSpan now) => _pausedUntil = now + (_retryAfter / 8);
 
-    private void FlushWrites(NodeId leader, TimeSpan now)
+    private void FlushWrites(MemberId leader, TimeSpan now)
     {
         if (!_isSessionOpen)
         {
@@ -403,7 +403,7 @@ internal sealed class RequestTracker
         return places.ConvertAll(place => queues[place.User].Dequeue());
     }
 
-    private void Send(NodeId leader, List<PendingWrite> writes, TimeSpan now)
+    private void Send(MemberId leader, List<PendingWrite> writes, TimeSpan now)
     {
         var batch = new ProposedBatch(++_lastBatch, now + (_retryAfter / 2)) { Remaining = writes.Count };
         var commands = ImmutableArray.CreateBuilder<ReadOnlyMemory<byte>>(writes.Count);
@@ -475,7 +475,7 @@ internal sealed class RequestTracker
 
         // Opening the session again would revive an expired one, and RenewSession relies on its end.
         _sessionUsedAt = now;
-        Write(new PendingWrite(new SequenceCommand([]) { Caller = Caller.Node }), now);
+        Write(new PendingWrite(new SequenceCommand([]) { Caller = Caller.Member }), now);
     }
 
     private void Complete(PendingWrite write, KvResult result, TimeSpan now)
@@ -519,7 +519,7 @@ internal sealed class RequestTracker
 
     /// <summary>
     /// Retries all pending writes in a new session. No write is applied twice: copies sent in the expired session are
-    /// rejected, and a write applied earlier would already have completed on this node.
+    /// rejected, and a write applied earlier would already have completed on this member.
     /// </summary>
     private void RenewSession(TimeSpan now)
     {

@@ -9,7 +9,7 @@ using PaxosStore.Platform.Options;
 namespace PaxosStore.Node.Facade;
 
 /// <summary>Implements membership changes, leadership transfer and backups.</summary>
-internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgress progress) : IStoreAdmin
+internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, MemberProgress progress) : IStoreAdmin
 {
     private static readonly TimeSpan RetryAfter = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan CatchUpTimeout = TimeSpan.FromSeconds(3);
@@ -39,7 +39,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
     {
         var address = Address(peerUrl);
 
-        var attempts = new List<NodeId>();
+        var attempts = new List<MemberId>();
         Member? added = null;
         await ChangeAsync(
                 (current, _) =>
@@ -53,7 +53,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
                     RequireFree(current, address, except: default);
                     if (
                         kind == MemberKind.NonVoting
-                        && current.Members.Count(m => m.Kind == MemberKind.NonVoting) >= node.Settings.MaxNonVoting
+                        && current.Members.Count(m => m.Kind == MemberKind.NonVoting) >= context.Settings.MaxNonVoting
                     )
                     {
                         throw new KvException(KvErrorCode.TooManyNonVoting);
@@ -61,7 +61,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
 
                     // Use a new ID for each attempt. A member added by an earlier attempt may have been removed since,
                     // and IDs must never be reused.
-                    added = new Member(NodeIdentity.CreateMemberId(), kind, address);
+                    added = new Member(MemberIdentity.CreateMemberId(), kind, address);
                     attempts.Add(added.Id);
                     return [.. current.Members, added];
                 },
@@ -128,10 +128,10 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
     /// </summary>
     public ValueTask RecordOwnAddressAsync(CancellationToken cancellationToken)
     {
-        var address = NodeSettings.FormatUrl(node.Settings.AdvertisePeerUrl);
+        var address = MemberSettings.FormatUrl(context.Settings.AdvertisePeerUrl);
         return ChangeAsync(
             (current, _) =>
-                current.Find(node.Self) is { } self && self.Address != address
+                current.Find(context.Self) is { } self && self.Address != address
                     ? current.Members.Select(m => m == self ? m with { Address = address } : m)
                     : null,
             author: null,
@@ -167,38 +167,38 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
 
     public async ValueTask MoveLeaderAsync(ulong target, CancellationToken cancellationToken)
     {
-        if (progress.Leader != node.Self.Value)
+        if (progress.Leader != context.Self.Value)
         {
             throw new KvException(KvErrorCode.NotLeader);
         }
 
-        if (!node.Newest.IsVoter(new NodeId(target)))
+        if (!context.Newest.IsVoter(new MemberId(target)))
         {
             throw new KvException(KvErrorCode.BadLeaderTarget);
         }
 
-        var deadline = node.Elapsed + node.Settings.RequestTimeout;
+        var deadline = context.Elapsed + context.Settings.RequestTimeout;
         for (
             var asked = TimeSpan.MinValue;
             progress.Leader != target;
             await Task.Delay(RetryAfter / 5, cancellationToken).ConfigureAwait(false)
         )
         {
-            if (node.Elapsed > deadline)
+            if (context.Elapsed > deadline)
             {
                 throw new KvException(KvErrorCode.Timeout, KvOutcome.Unknown);
             }
 
             if (
-                progress.Leader != node.Self.Value
-                || (asked != TimeSpan.MinValue && node.Elapsed - asked < node.Settings.ElectionTimeout)
+                progress.Leader != context.Self.Value
+                || (asked != TimeSpan.MinValue && context.Elapsed - asked < context.Settings.ElectionTimeout)
             )
             {
                 continue;
             }
 
-            asked = node.Elapsed;
-            node.Routes.Send(new Outgoing(node.Self, Role.Proposer, new HandOver(new NodeId(target))));
+            asked = context.Elapsed;
+            context.Routes.Send(new Outgoing(context.Self, Role.Proposer, new HandOver(new MemberId(target))));
         }
     }
 
@@ -206,8 +206,8 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
     // data.
     public async ValueTask DefragmentAsync(CancellationToken cancellationToken)
     {
-        var deadline = node.Elapsed + SnapshotTimeout;
-        while (progress.View.HoldsCompacted && node.Elapsed < deadline)
+        var deadline = context.Elapsed + SnapshotTimeout;
+        while (progress.View.HoldsCompacted && context.Elapsed < deadline)
         {
             await Task.Delay(RetryAfter / 5, cancellationToken).ConfigureAwait(false);
         }
@@ -228,38 +228,38 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
         CancellationToken cancellationToken
     )
     {
-        var deadline = node.Elapsed + node.Settings.RequestTimeout;
-        var signature = Joining.MemberChanges.Encode(author ?? new Author(ChangeSource.Member, node.Settings.Name));
+        var deadline = context.Elapsed + context.Settings.RequestTimeout;
+        var signature = Joining.MemberChanges.Encode(author ?? new Author(ChangeSource.Member, context.Settings.Name));
 
         // The leader's first refusal may be out of date: only later heartbeat replies show that a member is alive
         // and has caught up.
-        var catchUpDeadline = node.Elapsed + node.Settings.ElectionTimeout;
-        var removalDeadline = node.Elapsed + CatchUpTimeout;
+        var catchUpDeadline = context.Elapsed + context.Settings.ElectionTimeout;
+        var removalDeadline = context.Elapsed + CatchUpTimeout;
         for (var isRetry = false; ; isRetry = true)
         {
             await store.ReadAsync(ReadConsistency.Linearizable, cancellationToken).ConfigureAwait(false);
-            var current = node.Newest;
+            var current = context.Newest;
             if (change(current, isRetry) is not { } members)
             {
                 await WaitUntilDoneAsync(current.Version, deadline, cancellationToken).ConfigureAwait(false);
                 return;
             }
 
-            var next = current.With(members, NodeIdentity.CreateRandomId(), signature);
+            var next = current.With(members, MemberIdentity.CreateRandomId(), signature);
             switch (await store.ChangeAsync(next, cancellationToken).ConfigureAwait(false))
             {
                 case ChangeOutcome.Applied:
                     await WaitUntilDoneAsync(next.Version, deadline, cancellationToken).ConfigureAwait(false);
                     return;
-                case ChangeOutcome.TooFewCaughtUp when node.Elapsed >= removalDeadline || node.Elapsed >= deadline:
+                case ChangeOutcome.TooFewCaughtUp when context.Elapsed >= removalDeadline || context.Elapsed >= deadline:
                     throw new KvException(KvErrorCode.VotersNotCaughtUp);
-                case ChangeOutcome.NotCaughtUp when node.Elapsed >= catchUpDeadline || node.Elapsed >= deadline:
+                case ChangeOutcome.NotCaughtUp when context.Elapsed >= catchUpDeadline || context.Elapsed >= deadline:
                     throw new KvException(KvErrorCode.NonVotingNotReady);
-                case ChangeOutcome.TooFewAlive when node.Elapsed >= catchUpDeadline || node.Elapsed >= deadline:
+                case ChangeOutcome.TooFewAlive when context.Elapsed >= catchUpDeadline || context.Elapsed >= deadline:
                     throw new KvException(KvErrorCode.UnhealthyCluster);
             }
 
-            if (node.Elapsed >= deadline)
+            if (context.Elapsed >= deadline)
             {
                 throw new KvException(KvErrorCode.ReconfigurationInProgress);
             }
@@ -271,9 +271,9 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
     /// <summary>Waits until a quorum of a configuration's voters no longer needs the former ones.</summary>
     private async ValueTask WaitUntilDoneAsync(long version, TimeSpan deadline, CancellationToken cancellationToken)
     {
-        while (node.Status.DoneVersion < version)
+        while (context.Status.DoneVersion < version)
         {
-            if (node.Elapsed >= deadline)
+            if (context.Elapsed >= deadline)
             {
                 throw new KvException(KvErrorCode.ChangeNotDone, KvOutcome.Unknown);
             }
@@ -283,9 +283,9 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
     }
 
     private static Member Find(Configuration configuration, ulong id) =>
-        configuration.Find(new NodeId(id)) ?? throw new KvException(KvErrorCode.MemberNotFound);
+        configuration.Find(new MemberId(id)) ?? throw new KvException(KvErrorCode.MemberNotFound);
 
-    private static void RequireFree(Configuration configuration, string address, NodeId except)
+    private static void RequireFree(Configuration configuration, string address, MemberId except)
     {
         if (configuration.Members.Any(m => m.Address == address && m.Id != except))
         {
@@ -295,6 +295,6 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
 
     private static string Address(string peerUrl) =>
         OptionValue.ParseUrl(peerUrl) is { } url
-            ? NodeSettings.FormatUrl(url)
+            ? MemberSettings.FormatUrl(url)
             : throw new KvException(KvErrorCode.InvalidPeerUrl);
 }

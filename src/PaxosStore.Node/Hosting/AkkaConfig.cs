@@ -13,11 +13,11 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Hosting;
 
-/// <summary>Builds the ActorSystem's configuration from the node's settings.</summary>
+/// <summary>Builds the ActorSystem's configuration from the member's settings.</summary>
 internal static class AkkaConfig
 {
-    /// <summary>Starts the node's ActorSystem.</summary>
-    /// <param name="settings">The node's settings.</param>
+    /// <summary>Starts the member's ActorSystem.</summary>
+    /// <param name="settings">The member's settings.</param>
     /// <param name="log">Receives the log of Akka and of the transport.</param>
     /// <param name="tls">TLS between peers; null = none.</param>
     /// <param name="throttler">Adds Akka's adapter with which tests cut and slow down links.</param>
@@ -25,19 +25,19 @@ internal static class AkkaConfig
     /// <param name="metrics">Counts the bytes between members.</param>
     /// <param name="links">Carries the data that Akka.Remote does not.</param>
     public static ActorSystem Start(
-        NodeSettings settings,
+        MemberSettings settings,
         ILogger log,
         PeerTls? tls = null,
         bool throttler = false,
         DataDirectory? directory = null,
-        NodeMetrics? metrics = null,
+        MemberMetrics? metrics = null,
         PeerLinks? links = null
     )
     {
         var config = For(settings, throttler);
         var setup = ActorSystemSetup.Create(
             PeerLinkLog.Hide(new LogFilterBuilder()).Build(),
-            new NodeSetup(tls, log, metrics) { Links = links }
+            new MemberSetup(tls, log, metrics) { Links = links }
         );
         if (settings.Sql is { } sql)
         {
@@ -53,17 +53,17 @@ internal static class AkkaConfig
     }
 
     /// <summary>
-    /// Starts an ActorSystem that reaches the node's database and opens no port. Its caller reports errors, so it logs
+    /// Starts an ActorSystem that reaches the member's database and opens no port. Its caller reports errors, so it logs
     /// nothing.
     /// </summary>
-    public static ActorSystem StartLocal(NodeSettings settings, IJournalDatabase sql)
+    public static ActorSystem StartLocal(MemberSettings settings, IJournalDatabase sql)
     {
         var local = ConfigurationFactory
             .ParseString("akka.actor.provider = local")
             .WithFallback(For(settings, throttler: false));
         var (config, setup) = sql.AddPlugin(
             local,
-            ActorSystemSetup.Create(new NodeSetup(tls: null, NullLogger.Instance, metrics: null))
+            ActorSystemSetup.Create(new MemberSetup(tls: null, NullLogger.Instance, metrics: null))
         );
         return Start(config, setup);
     }
@@ -72,7 +72,7 @@ internal static class AkkaConfig
         ActorSystem.Create(AkkaNames.SystemName, setup.And(BootstrapSetup.Create().WithConfig(config)));
 
     /// <summary>Combines the user's overrides, the keys that follow from the settings, and <c>akka.conf</c>.</summary>
-    internal static Config For(NodeSettings settings, bool throttler)
+    internal static Config For(MemberSettings settings, bool throttler)
     {
         var tickMs = Math.Clamp((int)(settings.ElectionTimeout / 3).TotalMilliseconds, 10, 500);
         var derived = $$"""
@@ -91,6 +91,6 @@ internal static class AkkaConfig
             """;
         return settings
             .AkkaOverrides.WithFallback(ConfigurationFactory.ParseString(derived))
-            .WithFallback(ConfigurationFactory.FromResource<NodeSettings>("akka.conf"));
+            .WithFallback(ConfigurationFactory.FromResource<MemberSettings>("akka.conf"));
     }
 }

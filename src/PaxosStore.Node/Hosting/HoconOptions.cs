@@ -7,12 +7,12 @@ namespace PaxosStore.Node.Hosting;
 public static class HoconOptions
 {
     /// <summary>Sets an option from one value, or from a list.</summary>
-    /// <exception cref="NodeStartupException">The value is invalid.</exception>
+    /// <exception cref="MemberStartupException">The value is invalid.</exception>
     public static void Read(this OptionValues values, ConfigOption option, HoconValue value, string source)
     {
         if (!value.IsArray() && !value.IsString())
         {
-            throw new NodeStartupException($"{source} must be one value");
+            throw new MemberStartupException($"{source} must be one value");
         }
 
         values.Read(option, value.IsArray() ? string.Join(',', value.GetStringList()) : value.GetString(), source);

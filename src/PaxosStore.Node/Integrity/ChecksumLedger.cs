@@ -10,7 +10,7 @@ namespace PaxosStore.Node.Integrity;
 /// </summary>
 /// <param name="self">This member.</param>
 /// <param name="interval">The time between two reports.</param>
-internal sealed class ChecksumLedger(NodeId self, TimeSpan interval)
+internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
 {
     /// <summary>The number of recent slots whose checksums a member keeps.</summary>
     public const int Window = 16_384;
@@ -20,7 +20,7 @@ internal sealed class ChecksumLedger(NodeId self, TimeSpan interval)
 
     // Invariant: holds the slots from _first through _last, each at its number modulo the window.
     private readonly UInt128[] _checksums = new UInt128[Window];
-    private readonly Dictionary<NodeId, Peer> _peers = [];
+    private readonly Dictionary<MemberId, Peer> _peers = [];
     private Slot _first = Slot.End;
     private Slot _last;
 
@@ -42,10 +42,10 @@ internal sealed class ChecksumLedger(NodeId self, TimeSpan interval)
     public List<Outgoing> Outbox { get; } = [];
 
     /// <summary>The members that were just found to differ from this one. The caller clears the list.</summary>
-    public List<(NodeId Member, Slot Slot)> Differences { get; } = [];
+    public List<(MemberId Member, Slot Slot)> Differences { get; } = [];
 
     /// <summary>The members that were just found to differ from a quorum. The caller clears the list.</summary>
-    public List<NodeId> CorruptPeers { get; } = [];
+    public List<MemberId> CorruptPeers { get; } = [];
 
     /// <summary>Records the log and the state after an applied slot or a snapshot.</summary>
     public void Record(Slot slot, LogHash log, UInt128 state)
@@ -63,7 +63,7 @@ internal sealed class ChecksumLedger(NodeId self, TimeSpan interval)
         }
     }
 
-    public void OnReport(NodeId from, StateChecksum report)
+    public void OnReport(MemberId from, StateChecksum report)
     {
         if (!_peers.TryGetValue(from, out var peer))
         {
@@ -97,7 +97,7 @@ internal sealed class ChecksumLedger(NodeId self, TimeSpan interval)
         }
 
         _lastReport = (_last, now);
-        foreach (var member in members.IsVoter(self) ? members.Nodes : members.Voters)
+        foreach (var member in members.IsVoter(self) ? members.MemberIds : members.Voters)
         {
             if (member != self)
             {
@@ -107,7 +107,7 @@ internal sealed class ChecksumLedger(NodeId self, TimeSpan interval)
     }
 
     /// <summary>Updates <see cref="MayServe"/>, <see cref="CorruptSlot"/> and <see cref="CorruptPeers"/>.</summary>
-    public void Evaluate(Configuration members, NodeId? leader)
+    public void Evaluate(Configuration members, MemberId? leader)
     {
         if (!_hasMatched && _recovered is { } recovered)
         {
@@ -138,10 +138,10 @@ internal sealed class ChecksumLedger(NodeId self, TimeSpan interval)
     private bool QuorumMatches(Configuration members, Slot through) =>
         members.Voters.Count(voter => voter == self || Matches(voter, through)) >= members.QuorumSize;
 
-    private bool Matches(NodeId member, Slot through) =>
+    private bool Matches(MemberId member, Slot through) =>
         _peers.TryGetValue(member, out var peer) && peer.DiffersAt is null && peer.MatchedAt >= through;
 
-    private void Compare(NodeId id, Peer peer, StateChecksum report)
+    private void Compare(MemberId id, Peer peer, StateChecksum report)
     {
         if (report.Slot < _first)
         {
@@ -168,7 +168,7 @@ internal sealed class ChecksumLedger(NodeId self, TimeSpan interval)
         }
     }
 
-    private void Send(NodeId to, Slot slot, bool wantsReply = false)
+    private void Send(MemberId to, Slot slot, bool wantsReply = false)
     {
         var report = new StateChecksum(slot, _checksums[slot.Number % Window], wantsReply);
         Outbox.Add(new Outgoing(to, Role.Learner, report));

@@ -5,7 +5,7 @@ using PaxosStore.Node.Actors;
 namespace PaxosStore.Node.Joining;
 
 /// <summary>Drives a <see cref="JoinAttempt"/>, sends its last step to the parent, and stops.</summary>
-internal sealed class JoinActor(NodeContext node, JoinAttempt attempt, ILogger log) : UntypedActor, IWithTimers
+internal sealed class JoinActor(MemberContext context, JoinAttempt attempt, ILogger log) : UntypedActor, IWithTimers
 {
     // An ordinary first start ends before the first report.
     private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(2);
@@ -17,8 +17,8 @@ internal sealed class JoinActor(NodeContext node, JoinAttempt attempt, ILogger l
 
     protected override void PreStart()
     {
-        _reportAt = node.Elapsed + ReportInterval;
-        Timers.StartPeriodicTimer("tick", Tick.Instance, TimeSpan.Zero, node.Settings.HeartbeatInterval);
+        _reportAt = context.Elapsed + ReportInterval;
+        Timers.StartPeriodicTimer("tick", Tick.Instance, TimeSpan.Zero, context.Settings.HeartbeatInterval);
     }
 
     protected override void OnReceive(object message)
@@ -26,20 +26,20 @@ internal sealed class JoinActor(NodeContext node, JoinAttempt attempt, ILogger l
         switch (message)
         {
             case Tick:
-                OnTick(node.Elapsed);
+                OnTick(context.Elapsed);
                 break;
             case JoinRequest m:
-                Sender.Tell(attempt.Answer(m, node.Elapsed), ActorRefs.NoSender);
+                Sender.Tell(attempt.Answer(m, context.Elapsed), ActorRefs.NoSender);
                 break;
             case JoinAnswer m:
-                attempt.OnAnswer(m, node.Elapsed);
+                attempt.OnAnswer(m, context.Elapsed);
                 break;
         }
     }
 
     private void OnTick(TimeSpan now)
     {
-        foreach (var caller in node.Routes.Links?.Callers ?? [])
+        foreach (var caller in context.Routes.Links?.Callers ?? [])
         {
             attempt.AddPeer(caller, now);
         }
@@ -54,7 +54,7 @@ internal sealed class JoinActor(NodeContext node, JoinAttempt attempt, ILogger l
 
         foreach (var peer in ask.Peers)
         {
-            node.Routes.RootAt(new Uri(peer)).Tell(ask.Request, Self);
+            context.Routes.RootAt(new Uri(peer)).Tell(ask.Request, Self);
         }
 
         if (now >= _reportAt && attempt.Describe(now) is { Length: > 0 } status && status != _reported)

@@ -4,27 +4,27 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Node.Joining;
 
-/// <summary>What a node without a place in a cluster does next.</summary>
+/// <summary>What a joiner, a process that has no place in a cluster yet, does next.</summary>
 internal abstract record JoinStep : INoSerializationVerificationNeeded
 {
-    /// <summary>The node sends the request to the peers and keeps waiting.</summary>
+    /// <summary>The joiner sends the request to the peers and keeps waiting.</summary>
     public sealed record Ask(JoinRequest Request, ImmutableArray<string> Peers) : JoinStep;
 
-    /// <summary>The node founds a cluster of these directories, which are listed by peer URL.</summary>
+    /// <summary>The joiner founds a cluster of these directories, which are listed by peer URL.</summary>
     public sealed record Found(ImmutableDictionary<string, ulong> Directories) : JoinStep;
 
-    /// <summary>The node starts as the member that names its directory.</summary>
-    public sealed record Enter(ClusterOutline Cluster, NodeId Member) : JoinStep;
+    /// <summary>The joiner starts as the member that names its directory.</summary>
+    public sealed record Enter(ClusterOutline Cluster, MemberId Member) : JoinStep;
 
-    /// <summary>The node stops, and its data stays as it is.</summary>
+    /// <summary>The joiner stops, and its data stays as it is.</summary>
     public sealed record GiveUp(string Reason) : JoinStep;
 }
 
 /// <summary>
-/// Gets a directory its place in a cluster. A node enters only when a chosen configuration names its directory, so it
+/// Gets a directory its place in a cluster. A joiner enters only when a chosen configuration names its directory, so it
 /// can never vote in place of a lost one (tests/Models/directory.pml). The attempt is deterministic and does no I/O.
 /// <para>
-/// The first founder creates that configuration once all founders have answered as empty. Any other node asks for a
+/// The first founder creates that configuration once all founders have answered as empty. Any other joiner asks for a
 /// membership change, after a majority of the voters has agreed. Their answers also prove that the peer URL leads to
 /// this process.
 /// </para>
@@ -33,7 +33,7 @@ internal sealed class JoinAttempt
 {
     private const int AnswerAgeInElections = 2;
 
-    // A member that lags may not know this node yet, so only a lasting refusal counts.
+    // A member that lags may not know this joiner yet, so only a lasting refusal counts.
     private const int RefusalTimeInElections = 5;
 
     public static readonly TimeSpan DefaultListenTime = TimeSpan.FromSeconds(1);
@@ -45,7 +45,7 @@ internal sealed class JoinAttempt
     // The latest answer of each peer, or null before its first.
     private readonly SortedDictionary<string, JoinAnswer?> _answers = new(StringComparer.Ordinal);
 
-    // The clusters that this node may belong to; see IsRelated.
+    // The clusters that this joiner may belong to; see IsRelated.
     private readonly HashSet<ulong> _clusters = [];
     private TimeSpan? _startedAt;
     private TimeSpan _lastPeerAddedAt;
@@ -57,11 +57,11 @@ internal sealed class JoinAttempt
     private int _round;
     private TimeSpan _roundStartedAt;
 
-    // The last round that this node has confirmed. Answers to earlier requests could lead it into another cluster.
+    // The last round that this joiner has confirmed. Answers to earlier requests could lead it into another cluster.
     private (ulong Run, int Round) _confirmedRound;
     private TimeSpan _confirmedAt = TimeSpan.MinValue;
 
-    /// <param name="request">Describes the node.</param>
+    /// <param name="request">Describes the joiner.</param>
     /// <param name="peers">The configured peer URLs. For a founder, they are those of all founders.</param>
     /// <param name="options">The timeouts.</param>
     public JoinAttempt(JoinRequest request, IEnumerable<string> peers, PaxosOptions options)
@@ -81,7 +81,7 @@ internal sealed class JoinAttempt
     /// </summary>
     public TimeSpan ListenTime { get; init; } = DefaultListenTime;
 
-    /// <summary>Gets whether the directory holds a backup. The node then only founds, and ignores callers.</summary>
+    /// <summary>Gets whether the directory holds a backup. The joiner then only founds, and ignores callers.</summary>
     public bool Restores { get; init; }
 
     /// <summary>The latest answers, without those of unrelated clusters.</summary>
@@ -96,7 +96,7 @@ internal sealed class JoinAttempt
     private bool IsFirstFounder => _configured.All(peer => string.CompareOrdinal(_request.PeerUrl, peer) < 0);
 
     /// <summary>
-    /// Adds a peer to ask. A node that calls this one may belong to its former cluster, which is how a sole founder
+    /// Adds a peer to ask. A caller may belong to its former cluster, which is how a sole founder
     /// finds the members that were added later.
     /// </summary>
     public void AddPeer(string peerUrl, TimeSpan now)
@@ -107,7 +107,7 @@ internal sealed class JoinAttempt
         }
     }
 
-    /// <summary>Answers another node without a cluster.</summary>
+    /// <summary>Answers another joiner.</summary>
     public JoinAnswer Answer(JoinRequest other, TimeSpan now)
     {
         var foundsToo = MayFound && other.Founding == _request.Founding;
@@ -168,7 +168,7 @@ internal sealed class JoinAttempt
         return Restores ? Ask(now) : RequestPlace(now);
     }
 
-    /// <summary>Tells the operator what the node waits for.</summary>
+    /// <summary>Tells the operator what the joiner waits for.</summary>
     public string Describe(TimeSpan now)
     {
         var reasons = Answers
@@ -184,8 +184,8 @@ internal sealed class JoinAttempt
     }
 
     /// <summary>
-    /// Returns whether this node may belong to the cluster of an answer. A caller's place that no directory has claimed
-    /// may be a typing error, so it counts only for a node that knows no other peer.
+    /// Returns whether this joiner may belong to the cluster of an answer. A caller's place that no directory has claimed
+    /// may be a typing error, so it counts only for a joiner that knows no other peer.
     /// </summary>
     private bool IsRelated(JoinAnswer answer, Configuration members) =>
         _configured.Contains(answer.PeerUrl)
@@ -255,7 +255,7 @@ internal sealed class JoinAttempt
             return Ask(now);
         }
 
-        // A peer that has just become known gets time to object: it may hear the member that this node would replace.
+        // A peer that has just become known gets time to object: it may hear the member that this joiner would replace.
         return HasConsent(answers) && now - _lastPeerAddedAt >= _options.ElectionTimeout
             ? RequestChange(answers[0].Cluster!, now)
             : Ask(now);
@@ -275,7 +275,7 @@ internal sealed class JoinAttempt
     /// <summary>
     /// Returns the recent answers of the members that know the newest configuration. Survivors of a former cluster may
     /// answer too, and another cluster may run at a stale address. A cluster of the configured peers comes first, then
-    /// one that lists this node, and then one that has a leader.
+    /// one that lists this joiner, and then one that has a leader.
     /// </summary>
     private List<JoinAnswer> GetCurrentAnswers(TimeSpan now) =>
         Answers
@@ -301,7 +301,7 @@ internal sealed class JoinAttempt
     private bool IsRecent(JoinAnswer answer, TimeSpan now) =>
         now - answer.SentAt <= AnswerAgeInElections * _options.ElectionTimeout;
 
-    /// <summary>Returns whether a majority of the voters has a place for this node, and no member objects.</summary>
+    /// <summary>Returns whether a majority of the voters has a place for this joiner, and no member objects.</summary>
     private static bool HasConsent(List<JoinAnswer> answers)
     {
         if (answers is not [{ Cluster.Newest: var members }, ..])

@@ -2,27 +2,27 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Node.Joining;
 
-/// <summary>The question that a node without a place in a cluster repeats to its peers.</summary>
-/// <param name="Token">The node's cluster token.</param>
-/// <param name="Name">The node's name.</param>
-/// <param name="PeerUrl">The node's peer URL. Answers go there.</param>
-/// <param name="Directory">The ID that the node's directory has stored.</param>
+/// <summary>The question that a joiner repeats to its peers.</summary>
+/// <param name="Token">The joiner's cluster token.</param>
+/// <param name="Name">The joiner's name.</param>
+/// <param name="PeerUrl">The joiner's peer URL. Answers go there.</param>
+/// <param name="Directory">The ID that the joiner's directory has stored.</param>
 /// <param name="Run">A random number that identifies the process.</param>
 internal sealed record JoinRequest(string Token, string Name, string PeerUrl, ulong Directory, ulong Run)
 {
-    /// <summary>The time on the node's own clock.</summary>
+    /// <summary>The time on the joiner's own clock.</summary>
     public TimeSpan SentAt { get; init; }
 
-    /// <summary>A digest of what founders must agree on, or null if the node may only join.</summary>
+    /// <summary>A digest of what founders must agree on, or null if the joiner may only join.</summary>
     public ulong? Founding { get; init; }
 
     /// <summary>Counts the complete lists of directories that the first founder has collected.</summary>
     public int FoundingRound { get; init; }
 
-    /// <summary>Whether the node permits that it replaces a member or adds one.</summary>
+    /// <summary>Whether the joiner permits that it replaces a member or adds one.</summary>
     public bool AllowsChange { get; init; }
 
-    /// <summary>Whether the node wants to be added if the cluster does not know it.</summary>
+    /// <summary>Whether the joiner wants to be added if the cluster does not know it.</summary>
     public bool WantsToBeAdded { get; init; }
 
     /// <summary>The configuration whose voters have agreed to a change. The leader then proposes it.</summary>
@@ -38,19 +38,19 @@ internal enum JoinVerdict
     /// <summary>The peer can't tell now. A majority of the others may decide without it.</summary>
     Undecided,
 
-    /// <summary>The peer's cluster has no place for the node.</summary>
+    /// <summary>The peer's cluster has no place for the joiner.</summary>
     NotMember,
 
-    /// <summary>The node can't have the place that it asks for.</summary>
+    /// <summary>The joiner can't have the place that it asks for.</summary>
     Refused,
 
-    /// <summary>The peer has recently heard from the member that the node would replace.</summary>
+    /// <summary>The peer has recently heard from the member that the joiner would replace.</summary>
     Occupied,
 
-    /// <summary>The peer agrees to a membership change that names the node's directory.</summary>
+    /// <summary>The peer agrees to a membership change that names the joiner's directory.</summary>
     Agreed,
 
-    /// <summary>A chosen configuration names the node's directory.</summary>
+    /// <summary>A chosen configuration names the joiner's directory.</summary>
     Named,
 }
 
@@ -73,7 +73,7 @@ internal sealed record JoinAnswer(ulong Run, TimeSpan SentAt, string PeerUrl, Jo
 /// <param name="Id">The ID of the cluster.</param>
 /// <param name="Sender">That member.</param>
 /// <param name="Start">The chosen configurations that govern now, as the beginning of a new member's log.</param>
-internal sealed record ClusterOutline(ulong Id, NodeId Sender, LogBase Start)
+internal sealed record ClusterOutline(ulong Id, MemberId Sender, LogBase Start)
 {
     public Configuration Newest => Start.Configurations[^1].Configuration;
 }

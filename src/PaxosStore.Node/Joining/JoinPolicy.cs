@@ -4,15 +4,15 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Node.Joining;
 
-/// <summary>A membership change that the leader must propose for a node.</summary>
+/// <summary>A membership change that the leader must propose for a joiner.</summary>
 /// <param name="Next">The new configuration.</param>
-/// <param name="Previous">The member that had the node's address until then, or null.</param>
+/// <param name="Previous">The member that had the joiner's address until then, or null.</param>
 internal sealed record JoinChange(Configuration Next, Member? Previous);
 
 /// <summary>
-/// Decides how a member answers a node without a place in the cluster. It is a pure function of what the member knows.
+/// Decides how a member answers a joiner. It is a pure function of what the member knows.
 /// <para>
-/// Each way in is one membership change that names the node's directory. The node claims a member that an administrator
+/// Each way in is one membership change that names the joiner's directory. The joiner claims a member that an administrator
 /// has added, replaces the member whose name and address it has, or adds a member without a vote. Agreement therefore
 /// depends only on the rules for changes. This type decides whether a change is wanted.
 /// </para>
@@ -21,7 +21,7 @@ internal sealed record JoinPolicy
 {
     public required ulong ClusterId { get; init; }
 
-    public required NodeId Self { get; init; }
+    public required MemberId Self { get; init; }
 
     public required string Name { get; init; }
 
@@ -29,7 +29,7 @@ internal sealed record JoinPolicy
 
     public required string Token { get; init; }
 
-    /// <summary>Whether nodes may replace members and add themselves.</summary>
+    /// <summary>Whether joiners may replace members and add themselves.</summary>
     public required bool AllowsChange { get; init; }
 
     /// <summary>Whether users are enabled although anybody may connect to the peer port.</summary>
@@ -39,39 +39,39 @@ internal sealed record JoinPolicy
     public required int MaxNonVoting { get; init; }
 
     /// <summary>The chosen configurations that govern now.</summary>
-    public required ImmutableArray<EffectiveConfiguration> Governing { get; init; }
+    public required ImmutableArray<EffectiveConfiguration> ActiveConfigurations { get; init; }
 
     /// <summary>The leader; null if there is none, or if this member has not caught up since its start.</summary>
-    public required NodeId? Leader { get; init; }
+    public required MemberId? Leader { get; init; }
 
     /// <summary>Returns the name that a member has published, or null.</summary>
-    public required Func<NodeId, string?> NameOf { get; init; }
+    public required Func<MemberId, string?> NameOf { get; init; }
 
     /// <summary>Returns for how long this member has heard nothing from another.</summary>
-    public required Func<NodeId, TimeSpan> SilenceOf { get; init; }
+    public required Func<MemberId, TimeSpan> SilenceOf { get; init; }
 
-    /// <summary>The silence after which a node may replace a member.</summary>
+    /// <summary>The silence after which a joiner may replace a member.</summary>
     public required TimeSpan MinSilence { get; init; }
 
-    private Configuration Newest => Governing[^1].Configuration;
+    private Configuration Newest => ActiveConfigurations[^1].Configuration;
 
-    /// <summary>Returns the member that names a node's directory, or null.</summary>
-    public static Member? FindNamed(Configuration members, JoinRequest node) =>
-        members.Members.FirstOrDefault(member => member.Address == node.PeerUrl && member.Directory == node.Directory);
+    /// <summary>Returns the member that names a joiner's directory, or null.</summary>
+    public static Member? FindNamed(Configuration members, JoinRequest id) =>
+        members.Members.FirstOrDefault(member => member.Address == id.PeerUrl && member.Directory == id.Directory);
 
     public JoinAnswer Answer(JoinRequest request)
     {
         var (verdict, reason) = Judge(request);
         return new JoinAnswer(request.Run, request.SentAt, PeerUrl, verdict, reason)
         {
-            Cluster = new ClusterOutline(ClusterId, Self, new LogBase(Slot.Zero, default, Governing)),
+            Cluster = new ClusterOutline(ClusterId, Self, new LogBase(Slot.Zero, default, ActiveConfigurations)),
         };
     }
 
     /// <summary>Returns the change that this member must propose now, or null.</summary>
     /// <param name="request">The request. Its version keeps a delayed copy from causing a second change.</param>
     /// <param name="newId">An ID that no member has ever had.</param>
-    public JoinChange? GetChange(JoinRequest request, NodeId newId)
+    public JoinChange? GetChange(JoinRequest request, MemberId newId)
     {
         if (Leader != Self || request.AgreedVersion != Newest.Version || Judge(request).Verdict != JoinVerdict.Agreed)
         {
@@ -126,7 +126,7 @@ internal sealed record JoinPolicy
             );
         }
 
-        if (Governing.Length > 1)
+        if (ActiveConfigurations.Length > 1)
         {
             return (JoinVerdict.Undecided, "a membership change is in progress");
         }

@@ -5,26 +5,26 @@ using PaxosStore.Node.Actors;
 
 namespace PaxosStore.Node.Joining;
 
-/// <summary>Answers nodes without a place for a running member. <see cref="JoinPolicy"/> decides.</summary>
-internal sealed class JoinResponder(NodeContext node, NodeProgress progress, ILogger log)
+/// <summary>Answers joiners on behalf of a running member. <see cref="JoinPolicy"/> decides.</summary>
+internal sealed class JoinResponder(MemberContext context, MemberProgress progress, ILogger log)
 {
     // Members report every second; see PeerPings.
     private static readonly TimeSpan MinSilence = TimeSpan.FromSeconds(3);
 
-    private readonly TimeSpan _startedAt = node.Elapsed;
+    private readonly TimeSpan _startedAt = context.Elapsed;
     private long _loggedVersion;
 
     public void Answer(JoinRequest request, IActorRef sender)
     {
         var policy = CreatePolicy();
         sender.Tell(policy.Answer(request), ActorRefs.NoSender);
-        if (policy.GetChange(request, NodeIdentity.CreateMemberId()) is not { } change)
+        if (policy.GetChange(request, MemberIdentity.CreateMemberId()) is not { } change)
         {
             return;
         }
 
-        // The node repeats its request, so a rejection needs no handling.
-        node.Routes.Send(new Outgoing(node.Self, Role.Proposer, new Reconfigure(0, change.Next)));
+        // The joiner repeats its request, so a rejection needs no handling.
+        context.Routes.Send(new Outgoing(context.Self, Role.Proposer, new Reconfigure(0, change.Next)));
         if (change.Next.Version == _loggedVersion)
         {
             return;
@@ -44,18 +44,18 @@ internal sealed class JoinResponder(NodeContext node, NodeProgress progress, ILo
     private JoinPolicy CreatePolicy() =>
         new()
         {
-            ClusterId = node.ClusterId,
-            Self = node.Self,
-            Name = node.Settings.Name,
-            PeerUrl = NodeSettings.FormatUrl(node.Settings.AdvertisePeerUrl),
-            Token = node.Settings.ClusterToken,
-            AllowsChange = node.Settings.AutoJoin,
-            DistrustsPeers = progress.View.Auth.Enabled && !node.Settings.AuthenticatesPeers,
-            MaxNonVoting = node.Settings.MaxNonVoting,
-            Governing = node.Governing,
-            Leader = progress is { HasCaughtUp: true, Leader: not 0 and var leader } ? new NodeId(leader) : null,
+            ClusterId = context.ClusterId,
+            Self = context.Self,
+            Name = context.Settings.Name,
+            PeerUrl = MemberSettings.FormatUrl(context.Settings.AdvertisePeerUrl),
+            Token = context.Settings.ClusterToken,
+            AllowsChange = context.Settings.AutoJoin,
+            DistrustsPeers = progress.View.Auth.Enabled && !context.Settings.AuthenticatesPeers,
+            MaxNonVoting = context.Settings.MaxNonVoting,
+            ActiveConfigurations = context.ActiveConfigurations,
+            Leader = progress is { HasCaughtUp: true, Leader: not 0 and var leader } ? new MemberId(leader) : null,
             NameOf = member => progress.View.Members.GetValueOrDefault(member.Value)?.Name,
-            SilenceOf = member => node.Elapsed - (node.Health.GetReportTime(member) ?? _startedAt),
+            SilenceOf = member => context.Elapsed - (context.Health.GetReportTime(member) ?? _startedAt),
             MinSilence = MinSilence,
         };
 }

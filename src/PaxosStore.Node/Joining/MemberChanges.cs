@@ -25,7 +25,7 @@ internal sealed class MemberChanges
     /// <param name="next">The configuration after it.</param>
     /// <param name="value">The value that carries the change.</param>
     /// <param name="nameOf">Returns the name that a member has published, or null.</param>
-    public void Add(Configuration previous, Configuration next, Value value, Func<NodeId, string?> nameOf)
+    public void Add(Configuration previous, Configuration next, Value value, Func<MemberId, string?> nameOf)
     {
         var before = previous.Members.Except(next.Members).FirstOrDefault();
         var after = next.Members.Except(previous.Members).FirstOrDefault();
@@ -34,7 +34,7 @@ internal sealed class MemberChanges
             return;
         }
 
-        var leader = value.Ballot.Node;
+        var leader = value.Ballot.Member;
         var author = Decode(next.Author) ?? new Author(ChangeSource.Member, nameOf(leader) ?? $"{leader}");
         var operation = Describe(before, after);
         var change = new MemberChange(

@@ -14,7 +14,7 @@ internal sealed class FileJournalSetup(DataDirectory directory) : Setup
 }
 
 /// <summary>
-/// A file-based Akka.Persistence journal for a node's acceptor. Writes block, so it needs a dedicated thread.
+/// A file-based Akka.Persistence journal for a member's acceptor. Writes block, so it needs a dedicated thread.
 /// </summary>
 internal sealed class FileJournal(Config config) : AsyncWriteJournal
 {
@@ -153,7 +153,7 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         if (log.WouldBeginFile(bytes.Length))
         {
             // Every file records its owner, so that startup detects a file from another journal.
-            bytes = JournalCodec.Encode(new JournalBatch([identity.Node.ToRecord(identity.Name), .. batch.Records]));
+            bytes = JournalCodec.Encode(new JournalBatch([identity.Owner.ToRecord(identity.Name), .. batch.Records]));
         }
 
         log.Append(number, bytes);

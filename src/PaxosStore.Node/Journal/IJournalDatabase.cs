@@ -16,7 +16,7 @@ public interface IJournalDatabase
     (Config Config, ActorSystemSetup Setup) AddPlugin(Config config, ActorSystemSetup setup);
 
     /// <summary>Returns whether the database is a file that the member has yet to create.</summary>
-    /// <exception cref="NodeStartupException">The connection string names no usable file.</exception>
+    /// <exception cref="MemberStartupException">The connection string names no usable file.</exception>
     bool IsMissing(string dataDirectory);
 
     /// <summary>Returns the server's own error, or null if it accepts writes.</summary>

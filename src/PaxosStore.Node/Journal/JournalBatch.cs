@@ -12,7 +12,7 @@ internal sealed record JournalBatch(ImmutableArray<JournalRecord> Records);
 
 /// <summary>
 /// The owner of a journal. It is the journal's first record and is written again whenever the journal is truncated. A
-/// node refuses a journal of another node.
+/// member refuses a journal of another member.
 /// </summary>
 /// <param name="ClusterId">Id of the cluster.</param>
 /// <param name="MemberId">Id of the member.</param>
@@ -136,7 +136,7 @@ internal static class JournalCodec
             {
                 PeerPosition = new WirePeerPosition
                 {
-                    Node = r.Node.Value,
+                    Member = r.Member.Value,
                     Run = r.Run,
                     Position = r.Position,
                 },
@@ -170,7 +170,7 @@ internal static class JournalCodec
                 new Slot(entry.Base.Chosen)
             ),
             WireJournalEntry.BodyOneofCase.PeerPosition => new PeerPositionRecord(
-                new NodeId(entry.PeerPosition.Node),
+                new MemberId(entry.PeerPosition.Member),
                 entry.PeerPosition.Run,
                 entry.PeerPosition.Position
             ),

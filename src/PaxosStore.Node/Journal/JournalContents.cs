@@ -10,7 +10,7 @@ internal sealed record JournalContents
     public IReadOnlyList<JournalWrite> Writes { get; init; } = [];
 
     /// <summary>The distinct identities in the journal. An intact journal has exactly one.</summary>
-    public IReadOnlyList<NodeIdentity> Owners { get; init; } = [];
+    public IReadOnlyList<MemberIdentity> Owners { get; init; } = [];
 
     /// <summary>Describes the first damage; null if the journal shows none.</summary>
     public string? Damage { get; init; }
@@ -84,8 +84,8 @@ internal sealed record JournalContents
         }
     }
 
-    private static NodeIdentity[] GetOwners(IEnumerable<JournalRecord> records) =>
-        [.. records.OfType<IdentityRecord>().Select(NodeIdentity.From).Distinct()];
+    private static MemberIdentity[] GetOwners(IEnumerable<JournalRecord> records) =>
+        [.. records.OfType<IdentityRecord>().Select(MemberIdentity.From).Distinct()];
 
     private static ImmutableArray<JournalRecord> Decode(ReadOnlyMemory<byte> bytes, Slot omitThrough)
     {

@@ -9,8 +9,8 @@ namespace PaxosStore.Node.Journal;
 internal static class JournalReader
 {
     /// <summary>Reads the journal of a member.</summary>
-    /// <exception cref="NodeStartupException">The storage does not answer.</exception>
-    public static Task<JournalContents> ReadAsync(ActorSystem system, NodeIdentity owner)
+    /// <exception cref="MemberStartupException">The storage does not answer.</exception>
+    public static Task<JournalContents> ReadAsync(ActorSystem system, MemberIdentity owner)
     {
         var result = new TaskCompletionSource<JournalContents>(TaskCreationOptions.RunContinuationsAsynchronously);
         system.EventStream.Subscribe(
@@ -21,7 +21,7 @@ internal static class JournalReader
         return result.Task;
     }
 
-    public static NodeStartupException Unreadable(string cause) =>
+    public static MemberStartupException Unreadable(string cause) =>
         new($"the journal can't be read ({cause}): check the disk or the database, then start the member again");
 }
 

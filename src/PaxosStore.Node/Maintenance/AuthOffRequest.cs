@@ -12,7 +12,7 @@ namespace PaxosStore.Node.Maintenance;
 /// Disables authentication once a majority of the voters asks for it. Write access to those directories can
 /// replace the data anyway. A request lives only in memory and only briefly, so that it can't add up with a later one.
 /// </summary>
-internal sealed class AuthOffRequest(NodeContext node, IKvStore store, ILogger log)
+internal sealed class AuthOffRequest(MemberContext context, IKvStore store, ILogger log)
 {
     /// <summary>The time in which the requests of the other members arrive; see <see cref="PeerPings"/>.</summary>
     public static readonly TimeSpan ReportAge = TimeSpan.FromSeconds(3);
@@ -25,15 +25,15 @@ internal sealed class AuthOffRequest(NodeContext node, IKvStore store, ILogger l
     public async Task RunAsync(CancellationToken stopping)
     {
         var revision = store.View.Auth.Revision;
-        var end = node.Elapsed + Lifetime;
-        node.Status.RequestsAuthOff = true;
-        while (store.View.Auth is { Enabled: true } auth && auth.Revision == revision && node.Elapsed < end)
+        var end = context.Elapsed + Lifetime;
+        context.Status.RequestsAuthOff = true;
+        while (store.View.Auth is { Enabled: true } auth && auth.Revision == revision && context.Elapsed < end)
         {
             await TrySwitchAsync(stopping).ConfigureAwait(false);
-            await Task.Delay(node.Settings.HeartbeatInterval, stopping).ConfigureAwait(false);
+            await Task.Delay(context.Settings.HeartbeatInterval, stopping).ConfigureAwait(false);
         }
 
-        node.Status.RequestsAuthOff = false;
+        context.Status.RequestsAuthOff = false;
         if (store.View.Auth.Enabled)
         {
             log.AuthOffEnded();
@@ -46,7 +46,7 @@ internal sealed class AuthOffRequest(NodeContext node, IKvStore store, ILogger l
 
     private async Task TrySwitchAsync(CancellationToken stopping)
     {
-        var members = node.Newest;
+        var members = context.Newest;
         var missing = members.Voters.Where(voter => !Requests(voter)).ToList();
         var needed = members.QuorumSize - (members.Voters.Length - missing.Count);
         if (needed > 0)
@@ -58,7 +58,7 @@ internal sealed class AuthOffRequest(NodeContext node, IKvStore store, ILogger l
 
         try
         {
-            var command = new AuthSwitchCommand(Enable: false) { Caller = Caller.Node };
+            var command = new AuthSwitchCommand(Enable: false) { Caller = Caller.Member };
             await store.ExecuteAsync(command, stopping).ConfigureAwait(false);
         }
         catch (KvException e)
@@ -67,11 +67,11 @@ internal sealed class AuthOffRequest(NodeContext node, IKvStore store, ILogger l
         }
     }
 
-    private bool Requests(NodeId voter) =>
-        voter == node.Self
+    private bool Requests(MemberId voter) =>
+        voter == context.Self
         || (
-            node.Elapsed - node.Health.GetReportTime(voter) <= ReportAge
-            && node.Health.GetReport(voter, node.Elapsed) is { RequestsAuthOff: true }
+            context.Elapsed - context.Health.GetReportTime(voter) <= ReportAge
+            && context.Health.GetReport(voter, context.Elapsed) is { RequestsAuthOff: true }
         );
 
     private void Report(string obstacle)

@@ -16,35 +16,35 @@ internal sealed partial class BackupScheduler
     private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMinutes(1);
 
     private readonly BackupSettings _settings;
-    private readonly NodeContext _node;
+    private readonly MemberContext _context;
     private readonly PaxosKvStore _store;
-    private readonly NodeProgress _progress;
+    private readonly MemberProgress _progress;
     private readonly ILogger _log;
     private readonly Counter<long> _failures;
 
     public BackupScheduler(
         BackupSettings settings,
-        NodeContext node,
+        MemberContext context,
         PaxosKvStore store,
-        NodeProgress progress,
+        MemberProgress progress,
         ILogger log
     )
     {
         _settings = settings;
-        _node = node;
+        _context = context;
         _store = store;
         _progress = progress;
         _log = log;
-        _failures = node.Metrics.Counter("paxosstore_backup_failures_total", "Scheduled backups that failed.");
-        node.Metrics.Gauge(
+        _failures = context.Metrics.Counter("paxosstore_backup_failures_total", "Scheduled backups that failed.");
+        context.Metrics.Gauge(
             "paxosstore_backup_age_seconds",
             "Age of the newest verified backup; without one, the time since the member started.",
-            () => (node.Elapsed - progress.LastBackupAt.GetValueOrDefault()).TotalSeconds
+            () => (context.Elapsed - progress.LastBackupAt.GetValueOrDefault()).TotalSeconds
         );
-        node.Metrics.Gauge("paxosstore_has_backup", "Whether this member has a verified backup.", () =>
+        context.Metrics.Gauge("paxosstore_has_backup", "Whether this member has a verified backup.", () =>
             progress.LastBackupAt is null ? 0 : 1
         );
-        node.Metrics.Gauge("paxosstore_backup_interval_seconds", "Time between two scheduled backups.", () =>
+        context.Metrics.Gauge("paxosstore_backup_interval_seconds", "Time between two scheduled backups.", () =>
             settings.Interval.TotalSeconds
         );
     }
@@ -52,12 +52,12 @@ internal sealed partial class BackupScheduler
     private TimeSpan RetryDelay => _settings.Interval < MaxRetryDelay ? _settings.Interval : MaxRetryDelay;
 
     private BackupDirectory Files =>
-        new(_settings.Directory, _node.Settings.Name, _node.Identity.DirectoryId, () =>
+        new(_settings.Directory, _context.Settings.Name, _context.Identity.DirectoryId, () =>
             new DriveInfo(_settings.Directory).AvailableFreeSpace
         );
 
-    /// <summary>Runs until the node stops.</summary>
-    /// <param name="ready">Completes when the node serves requests.</param>
+    /// <summary>Runs until the member stops.</summary>
+    /// <param name="ready">Completes when the member serves requests.</param>
     /// <param name="stopping">Ends the task without an exception.</param>
     public async Task RunAsync(Task ready, CancellationToken stopping)
     {
@@ -69,7 +69,7 @@ internal sealed partial class BackupScheduler
             await Task.WhenAny(ready, Task.Delay(RetryDelay, stopping));
             while (true)
             {
-                if (_progress.LastBackupAt + _settings.Interval - _node.Elapsed is { Ticks: > 0 } remaining)
+                if (_progress.LastBackupAt + _settings.Interval - _context.Elapsed is { Ticks: > 0 } remaining)
                 {
                     await Task.Delay(remaining, stopping);
                 }
@@ -94,7 +94,7 @@ internal sealed partial class BackupScheduler
             var now = DateTimeOffset.UtcNow;
             if (Files.List().Find(file => file.Time <= now) is { Path: not null } newest)
             {
-                _progress.LastBackupAt = _node.Elapsed - (now - newest.Time);
+                _progress.LastBackupAt = _context.Elapsed - (now - newest.Time);
                 BackupDirectory.Verify(newest.Path, stopping);
             }
         }
@@ -110,7 +110,7 @@ internal sealed partial class BackupScheduler
     {
         try
         {
-            var startedAt = _node.Elapsed;
+            var startedAt = _context.Elapsed;
             var time = DateTimeOffset.UtcNow;
 
             // Without this read, a member that is cut off would save its stale state as a fresh backup.
@@ -130,7 +130,7 @@ internal sealed partial class BackupScheduler
         }
         catch (Exception e)
         {
-            // No fault in a backup may end the schedule or stop the node.
+            // No fault in a backup may end the schedule or stop the member.
             stopping.ThrowIfCancellationRequested();
             RecordFailure(e.Message);
         }

@@ -20,9 +20,9 @@ namespace PaxosStore.Node.Maintenance;
 /// starts and prevents the increase, or rejects the directory.
 /// </remarks>
 internal sealed partial class Housekeeper(
-    NodeContext node,
+    MemberContext context,
     IKvStore store,
-    NodeProgress progress,
+    MemberProgress progress,
     DataDirectory directory,
     ILogger log
 )
@@ -30,7 +30,7 @@ internal sealed partial class Housekeeper(
     private static readonly TimeSpan EarlyCompactionLogInterval = TimeSpan.FromMinutes(10);
 
     private readonly CompactionSchedule _compaction = new();
-    private long _quotaBytes = FitQuota(node.Settings, store.Memory, log);
+    private long _quotaBytes = FitQuota(context.Settings, store.Memory, log);
     private bool _hasSeenData;
     private bool _wasNonVoting;
     private ClusterSettings _loggedSettings;
@@ -38,9 +38,9 @@ internal sealed partial class Housekeeper(
     private long _loggedEarlyCompaction;
     private TimeSpan _nextEarlyCompactionLog;
 
-    private ImmutableArray<ulong> MemberIds => [.. node.Newest.Members.Select(member => member.Id.Value)];
+    private ImmutableArray<ulong> MemberIds => [.. context.Newest.Members.Select(member => member.Id.Value)];
 
-    private bool IsLeader => progress.Leader == node.Self.Value;
+    private bool IsLeader => progress.Leader == context.Self.Value;
 
     /// <summary>Proposes commands until the state holds this member's settings and they are in effect.</summary>
     /// <exception cref="KvException">The cluster did not decide a command.</exception>
@@ -57,14 +57,14 @@ internal sealed partial class Housekeeper(
                 return;
             }
 
-            await store.ExecuteAsync(command with { Caller = Caller.Node }, cancellation);
+            await store.ExecuteAsync(command with { Caller = Caller.Member }, cancellation);
         }
     }
 
-    /// <summary>Runs until the node stops.</summary>
+    /// <summary>Runs until the member stops.</summary>
     public async Task RunAsync(CancellationToken stopping)
     {
-        using var timer = new PeriodicTimer(node.Settings.ElectionTimeout);
+        using var timer = new PeriodicTimer(context.Settings.ElectionTimeout);
         while (await timer.WaitForNextTickAsync(stopping))
         {
             var view = progress.View;
@@ -89,14 +89,14 @@ internal sealed partial class Housekeeper(
     /// <summary>
     /// Lowers any quota to what the memory can hold, and the default quota also to what the disk can hold.
     /// </summary>
-    private static long FitQuota(NodeSettings settings, MemoryAccount memory, ILogger log)
+    private static long FitQuota(MemberSettings settings, MemoryAccount memory, ILogger log)
     {
         // Some file systems report no size.
         var onDisk = DiskSpace.MaxQuota(new DriveInfo(settings.DataDirectory).TotalSize) is > 0 and var bytes
             ? bytes
             : long.MaxValue;
         var quotaBytes = Math.Min(GetRequestedQuota(settings), memory.MaxQuotaBytes);
-        if (settings.QuotaBytes == NodeSettings.DefaultQuotaBytes)
+        if (settings.QuotaBytes == MemberSettings.DefaultQuotaBytes)
         {
             quotaBytes = Math.Min(quotaBytes, onDisk);
         }
@@ -114,13 +114,13 @@ internal sealed partial class Housekeeper(
         return quotaBytes;
     }
 
-    private static long GetRequestedQuota(NodeSettings settings) =>
+    private static long GetRequestedQuota(MemberSettings settings) =>
         settings.QuotaBytes > 0 ? settings.QuotaBytes : long.MaxValue;
 
     /// <summary>Adjusts a derived quota to the data that the member finds at its start.</summary>
     private void CoverStoredData(KvView view)
     {
-        if (_hasSeenData || _quotaBytes == node.Settings.QuotaBytes)
+        if (_hasSeenData || _quotaBytes == context.Settings.QuotaBytes)
         {
             return;
         }
@@ -129,36 +129,36 @@ internal sealed partial class Housekeeper(
         var covering = MemoryLimit.CoverStoredData(_quotaBytes, view.ChargedBytes, view.Cluster.Settings.QuotaBytes);
         if (covering > _quotaBytes)
         {
-            _quotaBytes = Math.Min(covering, GetRequestedQuota(node.Settings));
+            _quotaBytes = Math.Min(covering, GetRequestedQuota(context.Settings));
             LogMoreDataThanRoom(log, view.ChargedBytes, _quotaBytes);
         }
     }
 
-    private MemberSettings GetOwnSettings(KvView view)
+    private PublishedSettings GetOwnSettings(KvView view)
     {
-        var settings = node.Settings;
+        var settings = context.Settings;
         var common = Math.Min(view.Cluster.SupportedLevel(MemberIds), settings.MaxFeatureLevel);
         var stored = Math.Max(common, directory.FeatureLevel);
-        return new MemberSettings(settings.MaxFeatureLevel, stored, _quotaBytes, settings.Retention);
+        return new PublishedSettings(settings.MaxFeatureLevel, stored, _quotaBytes, settings.Retention);
     }
 
     private KvCommand? GetNextCommand(KvView view)
     {
-        var self = node.Self.Value;
+        var self = context.Self.Value;
         var members = MemberIds;
         if (!members.Contains(self))
         {
             return null;
         }
 
-        ImmutableArray<string> urls = [.. node.Settings.AdvertiseClientUrls.Select(NodeSettings.FormatUrl)];
+        ImmutableArray<string> urls = [.. context.Settings.AdvertiseClientUrls.Select(MemberSettings.FormatUrl)];
         var isPublished =
             view.Members.TryGetValue(self, out var knownMember)
-            && knownMember.Name == node.Settings.Name
+            && knownMember.Name == context.Settings.Name
             && knownMember.ClientUrls.SequenceEqual(urls);
         if (!isPublished)
         {
-            return new PublishMemberCommand(self, node.Settings.Name, urls);
+            return new PublishMemberCommand(self, context.Settings.Name, urls);
         }
 
         var settings = GetOwnSettings(view);
@@ -183,10 +183,10 @@ internal sealed partial class Housekeeper(
 
     private async Task RecordPromotionAsync(CancellationToken cancellation)
     {
-        if (_wasNonVoting && store.Status.Members.Any(member => member.Id == node.Self.Value && !member.IsNonVoting))
+        if (_wasNonVoting && store.Status.Members.Any(member => member.Id == context.Self.Value && !member.IsNonVoting))
         {
             await store.ExecuteAsync(
-                new RecordPromotionCommand(node.Self.Value) { Caller = Caller.Node },
+                new RecordPromotionCommand(context.Self.Value) { Caller = Caller.Member },
                 cancellation
             );
             _wasNonVoting = false;
@@ -196,11 +196,11 @@ internal sealed partial class Housekeeper(
     private async Task CompactAsync(KvView view, CancellationToken cancellation)
     {
         // Every member keeps the schedule, so that a new leader continues where the last one stopped.
-        var target = _compaction.Target(view.Cluster.Settings.Retention, node.Elapsed, view.Revision);
+        var target = _compaction.Target(view.Cluster.Settings.Retention, context.Elapsed, view.Revision);
         var isFrozen = view.Cluster.IsStandby || view.HasAlarm(AlarmKind.Corrupt);
         if (IsLeader && target > Math.Max(0, view.CompactRevision) && !isFrozen)
         {
-            await store.ExecuteAsync(new CompactCommand(target) { Caller = Caller.Node }, cancellation);
+            await store.ExecuteAsync(new CompactCommand(target) { Caller = Caller.Member }, cancellation);
         }
     }
 
@@ -211,9 +211,9 @@ internal sealed partial class Housekeeper(
         {
             _loggedSettings = settings;
             LogSettings(log, settings.FeatureLevel, settings.QuotaBytes, settings.Retention);
-            if (settings.QuotaBytes != _quotaBytes || settings.Retention != node.Settings.Retention)
+            if (settings.QuotaBytes != _quotaBytes || settings.Retention != context.Settings.Retention)
             {
-                LogSettingsDiffer(log, _quotaBytes, node.Settings.Retention);
+                LogSettingsDiffer(log, _quotaBytes, context.Settings.Retention);
             }
         }
 
@@ -228,10 +228,10 @@ internal sealed partial class Housekeeper(
         }
 
         _hasLoggedFull = isFull;
-        if (view.EarlyCompactRevision > _loggedEarlyCompaction && node.Elapsed >= _nextEarlyCompactionLog)
+        if (view.EarlyCompactRevision > _loggedEarlyCompaction && context.Elapsed >= _nextEarlyCompactionLog)
         {
             _loggedEarlyCompaction = view.EarlyCompactRevision;
-            _nextEarlyCompactionLog = node.Elapsed + EarlyCompactionLogInterval;
+            _nextEarlyCompactionLog = context.Elapsed + EarlyCompactionLogInterval;
             LogEarlyCompaction(log, view.EarlyCompactRevision, view.ChargedBytes, settings.QuotaBytes);
         }
     }

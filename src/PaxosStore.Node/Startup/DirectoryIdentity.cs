@@ -12,7 +12,7 @@ internal enum JournalKind
 
 /// <summary>The minimum extent of a journal. It detects records lost at either end, where they leave no gap.</summary>
 /// <param name="LastWrite">The last write known to be durable, or 0 for a new journal.</param>
-/// <param name="DeletedThrough">The last write that the node may have deleted from the files.</param>
+/// <param name="DeletedThrough">The last write that the member may have deleted from the files.</param>
 /// <param name="Segment">The first write of the newest file.</param>
 /// <param name="SegmentBytes">The length of that file.</param>
 internal readonly record struct JournalExtent(long LastWrite, long DeletedThrough, long Segment, long SegmentBytes);
@@ -20,10 +20,10 @@ internal readonly record struct JournalExtent(long LastWrite, long DeletedThroug
 /// <summary>
 /// The content of the identity file, which names the member and the journal that own a data directory.
 /// </summary>
-/// <param name="Node">The cluster, the member and its journal.</param>
+/// <param name="Owner">The cluster, the member and its journal.</param>
 /// <param name="Name">The member's name.</param>
 /// <param name="Start">The beginning of the log, unless the journal or a snapshot holds a later one.</param>
-internal sealed record DirectoryIdentity(NodeIdentity Node, string Name, LogBase Start)
+internal sealed record DirectoryIdentity(MemberIdentity Owner, string Name, LogBase Start)
 {
     /// <summary>The feature level that a program needs to read the directory.</summary>
     public int FeatureLevel { get; init; } = 1;
@@ -51,7 +51,7 @@ internal sealed record DirectoryIdentity(NodeIdentity Node, string Name, LogBase
 }
 
 /// <summary>
-/// The content of the file <c>joining</c>. It holds the directory's ID until a cluster names it. The node deletes the
+/// The content of the file <c>joining</c>. It holds the directory's ID until a cluster names it. The member deletes the
 /// file before its first vote, so the ID can't return without the journal.
 /// </summary>
 /// <param name="DirectoryId">The ID under which the directory asks for a place.</param>

@@ -17,7 +17,7 @@ namespace PaxosStore.Node.Startup;
 internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots, KvStateMachine? Backup = null)
 {
     /// <summary>Reads the directory and the journal.</summary>
-    public static DirectorySurvey Read(DataDirectory directory, NodeSettings settings, StartFlags flags, ILogger log)
+    public static DirectorySurvey Read(DataDirectory directory, MemberSettings settings, StartFlags flags, ILogger log)
     {
         var files = new SnapshotFiles(directory.SnapshotPath, log);
         var facts = new DiskFacts
@@ -47,7 +47,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             var journal = OwnThread.RunAsync(() => ReadJournal(settings, member, expected), CancellationToken.None);
             try
             {
-                snapshots = SnapshotSurvey.Read(files, manifests, member.Node.DirectoryId, log);
+                snapshots = SnapshotSurvey.Read(files, manifests, member.Owner.DirectoryId, log);
             }
             finally
             {
@@ -107,7 +107,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
 
     private static bool Has(string directory, string entry) => Path.Exists(Path.Combine(directory, entry));
 
-    private static JournalContents ReadJournal(NodeSettings settings, DirectoryIdentity identity, Slot covered)
+    private static JournalContents ReadJournal(MemberSettings settings, DirectoryIdentity identity, Slot covered)
     {
         var inFiles = JournalContents.ReadFiles(DataDirectory.GetJournalPath(settings.DataDirectory), covered);
         if (inFiles.Exists || settings.Sql is null || identity.Storage != JournalKind.Sql)
@@ -124,15 +124,15 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             settings.Sql.FindErrorAsync().GetAwaiter().GetResult() is { } error
         )
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"the journal's database can't be used ({error}): check the database and --storage-connection, then "
                     + "start the member again"
             );
         }
 
-        // The node's ActorSystem depends on the startup decision, so read the database with a temporary one.
+        // The member's ActorSystem depends on the startup decision, so read the database with a temporary one.
         using var system = AkkaConfig.StartLocal(settings, settings.Sql);
-        return JournalReader.ReadAsync(system, identity.Node).GetAwaiter().GetResult();
+        return JournalReader.ReadAsync(system, identity.Owner).GetAwaiter().GetResult();
     }
 
     private static KvStateMachine ReadBackup(DataDirectory directory)

@@ -20,19 +20,19 @@ internal static class IdentityFile
     public static string Encode(DirectoryIdentity identity)
     {
         var peers = identity.InitialCluster.Select(member =>
-            $"{Uri.EscapeDataString(member.Key)}={NodeSettings.FormatUrl(member.Value)}"
+            $"{Uri.EscapeDataString(member.Key)}={MemberSettings.FormatUrl(member.Value)}"
         );
         var body = string.Create(
             CultureInfo.InvariantCulture,
             $"""
             format={Format}
             feature-level={identity.FeatureLevel}
-            cluster={identity.Node.ClusterId:x}
-            member={identity.Node.Self.Value:x}
+            cluster={identity.Owner.ClusterId:x}
+            member={identity.Owner.Self.Value:x}
             name={Uri.EscapeDataString(identity.Name)}
-            directory={identity.Node.DirectoryId:x}
+            directory={identity.Owner.DirectoryId:x}
             storage={identity.Storage}
-            journal={identity.Node.JournalId:x}
+            journal={identity.Owner.JournalId:x}
             recovered={identity.Recovered}
             last-write={identity.Extent.LastWrite}
             deleted-through={identity.Extent.DeletedThrough}
@@ -101,11 +101,11 @@ internal static class IdentityFile
 
     private static DirectoryIdentity FromFields(Dictionary<string, string> fields)
     {
-        var node = new NodeIdentity(Id("cluster"), new NodeId(Id("member")), Id("directory"), Id("journal"));
+        var owner = new MemberIdentity(Id("cluster"), new MemberId(Id("member")), Id("directory"), Id("journal"));
         var start = WireCodec.FromWire(WireLogBase.Parser.ParseFrom(ByteString.FromBase64(fields["start"])));
         var peers = Pairs(fields["initial-cluster"], ',')
             .ToDictionary(peer => Uri.UnescapeDataString(peer.Key), peer => new Uri(peer.Value));
-        return new DirectoryIdentity(node, Uri.UnescapeDataString(fields["name"]), start)
+        return new DirectoryIdentity(owner, Uri.UnescapeDataString(fields["name"]), start)
         {
             FeatureLevel = checked((int)Number("feature-level")),
             Storage = Enum.Parse<JournalKind>(fields["storage"]),

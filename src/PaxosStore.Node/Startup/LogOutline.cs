@@ -66,11 +66,11 @@ internal sealed class LogOutline
             .Prepend(Members)
             .MaxBy(next => next.Version)!;
 
-    /// <summary>Whether the node has seen a membership change, chosen or not.</summary>
+    /// <summary>Whether the member has seen a membership change, chosen or not.</summary>
     public bool MembersMayHaveChanged { get; }
 
     /// <summary>Returns whether a membership change, chosen or not, lists a member at an address.</summary>
-    public bool MayList(NodeId member, string address) =>
+    public bool MayList(MemberId member, string address) =>
         _values.Values.Any(value => value.Next?.Find(member)?.Address == address);
 
     /// <summary>The first chosen slot that neither the snapshot nor the journal holds; null if there is none.</summary>

@@ -9,7 +9,7 @@ namespace PaxosStore.Node.Startup;
 /// The addresses that <c>--members-moved</c> puts in place of those in the member list. They let the members meet
 /// before a quorum can change the list.
 /// </summary>
-internal sealed class MovedMembers(ImmutableDictionary<(NodeId Member, string Listed), string> moves)
+internal sealed class MovedMembers(ImmutableDictionary<(MemberId Member, string Listed), string> moves)
 {
     public static MovedMembers None { get; } = new([]);
 
@@ -34,14 +34,14 @@ internal sealed class MovedMembers(ImmutableDictionary<(NodeId Member, string Li
             }
         }
 
-        var moves = ImmutableDictionary.CreateBuilder<(NodeId, string), string>();
+        var moves = ImmutableDictionary.CreateBuilder<(MemberId, string), string>();
         foreach (var member in log.Members.Members)
         {
             var name = names.GetValueOrDefault(member.Id.Value)
-                ?? identity.InitialCluster.FirstOrDefault(f => NodeSettings.FormatUrl(f.Value) == member.Address).Key;
+                ?? identity.InitialCluster.FirstOrDefault(f => MemberSettings.FormatUrl(f.Value) == member.Address).Key;
             if (name is not null && addresses.TryGetValue(name, out var url))
             {
-                moves[(member.Id, member.Address)] = NodeSettings.FormatUrl(url);
+                moves[(member.Id, member.Address)] = MemberSettings.FormatUrl(url);
             }
         }
 

@@ -7,7 +7,7 @@ using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Startup;
 
-/// <summary>The log of a stopped node, from a snapshot up to the first gap or damage.</summary>
+/// <summary>The log of a stopped member, from a snapshot up to the first gap or damage.</summary>
 public sealed class OfflineLog
 {
     private readonly KvStateMachine _state;
@@ -34,7 +34,7 @@ public sealed class OfflineLog
     public string? Damage { get; }
 
     /// <summary>Reads a data directory up to a slot. Modifies no file.</summary>
-    /// <exception cref="NodeStartupException">
+    /// <exception cref="MemberStartupException">
     /// The directory is in use, or has no state at or before the slot.
     /// </exception>
     /// <exception cref="FormatException">A file has a valid checksum but an unsupported format.</exception>
@@ -45,23 +45,23 @@ public sealed class OfflineLog
     {
         using var directory = DataDirectory.Open(path);
         var identity = directory.ReadIdentity()
-            ?? throw new NodeStartupException(
+            ?? throw new MemberStartupException(
                 $"{path} has no readable identity file: specify the data directory of an existing member"
             );
         if (identity.Storage != JournalKind.Files)
         {
-            throw new NodeStartupException("this command can't read a journal in a database: restore a backup instead");
+            throw new MemberStartupException("this command can't read a journal in a database: restore a backup instead");
         }
 
         var journal = JournalContents.ReadFiles(DataDirectory.GetJournalPath(path));
-        if (journal.Owners.Any(owner => owner.DirectoryId != identity.Node.DirectoryId))
+        if (journal.Owners.Any(owner => owner.DirectoryId != identity.Owner.DirectoryId))
         {
-            throw new NodeStartupException($"{path} lacks its own journal: use another member's directory or a backup");
+            throw new MemberStartupException($"{path} lacks its own journal: use another member's directory or a backup");
         }
 
         var files = new SnapshotFiles(directory.SnapshotPath, NullLogger.Instance);
         var manifests = files.List().Where(manifest => manifest.Slot <= maxSnapshot);
-        var snapshots = SnapshotSurvey.Read(files, manifests, identity.Node.DirectoryId, NullLogger.Instance);
+        var snapshots = SnapshotSurvey.Read(files, manifests, identity.Owner.DirectoryId, NullLogger.Instance);
         var log = new LogOutline(
             identity.Start,
             journal.Writes.SelectMany(write => write.Records),
@@ -69,7 +69,7 @@ public sealed class OfflineLog
         );
         if (log.LacksState)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"the log begins after slot {log.Base.Through.Number}, and no usable snapshot reaches that "
                     + "slot: choose a later slot, another member's directory or a backup"
             );
@@ -77,7 +77,7 @@ public sealed class OfflineLog
 
         if (!journal.Exists && snapshots.State is null)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"{path} has neither a journal nor a snapshot: use another member's directory or a backup"
             );
         }
@@ -89,7 +89,7 @@ public sealed class OfflineLog
     /// <summary>
     /// Applies the entries and returns a backup of the state at <see cref="LastSlot"/>. Call it once.
     /// </summary>
-    /// <exception cref="NodeStartupException">An entry can't be applied. The message names its slot.</exception>
+    /// <exception cref="MemberStartupException">An entry can't be applied. The message names its slot.</exception>
     public KvBackup Export(CancellationToken cancellation) => new(Replay(cancellation).PinView());
 
     /// <summary>Applies the entries and returns the state at <see cref="LastSlot"/>. Call it once.</summary>
@@ -105,7 +105,7 @@ public sealed class OfflineLog
         }
         catch (ApplyFailedException e)
         {
-            throw new NodeStartupException(e.Message);
+            throw new MemberStartupException(e.Message);
         }
 
         return _state;

@@ -40,7 +40,7 @@ internal static class Refusals
 
     public static StartRefusal OtherMember(StartFlags flags, DirectoryIdentity identity, string address) =>
         new(
-            $"{flags.Directory} belongs to member {identity.Node.Self} ('{identity.Name}') at {address}, but "
+            $"{flags.Directory} belongs to member {identity.Owner.Self} ('{identity.Name}') at {address}, but "
                 + $"this one is '{flags.Founder.Name}' at {flags.PeerUrl}: start it with that --name and peer URL, "
                 + "or with another --data-dir. If the member has moved, keep its name and add --members-moved"
         );
@@ -54,14 +54,14 @@ internal static class Refusals
 
     public static StartRefusal JournalMissing(DirectoryIdentity identity) =>
         new(
-            $"member {identity.Node.Self} ('{identity.Name}') has voted before, but the database of "
+            $"member {identity.Owner.Self} ('{identity.Name}') has voted before, but the database of "
                 + "--storage-connection does not contain the member's journal, so the member must not vote again. "
                 + $"Check that option, and restore the journal if you can. {ReplaceOrRestore}"
         );
 
-    public static StartRefusal ForeignJournal(StartFlags flags, DirectoryIdentity identity, NodeIdentity owner) =>
+    public static StartRefusal ForeignJournal(StartFlags flags, DirectoryIdentity identity, MemberIdentity owner) =>
         new(
-            $"{flags.Directory} belongs to member {identity.Node.Self} ('{identity.Name}'), but the journal "
+            $"{flags.Directory} belongs to member {identity.Owner.Self} ('{identity.Name}'), but the journal "
                 + $"holds records of another directory (member {owner.Self} of cluster {owner.ClusterId:x}). "
                 + $"Restore the original files if you can. {ReplaceOrRestore}"
         );

@@ -7,7 +7,7 @@ using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Node.Startup;
 
-/// <summary>Decides how a node starts. The decision is a pure function without I/O or randomness.</summary>
+/// <summary>Decides how a member starts. The decision is a pure function without I/O or randomness.</summary>
 internal static class StartDecision
 {
     // Large enough that no membership change from the old cluster can pass as the next version.
@@ -39,7 +39,7 @@ internal static class StartDecision
         }
 
         var journal = disk.Journal;
-        var isUnfinished = !identity.HasJournal && !journal.Owners.Contains(identity.Node);
+        var isUnfinished = !identity.HasJournal && !journal.Owners.Contains(identity.Owner);
         if (isUnfinished)
         {
             return Finish(identity, disk, flags);
@@ -56,7 +56,7 @@ internal static class StartDecision
             return Refusals.JournalMissing(identity);
         }
 
-        if (journal.Owners.FirstOrDefault(owner => owner != identity.Node) is { } otherOwner)
+        if (journal.Owners.FirstOrDefault(owner => owner != identity.Owner) is { } otherOwner)
         {
             return Refusals.ForeignJournal(flags, identity, otherOwner);
         }
@@ -68,7 +68,7 @@ internal static class StartDecision
             return Recover(log, damage, disk, flags);
         }
 
-        if (disk.Joining is { IsOutdated: true } joining && joining.DirectoryId != identity.Node.DirectoryId)
+        if (disk.Joining is { IsOutdated: true } joining && joining.DirectoryId != identity.Owner.DirectoryId)
         {
             damage ??= "it is older than another member remembers";
         }
@@ -91,24 +91,24 @@ internal static class StartDecision
             (plan.Backup?.Slot ?? Slot.Zero).Next,
             new Configuration(listed.Version, listed.Alpha, members)
         );
-        var self = plan.Identity.Node.Self;
+        var self = plan.Identity.Owner.Self;
         return new JoinStep.Enter(new ClusterOutline(clusterId, self, new LogBase(Slot.Zero, default, [first])), self);
     }
 
-    /// <summary>Completes the plan of a node that has got its place in a cluster.</summary>
+    /// <summary>Completes the plan of a member that has got its place in a cluster.</summary>
     public static StartPlan Enter(StartPlan plan, JoinStep.Enter place, ulong journalId)
     {
-        var node = plan.Identity.Node;
+        var owner = plan.Identity.Owner;
         var start = place.Cluster.Start;
         return plan with
         {
             Identity = plan.Identity with
             {
-                Node = node with
+                Owner = owner with
                 {
                     ClusterId = place.Cluster.Id,
                     Self = place.Member,
-                    JournalId = place.Member == node.Self ? node.JournalId : journalId,
+                    JournalId = place.Member == owner.Self ? owner.JournalId : journalId,
                 },
                 Start = plan.Backup is { } backup
                     ? start with
@@ -137,7 +137,7 @@ internal static class StartDecision
         var hasBackup = disk.Backup is not null || disk.BackupError is not null;
         if (disk.WasUsed || disk.Journal.Segments.Count > 0 || (disk.HasSnapshotFiles && !hasBackup))
         {
-            var former = disk.Journal.Owners is [var owner] ? founder with { Node = owner } : founder;
+            var former = disk.Journal.Owners is [var owner] ? founder with { Owner = owner } : founder;
             return hasBackup
                 ? Refusals.BackupInUsedDirectory(flags)
                 : Replace(former, log, "its file 'identity' is missing or damaged", disk, flags)
@@ -171,7 +171,7 @@ internal static class StartDecision
             return Refusals.NestedStore(flags, nested);
         }
 
-        // A journal in the database proves that this node's cluster has been founded.
+        // A journal in the database proves that this member's cluster has been founded.
         if (!flags.Joins && !disk.Journal.Exists)
         {
             return Join(flags.Founding, disk, flags);
@@ -258,14 +258,14 @@ internal static class StartDecision
     {
         var founder = flags.Founder;
         var stored = disk.Joining;
-        var isCurrent = stored?.Founding == founding && stored?.DirectoryId != disk.Identity?.Node.DirectoryId;
+        var isCurrent = stored?.Founding == founding && stored?.DirectoryId != disk.Identity?.Owner.DirectoryId;
         var joining =
-            isCurrent && stored is not null ? stored : new JoiningDirectory(founder.Node.DirectoryId, founding);
+            isCurrent && stored is not null ? stored : new JoiningDirectory(founder.Owner.DirectoryId, founding);
 
         // A founder that loses its directory finds its old journal in a database by the ID that follows from the flags.
-        var journalId = disk.Journal.Exists || disk.WasUsed ? flags.RandomId : founder.Node.JournalId;
-        var node = founder.Node with { DirectoryId = joining.DirectoryId, JournalId = journalId };
-        return new StartPlan(StartAction.Join, founder with { Node = node }, flags.PeerUrl) { Joining = joining };
+        var journalId = disk.Journal.Exists || disk.WasUsed ? flags.RandomId : founder.Owner.JournalId;
+        var member = founder.Owner with { DirectoryId = joining.DirectoryId, JournalId = journalId };
+        return new StartPlan(StartAction.Join, founder with { Owner = member }, flags.PeerUrl) { Joining = joining };
     }
 
     /// <summary>
@@ -281,7 +281,7 @@ internal static class StartDecision
     )
     {
         var members = log.LatestSeen;
-        var self = members.Find(former.Node.Self);
+        var self = members.Find(former.Owner.Self);
         var peers = members.Members.Where(member => member != self).ToList();
 
         // A directory that has begun to replace itself has peers, even if it has moved their addresses aside.
@@ -307,8 +307,8 @@ internal static class StartDecision
     private static StartOutcome Reconcile(StartPlan plan, LogOutline log, StartFlags flags)
     {
         var identity = plan.Identity;
-        var isAlone = log.Members.Nodes.All(node => node == identity.Node.Self);
-        var address = log.Members.Find(identity.Node.Self)?.Address ?? flags.PeerUrl;
+        var isAlone = log.Members.MemberIds.All(id => id == identity.Owner.Self);
+        var address = log.Members.Find(identity.Owner.Self)?.Address ?? flags.PeerUrl;
         if (address == flags.PeerUrl)
         {
             var founder = flags.Founder;
@@ -345,7 +345,7 @@ internal static class StartDecision
 
         // A member that was moved while it was down knows its new address only from the flags. Without a sign of that,
         // the directory may be a copy of one that is in use.
-        var mayHaveMoved = isAlone || flags.IsMarkedExisting || log.MayList(identity.Node.Self, flags.PeerUrl);
+        var mayHaveMoved = isAlone || flags.IsMarkedExisting || log.MayList(identity.Owner.Self, flags.PeerUrl);
         var moved = plan with
         {
             Warning = $"the member list here has {address}, not {flags.PeerUrl}; 'paxosctl member update' changes it",
@@ -381,13 +381,13 @@ internal static class StartDecision
         // Use a new slot, so that the new snapshot does not overwrite an old one.
         through = through.Next;
         var founder = flags.Founder;
-        var id = new NodeId(DeriveId($"member {flags.RandomId}"));
-        var self = new Member(id, MemberKind.Voter, flags.PeerUrl, founder.Node.DirectoryId);
+        var id = new MemberId(DeriveId($"member {flags.RandomId}"));
+        var self = new Member(id, MemberKind.Voter, flags.PeerUrl, founder.Owner.DirectoryId);
         var alone = new Configuration(log.Members.Version + RecoveredVersionJump, Configuration.DefaultAlpha, [self]);
         var clusterId = DeriveId($"cluster {flags.RandomId}");
         var identity = founder with
         {
-            Node = founder.Node with { ClusterId = clusterId, Self = self.Id, JournalId = flags.RandomId },
+            Owner = founder.Owner with { ClusterId = clusterId, Self = self.Id, JournalId = flags.RandomId },
             Start = new LogBase(through, new LogClock(logTime), [new EffectiveConfiguration(through.Next, alone)]),
             FeatureLevel = (disk.Identity ?? founder).FeatureLevel,
             Recovered = true,

@@ -11,16 +11,16 @@ internal sealed record StartFlags(string Directory, DirectoryIdentity Founder, u
     /// <summary>A digest of the flags that founders must agree on.</summary>
     public ulong Founding { get; init; }
 
-    /// <summary>Whether a node without data must not found a cluster.</summary>
+    /// <summary>Whether a member without data must not found a cluster.</summary>
     public bool Joins { get; init; }
 
-    /// <summary>Whether <c>--join</c> names another node.</summary>
+    /// <summary>Whether <c>--join</c> names another member.</summary>
     public bool JoinsByUrl { get; init; }
 
     /// <summary>Whether the cluster state is <c>existing</c>, which etcd's procedure for a moved member sets.</summary>
     public bool IsMarkedExisting { get; init; }
 
-    /// <summary>Whether the flags name another node.</summary>
+    /// <summary>Whether the flags name another member.</summary>
     public bool HasPeers { get; init; }
 
     /// <summary>Whether the addresses in the flags override those in the member list.</summary>
@@ -36,7 +36,7 @@ internal sealed record StartFlags(string Directory, DirectoryIdentity Founder, u
     public bool PeerUrlIsGiven { get; init; }
 }
 
-/// <summary>The ways in which a node starts.</summary>
+/// <summary>The ways in which a member starts.</summary>
 internal enum StartAction
 {
     /// <summary>Asks the peers for a place in their cluster, or founds one with them.</summary>
@@ -52,26 +52,26 @@ internal enum StartAction
 /// <summary>The result of <see cref="StartDecision.Decide"/>.</summary>
 internal abstract record StartOutcome;
 
-/// <summary>The node must not start or modify any file.</summary>
+/// <summary>The member must not start or modify any file.</summary>
 /// <param name="Reason">The cause and the remedy.</param>
 internal sealed record StartRefusal(string Reason) : StartOutcome;
 
-/// <summary>Describes how the node starts.</summary>
+/// <summary>Describes how the member starts.</summary>
 /// <param name="Action">The kind of start.</param>
 /// <param name="Identity">The content to write to the identity file before the first journal write.</param>
-/// <param name="PeerUrl">The address at which peers reach the node.</param>
+/// <param name="PeerUrl">The address at which peers reach the member.</param>
 internal sealed record StartPlan(StartAction Action, DirectoryIdentity Identity, string PeerUrl) : StartOutcome
 {
-    /// <summary>The journal writes to resume from. If empty, the node starts a new journal.</summary>
+    /// <summary>The journal writes to resume from. If empty, the member starts a new journal.</summary>
     public IReadOnlyList<JournalWrite> Journal { get; init; } = [];
 
-    /// <summary>What a joining node stores before it asks its peers.</summary>
+    /// <summary>What a joining member stores before it asks its peers.</summary>
     public JoiningDirectory? Joining { get; init; }
 
-    /// <summary>The position of the backup from which the node founds a cluster, or null.</summary>
+    /// <summary>The position of the backup from which the member founds a cluster, or null.</summary>
     public BackupPosition? Backup { get; init; }
 
-    /// <summary>Why the node sets its data aside once it has a new place, or null.</summary>
+    /// <summary>Why the member sets its data aside once it has a new place, or null.</summary>
     public string? Damage { get; init; }
 
     /// <summary>The peer URLs that the damaged data lists.</summary>
@@ -80,9 +80,9 @@ internal sealed record StartPlan(StartAction Action, DirectoryIdentity Identity,
     /// <summary>A warning about a conflict between the flags and the directory.</summary>
     public string? Warning { get; init; }
 
-    /// <summary>Returns the initial state of the replica.</summary>
-    public ReplicaStart ToReplicaStart(LogBase? snapshot) =>
-        new(Identity.Node.Self, Identity.Start)
+    /// <summary>Returns the initial state of the roles.</summary>
+    public RolesStart ToRolesStart(LogBase? snapshot) =>
+        new(Identity.Owner.Self, Identity.Start)
         {
             Journal = Journal,
             Snapshot = snapshot,

@@ -1,11 +1,11 @@
 namespace PaxosStore.Node.Storage;
 
 /// <summary>
-/// Tracks the free disk space with a short-lived cache, so that the node stops writing before a write can fail.
+/// Tracks the free disk space with a short-lived cache, so that the member stops writing before a write can fail.
 /// </summary>
 internal sealed class DiskSpace(TimeProvider time, Func<long> available)
 {
-    /// <summary>Bytes that the node never fills, so that the operator has room to work.</summary>
+    /// <summary>Bytes that the member never fills, so that the operator has room to work.</summary>
     public const long Reserve = 8 << 20;
 
     private const long MinJournalBytes = 64 << 20;
@@ -20,7 +20,7 @@ internal sealed class DiskSpace(TimeProvider time, Func<long> available)
         : this(time, () => new DriveInfo(directory).AvailableFreeSpace) { }
 
     /// <summary>
-    /// Returns the largest quota that a disk can hold. The node needs room for two snapshots, their logs and the next
+    /// Returns the largest quota that a disk can hold. The member needs room for two snapshots, their logs and the next
     /// snapshot. Without that room it cannot truncate its log.
     /// </summary>
     public static long MaxQuota(long diskBytes) => Math.Max((diskBytes - MinJournalBytes) / 6, diskBytes / 16);

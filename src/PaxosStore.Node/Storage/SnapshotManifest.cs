@@ -58,5 +58,5 @@ internal sealed record SnapshotManifest(
     }
 }
 
-/// <summary>The exception thrown when a snapshot is damaged. The node must write or fetch another one.</summary>
+/// <summary>The exception thrown when a snapshot is damaged. The member must write or fetch another one.</summary>
 internal sealed class SnapshotCorruptException(string message) : Exception(message);

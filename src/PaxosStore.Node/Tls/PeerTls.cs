@@ -27,10 +27,10 @@ internal sealed class PeerTls
     }
 
     /// <summary>Reads the files. Returns null if peers connect without TLS.</summary>
-    /// <exception cref="NodeStartupException">A file is missing or invalid.</exception>
-    public static PeerTls? Open(NodeSettings settings, ILogger log, TimeProvider time)
+    /// <exception cref="MemberStartupException">A file is missing or invalid.</exception>
+    public static PeerTls? Open(MemberSettings settings, ILogger log, TimeProvider time)
     {
-        if (!NodeSettings.IsTls(settings.ListenPeerUrl))
+        if (!MemberSettings.IsTls(settings.ListenPeerUrl))
         {
             return null;
         }
@@ -90,7 +90,7 @@ internal sealed class PeerTls
         }
     }
 
-    /// <summary>Whether the node accepts the peer's certificate. Logs the reason if not.</summary>
+    /// <summary>Whether the member accepts the peer's certificate. Logs the reason if not.</summary>
     /// <param name="certificate">Null if the peer sends none.</param>
     /// <param name="chain">The certificates that the peer sent with it.</param>
     /// <param name="peer">The target host of an outbound connection, or the source address of an inbound one.</param>

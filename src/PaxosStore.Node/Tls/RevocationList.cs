@@ -21,7 +21,7 @@ internal sealed class RevocationList
         && _revoked.Contains(Key(certificate.IssuerName.RawData, certificate.SerialNumberBytes.Span));
 
     /// <summary>Reads lists in PEM form, or one in DER.</summary>
-    /// <exception cref="NodeStartupException">The file holds no revocation list.</exception>
+    /// <exception cref="MemberStartupException">The file holds no revocation list.</exception>
     public static RevocationList Parse(string flag, string path, byte[] content)
     {
         var revoked = new HashSet<string>(StringComparer.Ordinal);
@@ -30,7 +30,7 @@ internal sealed class RevocationList
             var lists = content is [0x30, ..] ? [content] : FromPem(Encoding.Latin1.GetString(content)).ToArray();
             if (lists.Length == 0)
             {
-                throw new NodeStartupException(
+                throw new MemberStartupException(
                     $"{flag}: {path} holds no revocation list; expected -----BEGIN {Label}-----"
                 );
             }
@@ -44,7 +44,7 @@ internal sealed class RevocationList
         }
         catch (Exception e) when (e is AsnContentException or CryptographicException or FormatException)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"{flag}: a revocation list in {path} can't be read ({e.Message}): regenerate it with openssl "
                     + "ca -gencrl"
             );

@@ -15,7 +15,7 @@ public static class SelfSigned
     /// <summary>
     /// Returns the settings with a certificate for <paramref name="hosts"/>, generating one if no valid one exists.
     /// </summary>
-    /// <exception cref="NodeStartupException">The certificate can't be written.</exception>
+    /// <exception cref="MemberStartupException">The certificate can't be written.</exception>
     public static TlsSettings Provide(
         TlsSettings settings,
         string directory,
@@ -38,7 +38,7 @@ public static class SelfSigned
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"{settings.Flag("auto-tls")}: can't write a certificate to {directory} ({e.Message}): fix "
                     + "its permissions, or choose another data directory with --data-dir"
             );

@@ -56,7 +56,7 @@ public sealed class TlsFiles
     }
 
     /// <summary>Reads the files.</summary>
-    /// <exception cref="NodeStartupException">A file is missing or invalid.</exception>
+    /// <exception cref="MemberStartupException">A file is missing or invalid.</exception>
     public static TlsFiles Open(TlsSettings settings, ILogger log, TimeProvider time)
     {
         ArgumentNullException.ThrowIfNull(settings);
@@ -105,7 +105,7 @@ public sealed class TlsFiles
                 WarnOfValidity(fresh);
             }
         }
-        catch (NodeStartupException e)
+        catch (MemberStartupException e)
         {
             // A missing file has no content to compare, so compare the message.
             if (_lastError != e.Message)
@@ -135,7 +135,7 @@ public sealed class TlsFiles
 /// <summary>The content of the files.</summary>
 internal sealed record TlsContents(byte[] Certificate, byte[] Key, byte[] Authorities, byte[] Revoked)
 {
-    /// <exception cref="NodeStartupException">A file can't be read.</exception>
+    /// <exception cref="MemberStartupException">A file can't be read.</exception>
     public static TlsContents Read(TlsSettings settings) =>
         new(
             Read(settings, "cert-file", settings.CertFile),
@@ -170,7 +170,7 @@ internal sealed record TlsContents(byte[] Certificate, byte[] Key, byte[] Author
         catch (Exception e)
             when (e is IOException or UnauthorizedAccessException or ArgumentException or NotSupportedException)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"{settings.Flag(name)}: can't read {path} ({e.Message}): check that the file exists and is readable"
             );
         }

@@ -21,17 +21,17 @@ public sealed class TlsMaterial
         Context = SslStreamCertificateContext.Create(certificate, intermediates, offline: true);
     }
 
-    /// <summary>The certificate of this node, with its private key.</summary>
+    /// <summary>The certificate of this member, with its private key.</summary>
     public X509Certificate2 Certificate { get; }
 
     /// <summary>The certificate with its intermediates, as handshakes send it.</summary>
     public SslStreamCertificateContext Context { get; }
 
-    /// <summary>The time at which the first certificate of this node's chain expires.</summary>
+    /// <summary>The time at which the first certificate of this member's chain expires.</summary>
     internal DateTimeOffset Expiry => Intermediates.Append(Certificate).Min(certificate => certificate.NotAfter);
 
     /// <summary>
-    /// The time at which the CA of this node's certificate expires, or else the last trusted CA; null without CAs.
+    /// The time at which the CA of this member's certificate expires, or else the last trusted CA; null without CAs.
     /// </summary>
     internal DateTimeOffset? AuthorityExpiry =>
         Authorities
@@ -40,7 +40,7 @@ public sealed class TlsMaterial
             )
             ?.NotAfter;
 
-    /// <summary>The intermediate certificates of this node's chain.</summary>
+    /// <summary>The intermediate certificates of this member's chain.</summary>
     internal X509Certificate2Collection Intermediates { get; }
 
     /// <summary>The trusted CAs, or null if none are configured.</summary>
@@ -50,7 +50,7 @@ public sealed class TlsMaterial
     internal RevocationList Revoked { get; }
 
     /// <summary>Parses the files.</summary>
-    /// <exception cref="NodeStartupException">A file is invalid.</exception>
+    /// <exception cref="MemberStartupException">A file is invalid.</exception>
     internal static TlsMaterial Parse(TlsSettings settings, TlsContents contents)
     {
         var chain = LoadCertificates(settings.Flag("cert-file"), settings.CertFile, contents.Certificate);
@@ -77,14 +77,14 @@ public sealed class TlsMaterial
         }
         catch (CryptographicException e)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"{flag}: a certificate in {path} can't be read ({e.Message}): regenerate it in PEM format"
             );
         }
 
         return certificates.Count > 0
             ? certificates
-            : throw new NodeStartupException(
+            : throw new MemberStartupException(
                 $"{flag}: {path} holds no certificate in PEM form; expected -----BEGIN CERTIFICATE-----"
             );
     }
@@ -95,7 +95,7 @@ public sealed class TlsMaterial
         var flag = settings.Flag("key-file");
         if (key.Contains("ENCRYPTED", StringComparison.Ordinal))
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"{flag}: the key in {settings.KeyFile} has a passphrase, which is not supported: remove it "
                     + $"with openssl pkey -in {settings.KeyFile}"
             );
@@ -103,7 +103,7 @@ public sealed class TlsMaterial
 
         if (!key.Contains("PRIVATE KEY-----", StringComparison.Ordinal))
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"{flag}: {settings.KeyFile} holds no private key in PEM form; expected -----BEGIN PRIVATE KEY-----"
             );
         }
@@ -114,7 +114,7 @@ public sealed class TlsMaterial
         }
         catch (Exception e) when (e is CryptographicException or ArgumentException or NotSupportedException)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"the key in {settings.KeyFile} ({flag}) does not belong to the first certificate in "
                     + $"{settings.CertFile} ({settings.Flag("cert-file")}), or is damaged: 'openssl pkey -pubout "
                     + "-in KEY' and 'openssl x509 -noout -pubkey -in CERTIFICATE' must print the same key"

@@ -6,7 +6,7 @@ public sealed record TlsSettings
     /// <summary>Prefix of the flags' names, for messages: empty for clients, <c>peer-</c> for peers.</summary>
     public string Prefix { get; init; } = "";
 
-    /// <summary>File with this node's certificate, followed by its intermediates (PEM); empty = none.</summary>
+    /// <summary>File with this member's certificate, followed by its intermediates (PEM); empty = none.</summary>
     public string CertFile { get; init; } = "";
 
     /// <summary>File with the private key.</summary>
@@ -39,7 +39,7 @@ public sealed record TlsSettings
     /// <summary>Whether a certificate or key file is configured.</summary>
     public bool HasFiles => CertFile.Length > 0 || KeyFile.Length > 0;
 
-    /// <summary>Whether the node generates its certificate. As in etcd, configured files take precedence.</summary>
+    /// <summary>Whether the member generates its certificate. As in etcd, configured files take precedence.</summary>
     public bool IsSelfSigned => Auto && !HasFiles;
 
     /// <summary>The full flag for a name without prefix.</summary>
@@ -51,13 +51,13 @@ public sealed record TlsSettings
         };
 
     /// <summary>Checks the settings against each other, before any file is read.</summary>
-    /// <exception cref="NodeStartupException">A setting is missing or contradicts another one.</exception>
+    /// <exception cref="MemberStartupException">A setting is missing or contradicts another one.</exception>
     public void Check(Uri url)
     {
         ArgumentNullException.ThrowIfNull(url);
         if (!HasFiles && !Auto)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"{url} is https: specify the certificate with {Flag("cert-file")} and {Flag("key-file")}, or "
                     + $"generate one with {Flag("auto-tls")}"
             );
@@ -66,26 +66,26 @@ public sealed record TlsSettings
         if (HasFiles && (CertFile.Length == 0 || KeyFile.Length == 0))
         {
             var (given, missing) = CertFile.Length > 0 ? ("cert-file", "key-file") : ("key-file", "cert-file");
-            throw new NodeStartupException($"{Flag(given)} is given without {Flag(missing)}: set both");
+            throw new MemberStartupException($"{Flag(given)} is given without {Flag(missing)}: set both");
         }
 
         if (IsMutual && TrustedCaFile.Length == 0)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"{Flag("client-cert-auth")} is set: specify the trusted CAs with {Flag("trusted-ca-file")}"
             );
         }
 
         if (AllowedNames.Count > 0 && AllowedHosts.Count > 0)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"{Flag("cert-allowed-cn")} and {Flag("cert-allowed-hostname")} are mutually exclusive: set only one"
             );
         }
 
         if (!IsMutual && (AllowedNames.Count > 0 || AllowedHosts.Count > 0 || CrlFile.Length > 0))
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 "the settings restrict which certificates are accepted, but do not require a certificate: "
                     + $"add {Flag("client-cert-auth")} and {Flag("trusted-ca-file")}"
             );

@@ -5,8 +5,8 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.Transport;
 
 /// <summary>
-/// Checks which node answered an outbound connection. A stale DNS record can lead to another node, and Akka.Remote
-/// would keep that connection although the node drops all its messages.
+/// Checks which member answered an outbound connection. A stale DNS record can lead to another member, and Akka.Remote
+/// would keep that connection although the member drops all its messages.
 /// </summary>
 internal static class AkkaHandshake
 {

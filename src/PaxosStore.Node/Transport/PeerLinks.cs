@@ -12,7 +12,7 @@ namespace PaxosStore.Node.Transport;
 /// Implements the two <see cref="Lanes"/> to each peer. Messages go through Akka.Remote, which has one lane and no
 /// bound on its buffer. An ordered message that would delay heartbeats goes to the connection's data queue instead.
 /// </summary>
-internal sealed class PeerLinks(NodeContext node, ILogger log)
+internal sealed class PeerLinks(MemberContext context, ILogger log)
 {
     private const int MaxAkkaBytes = 64 << 10;
     private const int MaxCallers = 64;
@@ -26,7 +26,7 @@ internal sealed class PeerLinks(NodeContext node, ILogger log)
     private readonly ConcurrentDictionary<string, bool> _callers = new();
     private readonly LogThrottle _logThrottle = new(TimeProvider.System);
 
-    /// <summary>The peer URLs of the first nodes that have connected to this one.</summary>
+    /// <summary>The peer URLs of the first members that have connected to this one.</summary>
     public IEnumerable<string> Callers => _callers.Keys;
 
     public void AddCaller(string peerUrl)
@@ -47,7 +47,7 @@ internal sealed class PeerLinks(NodeContext node, ILogger log)
         var bytes = Lanes.GetDataBytes(message.Message);
         if (link.Connection is not { IsOpen: true } connection)
         {
-            if (bytes <= MaxUnconnectedBytes && link.TryCountUnconnected(node.Elapsed))
+            if (bytes <= MaxUnconnectedBytes && link.TryCountUnconnected(context.Elapsed))
             {
                 target.Tell(message, ActorRefs.NoSender);
             }
@@ -55,7 +55,7 @@ internal sealed class PeerLinks(NodeContext node, ILogger log)
         else if (Lanes.IsOrdered(message.Message) && (bytes > MaxAkkaBytes || connection.IsBacklogged))
         {
             message.Encoded ??= WireCodec.ToWire(message).ToByteArray();
-            node.Metrics.PeerBytesSent.Add(message.Encoded.Length);
+            context.Metrics.PeerBytesSent.Add(message.Encoded.Length);
             connection.WriteData(message.Encoded);
         }
         else
@@ -67,11 +67,11 @@ internal sealed class PeerLinks(NodeContext node, ILogger log)
     /// <summary>Delivers a message from a peer's data queue on the reading thread, which keeps the order.</summary>
     public void Receive(ReadOnlySpan<byte> encoded)
     {
-        node.Metrics.PeerBytesReceived.Add(encoded.Length);
+        context.Metrics.PeerBytesReceived.Add(encoded.Length);
         try
         {
             var message = WireCodec.FromWire(WirePeerMessage.Parser.ParseFrom(encoded));
-            node.Routes.Forward(message, GetReceiver(message.Message));
+            context.Routes.Forward(message, GetReceiver(message.Message));
         }
         catch (Exception e) when (e is InvalidProtocolBufferException or InvalidDataException)
         {
@@ -81,7 +81,7 @@ internal sealed class PeerLinks(NodeContext node, ILogger log)
     }
 
     /// <summary>Reports a peer that has closed its connection and accepts no new one.</summary>
-    public void OnPeerDown(Address peer) => node.Routes.OnPeerDown(peer);
+    public void OnPeerDown(Address peer) => context.Routes.OnPeerDown(peer);
 
     /// <summary>Reports a process that speaks as a member from another address. It gets no answers.</summary>
     public void OnOtherAddress(Member member, string senderUrl)

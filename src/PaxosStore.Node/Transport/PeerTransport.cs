@@ -31,7 +31,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
     private readonly Lock _gate = new();
     private readonly HashSet<PeerConnection> _connections = [];
     private readonly Dictionary<PeerConnection, Caller> _callers = [];
-    private readonly ulong _process = NodeIdentity.CreateRandomId();
+    private readonly ulong _process = MemberIdentity.CreateRandomId();
     private readonly PendingHandshakes _handshakes = new();
     private Socket? _listener;
 
@@ -39,7 +39,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
     {
         System = system;
         Config = config;
-        var setup = system.Settings.Setup.Get<NodeSetup>().Value;
+        var setup = system.Settings.Setup.Get<MemberSetup>().Value;
         _tls = setup.Tls;
         _links = setup.Links;
         _log = setup.Log;
@@ -208,7 +208,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             return true;
         }
 
-        var caller = new Caller(NodeSettings.FormatUrl(url), process);
+        var caller = new Caller(MemberSettings.FormatUrl(url), process);
         if (FindRival(caller) is { } rival && (rival.Refused == process || AnswersAt(url, rival.Process)))
         {
             rival.Refused = process;

@@ -3,7 +3,7 @@ using PaxosStore.Node.Joining;
 
 namespace PaxosStore.Node.Wire;
 
-/// <summary>Converts the messages of a node without a place in a cluster to and from their wire format.</summary>
+/// <summary>Converts the messages of a member without a place in a cluster to and from their wire format.</summary>
 internal static class JoinCodec
 {
     public static WireJoinRequest ToWire(JoinRequest m)
@@ -71,6 +71,6 @@ internal static class JoinCodec
             FounderDirectory = m.HasFounderDirectory ? m.FounderDirectory : null,
             Cluster = m.Start is null
                 ? null
-                : new ClusterOutline(m.Cluster, new NodeId(m.Sender), WireCodec.FromWire(m.Start)),
+                : new ClusterOutline(m.Cluster, new MemberId(m.Sender), WireCodec.FromWire(m.Start)),
         };
 }

@@ -18,7 +18,7 @@ internal sealed class PaxosSerializer(ExtendedActorSystem system) : SerializerWi
     private const string JoinRequestManifest = "JQ";
     private const string JoinAnswerManifest = "JR";
 
-    private readonly NodeMetrics? _metrics = system.Settings.Setup.Get<NodeSetup>().Value?.Metrics;
+    private readonly MemberMetrics? _metrics = system.Settings.Setup.Get<MemberSetup>().Value?.Metrics;
 
     public override int Identifier => AkkaNames.SerializerId;
 

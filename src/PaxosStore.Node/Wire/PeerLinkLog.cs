@@ -16,7 +16,7 @@ internal sealed class PeerLinkLog : ReceiveActor
 
     public PeerLinkLog(ILogger log, LogThrottle logThrottle)
     {
-        // This node sends only on outbound connections, so inbound ones do not show that a peer is reachable.
+        // This member sends only on outbound connections, so inbound ones do not show that a peer is reachable.
         Receive<AssociatedEvent>(
             e => !e.IsInbound && _connected.Add(e.RemoteAddress),
             e => log.PeerConnected(At(e.RemoteAddress))

@@ -10,10 +10,10 @@ namespace PaxosStore.Node.Wire;
 /// A protocol message with its sender. Akka.Remote always serializes it. Akka must not try that within a member,
 /// because the roles also send each other messages that have no wire format.
 /// </summary>
-/// <param name="ClusterId">The sender's cluster; nodes of other clusters drop the message.</param>
+/// <param name="ClusterId">The sender's cluster; members of other clusters drop the message.</param>
 /// <param name="From">The sender.</param>
 /// <param name="Message">The message.</param>
-internal sealed record PeerMessage(ulong ClusterId, NodeId From, Message Message) : INoSerializationVerificationNeeded
+internal sealed record PeerMessage(ulong ClusterId, MemberId From, Message Message) : INoSerializationVerificationNeeded
 {
     /// <summary>The sender's peer URL, for a member that has not heard of it. Empty if omitted.</summary>
     public string SenderUrl { get; init; } = "";
@@ -21,18 +21,18 @@ internal sealed record PeerMessage(ulong ClusterId, NodeId From, Message Message
     /// <summary>The version of the sender's newest configuration if that lists the URL, and 0 otherwise.</summary>
     public long SenderVersion { get; init; }
 
-    /// <summary>The encoded message, kept after the first use because the message may go to several nodes.</summary>
+    /// <summary>The encoded message, kept after the first use because the message may go to several members.</summary>
     internal byte[]? Encoded { get; set; }
 
     /// <summary>
-    /// Returns whether a message carries <see cref="SenderUrl"/>. A node repeats these to a peer that does not answer,
+    /// Returns whether a message carries <see cref="SenderUrl"/>. A member repeats these to a peer that does not answer,
     /// so the frequent messages need none. The receiver of a report checks where it comes from.
     /// </summary>
     public static bool NeedsSenderUrl(Message message) => message is Probe or Prepare or Fetch or Ping or JournalReport;
 }
 
 /// <summary>
-/// Checksum of the sender's log and state after a slot. Nodes that applied the same log have the same checksum.
+/// Checksum of the sender's log and state after a slot. Members that applied the same log have the same checksum.
 /// </summary>
 /// <param name="Slot">An applied slot.</param>
 /// <param name="Checksum">Combines <see cref="LogHash"/> and <see cref="KvView.Checksum"/>.</param>

@@ -25,7 +25,7 @@ internal static class WireCodec
         switch (m.Message)
         {
             case Prepare b:
-                wire.Prepare = new WirePrepare { Ballot = ToWire(b.Ballot), Held = b.Held.Number };
+                wire.Prepare = new WirePrepare { Ballot = ToWire(b.Ballot), ChosenThrough = b.ChosenThrough.Number };
                 break;
             case Promise b:
                 wire.Promise = ToWire(b);
@@ -207,7 +207,7 @@ internal static class WireCodec
     /// The message has no body, or one that this version does not know.
     /// </exception>
     public static PeerMessage FromWire(WirePeerMessage wire) =>
-        new(wire.Cluster, new NodeId(wire.From), Body(wire))
+        new(wire.Cluster, new MemberId(wire.From), Body(wire))
         {
             SenderUrl = wire.SenderUrl,
             SenderVersion = wire.SenderVersion,
@@ -216,7 +216,7 @@ internal static class WireCodec
     private static Message Body(WirePeerMessage w) =>
         w.BodyCase switch
         {
-            WirePeerMessage.BodyOneofCase.Prepare => new Prepare(FromWire(w.Prepare.Ballot), new Slot(w.Prepare.Held)),
+            WirePeerMessage.BodyOneofCase.Prepare => new Prepare(FromWire(w.Prepare.Ballot), new Slot(w.Prepare.ChosenThrough)),
             WirePeerMessage.BodyOneofCase.Promise => FromWire(w.Promise),
             WirePeerMessage.BodyOneofCase.PrepareRejected => new PrepareRejected(
                 FromWire(w.PrepareRejected.Ballot),
@@ -325,7 +325,7 @@ internal static class WireCodec
                 w.JournalReport.Current
             ),
             WirePeerMessage.BodyOneofCase.JournalReceipt => new JournalReceipt(
-                new NodeId(w.JournalReceipt.Member),
+                new MemberId(w.JournalReceipt.Member),
                 w.JournalReceipt.Run,
                 w.JournalReceipt.Position
             ),
@@ -350,9 +350,9 @@ internal static class WireCodec
             ),
         };
 
-    public static WireBallot ToWire(Ballot b) => new() { Round = b.Round, Node = b.Node.Value };
+    public static WireBallot ToWire(Ballot b) => new() { Round = b.Round, Member = b.Member.Value };
 
-    public static Ballot FromWire(WireBallot? b) => b is null ? Ballot.None : new Ballot(b.Round, new NodeId(b.Node));
+    public static Ballot FromWire(WireBallot? b) => b is null ? Ballot.None : new Ballot(b.Round, new MemberId(b.Member));
 
     public static WireVote ToWire(AcceptedEntry e) =>
         new()
@@ -374,7 +374,7 @@ internal static class WireCodec
             Last = p.Last.Number,
         };
         wire.Entries.AddRange(p.Entries.Select(ToWire));
-        wire.Governing.AddRange(p.Governing.Select(ToWire));
+        wire.ActiveConfigurations.AddRange(p.ActiveConfigurations.Select(ToWire));
         return wire;
     }
 
@@ -385,7 +385,7 @@ internal static class WireCodec
             First: new Slot(p.First),
             Last: new Slot(p.Last),
             Entries: [.. p.Entries.Select(FromWire)],
-            Governing: [.. p.Governing.Select(FromWire)]
+            ActiveConfigurations: [.. p.ActiveConfigurations.Select(FromWire)]
         );
 
     private static WirePing ToWirePing(TimeSpan sentAt, Role replyTo, bool isOrdered) =>
@@ -404,7 +404,7 @@ internal static class WireCodec
         var wire = new WireValue
         {
             Round = v.Ballot.Round,
-            Leader = v.Ballot.Node.Value,
+            Leader = v.Ballot.Member.Value,
             StopwatchTicks = v.Stopwatch.Ticks,
             WallClock = v.WallClock,
         };
@@ -452,10 +452,10 @@ internal static class WireCodec
             b.HasClockReadingTicks ? new TimeSpan(b.ClockReadingTicks) : null
         );
 
-    private static WireGoverning ToWire(EffectiveConfiguration g) =>
+    private static WireEffectiveConfiguration ToWire(EffectiveConfiguration g) =>
         new() { FromSlot = g.From.Number, Configuration = ToWire(g.Configuration) };
 
-    private static EffectiveConfiguration FromWire(WireGoverning g) =>
+    private static EffectiveConfiguration FromWire(WireEffectiveConfiguration g) =>
         new(new Slot(g.FromSlot), FromWire(g.Configuration));
 
     private static WireConfiguration ToWire(Configuration c)
@@ -488,7 +488,7 @@ internal static class WireCodec
     }
 
     private static Member FromWire(WireMember m) =>
-        new(new NodeId(m.Id), (MemberKind)m.Kind, m.Address, m.HasDirectory ? m.Directory : null);
+        new(new MemberId(m.Id), (MemberKind)m.Kind, m.Address, m.HasDirectory ? m.Directory : null);
 
     /// <exception cref="InvalidDataException">The configuration is missing or invalid.</exception>
     private static Configuration FromWire(WireConfiguration? c)
@@ -540,7 +540,7 @@ internal static class WireCodec
         }
 
         return new Value(
-            new Ballot(v.Round, new NodeId(v.Leader)),
+            new Ballot(v.Round, new MemberId(v.Leader)),
             new TimeSpan(v.StopwatchTicks),
             v.WallClock,
             commands.MoveToImmutable(),

@@ -35,7 +35,7 @@ public record ConfigOption(string Name, string Help, OptionType Type)
     public string Flag => "--" + Name;
 
     /// <summary>Parses a value. Returns null if the text leaves the option unset.</summary>
-    /// <exception cref="NodeStartupException">The text is invalid.</exception>
+    /// <exception cref="MemberStartupException">The text is invalid.</exception>
     public ConfiguredValue? Parse(string text, string source)
     {
         var value = OptionValue.Unquote(text);
@@ -58,7 +58,7 @@ public record ConfigOption(string Name, string Help, OptionType Type)
         }
         catch (FormatException e)
         {
-            throw new NodeStartupException($"{source}: {e.Message}");
+            throw new MemberStartupException($"{source}: {e.Message}");
         }
     }
 }

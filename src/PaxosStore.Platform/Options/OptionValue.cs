@@ -61,7 +61,7 @@ public static partial class OptionValue
         && (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any));
 
     /// <summary>Reads the file that an option names.</summary>
-    /// <exception cref="NodeStartupException">The file can't be read.</exception>
+    /// <exception cref="MemberStartupException">The file can't be read.</exception>
     public static string ReadFile(string path, string source)
     {
         try
@@ -71,7 +71,7 @@ public static partial class OptionValue
         catch (Exception e)
             when (e is IOException or UnauthorizedAccessException or ArgumentException or NotSupportedException)
         {
-            throw new NodeStartupException($"{source}: can't read {path}: {e.Message}");
+            throw new MemberStartupException($"{source}: can't read {path}: {e.Message}");
         }
     }
 

@@ -34,7 +34,7 @@ public sealed class OptionValues : Dictionary<string, ConfiguredValue>
     public T Get<T>(OptionKey<T> option) => Get<T>(option.Name);
 
     /// <summary>Returns the value of a text option whose format only its user knows.</summary>
-    /// <exception cref="NodeStartupException"><paramref name="parse"/> throws a <see cref="FormatException"/>.</exception>
+    /// <exception cref="MemberStartupException"><paramref name="parse"/> throws a <see cref="FormatException"/>.</exception>
     public T Parse<T>(string name, Func<string, T> parse)
     {
         try
@@ -43,7 +43,7 @@ public sealed class OptionValues : Dictionary<string, ConfiguredValue>
         }
         catch (FormatException e)
         {
-            throw new NodeStartupException($"{this[name].Source}: {e.Message}");
+            throw new MemberStartupException($"{this[name].Source}: {e.Message}");
         }
     }
 
@@ -58,11 +58,11 @@ public sealed class OptionValues : Dictionary<string, ConfiguredValue>
         where T : notnull => this[option.Name] = new ConfiguredValue(value, option.Flag);
 
     /// <summary>Parses and sets an option's value, as its flag does.</summary>
-    /// <exception cref="NodeStartupException">The text is invalid.</exception>
+    /// <exception cref="MemberStartupException">The text is invalid.</exception>
     public void Read(string name, string text) => Read(Options[name], text, Options[name].Flag);
 
     /// <summary>Parses and sets an option's value, replacing any earlier value.</summary>
-    /// <exception cref="NodeStartupException">The text is invalid.</exception>
+    /// <exception cref="MemberStartupException">The text is invalid.</exception>
     public void Read(ConfigOption option, string text, string source)
     {
         if (option.Parse(text, source) is { } given)

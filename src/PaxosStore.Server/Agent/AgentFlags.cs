@@ -14,22 +14,22 @@ internal static class AgentFlags
     /// <summary>The flags in <c>agent.conf</c>, and the server's flags for logging.</summary>
     internal static IReadOnlyDictionary<string, ConfigOption> All { get; } = ReadFlags();
 
-    /// <exception cref="NodeStartupException">A flag is unknown, or its value is missing or invalid.</exception>
+    /// <exception cref="MemberStartupException">A flag is unknown, or its value is missing or invalid.</exception>
     internal static CommandLine Parse(IReadOnlyList<string> arguments) =>
         CommandLine.Parse(arguments, new OptionValues { Options = All }, Find);
 
-    /// <exception cref="NodeStartupException">A flag is missing or invalid.</exception>
+    /// <exception cref="MemberStartupException">A flag is missing or invalid.</exception>
     internal static AgentOptions ToOptions(OptionValues values)
     {
         var servers = values.Get<Uri[]>("servers");
         if (servers.Length == 0)
         {
-            throw new NodeStartupException("--servers is required, such as http://10.0.0.1:8500,http://10.0.0.2:8500");
+            throw new MemberStartupException("--servers is required, such as http://10.0.0.1:8500,http://10.0.0.2:8500");
         }
 
         var name = values.Get<string?>("node")
             ?? DnsValues.ParseHostName(Dns.GetHostName())
-            ?? throw new NodeStartupException("the host name is not a valid node name: set one with --node");
+            ?? throw new MemberStartupException("the host name is not a valid node name: set one with --node");
         var address = values.Get<IPAddress?>("advertise") ?? ExternalAddress.Find();
         var client = DualStack.Widen(values.Get<IPAddress>("client"));
         var dnsPort = values.Get<int>("dns-port");
@@ -54,27 +54,27 @@ internal static class AgentFlags
     }
 
     private static ConfigOption Find(string name) =>
-        All.GetValueOrDefault(name) ?? throw new NodeStartupException($"unknown flag --{name}");
+        All.GetValueOrDefault(name) ?? throw new MemberStartupException($"unknown flag --{name}");
 
     private static string ReadToken(string path)
     {
         var token = OptionValue.ReadFile(path, "--token-file").Trim();
         return Guid.TryParseExact(token, "D", out _)
             ? token
-            : throw new NodeStartupException($"--token-file: {path} must contain only the SecretID of a token");
+            : throw new MemberStartupException($"--token-file: {path} must contain only the SecretID of a token");
     }
 
     private static SslClientAuthenticationOptions ReadTls(OptionValues values, Uri[] servers)
     {
         if (values.Has("cert-file") != values.Has("key-file"))
         {
-            throw new NodeStartupException("--cert-file and --key-file must be given together");
+            throw new MemberStartupException("--cert-file and --key-file must be given together");
         }
 
         var hasTlsFlags = values.Has("ca-file") || values.Has("cert-file");
-        if (hasTlsFlags && !servers.All(NodeSettings.IsTls))
+        if (hasTlsFlags && !servers.All(MemberSettings.IsTls))
         {
-            throw new NodeStartupException("--ca-file and --cert-file need https URLs in --servers");
+            throw new MemberStartupException("--ca-file and --cert-file need https URLs in --servers");
         }
 
         var tls = new SslClientAuthenticationOptions();
@@ -108,6 +108,6 @@ internal static class AgentFlags
         certificates.ImportFromPem(OptionValue.ReadFile(path, $"--{option}"));
         return certificates.Count > 0
             ? certificates
-            : throw new NodeStartupException($"--{option}: {path} contains no PEM certificate");
+            : throw new MemberStartupException($"--{option}: {path} contains no PEM certificate");
     }
 }

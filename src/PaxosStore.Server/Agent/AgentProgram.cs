@@ -53,7 +53,7 @@ internal static class AgentProgram
 
     private static bool IsExpected(Exception e) =>
         e
-            is NodeStartupException
+            is MemberStartupException
                 or IOException
                 or SocketException
                 or UnauthorizedAccessException

@@ -22,7 +22,7 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
     protected override X509Certificate2 Certificate => _files!.Current.Context.TargetCertificate;
 
     /// <summary>Loads the certificate files if any client URL uses TLS.</summary>
-    /// <exception cref="NodeStartupException">A file is missing or invalid.</exception>
+    /// <exception cref="MemberStartupException">A file is missing or invalid.</exception>
     internal void Open()
     {
         var urls = CrossChecks.GetTlsUrls(options).ToArray();
@@ -34,13 +34,13 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
         var settings = _options.Settings;
         if (settings.IsSelfSigned)
         {
-            var hosts = urls.Concat(options.Node.AdvertiseClientUrls)
+            var hosts = urls.Concat(options.Member.AdvertiseClientUrls)
                 .Where(url => url.Host.Length > 0)
                 .Where(url => !OptionValue.IsWildcard(url))
                 .Select(url => url.DnsSafeHost);
             settings = SelfSigned.Provide(
                 settings,
-                Path.Combine(options.Node.DataDirectory, "fixtures", "client"),
+                Path.Combine(options.Member.DataDirectory, "fixtures", "client"),
                 hosts.Append("localhost"),
                 time
             );
@@ -109,7 +109,7 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
         return false;
     }
 
-    /// <exception cref="NodeStartupException">
+    /// <exception cref="MemberStartupException">
     /// The operating system does not support selecting cipher suites.
     /// </exception>
     private CipherSuitesPolicy? Suites()
@@ -121,7 +121,7 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
 
         if (OperatingSystem.IsWindows() || OperatingSystem.IsMacOS())
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 "--cipher-suites: this operating system does not support selecting cipher "
                     + "suites; remove the flag and configure them in the system"
             );

@@ -19,7 +19,7 @@ internal sealed class HttpAccessControl(ServerOptions options)
     private readonly string[] _whitelist = options.Get<string[]>("host-whitelist");
     private readonly HashSet<int> _etcdPorts =
     [
-        .. options.Node.ListenClientUrls.Concat(options.Get(OptionKeys.TakeOverUrls)).Select(url => url.Port),
+        .. options.Member.ListenClientUrls.Concat(options.Get(OptionKeys.TakeOverUrls)).Select(url => url.Port),
     ];
     private readonly HashSet<int> _metricsPorts =
     [
@@ -36,7 +36,7 @@ internal sealed class HttpAccessControl(ServerOptions options)
 
     /// <summary>Returns the host names under which browsers may reach this member.</summary>
     internal static string[] KnownHosts(ServerOptions options) =>
-        [.. options.Node.AdvertiseClientUrls.Select(url => url.IdnHost), .. options.Get<string[]>("host-whitelist")];
+        [.. options.Member.AdvertiseClientUrls.Select(url => url.IdnHost), .. options.Get<string[]>("host-whitelist")];
 
     // A web page chooses its content type, so only the endpoint tells a gRPC call.
     private static bool IsGrpc(HttpContext http) =>

@@ -15,7 +15,7 @@ using PaxosStore.Server.Options;
 namespace PaxosStore.Server.Hosting;
 
 /// <summary>
-/// Runs the server process: parses the options, starts and stops the node, and returns the exit code.
+/// Runs the server process: parses the options, starts and stops the member, and returns the exit code.
 /// </summary>
 internal static class Lifecycle
 {
@@ -65,7 +65,7 @@ internal static class Lifecycle
 
             options = ServerOptions.Load(commandLine, environment);
         }
-        catch (NodeStartupException e)
+        catch (MemberStartupException e)
         {
             await errors.WriteLineAsync($"error: {e.Message}");
             await errors.WriteLineAsync("Run with --help to see all options.");
@@ -107,7 +107,7 @@ internal static class Lifecycle
         await using var app = ServerApp.Build(options);
         using var signals = new StopSignals(app.Lifetime);
         var logger = app.Services.GetRequiredService<ILoggerFactory>().CreateLogger("PaxosStore.Server");
-        logger.Starting(Version, options.Node.Name, Environment.Version.ToString(), Environment.ProcessId);
+        logger.Starting(Version, options.Member.Name, Environment.Version.ToString(), Environment.ProcessId);
         foreach (var notice in options.Notices)
         {
             logger.Notice(notice);
@@ -122,11 +122,11 @@ internal static class Lifecycle
                 Ports.RequireFreeSocket(url);
             }
 
-            // A self-signed certificate is stored in the data directory, so the node must validate that directory
+            // A self-signed certificate is stored in the data directory, so the member must validate that directory
             // first.
             if (options.ClientTls.Settings.IsSelfSigned)
             {
-                app.Services.GetRequiredService<PaxosNode>();
+                app.Services.GetRequiredService<PaxosMember>();
             }
 
             app.Services.GetRequiredService<ClientCertificates>().Open();
@@ -158,9 +158,9 @@ internal static class Lifecycle
         }
 
         // The stop may have timed out, and the next start needs the directory.
-        var node = app.Services.GetRequiredService<PaxosNode>();
-        await node.DisposeAsync();
-        await node.Released;
+        var member = app.Services.GetRequiredService<PaxosMember>();
+        await member.DisposeAsync();
+        await member.Released;
         return signals.HasArrived ? Success : Restart;
     }
 
@@ -168,7 +168,7 @@ internal static class Lifecycle
     private static string? GetExpectedFailureMessage(Exception failure) =>
         failure switch
         {
-            NodeStartupException or IOException => failure.Message,
+            MemberStartupException or IOException => failure.Message,
             AggregateException { InnerExceptions: [var one] } => GetExpectedFailureMessage(one),
             _ => null,
         };
@@ -180,25 +180,25 @@ internal static class Lifecycle
         ILogger logger
     )
     {
-        var node = app.Services.GetRequiredService<PaxosNode>();
+        var member = app.Services.GetRequiredService<PaxosMember>();
         var stopping = Task.Delay(Timeout.InfiniteTimeSpan, app.Lifetime.ApplicationStopping);
         await WaitReadyAsync(app, stopping, options, manager, logger);
-        if (node.Ready.IsCompletedSuccessfully && !stopping.IsCompleted)
+        if (member.Ready.IsCompletedSuccessfully && !stopping.IsCompleted)
         {
             AnnounceReady(app, options, logger);
-            manager.Ready($"serving clients at {Join(options.Node.AdvertiseClientUrls)}");
+            manager.Ready($"serving clients at {Join(options.Member.AdvertiseClientUrls)}");
         }
 
-        await Task.WhenAny(node.Failed, stopping);
-        if (!node.Failed.IsCompleted)
+        await Task.WhenAny(member.Failed, stopping);
+        if (!member.Failed.IsCompleted)
         {
             // The host also stops when a background service fails. It has logged that exception.
             var services = app.Services.GetServices<IHostedService>().OfType<BackgroundService>();
             return services.Any(service => service.ExecuteTask is { IsFaulted: true }) ? Failure : Success;
         }
 
-        logger.NodeFailed(await node.Failed);
-        return node.IsOutdated ? Restart : Failure;
+        logger.NodeFailed(await member.Failed);
+        return member.IsOutdated ? Restart : Failure;
     }
 
     private static async Task WaitReadyAsync(
@@ -209,21 +209,21 @@ internal static class Lifecycle
         ILogger logger
     )
     {
-        var node = app.Services.GetRequiredService<PaxosNode>();
+        var id = app.Services.GetRequiredService<PaxosMember>();
         var watch = Stopwatch.StartNew();
         var maxWait = FirstReportDelay;
         while (true)
         {
             using var waited = new CancellationTokenSource();
-            var first = await Task.WhenAny(node.Ready, node.Failed, stopping, Task.Delay(maxWait, waited.Token));
+            var first = await Task.WhenAny(id.Ready, id.Failed, stopping, Task.Delay(maxWait, waited.Token));
             await waited.CancelAsync();
-            if (first == node.Ready || first == node.Failed || first == stopping)
+            if (first == id.Ready || first == id.Failed || first == stopping)
             {
                 return;
             }
 
             maxWait = ReportInterval;
-            var joinUrls = options.Node.JoinUrls;
+            var joinUrls = options.Member.JoinUrls;
             if (app.Services.GetRequiredService<IKvStore>().Status.Members.Count < 2 && joinUrls.Count == 0)
             {
                 logger.Reading((long)watch.Elapsed.TotalSeconds);
@@ -234,7 +234,7 @@ internal static class Lifecycle
             var members = string.Join(
                 ',',
                 options
-                    .Node.InitialCluster.Select(member => $"{member.Key}@{member.Value.Authority}")
+                    .Member.InitialCluster.Select(member => $"{member.Key}@{member.Value.Authority}")
                     .Concat(joinUrls.Select(url => url.Authority))
             );
             logger.Waiting(members, (long)watch.Elapsed.TotalSeconds);
@@ -247,17 +247,17 @@ internal static class Lifecycle
 
     private static void AnnounceReady(WebApplication app, ServerOptions options, ILogger logger)
     {
-        var node = options.Node;
+        var member = options.Member;
         var status = app.Services.GetRequiredService<IKvStore>().Status;
         var sinceStart =
             TimeProvider.System.GetUtcNow()
             - new DateTimeOffset(Process.GetCurrentProcess().StartTime.ToUniversalTime());
         logger.Ready(
-            name: node.Name,
+            name: member.Name,
             client: Join(options.EtcdUrls),
             http: Join([.. options.EtcdUrls, .. options.Get(OptionKeys.ListenHttpUrls)]),
-            peer: Join([node.ListenPeerUrl]),
-            dataDir: LineFormatter.Quote(node.DataDirectory),
+            peer: Join([member.ListenPeerUrl]),
+            dataDir: LineFormatter.Quote(member.DataDirectory),
             member: status.MemberId.ToString("x"),
             cluster: status.ClusterId.ToString("x"),
             startMs: (long)sinceStart.TotalMilliseconds,
@@ -267,7 +267,7 @@ internal static class Lifecycle
         );
         var tool = OptionValue.IsUnix(options.EtcdUrls[0]) ? "etcdctl" : "paxosctl";
         logger.Hint($"{tool} --endpoints={Reachable(options.EtcdUrls[0])} put hello world");
-        if (options.Apis.ZooKeeperUrls is [var url, ..] && !NodeSettings.IsTls(url))
+        if (options.Apis.ZooKeeperUrls is [var url, ..] && !MemberSettings.IsTls(url))
         {
             logger.Hint($"zkCli.sh -server {Reachable(url)} create /hello world");
         }
@@ -281,10 +281,10 @@ internal static class Lifecycle
         }
 
         var authority = OptionValue.IsWildcard(url) ? $"127.0.0.1:{url.Port}" : url.Authority;
-        return NodeSettings.IsTls(url) ? $"https://{authority} --cacert=FILE" : authority;
+        return MemberSettings.IsTls(url) ? $"https://{authority} --cacert=FILE" : authority;
     }
 
-    private static string Join(IEnumerable<Uri> urls) => string.Join(',', urls.Select(NodeSettings.FormatUrl));
+    private static string Join(IEnumerable<Uri> urls) => string.Join(',', urls.Select(MemberSettings.FormatUrl));
 
     private static async Task<int> StopAsync(WebApplication app, ServiceManager manager, ILogger logger, int code)
     {
@@ -298,9 +298,9 @@ internal static class Lifecycle
         try
         {
             // Transfer leadership while the APIs are still open, so that clients see only a short delay.
-            if (code == Success && app.Services.GetService<PaxosNode>() is { } node)
+            if (code == Success && app.Services.GetService<PaxosMember>() is { } member)
             {
-                await node.HandOverAsync();
+                await member.HandOverAsync();
             }
 
             await app.StopAsync(CancellationToken.None).WaitAsync(StopTimeout);

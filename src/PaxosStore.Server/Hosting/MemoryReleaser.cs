@@ -4,7 +4,7 @@ namespace PaxosStore.Server.Hosting;
 
 /// <summary>
 /// Returns memory to the system after a busy period. The runtime collects old objects only when the heap grows, so a
-/// node that becomes idle would keep its peak size. A node that stays idle never collects here.
+/// member that becomes idle would keep its peak size. A member that stays idle never collects here.
 /// </summary>
 internal sealed class MemoryReleaser(TimeProvider time) : BackgroundService
 {
@@ -26,10 +26,10 @@ internal sealed class MemoryReleaser(TimeProvider time) : BackgroundService
     {
         None,
 
-        /// <summary>Runs beside the node, and leaves only live objects in the heap's size.</summary>
+        /// <summary>Runs beside the member, and leaves only live objects in the heap's size.</summary>
         Background,
 
-        /// <summary>Pauses the node, and returns all free memory.</summary>
+        /// <summary>Pauses the member, and returns all free memory.</summary>
         Compacting,
     }
 

@@ -13,11 +13,11 @@ internal static class Ports
             : new IPEndPoint(DualStack.GetListenAddress(url), url.Port);
 
     /// <summary>Replaces port 0 with a port that the operating system chooses.</summary>
-    /// <exception cref="NodeStartupException">The address can't be bound.</exception>
+    /// <exception cref="MemberStartupException">The address can't be bound.</exception>
     internal static Uri WithFreePort(string flag, Uri url) => new UriBuilder(url) { Port = TestBind(flag, url) }.Uri;
 
     /// <summary>Test-binds a Unix socket, and deletes the file that a killed process has left.</summary>
-    /// <exception cref="NodeStartupException">The socket can't be bound.</exception>
+    /// <exception cref="MemberStartupException">The socket can't be bound.</exception>
     internal static void RequireFreeSocket(Uri url)
     {
         try
@@ -33,7 +33,7 @@ internal static class Ports
         }
         catch (Exception e) when (e is SocketException or ArgumentException or UnauthorizedAccessException)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"can't listen on {url.OriginalString} ({e.Message}): choose an unused path in a writable directory"
             );
         }
@@ -53,9 +53,9 @@ internal static class Ports
     }
 
     /// <summary>
-    /// Test-binds every address before the node starts, so that a failure can name the flag to change.
+    /// Test-binds every address before the member starts, so that a failure can name the flag to change.
     /// </summary>
-    /// <exception cref="NodeStartupException">An address can't be bound.</exception>
+    /// <exception cref="MemberStartupException">An address can't be bound.</exception>
     internal static void RequireFree(IEnumerable<(string Flag, Uri Url)> listenUrls)
     {
         foreach (var (flag, url) in listenUrls)
@@ -113,7 +113,7 @@ internal static class Ports
         }
         catch (SocketException e)
         {
-            throw new NodeStartupException(Explain(flag, url, e.SocketErrorCode, e.Message));
+            throw new MemberStartupException(Explain(flag, url, e.SocketErrorCode, e.Message));
         }
     }
 }

@@ -17,10 +17,10 @@ using PaxosStore.Server.Options;
 
 namespace PaxosStore.Server.Hosting;
 
-/// <summary>Combines the node and its APIs into one application.</summary>
+/// <summary>Combines the member and its APIs into one application.</summary>
 internal static class ServerApp
 {
-    /// <summary>Builds the application. The node and the APIs start later.</summary>
+    /// <summary>Builds the application. The member and the APIs start later.</summary>
     internal static WebApplication Build(ServerOptions options)
     {
         // Use an empty builder so that appsettings.json and ASPNETCORE_ variables cannot override the options and no
@@ -30,7 +30,7 @@ internal static class ServerApp
         );
         builder.Services.AddSingleton(TimeProvider.System);
         AddLogging(builder.Logging, options.Values);
-        builder.AddOtlpExport(options.Node.Name);
+        builder.AddOtlpExport(options.Member.Name);
         builder.Services.Configure<ConsoleLifetimeOptions>(lifetime => lifetime.SuppressStatusMessages = true);
         builder.Services.AddSingleton(provider => new ClientCertificates(
             options,
@@ -38,7 +38,7 @@ internal static class ServerApp
             provider.GetRequiredService<TimeProvider>()
         ));
         builder.Services.AddHostedService<MemoryReleaser>();
-        builder.Services.AddPaxosNode(options.Node);
+        builder.Services.AddPaxosMember(options.Member);
         builder.Services.AddHostedService<AccessReporter>();
         AddAuditLog(builder.Services, options);
         builder.AddApis(options.Apis);
@@ -46,10 +46,10 @@ internal static class ServerApp
         return builder.Build();
     }
 
-    /// <summary>Maps the API endpoints. This may create the node and can therefore throw startup errors.</summary>
+    /// <summary>Maps the API endpoints. This may create the member and can therefore throw startup errors.</summary>
     internal static void MapApis(WebApplication app, ServerOptions options)
     {
-        // The exporter must listen before the node records its first measurements.
+        // The exporter must listen before the member records its first measurements.
         app.Services.GetRequiredService<MeterProvider>();
         var meter = app.Services.GetRequiredService<IMeterFactory>().Create("PaxosStore.Server");
         app.Services.GetRequiredService<ClientCertificates>().RegisterMetrics(meter);
@@ -100,12 +100,12 @@ internal static class ServerApp
         foreach (var url in options.Apis.ZooKeeperUrls)
         {
             kestrel.Listen(DualStack.GetListenAddress(url), url.Port, port =>
-                port.UseZooKeeper(NodeSettings.IsTls(url) ? tls : null)
+                port.UseZooKeeper(MemberSettings.IsTls(url) ? tls : null)
             );
         }
     }
 
-    private static IEnumerable<Uri> Cleartext(IEnumerable<Uri> urls) => urls.Where(url => !NodeSettings.IsTls(url));
+    private static IEnumerable<Uri> Cleartext(IEnumerable<Uri> urls) => urls.Where(url => !MemberSettings.IsTls(url));
 
     internal static void AddLogging(ILoggingBuilder logging, OptionValues values)
     {
@@ -119,7 +119,7 @@ internal static class ServerApp
             _ => LogLevel.Critical,
         };
 
-        // Libraries log warnings only, so that an idle server logs nothing but the node's own messages.
+        // Libraries log warnings only, so that an idle server logs nothing but the member's own messages.
         var libraryLevel = level switch
         {
             LogLevel.Debug => LogLevel.Information,

@@ -5,7 +5,7 @@ namespace PaxosStore.Server.Hosting;
 
 /// <summary>
 /// Turns the stop signals into a request to stop the application. The host does so only once it has started, but the
-/// node opens its storage before that.
+/// member opens its storage before that.
 /// </summary>
 internal sealed class StopSignals : IDisposable
 {

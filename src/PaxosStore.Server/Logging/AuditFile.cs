@@ -20,7 +20,7 @@ internal sealed class AuditFile : IAuditSink, ILoggingFailureListener, ITextForm
     private readonly LogThrottle _throttle;
     private bool _hasFailed;
 
-    /// <exception cref="NodeStartupException">The file cannot be opened.</exception>
+    /// <exception cref="MemberStartupException">The file cannot be opened.</exception>
     internal AuditFile(string path, ILogger logger, TimeProvider time, long fileBytes = DefaultFileBytes)
     {
         RequireWritable(path);
@@ -93,7 +93,7 @@ internal sealed class AuditFile : IAuditSink, ILoggingFailureListener, ITextForm
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"--audit-log: {path} can't be written ({e.Message}); specify a file that this user may write"
             );
         }

@@ -22,7 +22,7 @@ internal sealed record ClientTlsOptions(
         TlsCipherSuite.TLS_CHACHA20_POLY1305_SHA256,
     ];
 
-    /// <exception cref="NodeStartupException">A cipher suite is unknown, or the version range is empty.</exception>
+    /// <exception cref="MemberStartupException">A cipher suite is unknown, or the version range is empty.</exception>
     internal static ClientTlsOptions Read(OptionValues values)
     {
         var settings = new TlsSettings
@@ -43,7 +43,7 @@ internal sealed record ClientTlsOptions(
     private static SslProtocols GetProtocolsBetween(string min, string? max) =>
         (min, max) switch
         {
-            ("TLS1.3", "TLS1.2") => throw new NodeStartupException(
+            ("TLS1.3", "TLS1.2") => throw new MemberStartupException(
                 "--tls-min-version is newer than --tls-max-version: no TLS version is allowed"
             ),
             ("TLS1.3", _) => SslProtocols.Tls13,
@@ -72,7 +72,7 @@ internal sealed record ClientTlsOptions(
         }
 
         var near = NameSuggestions.Find(full, Enum.GetNames<TlsCipherSuite>());
-        throw new NodeStartupException(
+        throw new MemberStartupException(
             $"--cipher-suites: '{name}' is not known" + (near is null ? "" : $"; did you mean {near}?")
         );
     }

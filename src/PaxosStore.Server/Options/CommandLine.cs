@@ -8,7 +8,7 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
 {
     private static readonly string[] HelpWords = ["help", "h", "?"];
 
-    /// <exception cref="NodeStartupException">A flag is unknown, or its value is missing or invalid.</exception>
+    /// <exception cref="MemberStartupException">A flag is unknown, or its value is missing or invalid.</exception>
     internal static CommandLine Parse(IReadOnlyList<string> arguments) => Parse(arguments, [], FindServerOption);
 
     /// <summary>Parses the flags of another mode. <paramref name="findOption"/> throws for an unknown name.</summary>
@@ -41,7 +41,7 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
 
                 value ??= HasValueAfter(arguments, i)
                     ? arguments[++i]
-                    : throw new NodeStartupException($"--{name} needs a value: {option.Type.Expected}");
+                    : throw new MemberStartupException($"--{name} needs a value: {option.Type.Expected}");
                 values.Read(option, value, "--" + name);
             }
         }
@@ -51,7 +51,7 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
 
     private static ConfigOption FindServerOption(string name) =>
         OptionTable.Find(name)
-        ?? throw new NodeStartupException($"unknown flag --{name}{OptionTable.Suggestion(name, "--")}");
+        ?? throw new MemberStartupException($"unknown flag --{name}{OptionTable.Suggestion(name, "--")}");
 
     private static bool HasValueAfter(IReadOnlyList<string> arguments, int i) =>
         i + 1 < arguments.Count && !arguments[i + 1].StartsWith("--", StringComparison.Ordinal);
@@ -66,7 +66,7 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
         };
         if (string.IsNullOrEmpty(name))
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"'{argument}' is not a flag; options are written --flag value or --flag=value"
             );
         }

@@ -9,13 +9,13 @@ internal static partial class ConfigFiles
 {
     private const string Root = OptionFile.Root;
 
-    /// <exception cref="NodeStartupException">The text is not HOCON.</exception>
+    /// <exception cref="MemberStartupException">The text is not HOCON.</exception>
     internal static Config Parse(string text, string path)
     {
         // The parser silently misreads some of these mistakes.
         if (FindSyntaxError(text) is { } error)
         {
-            throw new NodeStartupException($"{path}{error}");
+            throw new MemberStartupException($"{path}{error}");
         }
 
         try
@@ -26,12 +26,12 @@ internal static partial class ConfigFiles
         catch (Exception e)
 #pragma warning restore CA1031
         {
-            throw new NodeStartupException($"{path}: not valid HOCON: {e.Message.ReplaceLineEndings(" ")}");
+            throw new MemberStartupException($"{path}: not valid HOCON: {e.Message.ReplaceLineEndings(" ")}");
         }
     }
 
     /// <summary>Returns the validated options in the file.</summary>
-    /// <exception cref="NodeStartupException">A key is unknown or a value is invalid.</exception>
+    /// <exception cref="MemberStartupException">A key is unknown or a value is invalid.</exception>
     internal static OptionValues ReadValues(Config config, string path)
     {
         var values = new OptionValues();
@@ -44,7 +44,7 @@ internal static partial class ConfigFiles
         var section = config.GetValue(Root);
         if (!section.IsObject())
         {
-            throw new NodeStartupException($"{path}: '{Root}' must be a section: {Root} {{ ... }}");
+            throw new MemberStartupException($"{path}: '{Root}' must be a section: {Root} {{ ... }}");
         }
 
         foreach (var name in section.GetObject().Items.Keys)
@@ -74,7 +74,7 @@ internal static partial class ConfigFiles
                 continue;
             }
 
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 OptionTable.Find(key) is null
                     ? $"{path}: unknown section '{key}'; options belong in {Root} {{ ... }}"
                     : $"{path}: '{key}' must be inside {Root} {{ ... }}"

@@ -8,7 +8,7 @@ namespace PaxosStore.Server.Options;
 /// <summary>Checks options against each other.</summary>
 internal static class CrossChecks
 {
-    /// <exception cref="NodeStartupException">Two options conflict, or a required TLS option is missing.</exception>
+    /// <exception cref="MemberStartupException">Two options conflict, or a required TLS option is missing.</exception>
     internal static void Check(ServerOptions options, List<string> notices)
     {
         var takenOver = options.Get(OptionKeys.TakeOverUrls).Select(url => (OptionKeys.TakeOverUrls.Flag, url));
@@ -19,22 +19,22 @@ internal static class CrossChecks
     /// <summary>Returns every URL that is bound at the start, and the flag that sets it.</summary>
     internal static IReadOnlyList<(string Flag, Uri Url)> AllListenUrls(ServerOptions options) =>
         [
-            .. options.Node.ListenClientUrls.Select(url => (OptionKeys.ListenClientUrls.Flag, url)),
+            .. options.Member.ListenClientUrls.Select(url => (OptionKeys.ListenClientUrls.Flag, url)),
             .. options.Get(OptionKeys.ListenHttpUrls).Select(url => (OptionKeys.ListenHttpUrls.Flag, url)),
             .. options.Get(OptionKeys.ListenMetricsUrls).Select(url => (OptionKeys.ListenMetricsUrls.Flag, url)),
             .. options.Apis.ConsulUrls.Select(url => (OptionKeys.ConsulListenUrls.Flag, url)),
             .. options.Apis.ZooKeeperUrls.Select(url => (OptionKeys.ZooKeeperListenUrls.Flag, url)),
-            (OptionKeys.ListenPeerUrls.Flag, options.Node.ListenPeerUrl),
+            (OptionKeys.ListenPeerUrls.Flag, options.Member.ListenPeerUrl),
         ];
 
     /// <summary>The addresses of the client and metrics ports that use TLS.</summary>
     internal static IEnumerable<Uri> GetTlsUrls(ServerOptions options) =>
         options
-            .Node.ListenClientUrls.Concat(GetHttp1Urls(options))
+            .Member.ListenClientUrls.Concat(GetHttp1Urls(options))
             .Concat(options.Apis.ZooKeeperUrls)
             .Concat(options.SocketUrls)
             .Concat(options.Get(OptionKeys.TakeOverUrls))
-            .Where(NodeSettings.IsTls);
+            .Where(MemberSettings.IsTls);
 
     /// <summary>Returns the URLs that serve HTTP/1.1 only.</summary>
     internal static IEnumerable<Uri> GetHttp1Urls(ServerOptions options) =>
@@ -46,7 +46,7 @@ internal static class CrossChecks
     private static void CheckTls(ServerOptions options, List<string> notices)
     {
         var client = options.ClientTls.Settings;
-        var peer = options.Node.PeerTls;
+        var peer = options.Member.PeerTls;
         foreach (var url in GetTlsUrls(options))
         {
             client.Check(url);
@@ -70,7 +70,7 @@ internal static class CrossChecks
 
         // These options do not apply to the peer port.
         if (
-            NodeSettings.IsTls(options.Node.ListenPeerUrl)
+            MemberSettings.IsTls(options.Member.ListenPeerUrl)
             && (options.ClientTls.CipherSuites.Count > 0 || options.ClientTls.Protocols == SslProtocols.Tls13)
         )
         {
@@ -80,7 +80,7 @@ internal static class CrossChecks
             );
         }
 
-        if (peer.HasFiles && !NodeSettings.IsTls(options.Node.ListenPeerUrl))
+        if (peer.HasFiles && !MemberSettings.IsTls(options.Member.ListenPeerUrl))
         {
             notices.Add(
                 $"--peer-cert-file and --peer-key-file have no effect: {OptionKeys.ListenPeerUrls.Flag} is not https"
@@ -101,7 +101,7 @@ internal static class CrossChecks
                     continue;
                 }
 
-                throw new NodeStartupException(
+                throw new MemberStartupException(
                     $"{first.Flag} and {second.Flag} both use port {first.Url.Port} ({first.Url.Authority}, "
                         + $"{second.Url.Authority}): use different ports"
                 );

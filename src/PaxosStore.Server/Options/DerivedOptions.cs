@@ -13,14 +13,14 @@ internal readonly record struct DetectedAddress(string UsedBy, string Urls, Opti
 internal static class DerivedOptions
 {
     /// <returns>Whether the advertised peer address was detected automatically.</returns>
-    /// <exception cref="NodeStartupException">An address can't be derived.</exception>
+    /// <exception cref="MemberStartupException">An address can't be derived.</exception>
     internal static bool Complete(OptionValues values, List<string> notices)
     {
         CompleteElectionTimeout(values);
         var detected = new List<DetectedAddress>();
         var peer = PeerAddresses.Complete(values, notices, detected);
         var peerIsDetected = detected.Count > 0;
-        if (values.Has(OptionKeys.DataDir) && PaxosNode.HasMember(values.Get(OptionKeys.DataDir)))
+        if (values.Has(OptionKeys.DataDir) && PaxosMember.HasMember(values.Get(OptionKeys.DataDir)))
         {
             // An existing member keeps its stored address, so the detected one needs no warning.
             detected.Clear();
@@ -42,7 +42,7 @@ internal static class DerivedOptions
     /// <summary>Replaces a wildcard host in the URL with an address that other machines can reach.</summary>
     /// <param name="url">The configured URL.</param>
     /// <param name="listenUrls">The corresponding listen URLs.</param>
-    /// <param name="explicitUrl">A URL of this node from another option, used as a fallback.</param>
+    /// <param name="explicitUrl">A URL of this member from another option, used as a fallback.</param>
     internal static Uri Reachable(Uri url, IReadOnlyList<Uri> listenUrls, Uri? explicitUrl = null)
     {
         if (OptionValue.IsUnix(url) || !OptionValue.IsWildcard(url))
@@ -100,7 +100,7 @@ internal static class DerivedOptions
         values.Set(OptionKeys.ListenClientUrls, listenUrls);
         values.Set(OptionKeys.AdvertiseClientUrls, advertised);
 
-        var text = string.Join(',', advertised.Select(NodeSettings.FormatUrl));
+        var text = string.Join(',', advertised.Select(MemberSettings.FormatUrl));
         if (configured.Any(OptionValue.IsWildcard))
         {
             detected.Insert(0, new DetectedAddress("clients", text, OptionKeys.AdvertiseClientUrls));

@@ -25,7 +25,7 @@ internal static partial class EnvironmentLayer
         "PAXOSSTORE_REQUIRE_ALL",
     ];
 
-    /// <exception cref="NodeStartupException">A value is invalid.</exception>
+    /// <exception cref="MemberStartupException">A value is invalid.</exception>
     internal static OptionValues Read(IReadOnlyDictionary<string, string> environment, List<string> notices)
     {
         var values = new OptionValues();

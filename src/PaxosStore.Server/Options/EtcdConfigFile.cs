@@ -51,7 +51,7 @@ internal static partial class EtcdConfigFile
     }
 
     /// <summary>Returns the validated options in the file. As in etcd, an unknown key is no error.</summary>
-    /// <exception cref="NodeStartupException">The text is not YAML or a value is invalid.</exception>
+    /// <exception cref="MemberStartupException">The text is not YAML or a value is invalid.</exception>
     internal static OptionValues ReadValues(string text, string path, List<string> notices)
     {
         var values = new OptionValues();
@@ -90,7 +90,7 @@ internal static partial class EtcdConfigFile
         }
         catch (YamlException e)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"{path}, line {e.Start.Line}: not valid YAML: {e.Message.ReplaceLineEndings(" ")}"
             );
         }
@@ -109,7 +109,7 @@ internal static partial class EtcdConfigFile
                     .SelectMany(pair => Expand(pair.Key, pair.Value, path)),
             ],
             YamlScalarNode { Value: null or "" or "null" or "~" } => [],
-            _ => throw new NodeStartupException(
+            _ => throw new MemberStartupException(
                 $"{path}, line {node.Start.Line}: expected keys with values, as in 'name: n1'"
             ),
         };
@@ -120,7 +120,7 @@ internal static partial class EtcdConfigFile
     {
         if (key is not YamlScalarNode name)
         {
-            throw new NodeStartupException($"{path}, line {key.Start.Line}: a key must be a name, as in 'name: n1'");
+            throw new MemberStartupException($"{path}, line {key.Start.Line}: a key must be a name, as in 'name: n1'");
         }
 
         if (!IsMerge(key))
@@ -189,7 +189,7 @@ internal static partial class EtcdConfigFile
             YamlScalarNode { Style: ScalarStyle.Plain, Value: "null" or "~" } => "",
             YamlScalarNode scalar => scalar.Value ?? "",
             YamlSequenceNode sequence => string.Join(',', sequence.Children.Select(child => Text(child, source))),
-            _ => throw new NodeStartupException($"{source} must be one value or a list"),
+            _ => throw new MemberStartupException($"{source} must be one value or a list"),
         };
 
     private static string WithDurationUnit(ConfigOption option, string text) =>

@@ -4,7 +4,7 @@ namespace PaxosStore.Server.Options;
 /// <param name="Name">Name without dashes.</param>
 /// <param name="Reason">The explanation shown in the warning.</param>
 /// <param name="SilentValues">
-/// Values that cause no warning: etcd's defaults and values that match the node's behavior.
+/// Values that cause no warning: etcd's defaults and values that match the member's behavior.
 /// </param>
 internal sealed record EtcdFlag(string Name, string Reason, IReadOnlyList<string> SilentValues)
     : ConfigOption(Name, Reason, new OptionType("", "some text", text => text))
@@ -12,10 +12,10 @@ internal sealed record EtcdFlag(string Name, string Reason, IReadOnlyList<string
     /// <summary>The error message for a flag that is unsafe to ignore. Empty for other flags.</summary>
     public string ErrorMessage { get; init; } = "";
 
-    /// <summary>An option that replaces the flag. If it is given, the node may ignore the flag.</summary>
+    /// <summary>An option that replaces the flag. If it is given, the member may ignore the flag.</summary>
     public string? Replacement { get; init; }
 
-    /// <summary>Returns whether a value, or each item of a list, matches the node's behavior.</summary>
+    /// <summary>Returns whether a value, or each item of a list, matches the member's behavior.</summary>
     public bool IsSilent(string value) => SilentValues.Contains(value) || value.Split(',').All(SilentValues.Contains);
 }
 
@@ -148,7 +148,7 @@ internal static class EtcdFlags
     /// <summary>Returns a warning for each specified flag that has no effect.</summary>
     /// <param name="values">All given values.</param>
     /// <param name="dataDirectory">The data directory, for commands in messages.</param>
-    /// <exception cref="NodeStartupException">A flag is unsafe to ignore.</exception>
+    /// <exception cref="MemberStartupException">A flag is unsafe to ignore.</exception>
     internal static IEnumerable<string> Notices(OptionValues values, string dataDirectory)
     {
         foreach (var flag in All.OrderBy(flag => flag.Name, StringComparer.Ordinal))
@@ -160,7 +160,7 @@ internal static class EtcdFlags
 
             if (flag.ErrorMessage.Length > 0 && (flag.Replacement is null || !values.Has(flag.Replacement)))
             {
-                throw new NodeStartupException(
+                throw new MemberStartupException(
                     $"{given.Source}: "
                         + $"{flag.ErrorMessage.Replace("{data-dir}", dataDirectory, StringComparison.Ordinal)}"
                 );

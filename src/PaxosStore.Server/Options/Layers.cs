@@ -8,7 +8,7 @@ namespace PaxosStore.Server.Options;
 /// <param name="File">The HOCON file, which may hold settings of the actor system too.</param>
 internal sealed record Layers(OptionValues Values, Config File)
 {
-    /// <exception cref="NodeStartupException">The file can't be read or contains a mistake.</exception>
+    /// <exception cref="MemberStartupException">The file can't be read or contains a mistake.</exception>
     internal static Layers Read(OptionValues commandLine, OptionValues environment, List<string> notices)
     {
         var given = new OptionValues(environment, commandLine);

@@ -7,7 +7,7 @@ namespace PaxosStore.Server.Options;
 internal static class LocalUrls
 {
     /// <summary>Leaves only fixed TCP ports in the listen options. Returns the Unix sockets for clients.</summary>
-    /// <exception cref="NodeStartupException">A URL can't be used with the other options.</exception>
+    /// <exception cref="MemberStartupException">A URL can't be used with the other options.</exception>
     internal static Uri[] Complete(OptionValues values, List<string> notices)
     {
         CompletePeers(values, notices);
@@ -23,12 +23,12 @@ internal static class LocalUrls
 
         if (Resolve(values, OptionKeys.ConsulListenUrls).Length > 0)
         {
-            throw new NodeStartupException($"{OptionKeys.ConsulListenUrls.Flag} needs http or https URLs");
+            throw new MemberStartupException($"{OptionKeys.ConsulListenUrls.Flag} needs http or https URLs");
         }
 
         if (!values.Get(OptionKeys.TakeOverUrls).All(OptionValue.HasFixedPort))
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"{OptionKeys.TakeOverUrls.Flag} needs http or https URLs with etcd's ports"
             );
         }
@@ -45,7 +45,7 @@ internal static class LocalUrls
 
         if (values.Get<bool>("consul") || values.Get<bool>("zookeeper"))
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"the Consul and ZooKeeper APIs need an http or https URL in {OptionKeys.ListenClientUrls.Flag}"
             );
         }
@@ -76,7 +76,7 @@ internal static class LocalUrls
 
         if (members.Any(member => member.Name != values.Get(OptionKeys.Name)))
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"other members can't reach the peer URL {local.OriginalString}; use a TCP port other than 0"
             );
         }
@@ -95,7 +95,7 @@ internal static class LocalUrls
         notices.Add($"members use TCP only: this member listens on a port instead of {socket.OriginalString}");
         if (values.Get(OptionKeys.ListenPeerUrls).Length == 0)
         {
-            var loopback = new Uri(NodeSettings.IsTls(socket) ? "https://127.0.0.1:0" : "http://127.0.0.1:0");
+            var loopback = new Uri(MemberSettings.IsTls(socket) ? "https://127.0.0.1:0" : "http://127.0.0.1:0");
             values.Set(OptionKeys.ListenPeerUrls, [Ports.WithFreePort(OptionKeys.ListenPeerUrls.Flag, loopback)]);
         }
     }

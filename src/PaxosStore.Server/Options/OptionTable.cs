@@ -21,11 +21,11 @@ internal static class OptionTable
         );
 
     /// <summary>Finds the option for a key of a configuration file.</summary>
-    /// <exception cref="NodeStartupException">There is no such option.</exception>
+    /// <exception cref="MemberStartupException">There is no such option.</exception>
     internal static ConfigOption GetByFileKey(string key, string location, string displayKey) =>
         Find(key) is { } option && option.Name != OptionKeys.ConfigFile.Name
             ? option
-            : throw new NodeStartupException($"{location}: unknown key {displayKey}{Suggestion(key)}");
+            : throw new MemberStartupException($"{location}: unknown key {displayKey}{Suggestion(key)}");
 
     /// <summary>Returns a "did you mean" suffix for an error message, or an empty string.</summary>
     internal static string Suggestion(string name, string prefix = "") =>

@@ -6,13 +6,13 @@ namespace PaxosStore.Server.Options;
 
 /// <summary>
 /// Determines the peer listen URL and the advertised peer URL. etcd accepts several of each, but PaxosStore uses one.
-/// This node's entry in initial-cluster takes precedence, because the other members use that entry.
+/// This member's entry in initial-cluster takes precedence, because the other members use that entry.
 /// </summary>
 internal static class PeerAddresses
 {
     /// <summary>Selects one URL for each peer option and each member.</summary>
-    /// <returns>The address at which peers reach this node.</returns>
-    /// <exception cref="NodeStartupException">The node can't derive an address; the operator must give it.</exception>
+    /// <returns>The address at which peers reach this member.</returns>
+    /// <exception cref="MemberStartupException">The member can't derive an address; the operator must give it.</exception>
     internal static Uri Complete(OptionValues values, List<string> notices, List<DetectedAddress> detected)
     {
         var name = values.Get(OptionKeys.Name);
@@ -34,7 +34,7 @@ internal static class PeerAddresses
             if (OptionValue.IsWildcard(configured))
             {
                 detected.Add(
-                    new DetectedAddress("members", NodeSettings.FormatUrl(address), OptionKeys.AdvertisePeerUrls)
+                    new DetectedAddress("members", MemberSettings.FormatUrl(address), OptionKeys.AdvertisePeerUrls)
                 );
             }
         }
@@ -50,7 +50,7 @@ internal static class PeerAddresses
     }
 
     /// <summary>
-    /// Returns this node's configured non-wildcard address, if any. Conflicting addresses are rejected later.
+    /// Returns this member's configured non-wildcard address, if any. Conflicting addresses are rejected later.
     /// </summary>
     private static Uri? GetExplicitUrl(Uri[] entries, Uri[] advertised)
     {
@@ -88,7 +88,7 @@ internal static class PeerAddresses
         if (listenUrls.Any(url => url != chosen && !(OptionValue.IsWildcard(chosen) && url.Port == chosen.Port)))
         {
             notices.Add(
-                $"this member listens for peers on {NodeSettings.FormatUrl(chosen)} only: members have one address "
+                $"this member listens for peers on {MemberSettings.FormatUrl(chosen)} only: members have one address "
                     + $"each; list only that address in {OptionKeys.ListenPeerUrls.Flag}"
             );
         }
@@ -103,8 +103,8 @@ internal static class PeerAddresses
             return address;
         }
 
-        throw new NodeStartupException(
-            $"the advertised peer URL {NodeSettings.FormatUrl(address)} has a host name: specify the IP address to "
+        throw new MemberStartupException(
+            $"the advertised peer URL {MemberSettings.FormatUrl(address)} has a host name: specify the IP address to "
                 + $"listen on, for example {OptionKeys.ListenPeerUrls.Flag} "
                 + $"{address.Scheme}://0.0.0.0:{address.Port}"
         );
@@ -124,9 +124,9 @@ internal static class PeerAddresses
                 ?? (
                     urls.Key == name
                         ? address
-                        : throw new NodeStartupException(
+                        : throw new MemberStartupException(
                             $"{OptionKeys.InitialCluster.Flag}: "
-                                + $"'{urls.Key}={NodeSettings.FormatUrl(urls.First())}' is a wildcard address; "
+                                + $"'{urls.Key}={MemberSettings.FormatUrl(urls.First())}' is a wildcard address; "
                                 + $"specify a reachable address for {urls.Key}"
                         )
                 );
@@ -134,7 +134,7 @@ internal static class PeerAddresses
             if (urls.Distinct().Count() > 1)
             {
                 notices.Add(
-                    $"{urls.Key} is reached at {NodeSettings.FormatUrl(url)} only: members have one address each; "
+                    $"{urls.Key} is reached at {MemberSettings.FormatUrl(url)} only: members have one address each; "
                         + $"list only that address in {OptionKeys.InitialCluster.Flag}, the same on every member"
                 );
             }
@@ -146,7 +146,7 @@ internal static class PeerAddresses
         )
         {
             notices.Add(
-                $"members on other machines can't reach {local.Name} at {NodeSettings.FormatUrl(local.Url)}: "
+                $"members on other machines can't reach {local.Name} at {MemberSettings.FormatUrl(local.Url)}: "
                     + $"specify a non-loopback address in {OptionKeys.InitialCluster.Flag}, the same on every member"
             );
         }

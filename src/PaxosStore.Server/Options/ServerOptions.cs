@@ -11,8 +11,8 @@ namespace PaxosStore.Server.Options;
 /// <summary>The validated server options, merged from defaults, file, environment and command line.</summary>
 internal sealed record ServerOptions
 {
-    /// <summary>Settings of the node.</summary>
-    internal required NodeSettings Node { get; init; }
+    /// <summary>Settings of the member.</summary>
+    internal required MemberSettings Member { get; init; }
 
     /// <summary>The option values, for components that read them directly.</summary>
     internal required OptionValues Values { get; init; }
@@ -30,14 +30,14 @@ internal sealed record ServerOptions
     internal required IReadOnlyList<string> Notices { get; init; }
 
     /// <summary>The listen URLs of the etcd API.</summary>
-    internal IReadOnlyList<Uri> EtcdUrls => [.. Node.ListenClientUrls, .. SocketUrls];
+    internal IReadOnlyList<Uri> EtcdUrls => [.. Member.ListenClientUrls, .. SocketUrls];
 
     /// <summary>The listen URL under which the dashboard is announced. Null if the dashboard is disabled.</summary>
     internal Uri? DashboardUrl
     {
         get
         {
-            Uri[] httpUrls = [.. Node.ListenClientUrls, .. Get(OptionKeys.ListenHttpUrls)];
+            Uri[] httpUrls = [.. Member.ListenClientUrls, .. Get(OptionKeys.ListenHttpUrls)];
             var isOn = Get<bool?>("ui")
                 ?? httpUrls.Concat(Apis.ConsulUrls).Concat(Apis.ZooKeeperUrls).All(url => url.IsLoopback);
             return isOn ? httpUrls.OrderBy(url => url.IsLoopback).FirstOrDefault() : null;
@@ -50,7 +50,7 @@ internal sealed record ServerOptions
     /// <inheritdoc cref="OptionValues.Get{T}(string)"/>
     internal T Get<T>(string name) => Values.Get<T>(name);
 
-    /// <exception cref="NodeStartupException">An option is invalid.</exception>
+    /// <exception cref="MemberStartupException">An option is invalid.</exception>
     internal static ServerOptions Load(CommandLine commandLine, IReadOnlyDictionary<string, string> environment)
     {
         var notices = new List<string>();
@@ -64,17 +64,17 @@ internal sealed record ServerOptions
         var hasPeerUrl = values.Has(OptionKeys.AdvertisePeerUrls) || values.Has(OptionKeys.InitialCluster);
         var hasListenPeerUrl = values.Has(OptionKeys.ListenPeerUrls);
         var peerIsDetected = DerivedOptions.Complete(values, notices);
-        var node = NodeSettings.From(values, OpenDatabase) with
+        var member = MemberSettings.From(values, OpenDatabase) with
         {
             AdvertisePeerUrlIsDefault = peerIsDetected || !hasPeerUrl,
             ListenPeerUrlIsDefault = !hasListenPeerUrl,
             AkkaOverrides = file,
             Retention = ReadRetention(values),
         };
-        notices.AddRange(EtcdFlags.Notices(values, node.DataDirectory));
+        notices.AddRange(EtcdFlags.Notices(values, member.DataDirectory));
         var options = new ServerOptions
         {
-            Node = node,
+            Member = member,
             Values = values,
             ClientTls = ClientTlsOptions.Read(values),
             Apis = new ApiOptions(values),
@@ -96,7 +96,7 @@ internal sealed record ServerOptions
             return SqlStorage.Create(provider, connection);
         }
 
-        throw new NodeStartupException(
+        throw new MemberStartupException(
             "the native executable has no SQL storage: run this member with the .NET tool PaxosStore.Server"
         );
     }

@@ -187,7 +187,7 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
         _services.GetRequiredService<Passwords>().HashAsync(password, default);
 
     private async Task AsNodeAsync(KvCommand command) =>
-        await _store.ExecuteAsync(command with { Caller = Caller.Node }, default);
+        await _store.ExecuteAsync(command with { Caller = Caller.Member }, default);
 
     private static Task<KvErrorCode> PutAsync(CallerStore store, string key) =>
         CodeAsync(async () =>

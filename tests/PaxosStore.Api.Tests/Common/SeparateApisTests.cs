@@ -289,7 +289,7 @@ public sealed class SeparateApisTests : IAsyncLifetime, IDisposable
     }
 
     private async Task RunAsync(KvCommand command) =>
-        await _consul.Store.ExecuteAsync(command with { Caller = Caller.Node }, default);
+        await _consul.Store.ExecuteAsync(command with { Caller = Caller.Member }, default);
 
     /// <summary>Applies a command just before the next one of a type, which the API has already authorized.</summary>
     private void BeforeNext<T>(KvCommand first) =>

@@ -182,7 +182,7 @@ public class ConsulAclTests
 
         var expired = new AclToken(Accessor, Tokens.Id(Secret), "", [], false, 1, ExpiresUnixMs: 2);
         await host.Store.ExecuteAsync(
-            new AclTokenCommand(AclTokenMode.Create, ["r"], expired) { Caller = Caller.Node },
+            new AclTokenCommand(AclTokenMode.Create, ["r"], expired) { Caller = Caller.Member },
             default
         );
         Assert.Equal((403, "ACL not found"), await AskAsync(host.Address, Secret, "PUT kv/a 1"));
@@ -258,7 +258,7 @@ public class ConsulAclTests
         ];
         foreach (var command in commands)
         {
-            await host.Store.ExecuteAsync(command with { Caller = Caller.Node }, default);
+            await host.Store.ExecuteAsync(command with { Caller = Caller.Member }, default);
         }
 
         return host;

@@ -119,7 +119,7 @@ public class ConsulCatalogTests
                     new RoleAddCommand("root"),
                     new UserRoleCommand("root", "root", Grant: true),
                     new AuthSwitchCommand(Enable: true),
-                    new ApiSwitchCommand(ClientApi.Consul, Close: true) { Caller = Caller.Node },
+                    new ApiSwitchCommand(ClientApi.Consul, Close: true) { Caller = Caller.Member },
                 ]
         )
         {

@@ -129,7 +129,7 @@ public class LeaderKillTests(ITestOutputHelper output)
     }
 
     private static async Task ProbeAsync(
-        NodeClient node,
+        MemberClient node,
         HistoryRecorder recorder,
         Stopwatch stopwatch,
         TaskCompletionSource<double> resumed

@@ -69,7 +69,7 @@ public class MembershipTests(ITestOutputHelper output)
         }
     }
 
-    private static async Task RemoveAsync(Membership membership, NodeProcess node, TestCluster cluster)
+    private static async Task RemoveAsync(Membership membership, MemberProcess node, TestCluster cluster)
     {
         var code = await membership.RemoveAsync(node);
         Assert.Contains("removed", node.LogSinceStart, StringComparison.Ordinal);

@@ -59,12 +59,12 @@ public class MinorityTests
             await cluster.StartAllAsync();
             var reply = await node.Kv.RangeAsync(
                 new RangeRequest { Key = Key },
-                deadline: NodeClient.Within(RequestTimeout)
+                deadline: MemberClient.Within(RequestTimeout)
             );
             Assert.Contains(reply.Kvs[0].Value.ToStringUtf8(), (string[])["before", "during"]);
             await node.Kv.PutAsync(
                 new PutRequest { Key = Key, Value = ByteString.CopyFromUtf8("after") },
-                deadline: NodeClient.Within(RequestTimeout)
+                deadline: MemberClient.Within(RequestTimeout)
             );
         });
     }
@@ -73,7 +73,7 @@ public class MinorityTests
     {
         var stopwatch = Stopwatch.StartNew();
         var error = await Assert.ThrowsAsync<RpcException>(async () =>
-            await call(NodeClient.Within(RequestTimeout * 2))
+            await call(MemberClient.Within(RequestTimeout * 2))
         );
         Assert.True(error.StatusCode == StatusCode.Unavailable, $"{what} without a quorum: {error.Status}");
         Assert.True(
@@ -82,11 +82,11 @@ public class MinorityTests
         );
     }
 
-    private static async Task<string> ReadLocallyAsync(NodeClient node)
+    private static async Task<string> ReadLocallyAsync(MemberClient node)
     {
         var reply = await node.Kv.RangeAsync(
             new RangeRequest { Key = Key, Serializable = true },
-            deadline: NodeClient.Within(Slack)
+            deadline: MemberClient.Within(Slack)
         );
         return reply.Kvs[0].Value.ToStringUtf8();
     }

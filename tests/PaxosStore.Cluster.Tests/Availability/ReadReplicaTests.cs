@@ -79,7 +79,7 @@ public sealed class ReadReplicaTests : IDisposable
             return cluster.Nodes.All(node => node.LogSinceStart.AsSpan().Count("snapshot written") >= 3);
         });
 
-    private async Task AssertServesAsync(TestCluster cluster, NodeProcess replica, string name)
+    private async Task AssertServesAsync(TestCluster cluster, MemberProcess replica, string name)
     {
         await replica.WaitReadyAsync(Timeout);
         Assert.Equal("ok\n", await _http.GetStringAsync(replica.ClientUrl + "/readyz"));
@@ -101,10 +101,10 @@ public sealed class ReadReplicaTests : IDisposable
         Assert.Contains("Mode: observer", await ZkClient.WordAsync(_zooKeeperPort, "srvr"), StringComparison.Ordinal);
     }
 
-    private static async Task AssertServesEtcdAsync(TestCluster cluster, NodeProcess replica, string name)
+    private static async Task AssertServesEtcdAsync(TestCluster cluster, MemberProcess replica, string name)
     {
         using var client = cluster.Connect(replica);
-        using var watch = client.Watch.Watch(deadline: NodeClient.Within(Timeout));
+        using var watch = client.Watch.Watch(deadline: MemberClient.Within(Timeout));
         await watch.RequestStream.WriteAsync(new() { CreateRequest = new() { Key = ByteString.CopyFromUtf8(name) } });
         Assert.True(await watch.ResponseStream.MoveNext());
 
@@ -118,13 +118,13 @@ public sealed class ReadReplicaTests : IDisposable
         Assert.Equal("replica", await GetAsync(cluster.Clients[0], name));
 
         var lease = await client.Lease.LeaseGrantAsync(new() { TTL = 600 });
-        using var keepAlive = client.Lease.LeaseKeepAlive(deadline: NodeClient.Within(Timeout));
+        using var keepAlive = client.Lease.LeaseKeepAlive(deadline: MemberClient.Within(Timeout));
         await keepAlive.RequestStream.WriteAsync(new() { ID = lease.ID });
         Assert.True(await keepAlive.ResponseStream.MoveNext());
         Assert.Equal(600, keepAlive.ResponseStream.Current.TTL);
     }
 
-    private static async Task AssertNeverVotesAsync(TestCluster cluster, NodeProcess replica)
+    private static async Task AssertNeverVotesAsync(TestCluster cluster, MemberProcess replica)
     {
         var member = await new Membership(cluster).MemberAsync(replica);
         Assert.True(member is { IsLearner: true, IsReplica: true });
@@ -140,7 +140,7 @@ public sealed class ReadReplicaTests : IDisposable
         Assert.Matches($"{replica.Name} .*replica", await PaxosctlAsync(replica, "status"));
     }
 
-    private static async Task AssertLossDisturbsNoWriteAsync(TestCluster cluster, NodeProcess[] replicas)
+    private static async Task AssertLossDisturbsNoWriteAsync(TestCluster cluster, MemberProcess[] replicas)
     {
         var recorder = new HistoryRecorder();
         await using var load = new LoadGenerator(cluster, recorder, seed: 36, limit: Timeout);
@@ -153,7 +153,7 @@ public sealed class ReadReplicaTests : IDisposable
         Assert.DoesNotContain(recorder.Snapshot(), operation => operation.Outcome != Outcome.Ok);
     }
 
-    private async Task AssertChecksUsersAsync(TestCluster cluster, NodeProcess replica)
+    private async Task AssertChecksUsersAsync(TestCluster cluster, MemberProcess replica)
     {
         using var client = cluster.Connect(replica);
         await client.Auth.UserAddAsync(new() { Name = "root", Password = "secret" });
@@ -166,16 +166,16 @@ public sealed class ReadReplicaTests : IDisposable
         await AssertServesEtcdAsync(cluster, replica, "three");
     }
 
-    private static async Task PutAsync(NodeClient client, string key, string value = "") =>
+    private static async Task PutAsync(MemberClient client, string key, string value = "") =>
         await client.Kv.PutAsync(
             new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(value) },
-            deadline: NodeClient.Within(Timeout)
+            deadline: MemberClient.Within(Timeout)
         );
 
-    private static async Task<string> GetAsync(NodeClient client, string key, bool serializable = false)
+    private static async Task<string> GetAsync(MemberClient client, string key, bool serializable = false)
     {
         var request = new RangeRequest { Key = ByteString.CopyFromUtf8(key), Serializable = serializable };
-        var reply = await client.Kv.RangeAsync(request, deadline: NodeClient.Within(Timeout));
+        var reply = await client.Kv.RangeAsync(request, deadline: MemberClient.Within(Timeout));
         return Assert.Single(reply.Kvs).Value.ToStringUtf8();
     }
 
@@ -196,7 +196,7 @@ public sealed class ReadReplicaTests : IDisposable
         return (await udp.ReceiveAsync().WaitAsync(Timeout)).Buffer[^4..];
     }
 
-    private static async Task<string> PaxosctlAsync(NodeProcess endpoint, params string[] arguments)
+    private static async Task<string> PaxosctlAsync(MemberProcess endpoint, params string[] arguments)
     {
         string[] options = ["--endpoints", endpoint.ClientUrl, "--timeout=30"];
         var result = await Programs.RunAsync(Target.ControlProgram(), [.. options, .. arguments]);

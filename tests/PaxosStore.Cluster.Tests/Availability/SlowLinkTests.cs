@@ -161,9 +161,9 @@ public sealed class SlowLinkTests(ITestOutputHelper output) : IAsyncLifetime
 
     private void Limit(int bytesPerSecond) => _links.ForEach(link => link.BytesPerSecond = bytesPerSecond);
 
-    private NodePorts CreatePorts()
+    private MemberPorts CreatePorts()
     {
-        var ports = NodePorts.Allocate();
+        var ports = MemberPorts.Allocate();
         _links.Add(new FaultyLink(new Uri($"http://127.0.0.1:{ports.Peer}")));
         return ports with { Advertised = _links[^1].Url.Port };
     }
@@ -172,7 +172,7 @@ public sealed class SlowLinkTests(ITestOutputHelper output) : IAsyncLifetime
     {
         var value = UnsafeByteOperations.UnsafeWrap(RandomNumberGenerator.GetBytes(bytes));
         var put = new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = value };
-        await _cluster.Clients[member].Kv.PutAsync(put, deadline: NodeClient.Within(Timeout));
+        await _cluster.Clients[member].Kv.PutAsync(put, deadline: MemberClient.Within(Timeout));
     }
 
     private async Task<ulong> GetTermAsync()

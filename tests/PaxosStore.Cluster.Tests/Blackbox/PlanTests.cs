@@ -34,9 +34,9 @@ public class PlanTests
     [Fact]
     public void Hashes_are_compared_only_where_history_begins_at_the_same_revision()
     {
-        Assert.True(NodeHash.AreComparable([new(1, 1280), new(2, 1280)]));
-        Assert.False(NodeHash.AreComparable([new(1, 1280), new(1, 1280), new(1, 1281)]));
-        Assert.Equal("64558214 above 1280", new NodeHash(0x64558214, 1280).ToString());
+        Assert.True(MemberHash.AreComparable([new(1, 1280), new(2, 1280)]));
+        Assert.False(MemberHash.AreComparable([new(1, 1280), new(1, 1280), new(1, 1281)]));
+        Assert.Equal("64558214 above 1280", new MemberHash(0x64558214, 1280).ToString());
     }
 
     [Theory]

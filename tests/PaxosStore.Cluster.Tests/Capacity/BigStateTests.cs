@@ -91,7 +91,7 @@ public class BigStateTests(ITestOutputHelper output)
         Assert.Equal(0, load.Errors);
     }
 
-    private static int CountSnapshots(NodeProcess node) => node.LogSinceStart.Split("snapshot written").Length - 1;
+    private static int CountSnapshots(MemberProcess node) => node.LogSinceStart.Split("snapshot written").Length - 1;
 
     /// <summary>
     /// Replaces a member. The new member starts with an empty directory and must receive all data under load.

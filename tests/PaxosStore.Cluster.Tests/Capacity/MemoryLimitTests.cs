@@ -44,8 +44,8 @@ public class MemoryLimitTests(ITestOutputHelper output)
             node.Start();
             await cluster.WaitServingAsync(node, Timeout);
             var all = new DeleteRangeRequest { Key = Key(0), RangeEnd = Key(int.MaxValue) };
-            var deleted = await kv.DeleteRangeAsync(all, deadline: NodeClient.Within(Timeout));
-            await kv.PutAsync(new PutRequest { Key = Key(0), Value = value }, deadline: NodeClient.Within(Timeout));
+            var deleted = await kv.DeleteRangeAsync(all, deadline: MemberClient.Within(Timeout));
+            await kv.PutAsync(new PutRequest { Key = Key(0), Value = value }, deadline: MemberClient.Within(Timeout));
 
             var peakAfterRestart = GetPeakMegabytes(node);
             Measurements.Report(
@@ -74,14 +74,14 @@ public class MemoryLimitTests(ITestOutputHelper output)
                     {
                         RequestPut = new PutRequest { Key = Key(number), Value = value },
                     });
-                await kv.TxnAsync(new TxnRequest { Success = { puts } }, deadline: NodeClient.Within(Timeout));
+                await kv.TxnAsync(new TxnRequest { Success = { puts } }, deadline: MemberClient.Within(Timeout));
             }
         });
         Assert.Equal("etcdserver: mvcc: database space exceeded", error.Status.Detail);
         return keys;
     }
 
-    private static long GetPeakMegabytes(NodeProcess node)
+    private static long GetPeakMegabytes(MemberProcess node)
     {
         using var process = System.Diagnostics.Process.GetProcessById(node.Pid);
         return process.PeakWorkingSet64 >> 20;

@@ -114,7 +114,7 @@ public class QuotaTests
                     Key = ByteString.CopyFromUtf8($"large/{i:D3}"),
                     Value = UnsafeByteOperations.UnsafeWrap(new byte[ValueBytes]),
                 };
-                await kv.PutAsync(put, deadline: NodeClient.Within(Timeout));
+                await kv.PutAsync(put, deadline: MemberClient.Within(Timeout));
             }
         });
         Assert.Equal(StatusCode.ResourceExhausted, error.StatusCode);

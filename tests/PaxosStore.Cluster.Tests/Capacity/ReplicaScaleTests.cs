@@ -35,7 +35,7 @@ public class ReplicaScaleTests(ITestOutputHelper output)
         await cluster.RunAsync(async () =>
         {
             var membership = new Membership(cluster);
-            NodeProcess[] replicas = [await membership.AddReplicaAsync(), await membership.AddReplicaAsync()];
+            MemberProcess[] replicas = [await membership.AddReplicaAsync(), await membership.AddReplicaAsync()];
 
             // The replicas go first, so that code which the runtime optimizes later does not favor them.
             await WithWatchersAsync(replicas, async watchers =>
@@ -64,7 +64,7 @@ public class ReplicaScaleTests(ITestOutputHelper output)
     /// Spreads the watchers evenly over the nodes and the keys. The watchers of one key use different streams, as
     /// separate clients would.
     /// </summary>
-    private static async Task WithWatchersAsync(NodeProcess[] nodes, Func<ManyWatchers[], Task> scenario)
+    private static async Task WithWatchersAsync(MemberProcess[] nodes, Func<ManyWatchers[], Task> scenario)
     {
         var watchers = await Task.WhenAll(
             nodes.Select(
@@ -90,12 +90,12 @@ public class ReplicaScaleTests(ITestOutputHelper output)
     private static async Task<Figures> WriteAsync(
         TestCluster cluster,
         ManyWatchers[] watchers,
-        NodeProcess[]? replicas = null,
+        MemberProcess[]? replicas = null,
         Action? duringWrites = null
     )
     {
         var leader = await cluster.LeaderAsync(Timeout);
-        NodeProcess[][] groups =
+        MemberProcess[][] groups =
         [
             [cluster.Nodes[leader]],
             [.. cluster.Nodes],
@@ -133,12 +133,12 @@ public class ReplicaScaleTests(ITestOutputHelper output)
     }
 
     /// <summary>Returns the time of the acknowledgment, or null if the write failed.</summary>
-    private static async Task<TimeSpan?> PutAsync(NodeClient client, ByteString key, Stopwatch clock)
+    private static async Task<TimeSpan?> PutAsync(MemberClient client, ByteString key, Stopwatch clock)
     {
         try
         {
             var request = new PutRequest { Key = key, Value = ByteString.CopyFrom(new byte[100]) };
-            await client.Kv.PutAsync(request, deadline: NodeClient.Within(Timeout));
+            await client.Kv.PutAsync(request, deadline: MemberClient.Within(Timeout));
             return clock.Elapsed;
         }
         catch (RpcException e)

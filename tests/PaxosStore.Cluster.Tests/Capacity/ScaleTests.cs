@@ -110,7 +110,7 @@ public class ScaleTests(ITestOutputHelper output)
                 $"{count} connections need as many open files and some more; {OpenFiles()} are allowed (ulimit -n)"
             );
             var before = node.ResidentMegabytes;
-            var clients = Enumerable.Range(0, count).Select(i => new NodeClient($"{i}", node.ClientUrl)).ToArray();
+            var clients = Enumerable.Range(0, count).Select(i => new MemberClient($"{i}", node.ClientUrl)).ToArray();
             try
             {
                 var clock = Stopwatch.StartNew();
@@ -160,19 +160,19 @@ public class ScaleTests(ITestOutputHelper output)
             );
         });
 
-    private static async Task OnNodeAsync(string purpose, Func<NodeProcess, NodeClient, Task> scenario)
+    private static async Task OnNodeAsync(string purpose, Func<MemberProcess, MemberClient, Task> scenario)
     {
         await using var cluster = await TestCluster.StartAsync(purpose, size: 1);
         await cluster.RunAsync(() => scenario(cluster.Nodes[0], cluster.Clients[0]));
     }
 
-    private void Report(string what, string figures, double before, NodeProcess node) =>
+    private void Report(string what, string figures, double before, MemberProcess node) =>
         Measurements.Report(output, $"scale | {what} | {figures} | {before:F0} MB | {node.ResidentMegabytes:F0} MB |");
 
     /// <summary>Overwrites one key repeatedly. Returns the node's peak memory usage and the last revision.</summary>
     private static async Task<(double Megabytes, long Last)> WriteAsync(
-        NodeProcess node,
-        NodeClient client,
+        MemberProcess node,
+        MemberClient client,
         int megabytes,
         bool compact
     )
@@ -193,7 +193,7 @@ public class ScaleTests(ITestOutputHelper output)
             {
                 await client.Kv.CompactAsync(
                     new CompactionRequest { Revision = last },
-                    deadline: NodeClient.Within(Timeout)
+                    deadline: MemberClient.Within(Timeout)
                 );
             }
         }
@@ -203,13 +203,13 @@ public class ScaleTests(ITestOutputHelper output)
 
     private static int Writes(int megabytes) => megabytes * 1_000_000 / ValueBytes;
 
-    private static async Task<long> PutAsync(NodeClient client, ByteString key, byte[] value)
+    private static async Task<long> PutAsync(MemberClient client, ByteString key, byte[] value)
     {
         var request = new PutRequest { Key = key, Value = UnsafeByteOperations.UnsafeWrap(value) };
-        return (await client.Kv.PutAsync(request, deadline: NodeClient.Within(Timeout))).Header.Revision;
+        return (await client.Kv.PutAsync(request, deadline: MemberClient.Within(Timeout))).Header.Revision;
     }
 
-    private static Task ForEachAsync(NodeClient[] clients, Func<NodeClient, Task> act) =>
+    private static Task ForEachAsync(MemberClient[] clients, Func<MemberClient, Task> act) =>
         Parallel.ForEachAsync(clients, new ParallelOptions { MaxDegreeOfParallelism = 50 }, async (client, _) =>
             await act(client)
         );

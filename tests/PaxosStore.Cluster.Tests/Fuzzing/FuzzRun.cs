@@ -101,7 +101,7 @@ internal sealed class FuzzRun(FuzzTarget fuzzTarget, SslClientAuthenticationOpti
         {
             if (calls % 10 == 9)
             {
-                using var secure = new NodeClient(
+                using var secure = new MemberClient(
                     "honest",
                     $"https://127.0.0.1:{fuzzTarget.SecurePort}",
                     trust,
@@ -122,16 +122,16 @@ internal sealed class FuzzRun(FuzzTarget fuzzTarget, SslClientAuthenticationOpti
         return calls;
     }
 
-    private async Task RunNormalClientAsync(NodeClient client, string transport)
+    private async Task RunNormalClientAsync(MemberClient client, string transport)
     {
         var key = ByteString.CopyFromUtf8("honest");
         try
         {
             await TimeAsync($"put {transport}", () =>
-                client.Kv.PutAsync(new PutRequest { Key = key, Value = key }, deadline: NodeClient.Within(Timeout))
+                client.Kv.PutAsync(new PutRequest { Key = key, Value = key }, deadline: MemberClient.Within(Timeout))
             );
             await TimeAsync($"get {transport}", () =>
-                client.Kv.RangeAsync(new RangeRequest { Key = key }, deadline: NodeClient.Within(Timeout))
+                client.Kv.RangeAsync(new RangeRequest { Key = key }, deadline: MemberClient.Within(Timeout))
             );
         }
         catch (RpcException e) when (e.StatusCode is StatusCode.ResourceExhausted or StatusCode.DataLoss)

@@ -25,7 +25,7 @@ internal enum Access
 
 /// <summary>The node under attack.</summary>
 internal sealed partial record FuzzTarget(
-    NodeProcess Node,
+    MemberProcess Node,
     int SecurePort,
     int ConsulPort,
     int DnsPort,
@@ -51,7 +51,7 @@ internal sealed partial record FuzzTarget(
     public string? AttackerToken(MethodDescriptor? method = null) =>
         Access == Access.Root && method?.Name != "AuthDisable" ? RootToken : null;
 
-    public NodeClient Connect() => new("honest", Node.ClientUrl, token: () => RootToken, connectTimeout: MaxWait);
+    public MemberClient Connect() => new("honest", Node.ClientUrl, token: () => RootToken, connectTimeout: MaxWait);
 
     public HttpClient ConnectToConsul() =>
         new(new SocketsHttpHandler { AllowAutoRedirect = false })
@@ -137,7 +137,7 @@ internal sealed partial record FuzzTarget(
         return await client.Maintenance.HashKVAsync(new HashKVRequest { Revision = revision });
     }
 
-    private static async Task DisarmAsync(NodeClient client)
+    private static async Task DisarmAsync(MemberClient client)
     {
         foreach (var alarm in (await client.Maintenance.AlarmAsync(new AlarmRequest())).Alarms)
         {

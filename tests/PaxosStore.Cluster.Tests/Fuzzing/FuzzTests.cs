@@ -120,7 +120,7 @@ public class FuzzTests(ITestOutputHelper output)
     }
 
     // The history of a long run is data, and must not count as leaked memory.
-    private static async Task CompactAsync(NodeClient client)
+    private static async Task CompactAsync(MemberClient client)
     {
         var hash = await client.Maintenance.HashKVAsync(new HashKVRequest());
         var revision = hash.Header.Revision - KeptRevisions;
@@ -131,7 +131,7 @@ public class FuzzTests(ITestOutputHelper output)
     }
 
     // The runtime returns memory to the system with a delay.
-    private static async Task<double> SettleAsync(NodeProcess node, double enough)
+    private static async Task<double> SettleAsync(MemberProcess node, double enough)
     {
         await Poll.TryUntilAsync(() => node.ResidentMegabytes <= enough, Return);
         return node.ResidentMegabytes;

@@ -186,7 +186,7 @@ public class AlertTests
     }
 
     /// <summary>Generates normal client traffic: writes, reads and short-lived watches.</summary>
-    private static async Task WorkAsync(NodeClient client)
+    private static async Task WorkAsync(MemberClient client)
     {
         using var end = new CancellationTokenSource(ScrapeInterval);
         await Task.WhenAll(

@@ -55,7 +55,7 @@ public sealed class BrowserPolicyTests
             );
 
             // gRPC clients put anything into the authority.
-            using var byName = new NodeClient("by-name", $"http://localhost:{node.Process.Ports.Client}", null, null);
+            using var byName = new MemberClient("by-name", $"http://localhost:{node.Process.Ports.Client}", null, null);
             await byName.ReadRevisionAsync(AllApisCluster.Timeout);
         });
 

@@ -93,7 +93,7 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
                 Wrapper = node =>
                     node.Name switch
                     {
-                        "n2" => NodeFaults.ClockWrapper(node),
+                        "n2" => MemberFaults.ClockWrapper(node),
                         "n3" => SmallDisk.Wrapper(node),
                         _ => [],
                     },
@@ -149,7 +149,7 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
             // Many faults make a write fail, which the black box judges.
             Task write = cluster
                 .Clients[0]
-                .Kv.PutAsync(put, deadline: NodeClient.Within(TimeSpan.FromSeconds(1)), cancellationToken: stop)
+                .Kv.PutAsync(put, deadline: MemberClient.Within(TimeSpan.FromSeconds(1)), cancellationToken: stop)
                 .ResponseAsync;
             await Task.WhenAll(write, Task.Delay(100, stop)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
@@ -243,14 +243,14 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
     }
 
     /// <summary>Returns the problems that a member's dashboard renders, or null if it does not answer.</summary>
-    private static async Task<Problem[]?> ReadDashboardAsync(NodeProcess node, string[] skipped)
+    private static async Task<Problem[]?> ReadDashboardAsync(MemberProcess node, string[] skipped)
     {
         using var client = new EtcdClient(node.ClientUrl);
         try
         {
             var report = await client.Report.HealthAsync(
                 new HealthRequest(),
-                deadline: NodeClient.Within(TimeSpan.FromSeconds(2))
+                deadline: MemberClient.Within(TimeSpan.FromSeconds(2))
             );
             return
             [

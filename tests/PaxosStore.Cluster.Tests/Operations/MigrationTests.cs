@@ -139,7 +139,7 @@ public sealed class MigrationTests
             Assert.Equal(0, (await RestoreAsync("killed", "--ignore-log")).ExitCode);
 
             await etcd.StartAllAsync();
-            await client.Kv.PutAsync(new PutRequest { Key = Key(3) }, deadline: NodeClient.Within(Timeout));
+            await client.Kv.PutAsync(new PutRequest { Key = Key(3) }, deadline: MemberClient.Within(Timeout));
             await node.StopAsync(Timeout);
             var stopped = await RestoreAsync("stopped");
             Assert.True(stopped.ExitCode == 0, $"{stopped}");
@@ -163,7 +163,7 @@ public sealed class MigrationTests
     }
 
     /// <summary>Writes keys with history, deletes, leases and users. Returns the compacted revision.</summary>
-    private static async Task<long> FillAsync(NodeClient client)
+    private static async Task<long> FillAsync(MemberClient client)
     {
         for (var lease = 1; lease <= Leases; lease++)
         {
@@ -208,7 +208,7 @@ public sealed class MigrationTests
         return compacted;
     }
 
-    private static async Task<TxnResponse> PutAsync(NodeClient client, IEnumerable<int> keys, string text)
+    private static async Task<TxnResponse> PutAsync(MemberClient client, IEnumerable<int> keys, string text)
     {
         var txn = new TxnRequest();
         txn.Success.AddRange(
@@ -222,14 +222,14 @@ public sealed class MigrationTests
                 },
             })
         );
-        return await client.Kv.TxnAsync(txn, deadline: NodeClient.Within(Timeout));
+        return await client.Kv.TxnAsync(txn, deadline: MemberClient.Within(Timeout));
     }
 
     /// <summary>Runs a fixed set of queries and returns the results by query name. Long results are hashed.</summary>
-    private static async Task<Dictionary<string, string>> CollectResponsesAsync(NodeClient client, long compacted)
+    private static async Task<Dictionary<string, string>> CollectResponsesAsync(MemberClient client, long compacted)
     {
         var newest = (
-            await client.Kv.RangeAsync(new RangeRequest { Key = Key(0) }, deadline: NodeClient.Within(Timeout))
+            await client.Kv.RangeAsync(new RangeRequest { Key = Key(0) }, deadline: MemberClient.Within(Timeout))
         )
             .Header
             .Revision;
@@ -248,7 +248,7 @@ public sealed class MigrationTests
                         RangeEnd = All,
                         Revision = revision,
                     },
-                    deadline: NodeClient.Within(Timeout)
+                    deadline: MemberClient.Within(Timeout)
                 );
                 reply.Header = null;
                 return $"{reply.Count} keys, {Convert.ToHexString(SHA256.HashData(reply.ToByteArray()))}";
@@ -260,7 +260,7 @@ public sealed class MigrationTests
         {
             var reply = await client.Lease.LeaseTimeToLiveAsync(
                 new LeaseTimeToLiveRequest { ID = lease, Keys = true },
-                deadline: NodeClient.Within(Timeout)
+                deadline: MemberClient.Within(Timeout)
             );
             answers[$"lease {lease}"] =
                 $"{reply.GrantedTTL} "
@@ -280,10 +280,10 @@ public sealed class MigrationTests
         return answers;
     }
 
-    private static async Task<string> ReadChangesAsync(NodeClient client, long from, long to)
+    private static async Task<string> ReadChangesAsync(MemberClient client, long from, long to)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        using var call = client.Watch.Watch(deadline: NodeClient.Within(Timeout));
+        using var call = client.Watch.Watch(deadline: MemberClient.Within(Timeout));
         await call.RequestStream.WriteAsync(
             new WatchRequest
             {
@@ -332,11 +332,11 @@ public sealed class MigrationTests
         }
     }
 
-    private static async Task<string> SignInAsync(NodeClient client, string name, string password) =>
+    private static async Task<string> SignInAsync(MemberClient client, string name, string password) =>
         (
             await client.Auth.AuthenticateAsync(
                 new AuthenticateRequest { Name = name, Password = password },
-                deadline: NodeClient.Within(Timeout)
+                deadline: MemberClient.Within(Timeout)
             )
         ).Token;
 

@@ -7,7 +7,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Pressure;
 
 /// <summary>A well-behaved client of all three APIs at one member. It never retries, so a refusal fails the test.</summary>
-internal sealed class Bystander(NodeClient etcd, MemberPorts ports, Identity user) : IDisposable
+internal sealed class Bystander(MemberClient etcd, MemberPorts ports, Identity user) : IDisposable
 {
     public const string Prefix = PressureData.Root + "bystander/";
 

@@ -15,7 +15,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Pressure;
 
 /// <summary>Sends a generated command as one user's request that makes a member propose it.</summary>
-internal sealed class CommandSender(NodeClient etcd, MemberPorts ports, Identity user) : IDisposable
+internal sealed class CommandSender(MemberClient etcd, MemberPorts ports, Identity user) : IDisposable
 {
     private const int MaxTxnOps = 64;
     private const int MaxNameLength = 1_024;
@@ -168,7 +168,7 @@ internal sealed class CommandSender(NodeClient etcd, MemberPorts ports, Identity
         command switch
         {
             WriteCommand write => (
-                await etcd.Kv.TxnAsync(Nest([ToRequest(write.Op, 0)]), _token, NodeClient.Within(Timeout))
+                await etcd.Kv.TxnAsync(Nest([ToRequest(write.Op, 0)]), _token, MemberClient.Within(Timeout))
             ).Succeeded,
             ZnodeWriteCommand write => await WriteZnodesAsync(write),
             CatalogRegisterCommand register => await PutAsync("catalog/register", ToRegistration(register)),

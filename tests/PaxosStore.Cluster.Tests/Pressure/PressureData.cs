@@ -9,7 +9,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Pressure;
 
 /// <summary>Keeps the store nearly full with the data that is most expensive to read through each API.</summary>
-internal sealed class PressureData(NodeClient etcd, MemberPorts ports, string token) : IDisposable
+internal sealed class PressureData(MemberClient etcd, MemberPorts ports, string token) : IDisposable
 {
     /// <summary>The prefix of all keys. It is the Consul API's root, so both APIs see them.</summary>
     public const string Root = "consul/";

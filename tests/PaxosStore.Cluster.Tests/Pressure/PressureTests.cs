@@ -97,7 +97,7 @@ public sealed partial class PressureTests(ITestOutputHelper output)
                 ],
         };
 
-    private static async Task<Users> AddUsersAsync(NodeClient client)
+    private static async Task<Users> AddUsersAsync(MemberClient client)
     {
         var auth = client.Auth;
         string[] names = ["root", "mallory", "nobody", "bystander"];

@@ -73,7 +73,7 @@ public class RobustnessTests
         });
     }
 
-    private static async Task AttackPortsAsync(NodeProcess node, int seed)
+    private static async Task AttackPortsAsync(MemberProcess node, int seed)
     {
         foreach (var port in (int[])[node.Ports.Client, node.Ports.Peer])
         {
@@ -93,16 +93,16 @@ public class RobustnessTests
     }
 
     /// <summary>Sends a well-formed request of 100 MB.</summary>
-    private static async Task SendHugeMessageAsync(NodeProcess node)
+    private static async Task SendHugeMessageAsync(MemberProcess node)
     {
-        using var client = new NodeClient(node.Name, node.ClientUrl);
+        using var client = new MemberClient(node.Name, node.ClientUrl);
         var huge = new PutRequest
         {
             Key = ByteString.CopyFromUtf8("huge"),
             Value = UnsafeByteOperations.UnsafeWrap(new byte[RawAttack.HugeLength]),
         };
         var error = await Assert.ThrowsAsync<RpcException>(async () =>
-            await client.Kv.PutAsync(huge, deadline: NodeClient.Within(TimeSpan.FromSeconds(20)))
+            await client.Kv.PutAsync(huge, deadline: MemberClient.Within(TimeSpan.FromSeconds(20)))
         );
         Assert.Contains(
             error.StatusCode,
@@ -128,7 +128,7 @@ public class RobustnessTests
                     Key = ByteString.CopyFromUtf8("alive"),
                     Value = ByteString.CopyFromUtf8($"{i}"),
                 };
-                await client.Kv.PutAsync(request, deadline: NodeClient.Within(TimeSpan.FromSeconds(10)));
+                await client.Kv.PutAsync(request, deadline: MemberClient.Within(TimeSpan.FromSeconds(10)));
             }
         }
 
@@ -138,7 +138,7 @@ public class RobustnessTests
     /// <summary>
     /// Checks that memory has not grown. The runtime returns memory with a delay, so the node gets some time.
     /// </summary>
-    private static async Task AssertFlatAsync(NodeProcess node, double before)
+    private static async Task AssertFlatAsync(MemberProcess node, double before)
     {
         await Poll.TryUntilAsync(() => node.ResidentMegabytes <= before + AllowedGrowthMegabytes);
         Assert.True(
@@ -156,7 +156,7 @@ public class RobustnessTests
     private static async Task<byte[]> CallAsync(CallInvoker invoker, string service, string method, byte[] request)
     {
         var raw = Marshallers.Create(b => b, b => b);
-        var options = new CallOptions(deadline: NodeClient.Within(TimeSpan.FromSeconds(10)));
+        var options = new CallOptions(deadline: MemberClient.Within(TimeSpan.FromSeconds(10)));
         return await invoker.AsyncUnaryCall(
             new Method<byte[], byte[]>(MethodType.Unary, service, method, raw, raw),
             null,

@@ -138,7 +138,7 @@ public class TlsTests
             Tls = certificates.Client,
         };
 
-    private static Task<ProgramResult> RunEtcdctlAsync(NodeProcess node, string[] tls, params string[] arguments) =>
+    private static Task<ProgramResult> RunEtcdctlAsync(MemberProcess node, string[] tls, params string[] arguments) =>
         Programs.RunAsync(
             Target.Etcdctl,
             ["--endpoints", node.ClientUrl, "--dial-timeout", "3s", "--command-timeout", "3s", .. tls, .. arguments],
@@ -147,7 +147,7 @@ public class TlsTests
 
     private static async Task AssertCurlAsync(
         TestCertificates certificates,
-        NodeProcess node,
+        MemberProcess node,
         string version,
         string shown
     )
@@ -160,7 +160,7 @@ public class TlsTests
         Assert.EndsWith(" " + shown, answer.Output, StringComparison.Ordinal);
     }
 
-    private static async Task AssertClientsAreRefusedAsync(TestCertificates certificates, NodeProcess node)
+    private static async Task AssertClientsAreRefusedAsync(TestCertificates certificates, MemberProcess node)
     {
         string[] trusting = ["--cacert", certificates.At("ca.crt")];
         Assert.NotEqual(0, (await RunEtcdctlAsync(node, trusting, "get", "k")).ExitCode);
@@ -188,7 +188,7 @@ public class TlsTests
     /// <summary>
     /// Checks that a peer closes a connection with a wrong certificate, or none, before it sends anything.
     /// </summary>
-    private static async Task AssertPeersRefuseAsync(TestCertificates certificates, NodeProcess node, string? identity)
+    private static async Task AssertPeersRefuseAsync(TestCertificates certificates, MemberProcess node, string? identity)
     {
         using var tcp = new TcpClient("127.0.0.1", node.Ports.Peer);
         await using var tls = new SslStream(tcp.GetStream());
@@ -235,14 +235,14 @@ public class TlsTests
         await cluster.WaitServingAsync(node, Timeout);
     }
 
-    private static async Task WriteAsync(NodeClient client)
+    private static async Task WriteAsync(MemberClient client)
     {
         var request = new PutRequest { Key = ByteString.CopyFromUtf8("alive"), Value = ByteString.CopyFromUtf8("yes") };
-        await client.Kv.PutAsync(request, deadline: NodeClient.Within(Timeout));
+        await client.Kv.PutAsync(request, deadline: MemberClient.Within(Timeout));
     }
 
     /// <summary>Returns the serial number of the node's certificate, as a new connection sees it.</summary>
-    private static async Task<string> GetServerSerialAsync(TestCertificates certificates, NodeProcess node)
+    private static async Task<string> GetServerSerialAsync(TestCertificates certificates, MemberProcess node)
     {
         using var tcp = new TcpClient("127.0.0.1", node.Ports.Client);
         await using var tls = new SslStream(tcp.GetStream());

@@ -33,35 +33,35 @@ public class UserTests
                 await other.Kv.PutAsync(
                     new PutRequest { Key = Key, Value = ByteString.CopyFromUtf8($"{round}") },
                     root,
-                    NodeClient.Within(Timeout)
+                    MemberClient.Within(Timeout)
                 );
                 await cluster
                     .Clients[(round + 2) % 3]
                     .Kv.RangeAsync(
                         new RangeRequest { Key = Key, Serializable = true },
                         root,
-                        NodeClient.Within(Timeout)
+                        MemberClient.Within(Timeout)
                     );
 
                 // Role changes must not invalidate the token on any member.
                 await other.Auth.RoleAddAsync(
                     new AuthRoleAddRequest { Name = $"role{round}" },
                     root,
-                    NodeClient.Within(Timeout)
+                    MemberClient.Within(Timeout)
                 );
                 await cluster
                     .Clients[round % 3]
                     .Auth.RoleDeleteAsync(
                         new AuthRoleDeleteRequest { Role = $"role{round}" },
                         root,
-                        NodeClient.Within(Timeout)
+                        MemberClient.Within(Timeout)
                     );
             }
 
             foreach (var client in cluster.Clients)
             {
                 var refused = await Assert.ThrowsAsync<RpcException>(async () =>
-                    await client.Kv.PutAsync(new PutRequest { Key = Key }, deadline: NodeClient.Within(Timeout))
+                    await client.Kv.PutAsync(new PutRequest { Key = Key }, deadline: MemberClient.Within(Timeout))
                 );
                 Assert.Equal("etcdserver: user name is empty", refused.Status.Detail);
             }
@@ -87,18 +87,18 @@ public class UserTests
                 var reply = await client.Kv.RangeAsync(
                     new RangeRequest { Key = Key },
                     root,
-                    NodeClient.Within(Timeout)
+                    MemberClient.Within(Timeout)
                 );
                 Assert.Equal("9", reply.Kvs[0].Value.ToStringUtf8());
             }
         });
     }
 
-    private static async Task<Metadata> SignInAsync(NodeClient client)
+    private static async Task<Metadata> SignInAsync(MemberClient client)
     {
         var reply = await client.Auth.AuthenticateAsync(
             new AuthenticateRequest { Name = "root", Password = "secret" },
-            deadline: NodeClient.Within(Timeout)
+            deadline: MemberClient.Within(Timeout)
         );
         return new Metadata { { "token", reply.Token } };
     }

@@ -70,7 +70,7 @@ public class DamagedDataTests
         await cluster.RunAsync(async () =>
         {
             var leader = await cluster.LeaderAsync(Timeout);
-            NodeProcess other = cluster.Nodes[(leader + 1) % 3],
+            MemberProcess other = cluster.Nodes[(leader + 1) % 3],
                 absent = cluster.Nodes[(leader + 2) % 3];
             await WriteAsync(cluster, recorder, leader, "before");
             await absent.StopAsync(Timeout);

@@ -17,11 +17,11 @@ public class DataDirectoryTests
         {
             var owner = cluster.Nodes[0];
             var directory = Path.GetDirectoryName(owner.DataDirectory)!;
-            using var intruder = new NodeProcess(
+            using var intruder = new MemberProcess(
                 new ClusterPlan("intruder", 1) { Target = cluster.Target },
                 "n1",
                 directory,
-                NodePorts.Allocate(),
+                MemberPorts.Allocate(),
                 []
             );
             var log = owner.LogSinceStart.Length;
@@ -92,7 +92,7 @@ public class DataDirectoryTests
         });
     }
 
-    private static async Task<RangeResponse> ReadAllKeysAsync(NodeClient client) =>
+    private static async Task<RangeResponse> ReadAllKeysAsync(MemberClient client) =>
         await client.Kv.RangeAsync(
             new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) }
         );

@@ -32,7 +32,7 @@ public class FullDiskTests(ITestOutputHelper output)
             var put = new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFrom(value) };
             for (var i = 0; i < 2_000; i++)
             {
-                await cluster.Clients[0].Kv.PutAsync(put, deadline: NodeClient.Within(Timeout));
+                await cluster.Clients[0].Kv.PutAsync(put, deadline: MemberClient.Within(Timeout));
             }
         });
     }
@@ -54,7 +54,7 @@ public class FullDiskTests(ITestOutputHelper output)
 
             await WaitForDiskProblemAsync(node, "/readyz/vote");
             SmallDisk.Free(node);
-            await client.Kv.PutAsync(new PutRequest { Key = FromFirstKey }, deadline: NodeClient.Within(Timeout));
+            await client.Kv.PutAsync(new PutRequest { Key = FromFirstKey }, deadline: MemberClient.Within(Timeout));
         });
     }
 
@@ -114,7 +114,7 @@ public class FullDiskTests(ITestOutputHelper output)
         paused.Resume();
     }
 
-    private static async Task WaitForDiskProblemAsync(NodeProcess node, string probe)
+    private static async Task WaitForDiskProblemAsync(MemberProcess node, string probe)
     {
         using var http = new HttpClient();
         await Poll.UntilAsync($"{probe} of {node} reports a full disk", async () =>
@@ -168,7 +168,7 @@ public class FullDiskTests(ITestOutputHelper output)
         throw new InvalidOperationException("300 large values fitted on full disks");
     }
 
-    private static async Task AssertReadsAsync(NodeClient client)
+    private static async Task AssertReadsAsync(MemberClient client)
     {
         var request = new RangeRequest
         {
@@ -177,7 +177,7 @@ public class FullDiskTests(ITestOutputHelper output)
             Limit = 10,
             Serializable = true,
         };
-        var reply = await client.Kv.RangeAsync(request, deadline: NodeClient.Within(WriteTimeout));
+        var reply = await client.Kv.RangeAsync(request, deadline: MemberClient.Within(WriteTimeout));
         Assert.Equal(10, reply.Kvs.Count);
     }
 
@@ -192,7 +192,7 @@ public class FullDiskTests(ITestOutputHelper output)
         };
         await Poll.UntilAsync($"{cluster.Nodes[index]} is at revision {goal}", async () =>
         {
-            var reply = await cluster.Clients[index].Kv.RangeAsync(request, deadline: NodeClient.Within(WriteTimeout));
+            var reply = await cluster.Clients[index].Kv.RangeAsync(request, deadline: MemberClient.Within(WriteTimeout));
             return reply.Header.Revision >= goal;
         });
     }

@@ -67,7 +67,7 @@ public class KillSweepTests(ITestOutputHelper output)
         return recorder.Acknowledged;
     }
 
-    private static async Task WriteUntilAsync(Task<int> end, NodeClient node, HistoryRecorder recorder, string key)
+    private static async Task WriteUntilAsync(Task<int> end, MemberClient node, HistoryRecorder recorder, string key)
     {
         var client = new RecordingClient(recorder);
         string? last = null;

@@ -93,7 +93,7 @@ public sealed class LargeValueTests
     private static PutRequest Put(string value) =>
         new() { Key = ByteString.CopyFromUtf8("key"), Value = ByteString.CopyFromUtf8(value) };
 
-    private static bool HasSnapshotOfValue(NodeProcess node) =>
+    private static bool HasSnapshotOfValue(MemberProcess node) =>
         new DirectoryInfo(node.DataDirectory)
             .GetFiles("*.snapshot", SearchOption.AllDirectories)
             .Any(file => file.Length > ValueBytes);

@@ -39,7 +39,7 @@ public sealed class OnlineRestoreTests(ITestOutputHelper output)
     private static string FileOf(TestCluster cluster, int state) =>
         Path.Combine(cluster.Directory, $"{state}.snapshot");
 
-    private static Task<ProgramResult> PaxosctlAsync(IEnumerable<NodeProcess> nodes, params string[] arguments) =>
+    private static Task<ProgramResult> PaxosctlAsync(IEnumerable<MemberProcess> nodes, params string[] arguments) =>
         Programs.RunAsync(
             Target.ControlProgram(),
             [.. arguments, "--timeout=60", $"--endpoints={string.Join(',', nodes.Select(node => node.ClientUrl))}"],
@@ -61,11 +61,11 @@ public sealed class OnlineRestoreTests(ITestOutputHelper output)
     private static bool IsClosedByRestore(Exception error) =>
         error is RpcException { StatusCode: StatusCode.Unavailable };
 
-    private static async Task<int> ReadStateAsync(NodeClient member)
+    private static async Task<int> ReadStateAsync(MemberClient member)
     {
         var all = new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
         var reply = await Poll.RetryAsync(
-            () => member.Kv.RangeAsync(all, deadline: NodeClient.Within(Limit)).ResponseAsync,
+            () => member.Kv.RangeAsync(all, deadline: MemberClient.Within(Limit)).ResponseAsync,
             IsClosedByRestore
         );
         Assert.Equal(Keys, reply.Count);
@@ -82,7 +82,7 @@ public sealed class OnlineRestoreTests(ITestOutputHelper output)
         // Half of the kills aim at the commit.
         var slots = Random.Shared.Next(2) == 0 ? Random.Shared.Next(1, Keys) : Random.Shared.Next(Keys - 2, Keys + 2);
         var killAt = await AppliedAsync() + (ulong)slots;
-        NodeProcess[] endpoints =
+        MemberProcess[] endpoints =
         [
             cluster.Nodes[leader],
             .. cluster.Nodes.Where((_, i) => i != leader && !onlyThroughLeader),

@@ -28,7 +28,7 @@ public sealed class Ensemble : IAsyncLifetime
 
     internal int Port(int node) => _ports[node % 3];
 
-    internal NodeProcess Node(int node) => Cluster.Nodes[node % 3];
+    internal MemberProcess Node(int node) => Cluster.Nodes[node % 3];
 
     internal string Hosts(int first) =>
         string.Join(',', Enumerable.Range(first, 3).Select(node => $"127.0.0.1:{Port(node)}"));

@@ -8,8 +8,8 @@ namespace PaxosStore.Consensus.Tests;
 /// </summary>
 public class AcceptorSpaceTests
 {
-    private static readonly Ballot[] Ballots = [new(1, new NodeId(1)), new(1, new NodeId(2)), new(2, new NodeId(1))];
-    private static readonly NodeId Self = new(3);
+    private static readonly Ballot[] Ballots = [new(1, new MemberId(1)), new(1, new MemberId(2)), new(2, new MemberId(1))];
+    private static readonly MemberId Self = new(3);
 
     private static readonly Message[] Alphabet =
     [
@@ -54,7 +54,7 @@ public class AcceptorSpaceTests
         foreach (var message in path)
         {
             var promised = acceptor.Promised;
-            var effects = acceptor.Step(new NodeId(1), message, TimeSpan.Zero);
+            var effects = acceptor.Step(new MemberId(1), message, TimeSpan.Zero);
             journal.AddRange(effects.Records);
             Assert.True(acceptor.Promised >= promised, "the promise went back");
             foreach (var record in effects.Records.OfType<AcceptRecord>())
@@ -119,25 +119,25 @@ public class AcceptorSpaceTests
     {
         var acceptor = new Acceptor(
             Self,
-            LogBase.Initial(new Configuration([new NodeId(1), new NodeId(2), Self])),
+            LogBase.Initial(new Configuration([new MemberId(1), new MemberId(2), Self])),
             options ?? new PaxosOptions()
         );
         return acceptor;
     }
 
     private static Value ValueOf(Ballot ballot) =>
-        new(ballot, TimeSpan.Zero, 0, [new byte[] { (byte)ballot.Round, (byte)ballot.Node.Value }]);
+        new(ballot, TimeSpan.Zero, 0, [new byte[] { (byte)ballot.Round, (byte)ballot.Member.Value }]);
 
     [Fact]
     public void A_promise_raised_by_a_vote_for_a_chosen_slot_is_durable_before_the_reply()
     {
         var acceptor = Started();
         var value = ValueOf(Ballots[0]);
-        acceptor.Step(new NodeId(1), new Accept(Ballots[0], new Slot(1), [value], Slot.Zero), TimeSpan.Zero);
+        acceptor.Step(new MemberId(1), new Accept(Ballots[0], new Slot(1), [value], Slot.Zero), TimeSpan.Zero);
         acceptor.Step(Self, new Learned(new Slot(1), new Slot(1), []), TimeSpan.Zero);
 
         var effects = acceptor.Step(
-            new NodeId(1),
+            new MemberId(1),
             new Accept(Ballots[2], new Slot(1), [value], Slot.Zero),
             TimeSpan.Zero
         );
@@ -152,14 +152,14 @@ public class AcceptorSpaceTests
         ImmutableArray<(Slot, Value)> log = [.. Enumerable.Range(1, 4).Select(i => (new Slot(i), ValueOf(Ballots[0])))];
         acceptor.Step(Self, new Learned(new Slot(1), new Slot(4), log), TimeSpan.Zero);
 
-        // The acceptor sends the missing entries instead, because the node may know no leader.
+        // The acceptor sends the missing entries instead, because the member may know no leader.
         var answers = acceptor
-            .Step(new NodeId(1), new Prepare(Ballots[2], new Slot(1)), TimeSpan.Zero)
+            .Step(new MemberId(1), new Prepare(Ballots[2], new Slot(1)), TimeSpan.Zero)
             .ImmediateMessages;
         Assert.Equal(2, answers.Count);
         Assert.IsType<PrepareRejected>(answers[0].Message);
         Assert.Equal(new Slot(2), Assert.IsType<Entries>(answers[1].Message).First);
         Assert.Equal(Ballot.None, acceptor.Promised);
-        Assert.Single(acceptor.Step(new NodeId(1), new Prepare(Ballots[2], new Slot(2)), TimeSpan.Zero).AfterDurable);
+        Assert.Single(acceptor.Step(new MemberId(1), new Prepare(Ballots[2], new Slot(2)), TimeSpan.Zero).AfterDurable);
     }
 }

@@ -5,9 +5,9 @@ namespace PaxosStore.Consensus.Tests;
 /// </summary>
 public class AcceptorTests
 {
-    private static readonly NodeId Self = new(1);
-    private static readonly NodeId N2 = new(2);
-    private static readonly NodeId N3 = new(3);
+    private static readonly MemberId Self = new(1);
+    private static readonly MemberId N2 = new(2);
+    private static readonly MemberId N3 = new(3);
     private static readonly Configuration Three = new(
         0,
         2,
@@ -35,7 +35,7 @@ public class AcceptorTests
 
     private static AcceptRecord Vote(int slot) => new(new Slot(slot), Leader, V(slot));
 
-    private static Message[] MessagesTo(Effects effects, NodeId to) =>
+    private static Message[] MessagesTo(Effects effects, MemberId to) =>
         [.. effects.ImmediateMessages.Concat(effects.AfterDurable).Where(o => o.To == to).Select(o => o.Message)];
 
     private static Promise[] Promises(Acceptor acceptor, long round = 9, long held = 0) =>
@@ -113,7 +113,7 @@ public class AcceptorTests
             ["2 decided", "4 3.2"],
             promise.Entries.Select(e =>
                 $"{e.Slot.Number} "
-                + $"{(e.Ballot.Round == long.MaxValue ? "decided" : $"{e.Ballot.Round}.{e.Ballot.Node.Value}")}"
+                + $"{(e.Ballot.Round == long.MaxValue ? "decided" : $"{e.Ballot.Round}.{e.Ballot.Member.Value}")}"
             )
         );
     }
@@ -259,12 +259,12 @@ public class AcceptorTests
     {
         var far = new Slot(3_000_000_000);
         var journal = new JournalWrite(1, [Vote(1), new AcceptRecord(far, Leader, V(2))]);
-        var replica = new Replica(
-            new ReplicaStart(Self, LogBase.Initial(Three)) { Journal = [journal] },
+        var roles = new Roles(
+            new RolesStart(Self, LogBase.Initial(Three)) { Journal = [journal] },
             new PaxosOptions()
         );
 
-        var promise = Assert.Single(Promises(replica.Acceptor));
+        var promise = Assert.Single(Promises(roles.Acceptor));
 
         Assert.Equal([new Slot(1), far], promise.Entries.Select(vote => vote.Slot));
     }

@@ -2,9 +2,9 @@ namespace PaxosStore.Consensus.Tests;
 
 public class JournalPositionsTests
 {
-    private readonly ReplicaCluster _cluster = new(3);
+    private readonly PureCluster _cluster = new(3);
 
-    private (NodeId From, Outgoing Message)[] Reports =>
+    private (MemberId From, Outgoing Message)[] Reports =>
         [.. _cluster.Sent.Where(sent => sent.Message.Message is JournalReport or JournalReceipt)];
 
     [Fact]
@@ -48,7 +48,7 @@ public class JournalPositionsTests
         _cluster.Stop(1, 2, 3);
         _cluster.Start(2);
 
-        Tell(new JournalReceipt(new NodeId(member), Run: 77, Position: 1_000));
+        Tell(new JournalReceipt(new MemberId(member), Run: 77, Position: 1_000));
 
         Assert.Equal(expected, _cluster[2].Stop);
     }
@@ -58,7 +58,7 @@ public class JournalPositionsTests
     {
         _cluster.Write("confirmed by the peers");
 
-        Tell(new JournalReceipt(ReplicaCluster.Id(2), Run: 77, Position: 1_000));
+        Tell(new JournalReceipt(PureCluster.Id(2), Run: 77, Position: 1_000));
 
         Assert.Equal(StopReason.None, _cluster[2].Stop);
     }
@@ -68,7 +68,7 @@ public class JournalPositionsTests
     {
         _cluster.Write("confirmed by the peers");
         var receipts = Reports.Select(sent => sent.Message.Message).OfType<JournalReceipt>();
-        var last = receipts.Last(receipt => receipt.Member == ReplicaCluster.Id(2));
+        var last = receipts.Last(receipt => receipt.Member == PureCluster.Id(2));
 
         Tell(last with { Position = last.Position + 1 });
 
@@ -87,5 +87,5 @@ public class JournalPositionsTests
     }
 
     private void Tell(JournalReceipt receipt) =>
-        _cluster.Resend([(ReplicaCluster.Id(1), new Outgoing(ReplicaCluster.Id(2), Role.Acceptor, receipt))]);
+        _cluster.Resend([(PureCluster.Id(1), new Outgoing(PureCluster.Id(2), Role.Acceptor, receipt))]);
 }

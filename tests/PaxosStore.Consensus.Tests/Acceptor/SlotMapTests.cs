@@ -24,7 +24,7 @@ public class SlotMapTests
             if (random.Below(4) > 0)
             {
                 var slot = cut + 1 + random.Below(12);
-                var ballot = new Ballot(step, new NodeId(1));
+                var ballot = new Ballot(step, new MemberId(1));
                 var value = new Value(new Ballot(step, default), TimeSpan.Zero, 0, []);
                 log.Set(new Slot(slot), (ballot, value));
                 model[slot] = (ballot, value);

@@ -3,9 +3,9 @@ namespace PaxosStore.Consensus.Tests;
 /// <summary>Truncation deletes only records that a base replaces.</summary>
 public class JournalTruncationTests
 {
-    private static readonly Ballot Ballot = new(1, new NodeId(1));
+    private static readonly Ballot Ballot = new(1, new MemberId(1));
     private static readonly Value NoOp = new(new Ballot(1, default), TimeSpan.Zero, 0, []);
-    private static readonly Configuration Alone = new([new NodeId(1)]);
+    private static readonly Configuration Alone = new([new MemberId(1)]);
 
     private readonly JournalTruncation _cut = new(SafetyRules.Paxos);
 

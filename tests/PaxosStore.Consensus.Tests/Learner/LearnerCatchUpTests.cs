@@ -5,9 +5,9 @@ public class LearnerCatchUpTests
 {
     private const int Heartbeat = 100;
     private const int Timeout = 600;
-    private static readonly NodeId N1 = new(1);
-    private static readonly NodeId N2 = new(2);
-    private static readonly NodeId N3 = new(3);
+    private static readonly MemberId N1 = new(1);
+    private static readonly MemberId N2 = new(2);
+    private static readonly MemberId N3 = new(3);
     private static readonly Ballot Leader = new(2, N2);
     private static readonly Configuration Three = new(
         0,
@@ -20,12 +20,12 @@ public class LearnerCatchUpTests
     private static Value V(int number, Configuration? next = null) =>
         new(new Ballot(number, N2), TimeSpan.Zero, 0, [], next);
 
-    private Effects Step(NodeId from, Message message, int ms = 0) =>
+    private Effects Step(MemberId from, Message message, int ms = 0) =>
         _learner.Step(from, message, TimeSpan.FromMilliseconds(ms));
 
     private Effects Tick(int ms) => _learner.Tick(TimeSpan.FromMilliseconds(ms));
 
-    private static (NodeId To, long From)[] Fetches(Effects effects) =>
+    private static (MemberId To, long From)[] Fetches(Effects effects) =>
         [
             .. effects
                 .ImmediateMessages.Where(o => o.Message is Fetch)
@@ -74,7 +74,7 @@ public class LearnerCatchUpTests
         Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1), V(2), V(3), V(4)], Slot.Zero));
         Assert.Equal([1, 2], Delivered(Step(N2, new ChosenUpTo(Leader, new Slot(4)), 0)));
 
-        // The learner first asks another member, then the acceptor of its own node, which holds the votes.
+        // The learner first asks another member, then the acceptor of its own member, which holds the votes.
         Assert.NotEqual(N1, Assert.Single(Fetches(Tick(Heartbeat / 2))).To);
         Step(N2, new Pong(TimeSpan.FromMilliseconds(200), Role.Learner), 200);
         Assert.Contains((N1, 3L), Fetches(Tick(250)));
@@ -124,7 +124,7 @@ public class LearnerCatchUpTests
     {
         Step(N2, new ChosenUpTo(Leader, new Slot(9)), 0);
         Tick(Heartbeat);
-        foreach (var helper in (NodeId[])[N3, N2])
+        foreach (var helper in (MemberId[])[N3, N2])
         {
             var next = _learner.LastDeliveredSlot.Next;
             var effects = Step(helper, new Entries(next, [V((int)next.Number)], new Slot(9)), 120);
@@ -246,7 +246,7 @@ public class LearnerCatchUpTests
         var effects = Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1, without), V(2)], new Slot(2)), 1000);
         Assert.Equal(StopReason.None, effects.Stop);
         Assert.Contains(effects.ImmediateMessages, o =>
-            o.Message is Configured { Governing: [var only] } && only.Configuration.Equals(without)
+            o.Message is Configured { ActiveConfigurations: [var only] } && only.Configuration.Equals(without)
         );
 
         Assert.Equal([(N2, 3L), (N3, 3L)], Fetches(Tick(1001)));
@@ -264,7 +264,7 @@ public class LearnerCatchUpTests
         Step(N2, new NotMember(5));
         Assert.Equal(StopReason.None, Step(N3, new NotMember(5)).Stop);
 
-        // The node joined with a later configuration, so an earlier one does not remove it.
+        // The member joined with a later configuration, so an earlier one does not remove it.
         _learner = new Learner(N1, LogBase.Initial(Three), new PaxosOptions(), memberSince: 2);
         Step(
             N1,

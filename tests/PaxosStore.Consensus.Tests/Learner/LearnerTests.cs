@@ -3,11 +3,11 @@ namespace PaxosStore.Consensus.Tests;
 public class LearnerTests
 {
     private const int Slots = 8;
-    private static readonly NodeId N1 = new(1);
-    private static readonly NodeId N2 = new(2);
+    private static readonly MemberId N1 = new(1);
+    private static readonly MemberId N2 = new(2);
     private static readonly Ballot First = new(1, N1);
     private static readonly Ballot Second = new(2, N2);
-    private static readonly LogBase Start = LogBase.Initial(new Configuration([N1, N2, new NodeId(3)]));
+    private static readonly LogBase Start = LogBase.Initial(new Configuration([N1, N2, new MemberId(3)]));
 
     /// <summary>
     /// Messages of two leaderships arrive in any order, repeated and with gaps. The second leader may propose another
@@ -29,12 +29,12 @@ public class LearnerTests
         Assert.True(whole > 100, $"only {whole} learned everything");
     }
 
-    /// <summary>No leader may exist until this node knows the configuration of the other one.</summary>
+    /// <summary>No leader may exist until this member knows the configuration of the other one.</summary>
     [Fact]
     public void A_node_catches_up_from_an_unknown_member_that_polls_it_although_a_reply_is_lost()
     {
         var options = new PaxosOptions();
-        var unknown = new NodeId(7);
+        var unknown = new MemberId(7);
         var acceptor = new Acceptor(N1, Start, options);
         var learner = new Learner(N1, Start, options);
 
@@ -62,7 +62,7 @@ public class LearnerTests
                 (v, i) => i < chosenUnderFirst || random.Below(2) == 0 ? v : v with { Ballot = new Ballot(2, default) }
             )
             .ToArray();
-        var learner = new Learner(new NodeId(3), Start, new PaxosOptions { LearnerWindow = 1 + random.Below(Slots) });
+        var learner = new Learner(new MemberId(3), Start, new PaxosOptions { LearnerWindow = 1 + random.Below(Slots) });
         var delivered = 0L;
         for (var step = 0; step < 40; step++)
         {
@@ -109,7 +109,7 @@ public class LearnerTests
         var learner = new Learner(N1, Start, new PaxosOptions());
         learner.Step(N2, new ChosenUpTo(Second, new Slot(3)), TimeSpan.Zero);
 
-        var asked = new List<NodeId>();
+        var asked = new List<MemberId>();
         for (var ms = 0; ms <= 2_000; ms += 10)
         {
             foreach (var (to, _, message) in learner.Tick(TimeSpan.FromMilliseconds(ms)).ImmediateMessages)
@@ -124,7 +124,7 @@ public class LearnerTests
             }
         }
 
-        Assert.Equal([N2, new NodeId(3)], asked.Distinct().Order());
+        Assert.Equal([N2, new MemberId(3)], asked.Distinct().Order());
         Assert.True(asked.Count <= 12, $"asked {asked.Count} times in two seconds");
         Assert.All(asked.Zip(asked.Skip(1)), pair => Assert.NotEqual(pair.First, pair.Second));
     }

@@ -2,8 +2,8 @@ namespace PaxosStore.Consensus.Tests;
 
 public class LogClockTests
 {
-    private static readonly Ballot A = new(1, new NodeId(1));
-    private static readonly Ballot B = new(1, new NodeId(2));
+    private static readonly Ballot A = new(1, new MemberId(1));
+    private static readonly Ballot B = new(1, new MemberId(2));
     private static readonly Ballot Gap = Ballot.None;
 
     /// <summary>Returns the log time after each value, in seconds.</summary>

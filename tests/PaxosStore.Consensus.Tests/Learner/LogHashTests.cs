@@ -2,7 +2,7 @@ namespace PaxosStore.Consensus.Tests;
 
 public class LogHashTests
 {
-    private static readonly NodeId N1 = new(1);
+    private static readonly MemberId N1 = new(1);
     private static readonly Value Plain = new(new Ballot(1, N1), TimeSpan.Zero, 0, [new byte[9]]);
 
     [Fact]
@@ -17,7 +17,7 @@ public class LogHashTests
             },
             Plain with
             {
-                Ballot = new Ballot(1, new NodeId(2)),
+                Ballot = new Ballot(1, new MemberId(2)),
             },
             Plain with
             {

@@ -4,10 +4,10 @@ public class SnapshotFetchTests
 {
     private const int Count = 5;
 
-    private static readonly NodeId Peer = new(2);
-    private static readonly NodeId Other = new(3);
+    private static readonly MemberId Peer = new(2);
+    private static readonly MemberId Other = new(3);
     private static readonly Slot Above = new(4);
-    private static readonly Configuration Three = new([new NodeId(1), Peer, Other]);
+    private static readonly Configuration Three = new([new MemberId(1), Peer, Other]);
 
     // The window holds three pieces.
     private readonly SnapshotFetch _fetch = new(new PaxosOptions { PipelineBytes = 6 });
@@ -170,7 +170,7 @@ public class SnapshotFetchTests
         );
 
     /// <summary>Returns the index of the piece that the host must store next, if any.</summary>
-    private int? Receive(SnapshotPiece piece, NodeId? from = null)
+    private int? Receive(SnapshotPiece piece, MemberId? from = null)
     {
         _effects.PieceToStore = null;
         _fetch.OnPiece(from ?? Peer, piece, Ms(0), _effects);
@@ -187,7 +187,7 @@ public class SnapshotFetchTests
 
     private int[] TakeIndexes() => [.. TakeRequests(Peer).Select(request => request.Index)];
 
-    private SnapshotRequest[] TakeRequests(NodeId peer)
+    private SnapshotRequest[] TakeRequests(MemberId peer)
     {
         SnapshotRequest[] requests =
         [

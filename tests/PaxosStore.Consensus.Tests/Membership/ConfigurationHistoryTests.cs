@@ -9,7 +9,7 @@ namespace PaxosStore.Consensus.Tests;
 public class ConfigurationHistoryTests
 {
     private const int Slots = 12;
-    private static readonly NodeId Self = new(1);
+    private static readonly MemberId Self = new(1);
     private static readonly Ballot OwnBallot = new(9, Self);
 
     private static Configuration SingleVoterConfiguration(long version, int alpha) =>
@@ -122,8 +122,8 @@ public class ConfigurationHistoryTests
     private static Configuration ConfigurationWithVoters(long version, int voters) =>
         new(version, 2, Nodes(voters).Select(n => new Member(n, MemberKind.Voter)));
 
-    private static IEnumerable<NodeId> Nodes(int set) =>
-        Enumerable.Range(0, 4).Where(i => (set & (1 << i)) != 0).Select(i => new NodeId((ulong)i + 1));
+    private static IEnumerable<MemberId> Nodes(int set) =>
+        Enumerable.Range(0, 4).Where(i => (set & (1 << i)) != 0).Select(i => new MemberId((ulong)i + 1));
 
     private static bool HasQuorum(int voters, int promised) =>
         int.PopCount(voters & promised) * 2 > int.PopCount(voters);
@@ -139,7 +139,7 @@ public class ConfigurationHistoryTests
         Configuration? reported
     )
     {
-        var preparation = new Preparation(new NodeId((ulong)self + 1), governing, SafetyRules.Paxos);
+        var preparation = new Preparation(new MemberId((ulong)self + 1), governing, SafetyRules.Paxos);
         foreach (var node in Nodes(promised))
         {
             ImmutableArray<AcceptedEntry> votes =

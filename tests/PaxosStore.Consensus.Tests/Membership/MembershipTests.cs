@@ -18,7 +18,7 @@ public class MembershipTests
     [Fact]
     public void A_removal_is_refused_while_a_remaining_voter_can_not_write()
     {
-        var cluster = new ReplicaCluster(3);
+        var cluster = new PureCluster(3);
         cluster.Lead(1);
         cluster[2].IsDiskStalled = true;
         cluster.Write("not stored by the second");
@@ -30,7 +30,7 @@ public class MembershipTests
     [Fact]
     public void An_interrupted_removal_does_not_return_after_another_leader_has_served()
     {
-        var cluster = new ReplicaCluster(3, new PaxosOptions { EagerSlots = 8 });
+        var cluster = new PureCluster(3, new PaxosOptions { EagerSlots = 8 });
         cluster.Lead(1);
         cluster.Drops = message => message.Message is Accept;
         Assert.False(cluster.TryWrite("first"));
@@ -71,7 +71,7 @@ public class MembershipTests
     [Fact]
     public void Two_of_three_voters_restart_after_a_promotion_in_an_idle_cluster()
     {
-        var cluster = new ReplicaCluster(2);
+        var cluster = new PureCluster(2);
         cluster.Add(3);
         Assert.True(cluster.IsChangeDone);
         cluster.Stop(1, 2, 3);
@@ -84,7 +84,7 @@ public class MembershipTests
     [Fact]
     public void A_voter_forms_a_quorum_with_a_member_that_it_has_not_heard_of()
     {
-        var cluster = new ReplicaCluster(3);
+        var cluster = new PureCluster(3);
         cluster.Lead(2);
         cluster.Stop(3);
         cluster.Add(4);
@@ -101,14 +101,14 @@ public class MembershipTests
     [Fact]
     public void A_change_can_not_move_a_vote_to_another_directory()
     {
-        var before = new Configuration(0, 1, [new Member(new NodeId(1), MemberKind.Voter, Directory: 7), Added(null)]);
+        var before = new Configuration(0, 1, [new Member(new MemberId(1), MemberKind.Voter, Directory: 7), Added(null)]);
         var claimed = before.With([before.Members[0], Added(8)], change: 1);
 
         Assert.True(SafetyRules.Paxos.IsSafeChange(before, claimed));
         Assert.False(SafetyRules.Paxos.IsSafeChange(claimed, claimed.With([before.Members[0], Added(9)], change: 2)));
         Assert.False(SafetyRules.Paxos.IsSafeChange(claimed, claimed.With(before.Members, change: 2)));
 
-        static Member Added(ulong? directory) => new(new NodeId(2), MemberKind.Candidate, Directory: directory);
+        static Member Added(ulong? directory) => new(new MemberId(2), MemberKind.Candidate, Directory: directory);
     }
 
     [Fact]
@@ -123,7 +123,7 @@ public class MembershipTests
         cluster.Run();
 
         Assert.InRange(written, 1, 5);
-        Assert.InRange(cluster[3].Replica!.Acceptor.UnchosenBytes, 4_000, 6_000);
+        Assert.InRange(cluster[3].Roles!.Acceptor.UnchosenBytes, 4_000, 6_000);
         Assert.Equal(sent, CountValues());
 
         cluster.Drops = _ => false;
@@ -136,7 +136,7 @@ public class MembershipTests
     [Fact]
     public void A_leader_whose_learner_lags_does_not_fill_its_memory()
     {
-        var cluster = new ReplicaCluster(1, new PaxosOptions { LogMemoryBytes = 4_000, PipelineBytes = 2_000 });
+        var cluster = new PureCluster(1, new PaxosOptions { LogMemoryBytes = 4_000, PipelineBytes = 2_000 });
         cluster.Delays = message => message.Role == Role.Learner;
 
         for (var i = 0; i < 20; i++)
@@ -154,7 +154,7 @@ public class MembershipTests
     [Fact]
     public void Log_time_stands_still_while_a_quorum_answers_but_does_not_write()
     {
-        var cluster = new ReplicaCluster(3);
+        var cluster = new PureCluster(3);
         cluster.Write("before the stall");
         var before = cluster.Leading.Learner.Base.Clock.Time;
 
@@ -173,18 +173,18 @@ public class MembershipTests
         Assert.InRange((cluster.Leading.Learner.Base.Clock.Time - before).TotalSeconds, 23, 25);
     }
 
-    private static ReplicaCluster ReturnWithoutCatchingUp(int size, int missed, params int[] laggards) =>
+    private static PureCluster ReturnWithoutCatchingUp(int size, int missed, params int[] laggards) =>
         ReturnWithoutCatchingUp(size, missed, new PaxosOptions(), laggards);
 
     /// <summary>Lets voters miss some writes. They return and vote, but their requests for those writes fail.</summary>
-    private static ReplicaCluster ReturnWithoutCatchingUp(
+    private static PureCluster ReturnWithoutCatchingUp(
         int size,
         int missed,
         PaxosOptions options,
         params int[] laggards
     )
     {
-        var cluster = new ReplicaCluster(size, options);
+        var cluster = new PureCluster(size, options);
         cluster.Lead(1);
         cluster.Stop(laggards);
         for (var i = 0; i < missed; i++)

@@ -7,7 +7,7 @@ public class QuorumTests
     {
         for (var n = 1; n <= 7; n++)
         {
-            var configuration = new Configuration(Enumerable.Range(1, n).Select(i => new NodeId((ulong)i)));
+            var configuration = new Configuration(Enumerable.Range(1, n).Select(i => new MemberId((ulong)i)));
             var quorums = Enumerable.Range(0, 1 << n).Where(s => Holds(configuration, s)).ToArray();
             Assert.NotEmpty(quorums);
             foreach (var a in quorums)
@@ -40,20 +40,20 @@ public class QuorumTests
     [Fact]
     public void Non_voting_members_have_no_vote()
     {
-        var configuration = new Configuration([new NodeId(1)], [new NodeId(2)]);
+        var configuration = new Configuration([new MemberId(1)], [new MemberId(2)]);
 
-        Assert.False(configuration.IsVoter(new NodeId(2)));
-        Assert.Equal(0, configuration.SetOf(new NodeId(2)).Count);
+        Assert.False(configuration.IsVoter(new MemberId(2)));
+        Assert.Equal(0, configuration.SetOf(new MemberId(2)).Count);
     }
 
     [Fact]
     public void A_configuration_without_voters_or_with_a_node_named_twice_is_refused()
     {
         Assert.Throws<ArgumentException>(() => new Configuration([]));
-        Assert.Throws<ArgumentException>(() => new Configuration([new NodeId(1), new NodeId(1)]));
-        Assert.Throws<ArgumentException>(() => new Configuration([new NodeId(1)], [new NodeId(1)]));
+        Assert.Throws<ArgumentException>(() => new Configuration([new MemberId(1), new MemberId(1)]));
+        Assert.Throws<ArgumentException>(() => new Configuration([new MemberId(1)], [new MemberId(1)]));
         Assert.Throws<ArgumentException>(() =>
-            new Configuration(Enumerable.Range(1, 64).Select(i => new NodeId((ulong)i)))
+            new Configuration(Enumerable.Range(1, 64).Select(i => new MemberId((ulong)i)))
         );
     }
 
@@ -65,7 +65,7 @@ public class QuorumTests
             Ballot.None,
             .. from round in new long[] { 1, 2, 3 }
             from node in new ulong[] { 1, 2, 3 }
-            select new Ballot(round, new NodeId(node)),
+            select new Ballot(round, new MemberId(node)),
         ];
         for (var i = 0; i < all.Length; i++)
         {

@@ -2,7 +2,7 @@ namespace PaxosStore.Consensus.Tests;
 
 public sealed class FollowersTests
 {
-    private static readonly NodeId Node = new(2);
+    private static readonly MemberId Node = new(2);
     private readonly Followers _followers = new(window: 3);
 
     [Fact]

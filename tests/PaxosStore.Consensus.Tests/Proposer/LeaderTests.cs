@@ -5,16 +5,16 @@ namespace PaxosStore.Consensus.Tests;
 /// <summary>A proposer that leads three voters. The test answers for the voters.</summary>
 public class LeaderTests
 {
-    private static readonly NodeId N1 = new(1);
-    private static readonly NodeId N2 = new(2);
-    private static readonly NodeId N3 = new(3);
-    private static readonly NodeId Newcomer = new(4);
+    private static readonly MemberId N1 = new(1);
+    private static readonly MemberId N2 = new(2);
+    private static readonly MemberId N3 = new(3);
+    private static readonly MemberId Newcomer = new(4);
     private static readonly ImmutableArray<EffectiveConfiguration> Three =
     [
         new(new Slot(1), new Configuration([N1, N2, N3])),
     ];
 
-    private readonly Dictionary<NodeId, List<Accept>> _sent = new()
+    private readonly Dictionary<MemberId, List<Accept>> _sent = new()
     {
         [N1] = [],
         [N2] = [],
@@ -22,7 +22,7 @@ public class LeaderTests
         [Newcomer] = [],
     };
     private readonly List<Message> _toClients = [];
-    private readonly List<NodeId> _notifiedNodes = [];
+    private readonly List<MemberId> _notifiedNodes = [];
     private readonly List<Outgoing> _all = [];
     private long _confirmed;
     private Proposer _leader = null!;
@@ -53,7 +53,7 @@ public class LeaderTests
 
     private Instant Now => new(TimeSpan.FromMilliseconds(_ms), 0);
 
-    private void Step(NodeId from, Message message) => Take(_leader.Step(from, message, Now));
+    private void Step(MemberId from, Message message) => Take(_leader.Step(from, message, Now));
 
     private void TickAt(long ms)
     {
@@ -85,7 +85,7 @@ public class LeaderTests
         }
     }
 
-    private Accept[] Sent(NodeId to)
+    private Accept[] Sent(MemberId to)
     {
         Accept[] sent = [.. _sent[to]];
         _sent[to].Clear();
@@ -95,7 +95,7 @@ public class LeaderTests
     private void Propose(params int[] sizes) =>
         Step(N1, new Propose(7, [.. sizes.Select(s => (ReadOnlyMemory<byte>)new byte[s])]));
 
-    private void ProposeFrom(NodeId member) => Step(member, new Propose(7, [new byte[1]]));
+    private void ProposeFrom(MemberId member) => Step(member, new Propose(7, [new byte[1]]));
 
     private void Choose(long slot)
     {
@@ -483,7 +483,7 @@ public class LeaderTests
     }
 
     /// <summary>Lets heartbeats pass. Each member answers with its chosen watermark, or not at all.</summary>
-    private void Run(int heartbeats, Func<NodeId, Slot?> answer)
+    private void Run(int heartbeats, Func<MemberId, Slot?> answer)
     {
         for (var i = 0; i < heartbeats; i++)
         {
@@ -562,7 +562,7 @@ public class LeaderTests
             .Index()
             .Where(m => m.Item != '-')
             .Select(m => new Member(
-                new NodeId((ulong)m.Index + 1),
+                new MemberId((ulong)m.Index + 1),
                 m.Item == 'V' ? MemberKind.Voter : MemberKind.NonVoting
             ));
 

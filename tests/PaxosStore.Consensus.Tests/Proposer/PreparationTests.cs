@@ -4,9 +4,9 @@ namespace PaxosStore.Consensus.Tests;
 
 public class PreparationTests
 {
-    private static readonly NodeId N1 = new(1);
-    private static readonly NodeId N2 = new(2);
-    private static readonly NodeId N3 = new(3);
+    private static readonly MemberId N1 = new(1);
+    private static readonly MemberId N2 = new(2);
+    private static readonly MemberId N3 = new(3);
     private static readonly ImmutableArray<EffectiveConfiguration> Three =
     [
         new(new Slot(1), new Configuration([N1, N2, N3])),
@@ -89,7 +89,7 @@ public class PreparationTests
         p.Add(N1, Part(1, 2, null));
         p.Add(N2, Part(3, 2, null, (2, long.MaxValue, Named("a")), (3, long.MaxValue, Named("b"))));
 
-        Assert.Equal(new Slot(1), p.Held);
+        Assert.Equal(new Slot(1), p.ChosenThrough);
         Assert.Equal<Value>([Named("a"), Named("b")], [.. Adopt(p)], (x, y) => x.Equals(y));
     }
 
@@ -142,7 +142,7 @@ public class PreparationTests
         var p = new Preparation(N1, Three, SafetyRules.Paxos);
         p.Add(N1, Part(0, 1, null));
         p.Add(N1, Part(0, 1, null));
-        p.Add(new NodeId(7), Part(0, 1, null));
+        p.Add(new MemberId(7), Part(0, 1, null));
 
         Assert.False(p.HasQuorum);
     }

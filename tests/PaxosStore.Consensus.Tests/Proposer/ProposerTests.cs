@@ -7,9 +7,9 @@ public class ProposerTests
 {
     private const int Heartbeat = 100;
     private const int Timeout = 600;
-    private static readonly NodeId N1 = new(1);
-    private static readonly NodeId N2 = new(2);
-    private static readonly NodeId N3 = new(3);
+    private static readonly MemberId N1 = new(1);
+    private static readonly MemberId N2 = new(2);
+    private static readonly MemberId N3 = new(3);
     private static readonly ImmutableArray<EffectiveConfiguration> Three =
     [
         new(new Slot(1), new Configuration([N1, N2, N3])),
@@ -25,7 +25,7 @@ public class ProposerTests
         ImmutableArray<EffectiveConfiguration>? governing = null
     ) => new(N1, governing ?? Three, new PaxosOptions(), new Ballot(promised, N1), seed);
 
-    private void Step(NodeId from, Message message) =>
+    private void Step(MemberId from, Message message) =>
         Take(_proposer.Step(from, message, new Instant(TimeSpan.FromMilliseconds(_ms), 0)));
 
     private void TickAt(long ms)
@@ -36,10 +36,10 @@ public class ProposerTests
 
     private void Take(Effects effects) => _sent.AddRange(effects.ImmediateMessages);
 
-    private (NodeId To, T Message)[] Sent<T>()
+    private (MemberId To, T Message)[] Sent<T>()
         where T : Message
     {
-        (NodeId, T)[] of = [.. _sent.Where(s => s.Message is T).Select(s => (s.To, (T)s.Message))];
+        (MemberId, T)[] of = [.. _sent.Where(s => s.Message is T).Select(s => (s.To, (T)s.Message))];
         _sent.Clear();
         return of;
     }
@@ -70,7 +70,7 @@ public class ProposerTests
         Assert.Equal(ProposerPhase.Preparing, _proposer.Phase);
     }
 
-    private void Promises(NodeId from, long held = 0) =>
+    private void Promises(MemberId from, long held = 0) =>
         Step(from, new Promise(_proposer.Ballot, new Slot(held), new Slot(held + 1), Slot.End, [], Three));
 
     private void Leads()
@@ -153,14 +153,14 @@ public class ProposerTests
     public void Every_active_configuration_must_approve_the_probe()
     {
         _proposer = Fresh(
-            governing: [Three[0], new(new Slot(9), new Configuration([N1, new NodeId(4), new NodeId(5)]))]
+            governing: [Three[0], new(new Slot(9), new Configuration([N1, new MemberId(4), new MemberId(5)]))]
         );
         Probes();
         var number = Sent<Probe>()[0].Message.Number;
         Step(N1, new ProbeAnswer(number, true, 0));
         Step(N2, new ProbeAnswer(number, true, 0));
         Assert.Equal(ProposerPhase.Probing, _proposer.Phase);
-        Step(new NodeId(4), new ProbeAnswer(number, true, 0));
+        Step(new MemberId(4), new ProbeAnswer(number, true, 0));
         Assert.Equal(ProposerPhase.Preparing, _proposer.Phase);
     }
 
@@ -269,14 +269,14 @@ public class ProposerTests
         int delay
     )
     {
-        _proposer = new Proposer(new NodeId(self), Three, new PaxosOptions(), Ballot.None, seed: 1);
-        Step(N1, new LeaderSeen(new Ballot(3, new NodeId(leader))));
-        Step(N1, new PeerDown(new NodeId(6 - self - leader)));
-        Assert.False(Answer(new NodeId(9)).Granted);
+        _proposer = new Proposer(new MemberId(self), Three, new PaxosOptions(), Ballot.None, seed: 1);
+        Step(N1, new LeaderSeen(new Ballot(3, new MemberId(leader))));
+        Step(N1, new PeerDown(new MemberId(6 - self - leader)));
+        Assert.False(Answer(new MemberId(9)).Granted);
 
-        Step(N1, new PeerDown(new NodeId(leader)));
+        Step(N1, new PeerDown(new MemberId(leader)));
 
-        Assert.True(Answer(new NodeId(9)).Granted);
+        Assert.True(Answer(new MemberId(9)).Granted);
         Assert.Equal(delay, UntilPhase(ProposerPhase.Probing, Timeout));
     }
 
@@ -404,7 +404,7 @@ public class ProposerTests
     public void A_preparing_proposer_yields_only_to_a_newer_ballot()
     {
         Prepares(round: 4);
-        Step(N2, new LeaderSeen(new Ballot(5, new NodeId(0))));
+        Step(N2, new LeaderSeen(new Ballot(5, new MemberId(0))));
         Assert.Equal(ProposerPhase.Preparing, _proposer.Phase);
         Step(N2, new LeaderSeen(new Ballot(6, N2)));
         Assert.Equal(ProposerPhase.Idle, _proposer.Phase);
@@ -459,7 +459,7 @@ public class ProposerTests
         Assert.Equal(ProposerPhase.Leading, _proposer.Phase);
     }
 
-    /// <summary>Otherwise the node would keep preempting the members that can lead.</summary>
+    /// <summary>Otherwise the member would keep preempting the members that can lead.</summary>
     [Theory]
     [InlineData(2, 3)]
     [InlineData(3)]
@@ -473,7 +473,7 @@ public class ProposerTests
             TimeSpan.Zero,
             0,
             [],
-            Three[0].Configuration.With(keep.Select(n => new Member(new NodeId((ulong)n), MemberKind.Voter)), 1)
+            Three[0].Configuration.With(keep.Select(n => new Member(new MemberId((ulong)n), MemberKind.Voter)), 1)
         );
         var held = new AcceptedEntry(new Slot(1), new Ballot(1, N3), change);
         Step(N3, new Promise(_proposer.Ballot, Slot.Zero, new Slot(1), Slot.End, [held], Three));
@@ -484,7 +484,7 @@ public class ProposerTests
 
         Promises(N2);
 
-        Assert.Equal((new NodeId((ulong)keep[0]), new TakeOver(_proposer.Ballot)), Assert.Single(Sent<TakeOver>()));
+        Assert.Equal((new MemberId((ulong)keep[0]), new TakeOver(_proposer.Ballot)), Assert.Single(Sent<TakeOver>()));
         var asked = _ms;
         Assert.InRange(UntilPhase(ProposerPhase.Probing, 2 * Timeout) - asked, Timeout - 10, 2 * Timeout);
     }
@@ -514,7 +514,7 @@ public class ProposerTests
         );
     }
 
-    private ProbeAnswer Answer(NodeId to)
+    private ProbeAnswer Answer(MemberId to)
     {
         _sent.Clear();
         Step(to, new Probe(1));

@@ -4,10 +4,10 @@ namespace PaxosStore.Consensus.Tests;
 
 public class ReadRoundsTests
 {
-    private static readonly NodeId N1 = new(1);
-    private static readonly NodeId N2 = new(2);
-    private static readonly NodeId N3 = new(3);
-    private static readonly NodeId Reader = new(9);
+    private static readonly MemberId N1 = new(1);
+    private static readonly MemberId N2 = new(2);
+    private static readonly MemberId N3 = new(3);
+    private static readonly MemberId Reader = new(9);
     private static readonly ImmutableArray<EffectiveConfiguration> Three =
     [
         new(new Slot(1), new Configuration([N1, N2, N3])),
@@ -64,7 +64,7 @@ public class ReadRoundsTests
             .. Three,
             new(
                 new Slot(9),
-                new Configuration(1, 64, [new(N3, MemberKind.Voter), new(new NodeId(4), MemberKind.Voter)])
+                new Configuration(1, 64, [new(N3, MemberKind.Voter), new(new MemberId(4), MemberKind.Voter)])
             ),
         ];
         var reads = New();
@@ -76,7 +76,7 @@ public class ReadRoundsTests
         reads.Confirm(N3, round, both, effects);
         Assert.Empty(Served(effects));
 
-        reads.Confirm(new NodeId(4), round, both, effects);
+        reads.Confirm(new MemberId(4), round, both, effects);
         Assert.Single(Served(effects));
     }
 

@@ -78,5 +78,5 @@ public class ApiSettingsTests
         );
 
     private void Run(params KvCommand[] commands) =>
-        Assert.All(commands, command => Assert.IsType<DoneResult>(_machine.Run(command with { Caller = Caller.Node })));
+        Assert.All(commands, command => Assert.IsType<DoneResult>(_machine.Run(command with { Caller = Caller.Member })));
 }

@@ -42,7 +42,7 @@ public class AuthTests
     }
 
     private static void AssertSucceeds(StateMachineHarness machine, KvCommand command) =>
-        Assert.IsType<DoneResult>(machine.Run(command with { Caller = command.Caller ?? Caller.Node }));
+        Assert.IsType<DoneResult>(machine.Run(command with { Caller = command.Caller ?? Caller.Member }));
 
     private static KvErrorCode ErrorOf(StateMachineHarness machine, KvCommand command)
     {
@@ -93,7 +93,7 @@ public class AuthTests
         Assert.Equal(KvErrorCode.None, ErrorOf(machine, Put("a", new Caller("ann", now))));
         Assert.Equal(KvErrorCode.PermissionDenied, ErrorOf(machine, Put("b", As("ann"))));
         Assert.Equal(KvErrorCode.PermissionDenied, ErrorOf(machine, Put("a", As("nobody"))));
-        Assert.Equal(KvErrorCode.None, ErrorOf(machine, Put("b", Caller.Node)));
+        Assert.Equal(KvErrorCode.None, ErrorOf(machine, Put("b", Caller.Member)));
         Assert.Equal(KvErrorCode.PermissionDenied, ErrorOf(machine, new CompactCommand(2) { Caller = As("ann") }));
         Assert.Equal(
             KvErrorCode.PermissionDenied,
@@ -372,7 +372,7 @@ public class AuthTests
                     ];
                     foreach (var command in beginning.Concat(commands))
                     {
-                        var byNode = command with { Caller = Caller.Node };
+                        var byNode = command with { Caller = Caller.Member };
                         var bytes = CommandCodec.Encode(1, 2, 3, byNode);
                         Assert.Equal(bytes, CommandCodec.Encode(1, 2, 3, CommandCodec.Decode(bytes).Command));
                         var mine = machine.Run(byNode);

@@ -126,7 +126,7 @@ public class AuthorizationTests
             {
                 (Ann, KvErrorCode.None, KvErrorCode.PermissionDenied),
                 (new Caller("root", long.MaxValue), KvErrorCode.None, KvErrorCode.None),
-                (Caller.Node, KvErrorCode.None, KvErrorCode.None),
+                (Caller.Member, KvErrorCode.None, KvErrorCode.None),
                 (null, KvErrorCode.UserEmpty, KvErrorCode.UserEmpty),
                 (new Caller("ann", 0), KvErrorCode.AuthOldRevision, KvErrorCode.AuthOldRevision),
             }
@@ -205,7 +205,7 @@ public class AuthorizationTests
     {
         foreach (var command in commands)
         {
-            Assert.IsNotType<RefusedResult>(_machine.Run(command with { Caller = Caller.Node }));
+            Assert.IsNotType<RefusedResult>(_machine.Run(command with { Caller = Caller.Member }));
         }
     }
 }

@@ -162,7 +162,7 @@ public class AclTests
         var before = _machine.View;
 
         var result = _machine.Run(
-            new AclTokenCommand(AclTokenMode.Bootstrap, [], Token with { Accessor = "b" }) { Caller = Caller.Node }
+            new AclTokenCommand(AclTokenMode.Bootstrap, [], Token with { Accessor = "b" }) { Caller = Caller.Member }
         );
 
         Assert.Equal(KvErrorCode.UserExists, Assert.IsType<RefusedResult>(result).Code);
@@ -182,5 +182,5 @@ public class AclTests
         );
 
     private void Run(params KvCommand[] commands) =>
-        Assert.All(commands, command => Assert.IsType<DoneResult>(_machine.Run(command with { Caller = Caller.Node })));
+        Assert.All(commands, command => Assert.IsType<DoneResult>(_machine.Run(command with { Caller = Caller.Member })));
 }

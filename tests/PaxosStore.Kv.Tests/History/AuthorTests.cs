@@ -52,7 +52,7 @@ public class AuthorTests
     {
         _machine.Run(Write("a", Bob) with { Caller = new Caller("carol", 1) });
         _machine.Run(Write("a", Bob) with { Caller = Caller.Guest(ClientApi.Consul) });
-        _machine.Run(Write("a", null) with { Caller = Caller.Node });
+        _machine.Run(Write("a", null) with { Caller = Caller.Member });
 
         Assert.Equal(
             [new Author(ChangeSource.Member), Bob, Bob.As("carol") with { IsSignedIn = true }],
@@ -107,7 +107,7 @@ public class AuthorTests
     public void Ever_new_names_stay_within_the_room_of_the_history()
     {
         const long Quota = 1 << 20;
-        _machine.Run(new PublishSettingsCommand(1, new MemberSettings(1, 1, Quota, Retention.Default)));
+        _machine.Run(new PublishSettingsCommand(1, new PublishedSettings(1, 1, Quota, Retention.Default)));
         _machine.Run(new ConfigureCommand([1]));
         var copy = _machine.On(Bytes.Restore(Bytes.Snapshot(_machine.View)));
 
@@ -265,7 +265,7 @@ public class AuthorTests
         var heartbeat = Write("heartbeat", Alice);
         for (var i = 0; i < 100; i++)
         {
-            var connect = new ZnodeConnectCommand(0, new byte[32], 1) { Caller = Caller.Node };
+            var connect = new ZnodeConnectCommand(0, new byte[32], 1) { Caller = Caller.Member };
             _machine.RunAll([.. Enumerable.Repeat(heartbeat, 100), .. Enumerable.Repeat(connect, 100)]);
             _machine.Tick(1);
         }

@@ -267,7 +267,7 @@ public class RevertTests
     private static RevertCommand AsRoot(RevertCommand command) =>
         command with
         {
-            Caller = Caller.Node,
+            Caller = Caller.Member,
             Ids = [AclId.Super],
         };
 

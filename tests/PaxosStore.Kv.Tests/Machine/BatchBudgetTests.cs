@@ -67,7 +67,7 @@ public class BatchBudgetTests
         var largest = new WriteCommand(new PutOp(Bytes.Of("k"), new byte[CommandCodec.MaxRequestBytes]));
         var small = new WriteCommand(SmallPut);
 
-        var applied = _machine.RunBatch([small, largest, small, small with { Caller = Caller.Node }]);
+        var applied = _machine.RunBatch([small, largest, small, small with { Caller = Caller.Member }]);
 
         Assert.Equal([false, false, true, false], applied.Select(command => command.IsDeferred));
         Assert.IsType<WriteResult>(applied[1].Result);

@@ -204,8 +204,8 @@ public sealed class QuotaTests
     public void A_retention_that_one_member_sets_replaces_the_default_of_the_others(int hours)
     {
         var retention = new Retention(TimeSpan.FromHours(hours));
-        _machine.Run(new PublishSettingsCommand(1, new MemberSettings(1, 1, 0, Retention.Default)));
-        _machine.Run(new PublishSettingsCommand(2, new MemberSettings(1, 1, 0, retention)));
+        _machine.Run(new PublishSettingsCommand(1, new PublishedSettings(1, 1, 0, Retention.Default)));
+        _machine.Run(new PublishSettingsCommand(2, new PublishedSettings(1, 1, 0, retention)));
 
         Assert.Equal(Retention.Default, _machine.View.Cluster.Combine([1]).Retention);
         Assert.Equal(retention, _machine.View.Cluster.Combine([1, 2]).Retention);
@@ -214,9 +214,9 @@ public sealed class QuotaTests
     [Fact]
     public void The_cluster_takes_the_smallest_quota_the_longest_retention_and_the_lowest_stored_level()
     {
-        _machine.Run(new PublishSettingsCommand(1, new MemberSettings(2, 2, 0, default)));
-        _machine.Run(new PublishSettingsCommand(2, new MemberSettings(2, 2, 900, Automatic)));
-        _machine.Run(new PublishSettingsCommand(3, new MemberSettings(2, 1, 500, new Retention(Revisions: 7))));
+        _machine.Run(new PublishSettingsCommand(1, new PublishedSettings(2, 2, 0, default)));
+        _machine.Run(new PublishSettingsCommand(2, new PublishedSettings(2, 2, 900, Automatic)));
+        _machine.Run(new PublishSettingsCommand(3, new PublishedSettings(2, 1, 500, new Retention(Revisions: 7))));
         Assert.Equal(new ClusterSettings(1, 500, 3, Automatic with { Revisions = 7 }), Settings(1, 2, 3));
 
         // Member 4 has not published its settings. It prevents the level from rising, but never lowers it.

@@ -67,7 +67,7 @@ public class KeySpaceTests
             (KvErrorCode.None, KvErrorCode.PermissionDenied),
             (machine.View.Check(Ann(), User), machine.View.Check(Ann(), Znode))
         );
-        machine.Run(new RoleGrantCommand("r", new Permission(Access.Write, Znodes)) { Caller = Caller.Node });
+        machine.Run(new RoleGrantCommand("r", new Permission(Access.Write, Znodes)) { Caller = Caller.Member });
         Assert.Equal(
             (KvErrorCode.None, KvErrorCode.None),
             (machine.View.Check(Ann(), User), machine.View.Check(Ann(), Znode))

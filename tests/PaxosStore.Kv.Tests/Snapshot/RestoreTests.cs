@@ -206,8 +206,8 @@ public class RestoreTests
     {
         EnableAuth(_source);
         EnableAuth(_store);
-        Accept(new ApiSwitchCommand(ClientApi.Consul, true) { Caller = Caller.Node });
-        Accept(new ApiSwitchCommand(ClientApi.ZooKeeper, true) { Caller = Caller.Node });
+        Accept(new ApiSwitchCommand(ClientApi.Consul, true) { Caller = Caller.Member });
+        Accept(new ApiSwitchCommand(ClientApi.ZooKeeper, true) { Caller = Caller.Member });
 
         Assert.IsType<DoneResult>(RestoreAsMember(allows));
 
@@ -324,7 +324,7 @@ public class RestoreTests
     {
         EnableAuth(_source);
         EnableAuth(_store);
-        _store.Run(new UserAddCommand("other", "hash") { Caller = Caller.Node });
+        _store.Run(new UserAddCommand("other", "hash") { Caller = Caller.Member });
         var root = new Caller("root", _store.View.Auth.Revision);
         Accept(new AuthenticateCommand("root", root.AuthRevision, "token", 300));
         var image = ImageOf(_source);
@@ -357,7 +357,7 @@ public class RestoreTests
             KvCommand[] steps = [new RestoreBeginCommand(image.Offer), .. pieces, new RestoreCommitCommand(Id)];
             foreach (var step in steps.Concat(Enumerable.Range(0, 5).Select(_ => Other())))
             {
-                KvCommand[] batch = [Other(), step with { Caller = Caller.Node }, Other()];
+                KvCommand[] batch = [Other(), step with { Caller = Caller.Member }, Other()];
                 steady.Time += TimeSpan.FromSeconds(5);
                 restarting.Time = steady.Time;
 
@@ -484,9 +484,9 @@ public class RestoreTests
     private KvResult RestoreAsMember(bool mayOpenAccess)
     {
         var image = ImageOf(_source);
-        Accept(new RestoreBeginCommand(image.Offer with { MayOpenAccess = mayOpenAccess }) { Caller = Caller.Node });
-        Assert.All(image.Pieces(), piece => Accept(piece with { Caller = Caller.Node }));
-        return _store.Run(new RestoreCommitCommand(Id) { Caller = Caller.Node });
+        Accept(new RestoreBeginCommand(image.Offer with { MayOpenAccess = mayOpenAccess }) { Caller = Caller.Member });
+        Assert.All(image.Pieces(), piece => Accept(piece with { Caller = Caller.Member }));
+        return _store.Run(new RestoreCommitCommand(Id) { Caller = Caller.Member });
     }
 
     private void Upload(RestoreImage image)
@@ -500,7 +500,7 @@ public class RestoreTests
 
     private void SetQuota(long bytes)
     {
-        Accept(new PublishSettingsCommand(1, new MemberSettings(1, 1, bytes, default)));
+        Accept(new PublishSettingsCommand(1, new PublishedSettings(1, 1, bytes, default)));
         Accept(new ConfigureCommand([1]));
     }
 

@@ -30,7 +30,7 @@ public class SnapshotRefusalTests
         machine.Run(new UserAddCommand("root", "h"));
         machine.Run(new UserRoleCommand("root", "root", true));
         machine.Run(new AuthSwitchCommand(true));
-        machine.Run(new AuthenticateCommand("root", machine.View.Auth.Revision, "t", 500) { Caller = Caller.Node });
+        machine.Run(new AuthenticateCommand("root", machine.View.Auth.Revision, "t", 500) { Caller = Caller.Member });
         Assert.Equal(
             (AuthRevision, WrittenAtUnixMs),
             (machine.View.Auth.Revision, KeyTree.Heads(machine.View.Root).First().CreatedAtUnixMs)

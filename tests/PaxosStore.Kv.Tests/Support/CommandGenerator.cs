@@ -92,7 +92,7 @@ internal sealed class CommandGenerator
 
     public KvCommand NextCommand(Type type)
     {
-        var caller = OneIn(10) ? new Caller(NextName(), View.Auth.Revision) : Caller.Node;
+        var caller = OneIn(10) ? new Caller(NextName(), View.Auth.Revision) : Caller.Member;
         caller = OneIn(20) ? Caller.Guest(Pick(Enum.GetValues<ClientApi>())) : caller;
         var origin = OneIn(3) ? null : (Author)Next(typeof(Author))!;
         return (KvCommand)Next(type)! with { Caller = caller, Origin = origin };

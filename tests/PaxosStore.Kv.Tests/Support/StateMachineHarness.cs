@@ -101,7 +101,7 @@ internal sealed class StateMachineHarness
     /// <summary>Sets the quota and the retention of a cluster of one member.</summary>
     public void Configure(long quotaBytes, Retention retention)
     {
-        Run(new PublishSettingsCommand(1, new MemberSettings(1, 1, quotaBytes, retention)));
+        Run(new PublishSettingsCommand(1, new PublishedSettings(1, 1, quotaBytes, retention)));
         Run(new ConfigureCommand([1]));
     }
 

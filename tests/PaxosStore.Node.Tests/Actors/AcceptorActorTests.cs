@@ -15,15 +15,15 @@ namespace PaxosStore.Node.Tests.Actors;
 /// </summary>
 public sealed class AcceptorActorTests : LongTimeoutTestKit
 {
-    private static readonly Ballot Ballot = new(5, TestNode.Context().Self);
+    private static readonly Ballot Ballot = new(5, TestMember.Context().Self);
 
     private readonly JournalControl _journal = new();
-    private readonly NodeContext _node = TestNode.Context();
+    private readonly MemberContext _node = TestMember.Context();
     private readonly TestProbe _parent;
     private readonly TestProbe _proposer;
     private readonly TestProbe _learner;
     private int _written;
-    private Replica? _replica;
+    private Roles? _roles;
     private bool _hasDiskSpace = true;
 
     public AcceptorActorTests()
@@ -75,8 +75,8 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         var acceptor = Start();
         var disk = new TaskCompletionSource();
         _journal.Gate = disk.Task;
-        acceptor.Tell(TestNode.MessageToSelf(_node, new Prepare(Ballot, Slot.Zero)));
-        acceptor.Tell(TestNode.MessageToSelf(_node, new Prepare(new Ballot(1, Ballot.Node), Slot.Zero)));
+        acceptor.Tell(TestMember.MessageToSelf(_node, new Prepare(Ballot, Slot.Zero)));
+        acceptor.Tell(TestMember.MessageToSelf(_node, new Prepare(new Ballot(1, Ballot.Member), Slot.Zero)));
         Assert.Equal(Ballot, Message<PrepareRejected>(_proposer).Promised);
 
         disk.SetResult();
@@ -100,7 +100,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         }
 
         acceptor.Tell(Accept(1));
-        var failure = _parent.ExpectMsg<NodeFailure>();
+        var failure = _parent.ExpectMsg<MemberFailure>();
         Assert.Contains("disk on fire", failure.Reason, StringComparison.Ordinal);
         acceptor.Tell(Accept(2));
         Message<LocallyAccepted>(_learner);
@@ -113,7 +113,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     {
         var acceptor = Start();
         acceptor.Tell(Accept(1));
-        acceptor.Tell(TestNode.MessageToSelf(_node, new Prepare(new Ballot(9, Ballot.Node), Slot.Zero)));
+        acceptor.Tell(TestMember.MessageToSelf(_node, new Prepare(new Ballot(9, Ballot.Member), Slot.Zero)));
         Message<Accepted>(_proposer);
         Message<Promise>(_proposer);
         Watch(acceptor);
@@ -122,8 +122,8 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
 
         var replayed = await JournalReader.ReadAsync(Sys, _node.Identity);
         Assert.Equal([_node.Identity], replayed.Owners);
-        var recovered = Replica(replayed.Writes).Acceptor;
-        Assert.Equal(new Ballot(9, Ballot.Node), recovered.Promised);
+        var recovered = Roles(replayed.Writes).Acceptor;
+        Assert.Equal(new Ballot(9, Ballot.Member), recovered.Promised);
         Assert.Equal(new Slot(1), recovered.Last);
     }
 
@@ -158,7 +158,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     {
         var acceptor = Start();
         acceptor.Tell(new PeerMessage(_node.ClusterId + 1, _node.Self, new Prepare(Ballot, Slot.Zero)));
-        acceptor.Tell(TestNode.MessageToSelf(_node, new Prepare(new Ballot(3, Ballot.Node), Slot.Zero)));
+        acceptor.Tell(TestMember.MessageToSelf(_node, new Prepare(new Ballot(3, Ballot.Member), Slot.Zero)));
         Assert.Equal(3, Message<Promise>(_proposer).Ballot.Round);
     }
 
@@ -168,7 +168,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     {
         var acceptor = Start();
         var receipt = new JournalReceipt(_node.Self, Run: 7, Position: 1_000);
-        acceptor.Tell(new PeerMessage(_node.ClusterId, new NodeId(99), receipt));
+        acceptor.Tell(new PeerMessage(_node.ClusterId, new MemberId(99), receipt));
         _parent.ExpectMsg<JournalOutdated>();
         acceptor.Tell(Accept(1));
         acceptor.Tell(new Identify(1), _parent);
@@ -177,7 +177,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         Assert.Equal(_written, _journal.StartedWrites.Count);
     }
 
-    /// <summary>While this node's disk is full, the remaining majority continues and keeps sending it values.</summary>
+    /// <summary>While this member's disk is full, the remaining majority continues and keeps sending it values.</summary>
     [Fact]
     public void The_backlog_is_bounded_on_a_full_disk_and_drains_when_space_is_freed()
     {
@@ -195,10 +195,10 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
 
         for (var i = 0; i < 1_000; i++)
         {
-            acceptor.Tell(TestNode.MessageToSelf(_node, new Prepare(Ballot, Slot.Zero)));
+            acceptor.Tell(TestMember.MessageToSelf(_node, new Prepare(Ballot, Slot.Zero)));
         }
 
-        acceptor.Tell(TestNode.MessageToSelf(_node, new Confirm(Ballot, 7, Slot.Zero)));
+        acceptor.Tell(TestMember.MessageToSelf(_node, new Confirm(Ballot, 7, Slot.Zero)));
         Assert.Equal(7, Message<Confirmed>(_proposer).Number);
         var taken = 0;
         while (_learner.HasMessages)
@@ -210,7 +210,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         }
 
         Assert.InRange(taken, 1, bound / large.Length);
-        Assert.True(_replica!.IsDiskBehind);
+        Assert.True(_roles!.IsDiskBehind);
         Assert.Empty(VotesSoFar());
 
         Volatile.Write(ref _hasDiskSpace, true);
@@ -219,7 +219,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
             Assert.Equal(new Slot(slot), Message<Accepted>(_proposer).First);
         }
 
-        Assert.False(_replica!.IsDiskBehind);
+        Assert.False(_roles!.IsDiskBehind);
         for (var slot = taken + 1; slot <= sent; slot++)
         {
             acceptor.Tell(Accept(slot, large));
@@ -233,18 +233,18 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     private IActorRef Start()
     {
         var acceptor = Create();
-        _replica = Replica([]);
-        acceptor.Tell(new StartAcceptor(_replica));
+        _roles = Roles([]);
+        acceptor.Tell(new StartAcceptor(_roles));
         _parent.ExpectMsg<AcceptorStarted>();
         Assert.Equal(_node.Identity.ToRecord("solo"), _journal.StartedWrites[0].Records[0]);
         _written = _journal.Events.Count;
         return acceptor;
     }
 
-    private LogBase InitialBase => LogBase.Initial(NodeIdentity.FirstConfiguration(_node.Settings));
+    private LogBase InitialBase => LogBase.Initial(MemberIdentity.FirstConfiguration(_node.Settings));
 
-    private Replica Replica(IReadOnlyList<JournalWrite> journal) =>
-        new(new ReplicaStart(_node.Self, InitialBase) { Journal = journal }, _node.Settings.Paxos);
+    private Roles Roles(IReadOnlyList<JournalWrite> journal) =>
+        new(new RolesStart(_node.Self, InitialBase) { Journal = journal }, _node.Settings.Paxos);
 
     private IActorRef Create()
     {
@@ -260,7 +260,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     private PeerMessage Accept(int slot) => Accept(slot, [(byte)slot]);
 
     private PeerMessage Accept(int slot, byte[] command) =>
-        TestNode.MessageToSelf(_node, new Accept(Ballot, new Slot(slot), [TestNode.Value(command)], Slot.Zero));
+        TestMember.MessageToSelf(_node, new Accept(Ballot, new Slot(slot), [TestMember.Value(command)], Slot.Zero));
 
     private static T Message<T>(TestProbe probe)
         where T : Message => (T)((PeerMessage)probe.FishForMessage(m => m is PeerMessage { Message: T })).Message;

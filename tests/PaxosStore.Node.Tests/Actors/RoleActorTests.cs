@@ -14,21 +14,21 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Tests.Actors;
 
-/// <summary>Tests the learner and proposer actors, and that a failure in any role stops the node.</summary>
+/// <summary>Tests the learner and proposer actors, and that a failure in any role stops the member.</summary>
 public sealed class RoleActorTests : LongTimeoutTestKit
 {
     private readonly DataDirectory _directory = DataDirectory.Open(
         Directory.CreateTempSubdirectory("paxosstore-roles-").FullName
     );
-    private readonly NodeContext _node = TestNode.Context();
+    private readonly MemberContext _node = TestMember.Context();
     private readonly KvStateMachine _state = new();
-    private readonly NodeProgress _progress;
+    private readonly MemberProgress _progress;
 
     public RoleActorTests()
         : base(JournalControl.Config)
     {
         JournalControl.Current = new JournalControl();
-        _progress = new NodeProgress(_state.View);
+        _progress = new MemberProgress(_state.View);
     }
 
     [Fact]
@@ -41,7 +41,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         node.Routes.Register(Role.Acceptor, acceptor);
         var learner = Learner(facade);
         var open = CommandCodec.Encode(7, 1, 1, new OpenClientSessionCommand());
-        learner.Tell(TestNode.MessageToSelf(node, new Entries(new Slot(1), [TestNode.Value(open)], new Slot(1))));
+        learner.Tell(TestMember.MessageToSelf(node, new Entries(new Slot(1), [TestMember.Value(open)], new Slot(1))));
 
         Assert.True(facade.ExpectMsg<ServingChange>().MayServe);
         var applied = facade.ExpectMsg<AppliedBatch>();
@@ -56,7 +56,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     [InlineData("http://127.0.0.1:2", false)]
     public void A_copy_at_another_address_can_not_report_a_position_for_the_original(string sender, bool isAccepted)
     {
-        var peer = new Member(new NodeId(77), MemberKind.Voter, "http://127.0.0.1:1");
+        var peer = new Member(new MemberId(77), MemberKind.Voter, "http://127.0.0.1:1");
         _node.Routes.Connect(Sys);
         _node.SetConfigurations(LogBase.Initial(_node.Newest.With([.. _node.Newest.Members, peer], 1)).Configurations);
         var report = new JournalReport(Run: 1, Start: 9, Current: 9);
@@ -98,7 +98,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     public void The_learner_replays_the_journal_at_startup()
     {
         var facade = CreateTestProbe();
-        Learner(facade, [new LearnRecord(new Slot(1), TestNode.Value()), new ChosenRecord(new Slot(1))]);
+        Learner(facade, [new LearnRecord(new Slot(1), TestMember.Value()), new ChosenRecord(new Slot(1))]);
         Assert.Equal(1, facade.ExpectMsg<AppliedBatch>().View.AppliedSlot);
     }
 
@@ -116,16 +116,16 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     [Fact]
     public void The_proposer_flushes_a_partial_batch_without_waiting_for_a_tick()
     {
-        var node = TestNode.Context("heartbeat-interval = 10m, election-timeout = 50m");
+        var node = TestMember.Context("heartbeat-interval = 10m, election-timeout = 50m");
         var acceptor = CreateTestProbe();
         var (proposer, ballot) = Lead(node, acceptor, CreateTestProbe());
         ReadOnlyMemory<byte> command = new byte[] { 1 };
-        proposer.Tell(TestNode.MessageToSelf(node, new Accepted(ballot, new Slot(1), 1)));
-        proposer.Tell(TestNode.MessageToSelf(node, new Propose(1, [command, command])));
+        proposer.Tell(TestMember.MessageToSelf(node, new Accepted(ballot, new Slot(1), 1)));
+        proposer.Tell(TestMember.MessageToSelf(node, new Propose(1, [command, command])));
         ExpectBatch(acceptor, new Slot(2), 2);
 
-        proposer.Tell(TestNode.MessageToSelf(node, new Propose(2, [command])));
-        proposer.Tell(TestNode.MessageToSelf(node, new Accepted(ballot, new Slot(2), 1)));
+        proposer.Tell(TestMember.MessageToSelf(node, new Propose(2, [command])));
+        proposer.Tell(TestMember.MessageToSelf(node, new Accepted(ballot, new Slot(2), 1)));
         ExpectBatch(acceptor, new Slot(3), 1);
     }
 
@@ -134,28 +134,28 @@ public sealed class RoleActorTests : LongTimeoutTestKit
             m is PeerMessage { Message: Accept a } && a.First == slot && a.Values[0].Commands.Length == commands
         );
 
-    private (IActorRef Proposer, Ballot Ballot) Lead(NodeContext node, TestProbe acceptor, TestProbe facade)
+    private (IActorRef Proposer, Ballot Ballot) Lead(MemberContext node, TestProbe acceptor, TestProbe facade)
     {
         var progress = _progress;
-        var replica = Replica(node, []);
+        var roles = Roles(node, []);
         node.Routes.Register(Role.Acceptor, acceptor);
         var proposer = Sys.ActorOf(
-            Props.Create(() => new ProposerActor(node, replica, progress, facade.Ref, NullLogger.Instance))
+            Props.Create(() => new ProposerActor(node, roles, progress, facade.Ref, NullLogger.Instance))
         );
         node.Routes.Register(Role.Proposer, proposer);
         var interval = node.Settings.HeartbeatInterval;
         Sys.Scheduler.ScheduleTellRepeatedly(interval, interval, proposer, Tick.Instance, ActorRefs.NoSender);
         var prepare = (Prepare)acceptor.ExpectMsg<PeerMessage>().Message;
         proposer.Tell(
-            TestNode.MessageToSelf(
+            TestMember.MessageToSelf(
                 node,
-                new Promise(prepare.Ballot, Slot.Zero, new Slot(1), Slot.End, [], node.Governing)
+                new Promise(prepare.Ballot, Slot.Zero, new Slot(1), Slot.End, [], node.ActiveConfigurations)
             )
         );
         acceptor.FishForMessage(m =>
             m is PeerMessage { Message: Accept a } && a.Ballot == prepare.Ballot && a.Values[0].IsNoOp
         );
-        proposer.Tell(TestNode.MessageToSelf(node, new Confirmed(prepare.Ballot, 1, Slot.Zero)));
+        proposer.Tell(TestMember.MessageToSelf(node, new Confirmed(prepare.Ballot, 1, Slot.Zero)));
         return (proposer, prepare.Ballot);
     }
 
@@ -164,7 +164,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     {
         var (reason, supervisor) = await StartNodeAsync();
         Sys.ActorSelection(supervisor.Path / "acceptor")
-            .Tell(TestNode.MessageToSelf(_node, new Learned(new Slot(1), new Slot(1_000_000), [])));
+            .Tell(TestMember.MessageToSelf(_node, new Learned(new Slot(1), new Slot(1_000_000), [])));
         Assert.Contains(
             "a protocol invariant was violated",
             await reason.WaitAsync(TimeSpan.FromSeconds(10)),
@@ -179,10 +179,10 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         var far = new Slot(_progress.View.AppliedSlot + 1);
         var garbage = new Entries(
             far,
-            [.. Enumerable.Range(0, 1_000).Select(_ => TestNode.Value([255, 254]))],
+            [.. Enumerable.Range(0, 1_000).Select(_ => TestMember.Value([255, 254]))],
             far + 999
         );
-        Sys.ActorSelection(supervisor.Path / "learner").Tell(TestNode.MessageToSelf(_node, garbage));
+        Sys.ActorSelection(supervisor.Path / "learner").Tell(TestMember.MessageToSelf(_node, garbage));
         Assert.Contains(
             "paxosctl offline export",
             await reason.WaitAsync(TimeSpan.FromSeconds(10)),
@@ -217,11 +217,11 @@ public sealed class RoleActorTests : LongTimeoutTestKit
             new Akka.Persistence.Persistent(batch, 1, _node.Identity.PersistenceId, null, false, null, "w", 0)
         );
 
-    private static Replica Replica(NodeContext node, params JournalRecord[] journal)
+    private static Roles Roles(MemberContext node, params JournalRecord[] journal)
     {
-        var beginning = LogBase.Initial(NodeIdentity.FirstConfiguration(node.Settings));
-        return new Replica(
-            new ReplicaStart(node.Self, beginning) { Journal = [new JournalWrite(1, [.. journal])] },
+        var beginning = LogBase.Initial(MemberIdentity.FirstConfiguration(node.Settings));
+        return new Roles(
+            new RolesStart(node.Self, beginning) { Journal = [new JournalWrite(1, [.. journal])] },
             node.Settings.Paxos
         );
     }
@@ -229,13 +229,13 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     private IActorRef Learner(IActorRef facade, params JournalRecord[] journal)
     {
         var node = _node;
-        var replica = Replica(_node, journal);
+        var roles = Roles(_node, journal);
         var state = _state;
         var progress = _progress;
         var unused = CreateTestProbe().Ref;
         return Sys.ActorOf(
             Props.Create(() =>
-                new LearnerActor(node, replica, 0, state, progress, facade, unused, unused, NullLogger.Instance)
+                new LearnerActor(node, roles, 0, state, progress, facade, unused, unused, NullLogger.Instance)
             )
         );
     }
@@ -259,7 +259,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     {
         var node = _node;
         var store = new PaxosKvStore(node, _state, _progress, () => 0);
-        var start = new NodeStart(
+        var start = new MemberStart(
             node.Settings with
             {
                 DataDirectory = _directory.Path,
@@ -268,7 +268,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
             NullLogger.Instance
         );
         _directory.Claim();
-        var services = new NodeServices(
+        var services = new MemberServices(
             _state,
             _progress,
             store,
@@ -278,6 +278,6 @@ public sealed class RoleActorTests : LongTimeoutTestKit
             r => reason.TrySetResult(r),
             CancellationToken.None
         );
-        return Sys.ActorOf(Props.Create(() => new NodeSupervisor(node, services)), AkkaNames.RootActor);
+        return Sys.ActorOf(Props.Create(() => new MemberSupervisor(node, services)), AkkaNames.RootActor);
     }
 }

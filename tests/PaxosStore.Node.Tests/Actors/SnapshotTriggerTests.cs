@@ -89,7 +89,7 @@ public sealed class SnapshotTriggerTests
         var members = new Configuration([new(7), new(3), new(5)], [new(1)]);
         Assert.Equal(
             [16, 11, 6, 16],
-            new ulong[] { 3, 5, 7, 1 }.Select(id => FirstDue(SnapshotTrigger.GetHeadStart(members, new NodeId(id))))
+            new ulong[] { 3, 5, 7, 1 }.Select(id => FirstDue(SnapshotTrigger.GetHeadStart(members, new MemberId(id))))
         );
 
         static int FirstDue(double headStart)

@@ -8,8 +8,8 @@ namespace PaxosStore.Node.Tests.Facade;
 /// <summary>Tests how the facade sends membership changes to the leader and tracks their outcome.</summary>
 public sealed class ChangeTrackerTests
 {
-    private static readonly NodeId One = new(1);
-    private static readonly Configuration First = new([One, new NodeId(2)]);
+    private static readonly MemberId One = new(1);
+    private static readonly Configuration First = new([One, new MemberId(2)]);
 
     private readonly ChangeTracker _changes = new(
         requestTimeout: Seconds(7),
@@ -38,8 +38,8 @@ public sealed class ChangeTrackerTests
         Assert.Single(_changes.Outbox);
         _changes.Tick(Seconds(2), First);
         Assert.Equal(2, _changes.Outbox.Count);
-        _changes.OnLeaderChanged(new NodeId(2), Seconds(2.1));
-        Assert.Equal(new NodeId(2), _changes.Outbox[^1].To);
+        _changes.OnLeaderChanged(new MemberId(2), Seconds(2.1));
+        Assert.Equal(new MemberId(2), _changes.Outbox[^1].To);
     }
 
     [Theory]
@@ -73,7 +73,7 @@ public sealed class ChangeTrackerTests
     {
         var change = Add(77);
         _changes.OnLeaderChanged(One, Seconds(1));
-        _changes.OnLeaderChanged(new NodeId(2), Seconds(1.1));
+        _changes.OnLeaderChanged(new MemberId(2), Seconds(1.1));
         _changes.Step(new ReconfigureRejected(change.Number, rejection));
         Assert.False(change.Completion.Task.IsCompleted);
     }
@@ -84,7 +84,7 @@ public sealed class ChangeTrackerTests
         var change = Add(77);
         _changes.OnLeaderChanged(One, Seconds(1));
         _changes.Step(new ReconfigureRejected(change.Number, Rejection.NotLeader));
-        _changes.OnLeaderChanged(new NodeId(2), Seconds(1.1));
+        _changes.OnLeaderChanged(new MemberId(2), Seconds(1.1));
         _changes.Step(new ReconfigureRejected(change.Number, Rejection.NotCaughtUp));
         Assert.Equal(ChangeOutcome.NotCaughtUp, await change.Completion.Task);
     }

@@ -16,16 +16,16 @@ namespace PaxosStore.Node.Tests.Facade;
 /// <summary>Tests reads and writes through the facade actor, with a test probe as the proposer.</summary>
 public sealed class KvFacadeActorTests : LongTimeoutTestKit
 {
-    private readonly NodeContext _node = TestNode.Context("request-timeout = 2s");
+    private readonly MemberContext _node = TestMember.Context("request-timeout = 2s");
     private readonly KvStateMachine _state = new();
-    private readonly NodeProgress _progress;
+    private readonly MemberProgress _progress;
     private readonly TestProbe _proposer;
     private readonly IActorRef _facade;
     private readonly PaxosKvStore _store;
 
     public KvFacadeActorTests()
     {
-        _progress = new NodeProgress(_state.View);
+        _progress = new MemberProgress(_state.View);
         _proposer = CreateTestProbe();
         _node.Routes.Register(Role.Proposer, _proposer);
         _progress.RecordCaughtUp();
@@ -99,7 +99,7 @@ public sealed class KvFacadeActorTests : LongTimeoutTestKit
         var asked = _proposer.FishForMessage<PeerMessage>(m => m.Message is ReadBarrierRequest);
         Assert.False(read.IsCompleted);
         _facade.Tell(
-            TestNode.MessageToSelf(_node, new ReadBarrier(((ReadBarrierRequest)asked.Message).Number, new Slot(1)))
+            TestMember.MessageToSelf(_node, new ReadBarrier(((ReadBarrierRequest)asked.Message).Number, new Slot(1)))
         );
         Assert.Equal("value", Text((await read).Range(Range("key"))));
     }

@@ -9,8 +9,8 @@ namespace PaxosStore.Node.Tests.Facade;
 /// <summary>A tracker with a simulated leader and a real state machine.</summary>
 internal sealed class TrackerHarness
 {
-    public static readonly NodeId Leader = new(1);
-    public static readonly NodeId OtherLeader = new(2);
+    public static readonly MemberId Leader = new(1);
+    public static readonly MemberId OtherLeader = new(2);
     public static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(7);
     public static readonly TimeSpan ElectionTimeout = TimeSpan.FromMilliseconds(600);
 
@@ -52,21 +52,21 @@ internal sealed class TrackerHarness
         return read;
     }
 
-    /// <summary>Chooses the proposals in one slot and applies them on this node.</summary>
+    /// <summary>Chooses the proposals in one slot and applies them on this member.</summary>
     public void Choose(params Propose[] proposals)
     {
         var applied = Apply(proposals);
         Tracker.OnApplied(_state.View, applied, Now);
     }
 
-    /// <summary>Chooses the proposals in one slot, which this node learns from a snapshot.</summary>
+    /// <summary>Chooses the proposals in one slot, which this member learns from a snapshot.</summary>
     public void Install(params Propose[] proposals)
     {
         Apply(proposals);
         Tracker.OnInstalled(_state.View, Now);
     }
 
-    /// <summary>Chooses a proposal, which this node learns from a much later snapshot.</summary>
+    /// <summary>Chooses a proposal, which this member learns from a much later snapshot.</summary>
     public void Install(TimeSpan later, Propose proposal)
     {
         Apply([proposal]);

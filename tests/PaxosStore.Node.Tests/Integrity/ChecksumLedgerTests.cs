@@ -9,10 +9,10 @@ public sealed class ChecksumLedgerTests
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
 
-    private readonly Dictionary<NodeId, ChecksumLedger> _members = [];
+    private readonly Dictionary<MemberId, ChecksumLedger> _members = [];
     private readonly Dictionary<int, (Slot Slot, LogHash Hash)> _ends = [];
     private Configuration _configuration = new([Id(1), Id(2), Id(3)]);
-    private NodeId? _leader;
+    private MemberId? _leader;
     private TimeSpan _now;
 
     private ChecksumLedger this[int member] => _members[Id(member)];
@@ -152,7 +152,7 @@ public sealed class ChecksumLedgerTests
         Assert.Equal([0, 0, 0, 0, 0, 0, 0, 0, 0, 2], Enumerable.Range(0, 10).Select(_ => Exchange()));
     }
 
-    private static NodeId Id(int member) => new((ulong)member);
+    private static MemberId Id(int member) => new((ulong)member);
 
     private void Start(params string[] logs)
     {
@@ -169,7 +169,7 @@ public sealed class ChecksumLedgerTests
         foreach (var letter in log)
         {
             var (slot, hash) = _ends.GetValueOrDefault(member);
-            _ends[member] = (slot.Next, hash.After(TestNode.Value([(byte)letter])));
+            _ends[member] = (slot.Next, hash.After(TestMember.Value([(byte)letter])));
             this[member].Record(slot.Next, _ends[member].Hash, state);
         }
     }

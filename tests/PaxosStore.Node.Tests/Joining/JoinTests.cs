@@ -10,7 +10,7 @@ public sealed class JoinTests
     private const ulong ClusterId = 7;
 
     private static readonly PaxosOptions Options = new();
-    private static readonly NodeId NewId = new(99);
+    private static readonly MemberId NewId = new(99);
     private static readonly TimeSpan MinSilence = TimeSpan.FromSeconds(3);
 
     private static readonly JoinRequest Founder = new("token", "c", "url-c", Directory: 0xC1, Run: 1)
@@ -98,7 +98,7 @@ public sealed class JoinTests
         var attempt = Attempt(Founder);
         Assert.IsType<JoinStep.Ask>(Run(attempt));
         var next = Assert.Single(_changes.Select(change => change.Next).Distinct());
-        Assert.Equal([Id("a"), Id("b"), NewId], next.Nodes.ToArray());
+        Assert.Equal([Id("a"), Id("b"), NewId], next.MemberIds.ToArray());
         Assert.Equal(new Member(NewId, expected, "url-c", Founder.Directory), next.Find(NewId));
 
         RunMembers(next, "ab");
@@ -187,7 +187,7 @@ public sealed class JoinTests
     public void A_node_claims_the_place_that_was_added_for_it()
     {
         var two = Voters("a", "b");
-        var added = new Member(new NodeId(50), MemberKind.Candidate, "url-c");
+        var added = new Member(new MemberId(50), MemberKind.Candidate, "url-c");
         RunMembers(two.With([.. two.Members, added], 1), "ab", policy => policy with { DistrustsPeers = true });
 
         Run(Attempt(Founder));
@@ -320,7 +320,7 @@ public sealed class JoinTests
         Assert.Equal(Id("c"), _changes[0].Previous?.Id);
     }
 
-    private static NodeId Id(string name) => new((ulong)(name[0] - 'a' + 1));
+    private static MemberId Id(string name) => new((ulong)(name[0] - 'a' + 1));
 
     private static Configuration Voters(params string[] names) =>
         new(
@@ -335,7 +335,7 @@ public sealed class JoinTests
     /// <summary>Returns a member that follows 'a', knows 'a' to 'e', and has heard from nobody for an hour.</summary>
     private static JoinPolicy Policy(Configuration members, string name)
     {
-        ImmutableArray<NodeId> known = [.. "abcde".Select(other => Id($"{other}"))];
+        ImmutableArray<MemberId> known = [.. "abcde".Select(other => Id($"{other}"))];
         return new JoinPolicy
         {
             ClusterId = ClusterId,
@@ -346,7 +346,7 @@ public sealed class JoinTests
             AllowsChange = true,
             DistrustsPeers = false,
             MaxNonVoting = 1,
-            Governing = LogBase.Initial(members).Configurations,
+            ActiveConfigurations = LogBase.Initial(members).Configurations,
             Leader = Id("a"),
             NameOf = id => known.Contains(id) ? $"{(char)('a' + id.Value - 1)}" : null,
             SilenceOf = _ => TimeSpan.FromHours(1),

@@ -70,7 +70,7 @@ public sealed class BackupSchedulerTests
     [InlineData("backup-dir = b, backup-interval = 9999h", "from 1s to 720h")]
     public void Invalid_schedules_are_refused(string options, string expected)
     {
-        var error = Assert.Throws<NodeStartupException>(() => TestNode.Settings(options));
+        var error = Assert.Throws<MemberStartupException>(() => TestMember.Settings(options));
 
         Assert.Contains(expected, error.Message, StringComparison.Ordinal);
     }

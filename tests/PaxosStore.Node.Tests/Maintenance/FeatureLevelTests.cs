@@ -19,7 +19,7 @@ public sealed class FeatureLevelTests
     [Fact]
     public void No_option_enables_a_level_that_this_version_lacks()
     {
-        var error = Assert.ThrowsAny<Exception>(() => TestNode.Settings($"max-feature-level = {New}"));
+        var error = Assert.ThrowsAny<Exception>(() => TestMember.Settings($"max-feature-level = {New}"));
         Assert.Contains("max-feature-level", error.Message, StringComparison.Ordinal);
     }
 
@@ -82,7 +82,7 @@ public sealed class FeatureLevelTests
 
         await cluster.StopAsync("b");
         var files = HashFiles(cluster.DirectoryOf("b"));
-        var refusal = Assert.Throws<NodeStartupException>(() => cluster.Start("b", Names, adjust: Version(Old)));
+        var refusal = Assert.Throws<MemberStartupException>(() => cluster.Start("b", Names, adjust: Version(Old)));
         Assert.Contains($"needs feature level {New}", refusal.Message, StringComparison.Ordinal);
         Assert.Equal(files, HashFiles(cluster.DirectoryOf("b")));
     }
@@ -98,7 +98,7 @@ public sealed class FeatureLevelTests
         );
     }
 
-    private static Func<NodeSettings, NodeSettings> Version(int level) =>
+    private static Func<MemberSettings, MemberSettings> Version(int level) =>
         settings => settings with { MaxFeatureLevel = level };
 
     /// <summary>Restarts a member in another version, and waits until it has published its level.</summary>

@@ -55,7 +55,7 @@ public sealed class CatchUpScenarios
     [Fact]
     public async Task Members_found_catch_up_and_heal_with_serialize_messages_on()
     {
-        await using var fleet = new Fleet("snapshot-count = 40");
+        await using var cluster = new InProcessCluster("snapshot-count = 40");
         foreach (var name in Names)
         {
             Start(name);
@@ -63,28 +63,28 @@ public sealed class CatchUpScenarios
 
         foreach (var name in Names)
         {
-            await fleet.VotesAsync(name, voters: 3);
+            await cluster.VotesAsync(name, voters: 3);
         }
 
-        await fleet.StopAsync("c");
-        await fleet.FillAsync("a", "from-journal/", 5);
+        await cluster.StopAsync("c");
+        await cluster.FillAsync("a", "from-journal/", 5);
         Start("c");
-        await fleet.ReadyAsync("c");
+        await cluster.ReadyAsync("c");
 
-        await fleet.StopAsync("c");
-        fleet.Wipe("c");
-        await fleet.FillUntilTruncatedAsync("a");
+        await cluster.StopAsync("c");
+        cluster.Wipe("c");
+        await cluster.FillUntilTruncatedAsync("a");
         Start("c");
-        await fleet.VotesAsync("c", voters: 3);
+        await cluster.VotesAsync("c", voters: 3);
 
-        await fleet.EqualDigestsAsync();
-        Assert.All(fleet.Nodes, node => Assert.True(node.System.Settings.SerializeAllMessages));
-        Assert.DoesNotContain(Names.SelectMany(fleet.LogOf), line =>
+        await cluster.EqualDigestsAsync();
+        Assert.All(cluster.Nodes, node => Assert.True(node.System.Settings.SerializeAllMessages));
+        Assert.DoesNotContain(Names.SelectMany(cluster.LogOf), line =>
             line.Contains("serializ", StringComparison.OrdinalIgnoreCase)
         );
 
         void Start(string name) =>
-            fleet.Start(name, Names, adjust: settings =>
+            cluster.Start(name, Names, adjust: settings =>
                 settings with
                 {
                     Paxos = settings.Paxos with { LogMemoryBytes = 0 },

@@ -145,7 +145,7 @@ public sealed class DisasterScenarios
         await cluster.PutAsync("a", "after", "2");
         await cluster.EqualDigestsAsync();
 
-        // The node stays in the new cluster.
+        // The member stays in the new cluster.
         await cluster.StopAsync("c");
         cluster.Start("c", Three);
         await cluster.ReadyAsync("c");
@@ -185,7 +185,7 @@ public sealed class DisasterScenarios
         await cluster.FillAsync("a", "k", 60);
         await cluster.StopAsync("a");
         Damage(cluster, "a", "k20");
-        var reason = Assert.Throws<NodeStartupException>(() => cluster.Start("a", ["a"])).Message;
+        var reason = Assert.Throws<MemberStartupException>(() => cluster.Start("a", ["a"])).Message;
         Assert.Contains("is damaged", reason, StringComparison.Ordinal);
         Assert.Contains("paxosctl offline restore", reason, StringComparison.Ordinal);
     }
@@ -214,7 +214,7 @@ public sealed class DisasterScenarios
         await cluster.FillUntilTruncatedAsync("a");
         await cluster.StopAsync("a");
         DamageSnapshots(cluster, "a", newestOnly: false);
-        var reason = Assert.Throws<NodeStartupException>(() => cluster.Start("a", ["a"])).Message;
+        var reason = Assert.Throws<MemberStartupException>(() => cluster.Start("a", ["a"])).Message;
         Assert.Contains("paxosctl offline restore", reason, StringComparison.Ordinal);
     }
 
@@ -358,7 +358,7 @@ public sealed class DisasterScenarios
         }
     }
 
-    /// <summary>Prepares a data directory as <c>paxosctl offline restore</c> does, and starts a node on it.</summary>
+    /// <summary>Prepares a data directory as <c>paxosctl offline restore</c> does, and starts a member on it.</summary>
     private static async Task RestoreAsync(InProcessCluster cluster, string name, byte[] backup)
     {
         Directory.CreateDirectory(cluster.DirectoryOf(name));

@@ -46,7 +46,7 @@ public sealed class HealingScenarios
         foreach (var name in Three[1..])
         {
             await cluster.LogsAsync(name, "run 'paxosctl offline recover' on a survivor");
-            Assert.False(PaxosNode.HasMember(cluster.DirectoryOf(name)));
+            Assert.False(PaxosMember.HasMember(cluster.DirectoryOf(name)));
         }
 
         Assert.Equal("v", cluster.Local("a", "k"));
@@ -61,9 +61,9 @@ public sealed class HealingScenarios
         cluster.Start("c", Three);
         await cluster.ReadyAsync("c");
 
-        var refusal = Assert.Throws<NodeStartupException>(() => StartAsC("copy"));
+        var refusal = Assert.Throws<MemberStartupException>(() => StartAsC("copy"));
         Assert.Contains("belongs to member", refusal.Message, StringComparison.Ordinal);
-        Assert.Throws<NodeStartupException>(() => StartAsC("copy", new Uri(cluster.PeerUrl("a"))));
+        Assert.Throws<MemberStartupException>(() => StartAsC("copy", new Uri(cluster.PeerUrl("a"))));
         StartAsC("twin");
 
         Assert.Contains("member 'c' has the peer URL", await cluster.FailureAsync("twin"), StringComparison.Ordinal);

@@ -19,19 +19,19 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
     private readonly string _common;
     private readonly string _root = Directory.CreateTempSubdirectory("paxosstore-cluster-").FullName;
     private readonly Dictionary<string, string> _urls = [];
-    private readonly ConcurrentDictionary<string, PaxosNode> _nodes = new();
+    private readonly ConcurrentDictionary<string, PaxosMember> _nodes = new();
     private readonly ConcurrentDictionary<string, FakeLogger> _logs = new();
     private readonly CancellationTokenSource _end = new(TimeSpan.FromSeconds(90));
 
-    /// <param name="common">The <c>paxosstore</c> HOCON section for every node.</param>
+    /// <param name="common">The <c>paxosstore</c> HOCON section for every member.</param>
     public InProcessCluster(string common = "") => _common = common;
 
     /// <summary>Cancelled when the scenario takes too long.</summary>
     public CancellationToken End => _end.Token;
 
-    public PaxosNode this[string name] => _nodes[name];
+    public PaxosMember this[string name] => _nodes[name];
 
-    public IEnumerable<PaxosNode> Nodes => _nodes.Values;
+    public IEnumerable<PaxosMember> Nodes => _nodes.Values;
 
     /// <summary>Forms a cluster of these members, and waits until all of them serve and vote.</summary>
     public static Task<InProcessCluster> FormAsync(string common, params string[] names) =>
@@ -53,34 +53,34 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
         return this;
     }
 
-    public string NameOf(PaxosNode node) => _nodes.Single(entry => entry.Value == node).Key;
+    public string NameOf(PaxosMember node) => _nodes.Single(entry => entry.Value == node).Key;
 
     public string DirectoryOf(string name) => Path.Combine(_root, name);
 
     public string PeerUrl(string name) =>
         _urls.TryGetValue(name, out var url) ? url : _urls[name] = $"http://127.0.0.1:{FreePorts.One()}";
 
-    /// <summary>Sets the node's peer URL.</summary>
+    /// <summary>Sets the member's peer URL.</summary>
     public void SetPeerUrl(string name, string peerUrl) => _urls[name] = peerUrl;
 
-    /// <summary>Assigns a new peer URL to the node and returns it.</summary>
+    /// <summary>Assigns a new peer URL to the member and returns it.</summary>
     public string Move(string name)
     {
         _urls.Remove(name);
         return PeerUrl(name);
     }
 
-    /// <summary>Returns the node's log messages, including those from before a restart.</summary>
+    /// <summary>Returns the member's log messages, including those from before a restart.</summary>
     public IReadOnlyCollection<string> LogOf(string name) => _logs[name].Lines();
 
-    public PaxosNode Start(
+    public PaxosMember Start(
         string name,
         IEnumerable<string> members,
         bool existing = false,
-        Func<NodeSettings, NodeSettings>? adjust = null
+        Func<MemberSettings, MemberSettings>? adjust = null
     )
     {
-        var settings = NodeSettings.FromConfig(
+        var settings = MemberSettings.FromConfig(
             ConfigurationFactory.ParseString(
                 $$"""
                 akka.loglevel = OFF
@@ -98,7 +98,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
                 """
             )
         );
-        return _nodes[name] = PaxosNode.Start(
+        return _nodes[name] = PaxosMember.Start(
             adjust?.Invoke(settings) ?? settings,
             _logs.GetOrAdd(name, _ => new FakeLogger()),
             throttler: _roles.Length > 0
@@ -114,7 +114,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
     }
 
     /// <summary>
-    /// Waits until the node has served a linearizable read. Fails with the node's own reason if it stops.
+    /// Waits until the member has served a linearizable read. Fails with the member's own reason if it stops.
     /// </summary>
     public async Task ReadyAsync(string name)
     {
@@ -133,7 +133,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Waits until the node votes, and all of that many members are voters.</summary>
+    /// <summary>Waits until the member votes, and all of that many members are voters.</summary>
     public async Task VotesAsync(string name, int voters)
     {
         await ReadyAsync(name);
@@ -144,7 +144,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
         );
     }
 
-    /// <summary>Waits until the node stops, and returns the reason.</summary>
+    /// <summary>Waits until the member stops, and returns the reason.</summary>
     public Task<string> FailureAsync(string name) => this[name].Failed.WaitAsync(MaxWait, End);
 
     public async Task StopAsync(string name)
@@ -166,20 +166,20 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Waits until the node has logged a text.</summary>
+    /// <summary>Waits until the member has logged a text.</summary>
     public Task LogsAsync(string name, string text) =>
         EventuallyAsync($"{name} logs '{text}'", () =>
             LogOf(name).Any(line => line.Contains(text, StringComparison.Ordinal))
         );
 
-    /// <summary>Keeps a node from founding a cluster before its peers call, however slow the machine is.</summary>
-    public static NodeSettings ListenUntilCalled(NodeSettings settings) =>
+    /// <summary>Keeps a member from founding a cluster before its peers call, however slow the machine is.</summary>
+    public static MemberSettings ListenUntilCalled(MemberSettings settings) =>
         settings with
         {
             ListenTime = TimeSpan.FromMinutes(2),
         };
 
-    /// <summary>Evaluates a condition. Returns false if it reads from a node that is still starting.</summary>
+    /// <summary>Evaluates a condition. Returns false if it reads from a member that is still starting.</summary>
     private static bool Holds(Func<bool> condition)
     {
         try
@@ -198,7 +198,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
     private string CollectLogs() =>
         string.Join('\n', _logs.Keys.SelectMany(n => LogOf(n).Select(line => $"{n}: {line}")).Prepend("member logs:"));
 
-    /// <summary>Writes through a node and retries until the write succeeds.</summary>
+    /// <summary>Writes through a member and retries until the write succeeds.</summary>
     /// <returns>The number of retries.</returns>
     public async Task<int> PutAsync(string name, string key, string value)
     {
@@ -214,11 +214,11 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
         return attempts - 1;
     }
 
-    /// <summary>Reads linearizably through a node, and retries until the read succeeds.</summary>
+    /// <summary>Reads linearizably through a member, and retries until the read succeeds.</summary>
     public Task<string?> GetAsync(string name, string key) =>
         Poll.RetryAsync(() => GetOnceAsync(name, key), IsTransient);
 
-    /// <summary>Reads linearizably through a node, without retries.</summary>
+    /// <summary>Reads linearizably through a member, without retries.</summary>
     public async Task<string?> GetOnceAsync(string name, string key)
     {
         var view = await this[name].Store.ReadAsync(ReadConsistency.Linearizable, End);
@@ -238,7 +238,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
     }
 
     /// <summary>
-    /// Writes <c>k0</c>, <c>k1</c>, … until every running node has truncated the beginning of its log. Returns the
+    /// Writes <c>k0</c>, <c>k1</c>, … until every running member has truncated the beginning of its log. Returns the
     /// number of writes.
     /// </summary>
     public async Task<int> FillUntilTruncatedAsync(string name)
@@ -257,7 +257,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
         return count;
     }
 
-    /// <summary>Waits until all running nodes follow the same leader, and returns its name.</summary>
+    /// <summary>Waits until all running members follow the same leader, and returns its name.</summary>
     public async Task<string> LeaderAsync()
     {
         string? leader = null;
@@ -274,7 +274,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
 
     public string? Local(string name, string key) => Commands.Text(this[name].Store.View.Range(Commands.Range(key)));
 
-    /// <summary>Waits until all running nodes have applied the same slots and hold the same state.</summary>
+    /// <summary>Waits until all running members have applied the same slots and hold the same state.</summary>
     public Task EqualDigestsAsync() =>
         EventuallyAsync("equal digests", () =>
             _nodes
@@ -284,7 +284,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
                 .Count() == 1
         );
 
-    /// <summary>Whether the node has truncated the beginning of its journal.</summary>
+    /// <summary>Whether the member has truncated the beginning of its journal.</summary>
     public bool IsTruncated(string name) => !File.Exists(Path.Combine(JournalOf(name), "0000000000000001.log"));
 
     public string JournalOf(string name) => DataDirectory.GetJournalPath(DirectoryOf(name));

@@ -90,7 +90,7 @@ public sealed class LostWriteScenarios
             .Salvage(new SegmentDirectory(cluster.JournalOf(name), FileAccess.Read))
             .SelectMany(bytes => JournalCodec.Decode(bytes.Span).Records)
             .OfType<Consensus.PeerPositionRecord>()
-            .Any(record => record.Node.Value == id && record.Position >= write);
+            .Any(record => record.Member.Value == id && record.Position >= write);
     }
 
     private static async Task AllVoteAndHoldAsync(InProcessCluster cluster, string key)

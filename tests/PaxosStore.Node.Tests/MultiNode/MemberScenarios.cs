@@ -26,7 +26,7 @@ public sealed class MemberScenarios
         await cluster.ReadyAsync("a");
         Assert.Equal("v", cluster.Local("a", "k"));
 
-        var refusal = Assert.Throws<NodeStartupException>(() => cluster.Start("b", ["b"], existing: true));
+        var refusal = Assert.Throws<MemberStartupException>(() => cluster.Start("b", ["b"], existing: true));
         Assert.Contains("knows no other member", refusal.Message, StringComparison.Ordinal);
     }
 
@@ -213,7 +213,7 @@ public sealed class MemberScenarios
         await WaitForVotersAsync(cluster, other, 2);
         await cluster.PutAsync(other, "after", "1");
 
-        // After a restart, the node learns of its removal from its data directory or from the other members.
+        // After a restart, the member learns of its removal from its data directory or from the other members.
         cluster.Start(leader, Three);
         Assert.Contains("was removed from the cluster", await cluster.FailureAsync(leader), StringComparison.Ordinal);
     }

@@ -14,7 +14,7 @@ public class OfflineLogTests
         await cluster.PutAsync("a", "key", "good");
         var slot = cluster["a"].Store.View.AppliedSlot;
         await cluster.PutAsync("a", "key", "bad");
-        Assert.Throws<NodeStartupException>(() => OfflineLog.Read(cluster.DirectoryOf("a"), slot));
+        Assert.Throws<MemberStartupException>(() => OfflineLog.Read(cluster.DirectoryOf("a"), slot));
         await cluster.StopAsync("a");
 
         Assert.Equal("good", ExportedValue(slot));

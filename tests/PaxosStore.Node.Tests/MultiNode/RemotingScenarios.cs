@@ -57,10 +57,10 @@ public sealed class RemotingScenarios
         await AssertAllServeAsync(cluster);
     }
 
-    private static RemoteActorRefProvider ProviderOf(PaxosNode node) =>
+    private static RemoteActorRefProvider ProviderOf(PaxosMember node) =>
         (RemoteActorRefProvider)((ExtendedActorSystem)node.System).Provider;
 
-    private static ActorPath RootOf(PaxosNode node) =>
+    private static ActorPath RootOf(PaxosMember node) =>
         new RootActorPath(ProviderOf(node).DefaultAddress) / "user" / AkkaNames.RootActor;
 
     private static async Task AssertAllServeAsync(InProcessCluster cluster)

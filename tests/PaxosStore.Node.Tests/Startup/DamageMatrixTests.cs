@@ -13,7 +13,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
 {
     private const string Victim = "a";
 
-    // Expected outcomes: the node serves, or its startup error contains one of the other strings.
+    // Expected outcomes: the member serves, or its startup error contains one of the other strings.
     private const string Serves = "serves";
     private const string Restore = "paxosctl offline restore";
     private const string Replace = "it replaces itself";
@@ -105,7 +105,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
 
         await AssertOutcomeAsync(cluster, size, outcome);
 
-        // The node reuses the spare file, and replaces an older snapshot without reading it.
+        // The member reuses the spare file, and replaces an older snapshot without reading it.
         if (target is "spare" or "older snapshot")
         {
             return;
@@ -245,7 +245,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
         InProcessCluster cluster,
         int size,
         string outcome,
-        Func<NodeSettings, NodeSettings>? adjust = null
+        Func<MemberSettings, MemberSettings>? adjust = null
     )
     {
         var names = StoppedClusters.Names(size);

@@ -9,7 +9,7 @@ using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Tests.Startup;
 
-/// <summary>Finds, damages and compares the files of a stopped node.</summary>
+/// <summary>Finds, damages and compares the files of a stopped member.</summary>
 internal static class DiskDamage
 {
     /// <summary>Returns the journal segments, oldest first.</summary>
@@ -104,8 +104,8 @@ internal static class DiskDamage
         File.WriteAllText(file, $"{body}checksum={Crc32C.Compute(Encoding.UTF8.GetBytes(body)):x8}\n");
     }
 
-    /// <summary>Starts a node three times. Each start must fail with the same error and change no file.</summary>
-    public static async Task<string> AssertRefusedAsync(string directory, Func<PaxosNode> start)
+    /// <summary>Starts a member three times. Each start must fail with the same error and change no file.</summary>
+    public static async Task<string> AssertRefusedAsync(string directory, Func<PaxosMember> start)
     {
         var before = Fingerprint(directory);
         var reasons = new HashSet<string>();
@@ -118,7 +118,7 @@ internal static class DiskDamage
                 Assert.True(first == node.Failed, $"start {attempt} serves");
                 reasons.Add(await node.Failed);
             }
-            catch (NodeStartupException e)
+            catch (MemberStartupException e)
             {
                 reasons.Add(e.Message);
             }

@@ -60,7 +60,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     [InlineData(false, true)]
     public void A_damaged_former_sole_member_replaces_itself_if_it_has_a_sign_of_peers(bool hasPeers, bool hasBegun)
     {
-        var node = new NodeIdentity(ClusterId: 1, new(1), DirectoryId: 1);
+        var node = new MemberIdentity(ClusterId: 1, new(1), DirectoryId: 1);
         var identity = new DirectoryIdentity(node, "a", Consensus.LogBase.Initial(new([node.Self])))
         {
             Extent = new JournalExtent { LastWrite = 1 },
@@ -151,7 +151,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         await _cluster.PutAsync("a", "k", "1");
         await _cluster.StopAsync("a");
 
-        await StartAsync(_ => TestNode.Settings($"name = a, data-dir = \"{Home}\", initial-cluster-token = other"));
+        await StartAsync(_ => TestMember.Settings($"name = a, data-dir = \"{Home}\", initial-cluster-token = other"));
 
         Assert.Equal("1", _cluster.Local("a", "k"));
         Assert.Equal(_cluster["b"].Store.Status.ClusterId, _cluster["a"].Store.Status.ClusterId);
@@ -244,7 +244,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
             occupant.Start();
             var start = Task.Run(() => _cluster.Start("a", ["a"])).WaitAsync(TimeSpan.FromSeconds(30));
 
-            var error = await Assert.ThrowsAsync<NodeStartupException>(() => start);
+            var error = await Assert.ThrowsAsync<MemberStartupException>(() => start);
             Assert.Contains("can't listen for peers", error.Message, StringComparison.Ordinal);
         }
 
@@ -327,7 +327,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         }
     }
 
-    private async Task<StoreStatus> StartAsync(Func<NodeSettings, NodeSettings>? adjust = null)
+    private async Task<StoreStatus> StartAsync(Func<MemberSettings, MemberSettings>? adjust = null)
     {
         await _cluster.StopAsync("a");
         var node = _cluster.Start("a", ["a"], adjust: adjust);
@@ -336,7 +336,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         return node.Store.Status;
     }
 
-    private async Task RefusedAsync(string step, Func<NodeSettings, NodeSettings>? adjust = null)
+    private async Task RefusedAsync(string step, Func<MemberSettings, MemberSettings>? adjust = null)
     {
         await _cluster.StopAsync("a");
         var reason = await DiskDamage.AssertRefusedAsync(Home, () => _cluster.Start("a", ["a"], adjust: adjust));
@@ -350,7 +350,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     /// <summary>
-    /// Backs up the running node, then replaces its data directory as <c>paxosctl offline restore</c> does.
+    /// Backs up the running member, then replaces its data directory as <c>paxosctl offline restore</c> does.
     /// </summary>
     private async Task RestoreAsync(string request = """{"revisionBump":1000}""")
     {

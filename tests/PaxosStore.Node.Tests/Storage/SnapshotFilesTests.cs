@@ -145,7 +145,7 @@ public sealed class SnapshotFilesTests : IDisposable
         }
 
         return writer.Complete(
-            LogBase.Initial(new Configuration([new NodeId(1)])) with
+            LogBase.Initial(new Configuration([new MemberId(1)])) with
             {
                 Through = new Slot(slot),
             },

@@ -9,7 +9,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Node.Tests.Storage;
 
-/// <summary>Tests nodes that are configured to store their journal in a SQL database.</summary>
+/// <summary>Tests members that are configured to store their journal in a SQL database.</summary>
 public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<PostgresServer>, IDisposable
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(30);
@@ -26,7 +26,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
         var settings = Settings(await DatabaseAsync(provider));
         for (var round = 0; round < 3; round++)
         {
-            await using var node = PaxosNode.Start(settings, NullLogger.Instance);
+            await using var node = PaxosMember.Start(settings, NullLogger.Instance);
             await node.Ready.WaitAsync(MaxWait);
             for (var i = 0; i < 60; i++)
             {
@@ -56,13 +56,13 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
     {
         var settings = Settings(await DatabaseAsync(provider)) with { RequestTimeout = MaxWait };
         var value = new string('x', Kv.CommandCodec.MaxRequestBytes);
-        await using (var node = PaxosNode.Start(settings, NullLogger.Instance))
+        await using (var node = PaxosMember.Start(settings, NullLogger.Instance))
         {
             await node.Ready.WaitAsync(MaxWait);
             await node.Store.ExecuteAsync(Commands.Put("key", value), CancellationToken.None);
         }
 
-        await using var restarted = PaxosNode.Start(settings, NullLogger.Instance);
+        await using var restarted = PaxosMember.Start(settings, NullLogger.Instance);
         await restarted.Ready.WaitAsync(MaxWait);
         Assert.Equal(value, Commands.Text(restarted.Store.View.Range(Commands.Range("key"))));
     }
@@ -76,7 +76,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
                 .Range(0, 3)
                 .Select(n =>
                     Task.Run(() =>
-                        PaxosNode.Start(
+                        PaxosMember.Start(
                             Settings(sql) with
                             {
                                 ClusterToken = $"token-{n}",
@@ -104,16 +104,16 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
     [Trait("Suite", "Long")]
     public async Task An_idle_node_reports_a_crash_of_the_database_and_continues_after_it()
     {
-        // Until its peer founds the cluster too, the node writes only its first record, so the crash
+        // Until its peer founds the cluster too, the member writes only its first record, so the crash
         // interrupts no write.
         var sql = await DatabaseAsync("PostgreSQL.15");
         var (first, second) = (Settings(sql), Settings(sql));
         var members = new Dictionary<string, Uri> { ["a"] = first.ListenPeerUrl, ["b"] = second.ListenPeerUrl };
         using var log = FakeLogs.Warnings();
-        await using var node = PaxosNode.Start(Member(first, "a"), log.CreateLogger("a"));
+        await using var node = PaxosMember.Start(Member(first, "a"), log.CreateLogger("a"));
         var identity = Path.Combine(_path, "a", DataDirectory.IdentityName);
         await using (
-            PaxosNode.Start(MultiNode.InProcessCluster.ListenUntilCalled(Member(second, "b")), NullLogger.Instance)
+            PaxosMember.Start(MultiNode.InProcessCluster.ListenUntilCalled(Member(second, "b")), NullLogger.Instance)
         )
         {
             await UntilAsync(() =>
@@ -135,11 +135,11 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
         }
 
         await UntilAsync(() => node.Store.Status.DiskProblem is null);
-        await using var peer = PaxosNode.Start(Member(second, "b"), NullLogger.Instance);
+        await using var peer = PaxosMember.Start(Member(second, "b"), NullLogger.Instance);
         await node.Ready.WaitAsync(MaxWait);
         await node.Store.ExecuteAsync(Commands.Put("after", "1"), CancellationToken.None);
 
-        NodeSettings Member(NodeSettings settings, string name) =>
+        MemberSettings Member(MemberSettings settings, string name) =>
             settings with
             {
                 Name = name,
@@ -155,7 +155,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
         var sql = await DatabaseAsync("PostgreSQL.15");
         var database = new NpgsqlConnectionStringBuilder(sql.Connection).Database!;
         var settings = Settings(sql);
-        await using (var node = PaxosNode.Start(settings, NullLogger.Instance))
+        await using (var node = PaxosMember.Start(settings, NullLogger.Instance))
         {
             await node.Ready.WaitAsync(MaxWait);
             await node.Store.ExecuteAsync(Commands.Put("before", "1"), CancellationToken.None);
@@ -172,7 +172,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
         await server.CrashAsync();
         await server.StartAsync();
         NpgsqlConnection.ClearAllPools();
-        await using var restarted = PaxosNode.Start(settings, NullLogger.Instance);
+        await using var restarted = PaxosMember.Start(settings, NullLogger.Instance);
         await restarted.Ready.WaitAsync(MaxWait);
         Assert.Equal("1", Commands.Text(restarted.Store.View.Range(Commands.Range("before"))));
         await restarted.Store.ExecuteAsync(Commands.Put("after", "2"), CancellationToken.None);
@@ -183,7 +183,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
     {
         var directory = Path.Combine(_path, "new");
         var settings = Settings(new SqlStorage("SQLite.MS", $"Data Source={Path.Combine(directory, "any.db")}"));
-        await using var node = PaxosNode.Start(settings with { DataDirectory = directory }, NullLogger.Instance);
+        await using var node = PaxosMember.Start(settings with { DataDirectory = directory }, NullLogger.Instance);
         await node.Ready.WaitAsync(MaxWait);
     }
 
@@ -195,7 +195,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
     public void A_SQLite_connection_without_a_usable_file_is_refused(string connection, string step)
     {
         var settings = Settings(new SqlStorage("SQLite.MS", connection));
-        var error = Assert.Throws<NodeStartupException>(() => PaxosNode.Start(settings, NullLogger.Instance));
+        var error = Assert.Throws<MemberStartupException>(() => PaxosMember.Start(settings, NullLogger.Instance));
         Assert.Contains(step, error.Message, StringComparison.Ordinal);
     }
 
@@ -205,7 +205,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
     public void An_unusable_database_is_named_without_revealing_the_password(string connection, string cause)
     {
         var settings = Settings(new SqlStorage("PostgreSQL.15", connection));
-        var reason = Assert.Throws<NodeStartupException>(() => PaxosNode.Start(settings, NullLogger.Instance)).Message;
+        var reason = Assert.Throws<MemberStartupException>(() => PaxosMember.Start(settings, NullLogger.Instance)).Message;
         Assert.Contains(cause, reason, StringComparison.Ordinal);
         Assert.DoesNotContain("canary", reason + settings, StringComparison.Ordinal);
     }
@@ -216,7 +216,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
         var sql = await DatabaseAsync("PostgreSQL.15");
         await server.ExecuteAsync("postgres", "CREATE ROLE guest LOGIN");
         var settings = Settings(sql with { Connection = sql.Connection + ";Username=guest" });
-        var error = Assert.Throws<NodeStartupException>(() => PaxosNode.Start(settings, NullLogger.Instance));
+        var error = Assert.Throws<MemberStartupException>(() => PaxosMember.Start(settings, NullLogger.Instance));
         Assert.Contains("permission denied", error.Message, StringComparison.Ordinal);
     }
 
@@ -226,7 +226,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
         var file = Path.Combine(_path, "any.db");
         File.WriteAllText(file, new string('x', 1000));
         var settings = Settings(new SqlStorage("SQLite.MS", $"Data Source={file}"));
-        var error = Assert.Throws<NodeStartupException>(() => PaxosNode.Start(settings, NullLogger.Instance));
+        var error = Assert.Throws<MemberStartupException>(() => PaxosMember.Start(settings, NullLogger.Instance));
         Assert.Contains("file is not a database", error.Message, StringComparison.Ordinal);
     }
 
@@ -245,10 +245,10 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
         return new SqlStorage(provider, await server.NewDatabaseAsync());
     }
 
-    private NodeSettings Settings(SqlStorage sql)
+    private MemberSettings Settings(SqlStorage sql)
     {
         var url = new Uri($"http://127.0.0.1:{FreePorts.One()}");
-        return TestNode.Settings($"data-dir = \"{_path}\"\nsnapshot-count = 40") with
+        return TestMember.Settings($"data-dir = \"{_path}\"\nsnapshot-count = 40") with
         {
             ListenPeerUrl = url,
             AdvertisePeerUrl = url,

@@ -8,14 +8,14 @@ public sealed class StorageSettingsTests
     [Fact]
     public void Storage_defaults_to_files_and_a_connection_string_selects_a_database()
     {
-        Assert.Null(TestNode.Settings("").Sql);
+        Assert.Null(TestMember.Settings("").Sql);
         Assert.Equal(
             new SqlStorage("PostgreSQL.15", "Host=db;Username=x"),
-            TestNode.Settings("storage-connection = \"Host=db;Username=x\"").Sql
+            TestMember.Settings("storage-connection = \"Host=db;Username=x\"").Sql
         );
         Assert.Equal(
             new SqlStorage("SQLite.MS", "x"),
-            TestNode.Settings("storage-provider = SQLite.MS\nstorage-connection = x").Sql
+            TestMember.Settings("storage-provider = SQLite.MS\nstorage-connection = x").Sql
         );
     }
 
@@ -29,7 +29,7 @@ public sealed class StorageSettingsTests
     public void Conflicting_options_give_a_descriptive_error(string lines, string step) =>
         Assert.Contains(
             step,
-            Assert.Throws<NodeStartupException>(() => TestNode.Settings(lines)).Message,
+            Assert.Throws<MemberStartupException>(() => TestMember.Settings(lines)).Message,
             StringComparison.Ordinal
         );
 }

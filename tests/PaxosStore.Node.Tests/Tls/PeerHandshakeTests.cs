@@ -6,7 +6,7 @@ using Microsoft.Extensions.Logging.Testing;
 
 namespace PaxosStore.Node.Tests.Tls;
 
-/// <summary>A node survives a failed handshake with a peer.</summary>
+/// <summary>A member survives a failed handshake with a peer.</summary>
 public sealed class PeerHandshakeTests : IDisposable
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(60);
@@ -33,11 +33,11 @@ public sealed class PeerHandshakeTests : IDisposable
         using var timeout = new CancellationTokenSource(Limit);
         using var peer = new TcpListener(IPAddress.Loopback, 0);
         peer.Start();
-        await using var node = PaxosNode.Start(Settings(), new FakeLogger());
+        await using var node = PaxosMember.Start(Settings(), new FakeLogger());
         await node.Ready.WaitAsync(timeout.Token);
         await node.Admin.AddMemberAsync($"https://{peer.LocalEndpoint}", true, timeout.Token);
 
-        // Repeated connection attempts show that the node is still running.
+        // Repeated connection attempts show that the member is still running.
         for (var call = 0; call < 3; call++)
         {
             await AnswerAsync(peer, sendsCertificate, timeout.Token);
@@ -50,7 +50,7 @@ public sealed class PeerHandshakeTests : IDisposable
     [Fact]
     public async Task A_node_reports_an_unexpected_actor_system_shutdown()
     {
-        await using var node = PaxosNode.Start(Settings(), new FakeLogger());
+        await using var node = PaxosMember.Start(Settings(), new FakeLogger());
         await node.System.Terminate().WaitAsync(Limit);
         Assert.Contains("terminated", await node.Failed.WaitAsync(Limit), StringComparison.Ordinal);
     }
@@ -82,12 +82,12 @@ public sealed class PeerHandshakeTests : IDisposable
         });
     }
 
-    private NodeSettings Settings()
+    private MemberSettings Settings()
     {
         _authority.Issue("self").Write(_directory, "self");
         File.WriteAllText(Path.Combine(_directory, "ca.crt"), _authority.Pem);
         var url = $"https://127.0.0.1:{FreePorts.One()}";
-        return TestNode.Settings(
+        return TestMember.Settings(
             $"""
             data-dir = "{_directory}/data"
             listen-peer-urls = "{url}"

@@ -70,7 +70,7 @@ public sealed class PeerTlsTests : IDisposable
 
     [Fact]
     public void Without_https_there_is_no_TLS() =>
-        Assert.Null(PeerTls.Open(TestNode.Settings(), NullLogger.Instance, TimeProvider.System));
+        Assert.Null(PeerTls.Open(TestMember.Settings(), NullLogger.Instance, TimeProvider.System));
 
     private static bool Accepts(PeerTls tls, TestIdentity identity, string remote)
     {
@@ -96,7 +96,7 @@ public sealed class PeerTlsTests : IDisposable
 
     private PeerTls Open(string flags)
     {
-        var settings = TestNode.Settings(
+        var settings = TestMember.Settings(
             $"""
             data-dir = "{_directory}/data"
             listen-peer-urls = "https://127.0.0.1:2380"

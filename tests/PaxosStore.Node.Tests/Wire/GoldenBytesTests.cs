@@ -82,7 +82,7 @@ public sealed class GoldenBytesTests : TestKit
             "09AB0000000000000011CD00000000000000FA015A0A56080810461A410805123D080410401A15092211000000000000"
             + "1A0A687474703A2F2F613A311A1709443300000000000010021A0A687474703A2F2F623A32217700000000000000220B"
             + "080311221100000000000028001001",
-        ["Promise+Governing"] =
+        ["Promise+ActiveConfigurations"] =
             "09AB0000000000000011CD000000000000005A5E0A0B08031122110000000000001008200928FFFFFFFFFFFFFFFF7F3A"
             + "410805123D080410401A150922110000000000001A0A687474703A2F2F613A311A1709443300000000000010021A0A68"
             + "7474703A2F2F623A32217700000000000000",
@@ -189,7 +189,7 @@ public sealed class GoldenBytesTests : TestKit
     {
         var vote = new WirePromise
         {
-            Ballot = new WireBallot { Round = 1, Node = 2 },
+            Ballot = new WireBallot { Round = 1, Member = 2 },
         };
         vote.Entries.Add(new WireVote { Slot = 3 });
         var bytes = new WirePeerMessage

@@ -17,9 +17,9 @@ public sealed class PeerLinkLogTests : IDisposable
     public async Task Failed_established_and_lost_connections_are_logged()
     {
         var log = new FakeLogger();
-        await using var first = PaxosNode.Start(Settings(0), log);
+        await using var first = PaxosMember.Start(Settings(0), log);
         await WaitForLineAsync(log, $"no connection to peer=127.0.0.1:{_ports[1]}, retrying: Connection refused");
-        await using (PaxosNode.Start(Settings(1), NullLogger.Instance))
+        await using (PaxosMember.Start(Settings(1), NullLogger.Instance))
         {
             await WaitForLineAsync(log, $"connected to peer=127.0.0.1:{_ports[1]}");
         }
@@ -27,8 +27,8 @@ public sealed class PeerLinkLogTests : IDisposable
         await WaitForLineAsync(log, $"lost the connection to peer=127.0.0.1:{_ports[1]};");
     }
 
-    private NodeSettings Settings(int node) =>
-        NodeSettings.FromConfig(
+    private MemberSettings Settings(int node) =>
+        MemberSettings.FromConfig(
             ConfigurationFactory.ParseString(
                 $$"""
                 akka.coordinated-shutdown.run-by-actor-system-terminate = off

@@ -97,8 +97,8 @@ public sealed class PeerLinkTests : IDisposable
         await UntilAsync("the second peer receives messages", () => second.LastReceived is not null, first.Send);
     }
 
-    private static NodeSettings Settings(string name, int advertised, int port, int other) =>
-        NodeSettings.FromConfig(
+    private static MemberSettings Settings(string name, int advertised, int port, int other) =>
+        MemberSettings.FromConfig(
             ConfigurationFactory.ParseString(
                 $$"""
                 akka.loglevel = OFF
@@ -145,7 +145,7 @@ public sealed class PeerLinkTests : IDisposable
         );
 
     /// <summary>
-    /// One end of the link: an actor system with a node's configuration that records the last timestamp it received.
+    /// One end of the link: an actor system with a member's configuration that records the last timestamp it received.
     /// </summary>
     private sealed class Peer : IAsyncDisposable
     {
@@ -153,7 +153,7 @@ public sealed class PeerLinkTests : IDisposable
         private readonly IActorRef _other;
         private Probe? _lastReceived;
 
-        public Peer(NodeSettings settings, string directory)
+        public Peer(MemberSettings settings, string directory)
         {
             _system = AkkaConfig.Start(
                 settings with
@@ -175,7 +175,7 @@ public sealed class PeerLinkTests : IDisposable
         public void Reset() => Volatile.Write(ref _lastReceived, null);
 
         public void Send() =>
-            _other.Tell(new PeerMessage(1, new NodeId(1), new Probe(Stopwatch.GetTimestamp())), ActorRefs.NoSender);
+            _other.Tell(new PeerMessage(1, new MemberId(1), new Probe(Stopwatch.GetTimestamp())), ActorRefs.NoSender);
 
         public void Stop() => _ = _system.Terminate();
 

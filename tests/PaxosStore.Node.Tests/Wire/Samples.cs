@@ -12,8 +12,8 @@ namespace PaxosStore.Node.Tests.Wire;
 /// <summary>One sample of every message and every stored record.</summary>
 internal static class Samples
 {
-    private static readonly Ballot Ballot = new(3, new NodeId(0x1122));
-    private static readonly Ballot Promised = new(4, new NodeId(0x3344));
+    private static readonly Ballot Ballot = new(3, new MemberId(0x1122));
+    private static readonly Ballot Promised = new(4, new MemberId(0x3344));
     private static readonly Value Value = new(
         new Ballot(3, default),
         TimeSpan.FromTicks(70),
@@ -25,8 +25,8 @@ internal static class Samples
         4,
         64,
         [
-            new Member(new NodeId(0x1122), MemberKind.Voter, "http://a:1"),
-            new Member(new NodeId(0x3344), MemberKind.Candidate, "http://b:2"),
+            new Member(new MemberId(0x1122), MemberKind.Voter, "http://a:1"),
+            new Member(new MemberId(0x3344), MemberKind.Candidate, "http://b:2"),
         ],
         0x77
     );
@@ -47,14 +47,14 @@ internal static class Samples
         Messages
             .Select(m => (m.GetType().Name, m))
             .Concat(LaterMessages)
-            .Select(m => (m.Item1, (object)new PeerMessage(0xAB, new NodeId(0xCD), m.Item2)))
+            .Select(m => (m.Item1, (object)new PeerMessage(0xAB, new MemberId(0xCD), m.Item2)))
             .Concat(
                 FirstRecords
                     .Select(r => (r.GetType().Name, r))
                     .Concat(LaterRecords)
                     .Select(r => (r.Item1, (object)new JournalBatch([r.Item2])))
             )
-            .Append(("Probe+SenderUrl", new PeerMessage(0xAB, new NodeId(0xCD), new Probe(4)) { SenderUrl = "a" }))
+            .Append(("Probe+SenderUrl", new PeerMessage(0xAB, new MemberId(0xCD), new Probe(4)) { SenderUrl = "a" }))
             .Append(("JournalBatch", new JournalBatch([.. FirstRecords])))
             .Concat(Joining);
 
@@ -75,7 +75,7 @@ internal static class Samples
             ("AcceptRecord+Next", new AcceptRecord(new Slot(9), Ballot, Change)),
             ("IdentityRecord+Directory", new IdentityRecord(0xAB, 0xCD, "node-1", 0xEF, 0x12)),
             ("BaseRecord", new BaseRecord(Base, Promised, new Slot(9))),
-            ("PeerPositionRecord", new PeerPositionRecord(new NodeId(0x33), 4, 9)),
+            ("PeerPositionRecord", new PeerPositionRecord(new MemberId(0x33), 4, 9)),
         ];
 
     private static IEnumerable<Message> Messages =>
@@ -119,7 +119,7 @@ internal static class Samples
 
     private static IEnumerable<(string Name, Message Message)> LaterMessages =>
         [
-            ("Promise+Governing", new Promise(Ballot, new Slot(8), new Slot(9), Slot.End, [], Base.Configurations)),
+            ("Promise+ActiveConfigurations", new Promise(Ballot, new Slot(8), new Slot(9), Slot.End, [], Base.Configurations)),
             ("Entries+Leader", new Entries(new Slot(9), [Value with { Ballot = Ballot }], new Slot(9))),
             (
                 "SnapshotPiece+Run",
@@ -144,10 +144,10 @@ internal static class Samples
             ("Confirm+Done", new Confirm(Ballot, 12, new Slot(8), DoneVersion: 4)),
             ("Confirmed+Durable", new Confirmed(Ballot, 12, new Slot(8), new Slot(7))),
             ("JournalReport", new JournalReport(4, 7, 9)),
-            ("JournalReceipt", new JournalReceipt(new NodeId(0x33), 4, 9)),
+            ("JournalReceipt", new JournalReceipt(new MemberId(0x33), 4, 9)),
             (
                 "Reconfigure+Directory+Author",
-                new Reconfigure(6, Configuration.With([new Member(Ballot.Node, MemberKind.Voter, "a", 0xEF)], 1, "me"))
+                new Reconfigure(6, Configuration.With([new Member(Ballot.Member, MemberKind.Voter, "a", 0xEF)], 1, "me"))
             ),
             ("MemberStatus+AuthOff", new MemberStatus(false, new MemberReport(5, 6, null) { RequestsAuthOff = true })),
             ("NotMember", new NotMember(4)),
@@ -182,7 +182,7 @@ internal static class Samples
                 "JoinAnswer",
                 new JoinAnswer(0, default, "", JoinVerdict.Named, "")
                 {
-                    Cluster = new ClusterOutline(0xAB, new NodeId(0x3344), Base),
+                    Cluster = new ClusterOutline(0xAB, new MemberId(0x3344), Base),
                 }
             ),
             (

@@ -187,17 +187,17 @@ public sealed class CertificateTests : IDisposable
         );
         Assert.Contains(
             "--trusted-ca-file: ",
-            Assert.Throws<NodeStartupException>(() => Open(authority: "nothing")).Message,
+            Assert.Throws<MemberStartupException>(() => Open(authority: "nothing")).Message,
             StringComparison.Ordinal
         );
         Assert.Contains(
             "--client-crl-file: ",
-            Assert.Throws<NodeStartupException>(() => Open(revoked: [1, 2, 3])).Message,
+            Assert.Throws<MemberStartupException>(() => Open(revoked: [1, 2, 3])).Message,
             StringComparison.Ordinal
         );
         Assert.Contains(
             "--client-crl-file: ",
-            Assert.Throws<NodeStartupException>(() => Open(revoked: [0x30, 2, 3])).Message,
+            Assert.Throws<MemberStartupException>(() => Open(revoked: [0x30, 2, 3])).Message,
             StringComparison.Ordinal
         );
     }
@@ -231,7 +231,7 @@ public sealed class CertificateTests : IDisposable
             {
                 TlsFiles.Open(settings, _log, _clock);
             }
-            catch (NodeStartupException e)
+            catch (MemberStartupException e)
             {
                 Assert.Contains(names[round % 4], e.Message, StringComparison.Ordinal);
                 refused++;
@@ -289,7 +289,7 @@ public sealed class CertificateTests : IDisposable
         Convert.FromBase64String(string.Concat(pem.Split('\n').Where(line => line.Length > 0 && line[0] != '-')));
 
     private string ErrorOf(TestIdentity server) =>
-        Assert.Throws<NodeStartupException>(() => Open(server: server)).Message;
+        Assert.Throws<MemberStartupException>(() => Open(server: server)).Message;
 
     private string At(string name) => Path.Combine(_directory, name);
 

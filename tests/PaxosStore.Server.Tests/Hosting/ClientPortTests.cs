@@ -286,7 +286,7 @@ public sealed class ClientPortTests : IDisposable
                 }
 
                 var plain = options
-                    .Node.ListenClientUrls.Concat(options.Get(OptionKeys.ListenMetricsUrls))
+                    .Member.ListenClientUrls.Concat(options.Get(OptionKeys.ListenMetricsUrls))
                     .Where(u => u.Scheme == "http");
                 foreach (var port in plain.Select(u => u.Port))
                 {

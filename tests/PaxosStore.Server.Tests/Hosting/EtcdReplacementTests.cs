@@ -16,10 +16,10 @@ public sealed class EtcdReplacementTests : IDisposable
     {
         string[] flags = ["--name=a", $"--listen-peer-urls={url}", $"--initial-advertise-peer-urls={url}"];
 
-        var node = TestOptions.From([.. flags, $"--initial-cluster=a={url}"]).Node;
+        var member = TestOptions.From([.. flags, $"--initial-cluster=a={url}"]).Member;
         var error = TestOptions.GetError([.. flags, $"--initial-cluster=a={url},b=http://localhost:1"]);
 
-        Assert.True(node.ListenPeerUrl is { Scheme: "http", IsLoopback: true, Port: > 0 });
+        Assert.True(member.ListenPeerUrl is { Scheme: "http", IsLoopback: true, Port: > 0 });
         Assert.Contains("use a TCP port other than 0", error, StringComparison.Ordinal);
     }
 

@@ -13,7 +13,7 @@ public sealed class PortTests
         taken.Start();
         var port = ((IPEndPoint)taken.LocalEndpoint).Port;
 
-        var error = Assert.Throws<NodeStartupException>(() =>
+        var error = Assert.Throws<MemberStartupException>(() =>
             Ports.RequireFree([("--listen-client-urls", new Uri($"http://127.0.0.1:{port}"))])
         );
 
@@ -28,7 +28,7 @@ public sealed class PortTests
     [Fact]
     public void A_non_local_address_is_reported()
     {
-        var error = Assert.Throws<NodeStartupException>(() =>
+        var error = Assert.Throws<MemberStartupException>(() =>
             Ports.RequireFree([("--listen-peer-urls", new Uri("http://192.0.2.1:2380"))])
         );
 

@@ -40,7 +40,7 @@ public sealed class AuditFileTests : IDisposable
     [Fact]
     public void A_path_that_cannot_be_written_stops_the_start()
     {
-        var error = Assert.Throws<NodeStartupException>(() => Open(_folder.FullName));
+        var error = Assert.Throws<MemberStartupException>(() => Open(_folder.FullName));
 
         Assert.StartsWith("--audit-log: ", error.Message, StringComparison.Ordinal);
     }

@@ -10,18 +10,18 @@ public sealed class AddressTests
     [Fact]
     public void The_peer_address_is_taken_from_the_nodes_entry_in_the_cluster()
     {
-        var node = TestOptions.From("--name=n2", "--initial-cluster", Three).Node;
+        var member = TestOptions.From("--name=n2", "--initial-cluster", Three).Member;
 
-        Assert.Equal(22380, node.AdvertisePeerUrl.Port);
-        Assert.Equal(22380, node.ListenPeerUrl.Port);
+        Assert.Equal(22380, member.AdvertisePeerUrl.Port);
+        Assert.Equal(22380, member.ListenPeerUrl.Port);
     }
 
     [Fact]
     public void The_peer_listen_address_matches_the_advertised_address()
     {
-        var node = TestOptions.From("--listen-peer-urls", "http://127.0.0.1:12380").Node;
+        var member = TestOptions.From("--listen-peer-urls", "http://127.0.0.1:12380").Member;
 
-        Assert.Equal(12380, node.AdvertisePeerUrl.Port);
+        Assert.Equal(12380, member.AdvertisePeerUrl.Port);
     }
 
     [Fact]
@@ -34,18 +34,18 @@ public sealed class AddressTests
             TestOptions.GetError("--initial-advertise-peer-urls", peer),
             StringComparison.Ordinal
         );
-        var node = TestOptions
+        var member = TestOptions
             .From("--initial-advertise-peer-urls", peer, "--listen-peer-urls=http://0.0.0.0:2380")
-            .Node;
-        Assert.Equal("db1.example", node.AdvertisePeerUrl.Host);
+            .Member;
+        Assert.Equal("db1.example", member.AdvertisePeerUrl.Host);
     }
 
     [Fact]
     public void The_client_listen_address_is_advertised()
     {
-        var node = TestOptions.From("--listen-client-urls=http://127.0.0.1:12379").Node;
+        var member = TestOptions.From("--listen-client-urls=http://127.0.0.1:12379").Member;
 
-        Assert.Equal(["http://127.0.0.1:12379/"], node.AdvertiseClientUrls.Select(url => url.ToString()));
+        Assert.Equal(["http://127.0.0.1:12379/"], member.AdvertiseClientUrls.Select(url => url.ToString()));
     }
 
     [Fact]
@@ -56,7 +56,7 @@ public sealed class AddressTests
             "--initial-advertise-peer-urls=http://10.1.2.3:2380"
         );
 
-        Assert.Equal(["http://10.1.2.3:2379/"], options.Node.AdvertiseClientUrls.Select(url => url.ToString()));
+        Assert.Equal(["http://10.1.2.3:2379/"], options.Member.AdvertiseClientUrls.Select(url => url.ToString()));
         Assert.Contains("--advertise-client-urls", Assert.Single(options.Notices), StringComparison.Ordinal);
     }
 
@@ -73,8 +73,8 @@ public sealed class AddressTests
             $"--initial-cluster=default=http://{every}:2380"
         );
 
-        var client = Assert.Single(options.Node.AdvertiseClientUrls);
-        var peer = options.Node.AdvertisePeerUrl;
+        var client = Assert.Single(options.Member.AdvertiseClientUrls);
+        var peer = options.Member.AdvertisePeerUrl;
         Assert.Equal((client.Host, 2379, 2380), (peer.Host, client.Port, peer.Port));
         var own = NetworkInterface
             .GetAllNetworkInterfaces()
@@ -83,8 +83,8 @@ public sealed class AddressTests
             .ToArray();
         Assert.Contains(IPAddress.Parse(peer.DnsSafeHost), own);
         Assert.Equal(own.All(IPAddress.IsLoopback), peer.IsLoopback);
-        Assert.Equal(peer, Assert.Single(options.Node.InitialCluster).Value);
-        Assert.True(options.Node.AdvertisePeerUrlIsDefault);
+        Assert.Equal(peer, Assert.Single(options.Member.InitialCluster).Value);
+        Assert.True(options.Member.AdvertisePeerUrlIsDefault);
         Assert.Equal(
             $"clients will use http://{client.Authority} and members will use http://{peer.Authority}, "
                 + "because 0.0.0.0 and [::] cannot be advertised; if they can't reach this member there, set "
@@ -105,8 +105,8 @@ public sealed class AddressTests
             "--advertise-client-urls=http://0.0.0.0:2379"
         );
 
-        Assert.Equal(("db1", false), (options.Node.AdvertisePeerUrl.Host, options.Node.AdvertisePeerUrlIsDefault));
-        Assert.Equal("db1", Assert.Single(options.Node.AdvertiseClientUrls).Host);
+        Assert.Equal(("db1", false), (options.Member.AdvertisePeerUrl.Host, options.Member.AdvertisePeerUrlIsDefault));
+        Assert.Equal("db1", Assert.Single(options.Member.AdvertiseClientUrls).Host);
         Assert.StartsWith(
             "clients will use http://db1:2379, because",
             Assert.Single(options.Notices),
@@ -117,16 +117,16 @@ public sealed class AddressTests
     [Fact]
     public void The_advertised_address_replaces_this_nodes_wildcard_in_the_initial_cluster()
     {
-        var node = TestOptions
+        var member = TestOptions
             .From(
                 "--name=n1",
                 "--initial-cluster=n1=http://0.0.0.0:2380,n2=http://10.0.0.2:2380",
                 "--initial-advertise-peer-urls=http://10.0.0.1:2380"
             )
-            .Node;
+            .Member;
 
-        Assert.Equal(["10.0.0.1", "10.0.0.2"], node.InitialCluster.Values.Select(url => url.Host));
-        Assert.Equal("10.0.0.1", node.AdvertisePeerUrl.Host);
+        Assert.Equal(["10.0.0.1", "10.0.0.2"], member.InitialCluster.Values.Select(url => url.Host));
+        Assert.Equal("10.0.0.1", member.AdvertisePeerUrl.Host);
     }
 
     [Fact]
@@ -146,11 +146,11 @@ public sealed class AddressTests
             "--initial-advertise-peer-urls=http://0.0.0.0:2380"
         );
 
-        Assert.Equal("10.0.0.1", Assert.Single(options.Node.AdvertiseClientUrls).Host);
-        Assert.Equal("127.0.0.1", options.Node.AdvertisePeerUrl.Host);
+        Assert.Equal("10.0.0.1", Assert.Single(options.Member.AdvertiseClientUrls).Host);
+        Assert.Equal("127.0.0.1", options.Member.AdvertisePeerUrl.Host);
         var local = TestOptions
             .From("--initial-advertise-peer-urls=http://10.0.0.1:2380", "--advertise-client-urls=http://0.0.0.0:2379")
-            .Node;
+            .Member;
         Assert.Equal("127.0.0.1", Assert.Single(local.AdvertiseClientUrls).Host);
     }
 
@@ -167,9 +167,9 @@ public sealed class AddressTests
 
         Assert.Equal(
             ("http://10.0.0.1:2380/", "http://10.0.0.1:2380/"),
-            (options.Node.ListenPeerUrl.ToString(), options.Node.AdvertisePeerUrl.ToString())
+            (options.Member.ListenPeerUrl.ToString(), options.Member.AdvertisePeerUrl.ToString())
         );
-        Assert.Equal(2, options.Node.InitialCluster.Count);
+        Assert.Equal(2, options.Member.InitialCluster.Count);
         Assert.Equal(2, options.Notices.Count);
         Assert.Empty(
             TestOptions
@@ -191,20 +191,20 @@ public sealed class AddressTests
             listened,
             TestOptions
                 .From("--listen-client-urls", flag, "--advertise-client-urls=http://10.0.0.1:2379")
-                .Node.ListenClientUrls.Select(url => url.ToString())
+                .Member.ListenClientUrls.Select(url => url.ToString())
         );
 
     [Fact]
     public void Two_names_for_one_address_do_not_conflict()
     {
-        var node = TestOptions
+        var member = TestOptions
             .From(
                 "--initial-advertise-peer-urls=http://127.0.0.1:2380",
                 "--initial-cluster=default=http://localhost:2380"
             )
-            .Node;
+            .Member;
 
-        Assert.Equal("localhost", node.AdvertisePeerUrl.Host);
+        Assert.Equal("localhost", member.AdvertisePeerUrl.Host);
     }
 
     [Theory]

@@ -108,7 +108,7 @@ public sealed class BadInputTests
     {
         var environment = new Dictionary<string, string> { ["ETCD_HEARTBEAT_INTERVAL"] = "often" };
 
-        var error = Assert.Throws<NodeStartupException>(() => TestOptions.With(environment)).Message;
+        var error = Assert.Throws<MemberStartupException>(() => TestOptions.With(environment)).Message;
 
         Assert.StartsWith("environment variable ETCD_HEARTBEAT_INTERVAL: 'often'", error, StringComparison.Ordinal);
     }
@@ -158,7 +158,7 @@ public sealed class BadInputTests
             "# { \" http://x ${HOME}\npaxosstore { // }\n  initial-cluster-token = \"a{b#c//d\" # \"\n}\n"
         );
 
-        Assert.Equal("a{b#c//d", TestOptions.From("--config-file", file.Path).Node.ClusterToken);
+        Assert.Equal("a{b#c//d", TestOptions.From("--config-file", file.Path).Member.ClusterToken);
     }
 
     [Fact]

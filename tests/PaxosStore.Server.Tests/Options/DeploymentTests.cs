@@ -144,8 +144,8 @@ public sealed class DeploymentTests
         var options = TestOptions.With(environment, words[environment.Count..]);
 
         Assert.True(warnings == options.Notices.Count, $"{where}:\n{string.Join('\n', options.Notices)}");
-        Assert.Equal(members, options.Node.InitialCluster.Count);
-        Assert.DoesNotContain(options.Node.AdvertiseClientUrls.Append(options.Node.AdvertisePeerUrl), url =>
+        Assert.Equal(members, options.Member.InitialCluster.Count);
+        Assert.DoesNotContain(options.Member.AdvertiseClientUrls.Append(options.Member.AdvertisePeerUrl), url =>
             url.Host is "0.0.0.0" or "[::]"
         );
     }

@@ -46,11 +46,11 @@ public sealed class EtcdConfigFileTests
 
         Assert.Equal(
             ("n1", "/tmp/paxosstore-n1", 5000),
-            (options.Node.Name, options.Node.DataDirectory, options.Node.SnapshotCount)
+            (options.Member.Name, options.Member.DataDirectory, options.Member.SnapshotCount)
         );
         Assert.Equal(
             (TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(1)),
-            (options.Node.HeartbeatInterval, options.Node.ElectionTimeout)
+            (options.Member.HeartbeatInterval, options.Member.ElectionTimeout)
         );
         Assert.Equal(TimeSpan.FromSeconds(5), options.Get<TimeSpan>("watch-progress-notify-interval"));
         Assert.Equal(
@@ -64,9 +64,9 @@ public sealed class EtcdConfigFileTests
         );
         Assert.Equal(
             ("p.crt", "p.key", "peers.crt"),
-            (options.Node.PeerTls.CertFile, options.Node.PeerTls.KeyFile, options.Node.PeerTls.TrustedCaFile)
+            (options.Member.PeerTls.CertFile, options.Member.PeerTls.KeyFile, options.Member.PeerTls.TrustedCaFile)
         );
-        Assert.Equal(["peer"], options.Node.PeerTls.AllowedNames);
+        Assert.Equal(["peer"], options.Member.PeerTls.AllowedNames);
         Assert.EndsWith(
             "line 14: enable-pprof has no effect: pprof is specific to Go; use dotnet-counters and dotnet-trace",
             options.Notices[0],
@@ -86,8 +86,8 @@ public sealed class EtcdConfigFileTests
 
         var options = TestOptions.With(environment, "--name", "flag", "--enable-v2");
 
-        Assert.Equal("file", options.Node.Name);
-        Assert.Equal(TestOptions.From().Node.SnapshotCount, options.Node.SnapshotCount);
+        Assert.Equal("file", options.Member.Name);
+        Assert.Equal(TestOptions.From().Member.SnapshotCount, options.Member.SnapshotCount);
         Assert.StartsWith(
             "--enable-v2, --name, environment variable ETCD_SNAPSHOT_COUNT ignored: ",
             Assert.Single(options.Notices),
@@ -144,7 +144,7 @@ public sealed class EtcdConfigFileTests
 
         var options = TestOptions.From("--config-file", file.Path);
 
-        Assert.Equal("x", options.Node.Name);
+        Assert.Equal("x", options.Member.Name);
         Assert.Empty(options.Notices);
     }
 }

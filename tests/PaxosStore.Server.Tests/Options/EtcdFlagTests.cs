@@ -184,7 +184,7 @@ public sealed class EtcdFlagTests
             "--snapshot-count=8"
         );
 
-        Assert.Equal(("x", "/x", 8), (options.Node.Name, options.Node.DataDirectory, options.Node.SnapshotCount));
+        Assert.Equal(("x", "/x", 8), (options.Member.Name, options.Member.DataDirectory, options.Member.SnapshotCount));
         Assert.Equal(
             [
                 "environment variables ETCD_DATA_DIR, ETCD_ENABLE_V2, ETCD_NAME have no effect: a flag with "
@@ -247,13 +247,13 @@ public sealed class EtcdFlagTests
     {
         var environment = new Dictionary<string, string> { ["PAXOSSTORE_LAUNCHED_AS"] = "etcd" };
 
-        var node = TestOptions.With(environment, "--name", "n1").Node;
+        var member = TestOptions.With(environment, "--name", "n1").Member;
 
         Assert.Equal(
             ("n1.etcd", "etcd-cluster", TimeSpan.FromSeconds(1)),
-            (Path.GetFileName(node.DataDirectory), node.ClusterToken, node.ElectionTimeout)
+            (Path.GetFileName(member.DataDirectory), member.ClusterToken, member.ElectionTimeout)
         );
-        Assert.Equal("/x", TestOptions.With(environment, "--data-dir", "/x").Node.DataDirectory);
+        Assert.Equal("/x", TestOptions.With(environment, "--data-dir", "/x").Member.DataDirectory);
         Assert.StartsWith("etcd Version: ", Lifecycle.GetVersionText(asEtcd: true), StringComparison.Ordinal);
     }
 }

@@ -81,18 +81,18 @@ public sealed class HelpTests
     public void The_sample_files_are_usable(string path, int members) =>
         Assert.Equal(
             members,
-            TestOptions.From("--config-file", Path.Combine(Repository.Root, path)).Node.InitialCluster.Count
+            TestOptions.From("--config-file", Path.Combine(Repository.Root, path)).Member.InitialCluster.Count
         );
 
     [Fact]
     public void The_sample_for_a_database_is_usable_with_its_connection()
     {
         var path = Path.Combine(Repository.Root, "config/postgresql.conf");
-        var node = TestOptions.From("--config-file", path, "--storage-connection", "Host=db;Password='a\"b\\;c'").Node;
-        Assert.Equal(new SqlStorage("PostgreSQL.15", "Host=db;Password='a\"b\\;c'"), node.Sql);
+        var member = TestOptions.From("--config-file", path, "--storage-connection", "Host=db;Password='a\"b\\;c'").Member;
+        Assert.Equal(new SqlStorage("PostgreSQL.15", "Host=db;Password='a\"b\\;c'"), member.Sql);
         Assert.Contains(
             "storage-connection",
-            Assert.Throws<NodeStartupException>(() => TestOptions.From("--config-file", path)).Message,
+            Assert.Throws<MemberStartupException>(() => TestOptions.From("--config-file", path)).Message,
             StringComparison.Ordinal
         );
     }
@@ -106,8 +106,8 @@ public sealed class HelpTests
         );
 
         Assert.Equal(
-            TestOptions.From().Node.ElectionTimeout,
-            TestOptions.From("--config-file", file.Path, "--backup-dir=b", "--storage-connection=Host=db").Node.ElectionTimeout
+            TestOptions.From().Member.ElectionTimeout,
+            TestOptions.From("--config-file", file.Path, "--backup-dir=b", "--storage-connection=Host=db").Member.ElectionTimeout
         );
     }
 }

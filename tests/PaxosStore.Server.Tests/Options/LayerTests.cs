@@ -11,11 +11,11 @@ public sealed class LayerTests
     {
         var options = TestOptions.From();
 
-        Assert.Equal("default", options.Node.Name);
-        Assert.Equal(["http://127.0.0.1:2379/"], options.Node.ListenClientUrls.Select(url => url.ToString()));
+        Assert.Equal("default", options.Member.Name);
+        Assert.Equal(["http://127.0.0.1:2379/"], options.Member.ListenClientUrls.Select(url => url.ToString()));
         Assert.Empty(options.Get(OptionKeys.ListenHttpUrls));
-        Assert.Equal("default", Assert.Single(options.Node.InitialCluster).Key);
-        Assert.Equal(RequestTimeoutByDefault, options.Node.RequestTimeout);
+        Assert.Equal("default", Assert.Single(options.Member.InitialCluster).Key);
+        Assert.Equal(RequestTimeoutByDefault, options.Member.RequestTimeout);
         Assert.Equal("info", options.Get<string>("log-level"));
         Assert.Empty(options.Notices);
     }
@@ -28,12 +28,12 @@ public sealed class LayerTests
         var etcd = new Dictionary<string, string> { ["ETCD_NAME"] = "etcd" };
         var both = new Dictionary<string, string>(etcd) { ["PAXOSSTORE_NAME"] = "own" };
 
-        Assert.Equal("file", TestOptions.From(fileFlag).Node.Name);
-        Assert.Equal("etcd", TestOptions.With(etcd, fileFlag).Node.Name);
-        Assert.Equal("own", TestOptions.With(both, fileFlag).Node.Name);
+        Assert.Equal("file", TestOptions.From(fileFlag).Member.Name);
+        Assert.Equal("etcd", TestOptions.With(etcd, fileFlag).Member.Name);
+        Assert.Equal("own", TestOptions.With(both, fileFlag).Member.Name);
         var all = TestOptions
             .With(new Dictionary<string, string> { ["PAXOSSTORE_NAME"] = "own" }, fileFlag, "--name", "flag")
-            .Node;
+            .Member;
         Assert.Equal("flag", all.Name);
         Assert.Equal(TimeSpan.FromSeconds(11), all.RequestTimeout);
         Assert.NotEqual(RequestTimeoutByDefault, all.RequestTimeout);
@@ -46,8 +46,8 @@ public sealed class LayerTests
         using var second = new TemporaryFile("paxosstore.name = second");
         var environment = new Dictionary<string, string> { ["PAXOSSTORE_CONFIG_FILE"] = first.Path };
 
-        Assert.Equal("first", TestOptions.With(environment).Node.Name);
-        Assert.Equal("second", TestOptions.With(environment, "--config-file", second.Path).Node.Name);
+        Assert.Equal("first", TestOptions.With(environment).Member.Name);
+        Assert.Equal("second", TestOptions.With(environment, "--config-file", second.Path).Member.Name);
     }
 
     [Theory]
@@ -57,7 +57,7 @@ public sealed class LayerTests
     [InlineData("-name=x")]
     [InlineData("--name=y", "--name=x")]
     public void All_etcd_flag_syntaxes_are_accepted(params string[] arguments) =>
-        Assert.Equal("x", TestOptions.From(arguments).Node.Name);
+        Assert.Equal("x", TestOptions.From(arguments).Member.Name);
 
     [Theory]
     [InlineData("250", 250)]
@@ -70,7 +70,7 @@ public sealed class LayerTests
     public void A_duration_without_a_unit_counts_milliseconds(string text, int milliseconds) =>
         Assert.Equal(
             TimeSpan.FromMilliseconds(milliseconds),
-            TestOptions.From("--request-timeout", text).Node.RequestTimeout
+            TestOptions.From("--request-timeout", text).Member.RequestTimeout
         );
 
     [Theory]
@@ -79,7 +79,7 @@ public sealed class LayerTests
     [InlineData(0, "--quota-backend-bytes", "-1")]
     [InlineData(1000, "--quota-backend-bytes", "1000")]
     public void The_quota_option_behaves_as_in_etcd(long bytes, params string[] flags) =>
-        Assert.Equal(bytes, TestOptions.From(flags).Node.QuotaBytes);
+        Assert.Equal(bytes, TestOptions.From(flags).Member.QuotaBytes);
 
     [Theory]
     [InlineData(false)]
@@ -97,17 +97,17 @@ public sealed class LayerTests
     [Fact]
     public void The_etcd_storage_and_membership_options_are_read()
     {
-        var node = TestOptions
+        var member = TestOptions
             .From(
                 "--max-learners=3",
                 "--snapshot-count=5",
                 "--initial-cluster-state=existing",
                 "--initial-cluster=default=http://127.0.0.1:2380,n2=http://127.0.0.1:22380"
             )
-            .Node;
+            .Member;
 
-        Assert.Equal((3, 5, ClusterState.Existing), (node.MaxNonVoting, node.SnapshotCount, node.ClusterState));
-        Assert.Equal(ClusterState.New, TestOptions.From().Node.ClusterState);
+        Assert.Equal((3, 5, ClusterState.Existing), (member.MaxNonVoting, member.SnapshotCount, member.ClusterState));
+        Assert.Equal(ClusterState.New, TestOptions.From().Member.ClusterState);
     }
 
     [Fact]
@@ -115,12 +115,12 @@ public sealed class LayerTests
     {
         const string retention = "--auto-compaction-retention";
 
-        Assert.Equal(Retention.Default, TestOptions.From().Node.Retention);
-        Assert.Equal(new Retention(TimeSpan.FromHours(8)), TestOptions.From(retention, "8").Node.Retention);
-        Assert.Equal(new Retention(TimeSpan.FromMinutes(90)), TestOptions.From(retention, "1h30m").Node.Retention);
+        Assert.Equal(Retention.Default, TestOptions.From().Member.Retention);
+        Assert.Equal(new Retention(TimeSpan.FromHours(8)), TestOptions.From(retention, "8").Member.Retention);
+        Assert.Equal(new Retention(TimeSpan.FromMinutes(90)), TestOptions.From(retention, "1h30m").Member.Retention);
         Assert.Equal(
             new Retention(Revisions: 8),
-            TestOptions.From(retention, "8", "--auto-compaction-mode", "revision").Node.Retention
+            TestOptions.From(retention, "8", "--auto-compaction-mode", "revision").Member.Retention
         );
     }
 
@@ -129,8 +129,8 @@ public sealed class LayerTests
     [InlineData("--zookeeper")]
     public void Switching_an_API_on_does_not_change_the_retention(string api)
     {
-        Assert.Equal(Retention.Default, TestOptions.From(api).Node.Retention);
-        Assert.Equal(default, TestOptions.From(api, "--auto-compaction-retention", "0").Node.Retention);
+        Assert.Equal(Retention.Default, TestOptions.From(api).Member.Retention);
+        Assert.Equal(default, TestOptions.From(api, "--auto-compaction-retention", "0").Member.Retention);
     }
 
     [Fact]
@@ -144,16 +144,16 @@ public sealed class LayerTests
             [false, false, true],
             TestOptions
                 .From(urls, "0.0.0.0:1,tcp://[::1]:2,tls://localhost:3", "--auto-tls")
-                .Apis.ZooKeeperUrls.Select(NodeSettings.IsTls)
+                .Apis.ZooKeeperUrls.Select(MemberSettings.IsTls)
         );
         Assert.Contains(
             "tcp://127.0.0.1:2181",
-            Assert.Throws<NodeStartupException>(() => TestOptions.From(urls, "zk1:2181")).Message,
+            Assert.Throws<MemberStartupException>(() => TestOptions.From(urls, "zk1:2181")).Message,
             StringComparison.Ordinal
         );
         Assert.Contains(
             "both use port",
-            Assert.Throws<NodeStartupException>(() => TestOptions.From(urls, "127.0.0.1:2379")).Message,
+            Assert.Throws<MemberStartupException>(() => TestOptions.From(urls, "127.0.0.1:2379")).Message,
             StringComparison.Ordinal
         );
     }
@@ -166,7 +166,7 @@ public sealed class LayerTests
     public void A_retention_is_parsed_as_a_Go_duration(string text, int minutes) =>
         Assert.Equal(
             new Retention(TimeSpan.FromMinutes(minutes)),
-            TestOptions.From("--auto-compaction-retention", text).Node.Retention
+            TestOptions.From("--auto-compaction-retention", text).Member.Retention
         );
 
     [Theory]
@@ -174,7 +174,7 @@ public sealed class LayerTests
     [InlineData(1000, "--heartbeat-interval=200")]
     [InlineData(1000, "--heartbeat-interval=100", "--election-timeout=1000")]
     public void A_longer_heartbeat_alone_is_fine_as_with_etcd(int election, params string[] flags) =>
-        Assert.Equal(TimeSpan.FromMilliseconds(election), TestOptions.From(flags).Node.ElectionTimeout);
+        Assert.Equal(TimeSpan.FromMilliseconds(election), TestOptions.From(flags).Member.ElectionTimeout);
 
     [Fact]
     public void A_file_may_give_several_addresses_as_a_list()
@@ -185,7 +185,7 @@ public sealed class LayerTests
 
         Assert.Equal(
             [1001, 1002],
-            TestOptions.From("--config-file", file.Path).Node.ListenClientUrls.Select(url => url.Port)
+            TestOptions.From("--config-file", file.Path).Member.ListenClientUrls.Select(url => url.Port)
         );
     }
 
@@ -194,7 +194,7 @@ public sealed class LayerTests
     {
         using var file = new TemporaryFile("akka.remote.retry-gate-closed-for = 123ms");
 
-        var akka = TestOptions.From("--config-file", file.Path).Node.AkkaOverrides;
+        var akka = TestOptions.From("--config-file", file.Path).Member.AkkaOverrides;
 
         Assert.Equal(TimeSpan.FromMilliseconds(123), akka.GetTimeSpan("akka.remote.retry-gate-closed-for"));
     }
@@ -204,7 +204,7 @@ public sealed class LayerTests
     {
         var path = Path.Combine(Path.GetTempPath(), "a \\ \"b\"");
 
-        Assert.Equal(path, TestOptions.From("--data-dir", path).Node.DataDirectory);
+        Assert.Equal(path, TestOptions.From("--data-dir", path).Member.DataDirectory);
     }
 
     [Fact]

@@ -81,9 +81,9 @@ public sealed class TlsOptionTests
             "--peer-auto-tls"
         );
 
-        Assert.Equal(["https", "http"], options.Node.ListenClientUrls.Select(url => url.Scheme));
-        Assert.Equal(["https", "http"], options.Node.AdvertiseClientUrls.Select(url => url.Scheme));
-        Assert.Equal("https", options.Node.AdvertisePeerUrl.Scheme);
+        Assert.Equal(["https", "http"], options.Member.ListenClientUrls.Select(url => url.Scheme));
+        Assert.Equal(["https", "http"], options.Member.AdvertiseClientUrls.Select(url => url.Scheme));
+        Assert.Equal("https", options.Member.AdvertisePeerUrl.Scheme);
         Assert.Empty(options.Notices);
     }
 
@@ -117,7 +117,7 @@ public sealed class TlsOptionTests
             ],
             options.Notices
         );
-        Assert.False(options.ClientTls.Settings.IsSelfSigned || options.Node.PeerTls.IsSelfSigned);
+        Assert.False(options.ClientTls.Settings.IsSelfSigned || options.Member.PeerTls.IsSelfSigned);
     }
 
     [Theory]

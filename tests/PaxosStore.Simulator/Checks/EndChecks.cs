@@ -10,7 +10,7 @@ namespace PaxosStore.Simulator;
 internal sealed class EndChecks(
     Simulation sim,
     Plan plan,
-    SimNode[] nodes,
+    SimMember[] nodes,
     ProtocolChecker checker,
     Guarantees guarantees,
     SplitMix random
@@ -103,12 +103,12 @@ internal sealed class EndChecks(
 
     public static ulong Mask(IEnumerable<Member> members) => members.Aggregate(0UL, (mask, m) => mask | Bit(m.Id));
 
-    private ulong Mask(Func<SimNode, bool> condition) =>
+    private ulong Mask(Func<SimMember, bool> condition) =>
         nodes.Where(condition).Aggregate(0UL, (mask, n) => mask | Bit(n.Id));
 
-    private static ulong Bit(NodeId node) => 1UL << ((int)node.Value - 1);
+    private static ulong Bit(MemberId node) => 1UL << ((int)node.Value - 1);
 
-    private void Repair(SimNode node)
+    private void Repair(SimMember node)
     {
         if (!node.Up && !IsPermanentlyDown(node.Index))
         {
@@ -121,7 +121,7 @@ internal sealed class EndChecks(
         }
     }
 
-    private void Freeze(SimNode node)
+    private void Freeze(SimMember node)
     {
         if (!node.Up && plan.Extras.CoreIsFound && !IsPermanentlyDown(node.Index))
         {
@@ -282,7 +282,7 @@ internal sealed class EndChecks(
             sim.RunUntil(sim.Now + (40 * Plan.ElectionTimeout), () => !FindLagging().Any());
         }
 
-        IEnumerable<SimNode> FindLagging() =>
+        IEnumerable<SimMember> FindLagging() =>
             nodes.Where(n =>
                 InCore(n.Index) && checker.Newest.Find(n.Id) is not null && (!n.Up || n.State.Applied < goal)
             );
@@ -327,7 +327,7 @@ internal sealed class EndChecks(
         checker.Newest.Members.All(m => m.Kind != MemberKind.Candidate || !InCore(sim.Node(m.Id).Index));
 
     /// <summary>Returns a connected node that still runs although it was removed, or null.</summary>
-    private SimNode? FindStrayNode() =>
+    private SimMember? FindStrayNode() =>
         nodes.FirstOrDefault(n =>
             n is { Up: true, HasOldImage: false }
             && (InCore(n.Index) || plan.Rest == Frozen.Slow)
@@ -336,7 +336,7 @@ internal sealed class EndChecks(
         );
 
     /// <summary>Nobody calls a removed node, so it can learn of its removal only from a voter that it knows.</summary>
-    private bool KnowsRunningVoter(SimNode node) =>
+    private bool KnowsRunningVoter(SimMember node) =>
         checker.Newest.Voters.Any(v => InCore(sim.Node(v).Index) && checker.WasAlwaysVoter(v))
         || node.Learner.ActiveConfigurations[^1].Configuration.Equals(checker.Newest);
 }

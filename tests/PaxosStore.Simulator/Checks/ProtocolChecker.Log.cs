@@ -102,7 +102,7 @@ internal sealed partial class ProtocolChecker
     /// The version of the newest configuration that the node learned outside the log.
     /// </param>
     /// <param name="now">True time, in microseconds.</param>
-    public void OnApplied(int node, ChosenValue delivered, INodeState state, long joinedVersion, long now)
+    public void OnApplied(int node, ChosenValue delivered, IMemberState state, long joinedVersion, long now)
     {
         var facts = GetSlotFacts(delivered.Slot);
         Check(facts.Chosen is not null, "applied what is not chosen", $"n{node + 1} at {delivered.Slot}");
@@ -182,7 +182,7 @@ internal sealed partial class ProtocolChecker
     /// Checks a snapshot that is durable or replaces a node's state. The snapshot must equal the replayed log up to its
     /// slot.
     /// </summary>
-    public void CheckSnapshot(int node, Snapshot snapshot, INodeState state)
+    public void CheckSnapshot(int node, Snapshot snapshot, IMemberState state)
     {
         Check(
             (snapshot.Slot == _origin || GetSlotFacts(snapshot.Slot).State == state.Digest)

@@ -54,13 +54,13 @@ internal sealed partial class ProtocolChecker
     public void OnLeadershipEnded(int node) => _takenChanges.Remove(node);
 
     /// <summary>Returns whether a node has ever been the only member.</summary>
-    public bool WasSoleMember(NodeId node) => _governing.Any(g => g.Configuration.Nodes.SequenceEqual([node]));
+    public bool WasSoleMember(MemberId node) => _governing.Any(g => g.Configuration.MemberIds.SequenceEqual([node]));
 
     /// <summary>Returns whether a node has been a voter since the cluster was founded.</summary>
-    public bool WasAlwaysVoter(NodeId node) => _governing.All(g => g.Configuration.IsVoter(node));
+    public bool WasAlwaysVoter(MemberId node) => _governing.All(g => g.Configuration.IsVoter(node));
 
     /// <summary>Returns whether a node was a member in any configuration up to a version.</summary>
-    public bool WasMember(NodeId node, long version) =>
+    public bool WasMember(MemberId node, long version) =>
         _governing.Any(g => g.Configuration.Version <= version && g.Configuration.Find(node) is not null);
 
     /// <summary>
@@ -106,7 +106,7 @@ internal sealed partial class ProtocolChecker
         );
         Check(slot <= _watermark.Next, "change beyond a gap", $"{next} at {slot} could outlast the next leader");
         OnCalledDone(next.Version - 1);
-        var answered = GetNodeMask(n => n.MinLag.ContainsKey(m.Ballot)) | (1UL << ((int)m.Ballot.Node.Value - 1));
+        var answered = GetNodeMask(n => n.MinLag.ContainsKey(m.Ballot)) | (1UL << ((int)m.Ballot.Member.Value - 1));
         Check(
             BitOperations.PopCount(answered & GetVoterMask(next)) >= next.QuorumSize,
             "change leaves no quorum",
@@ -130,7 +130,7 @@ internal sealed partial class ProtocolChecker
     /// <param name="since">The version of the configuration with which the node entered.</param>
     public void OnStopped(int node, StopReason reason, long since)
     {
-        var self = new NodeId((ulong)node + 1);
+        var self = new MemberId((ulong)node + 1);
         var removal = _governing
             .Select(g => g.Configuration)
             .FirstOrDefault(c => c.Version >= since && c.Find(self) is null);

@@ -128,7 +128,7 @@ internal sealed partial class ProtocolChecker
 
     private void OnProposed(int node, long tenure, Accept m, long now)
     {
-        Check(m.Ballot.Node.Value == (ulong)node + 1, "two leaders", $"n{node + 1} proposes under {m.Ballot}");
+        Check(m.Ballot.Member.Value == (ulong)node + 1, "two leaders", $"n{node + 1} proposes under {m.Ballot}");
         if (!_tenures.TryGetValue(m.Ballot, out var first))
         {
             _tenures[m.Ballot] = tenure;
@@ -137,7 +137,7 @@ internal sealed partial class ProtocolChecker
                 // The leader of an older ballot need not know a change that was chosen under a newer one.
                 var isKnown = configuration.Version == 0 || GetSlotFacts(from + -_alpha).ChosenUnder < m.Ballot;
                 Check(
-                    !isKnown || configuration.IsVoter(m.Ballot.Node),
+                    !isKnown || configuration.IsVoter(m.Ballot.Member),
                     "leads where it does not vote",
                     $"n{node + 1} under {m.Ballot} in {configuration}, which governs from {from}"
                 );

@@ -7,7 +7,7 @@ namespace PaxosStore.Simulator;
 /// <summary>Wipes and damages directories, and puts old copies back, as far as the guarantees allow.</summary>
 internal sealed class DirectoryFaults(
     Simulation sim,
-    SimNode[] nodes,
+    SimMember[] nodes,
     ProtocolChecker checker,
     Guarantees guarantees,
     SplitMix random
@@ -20,7 +20,7 @@ internal sealed class DirectoryFaults(
     public bool MayLose(ulong directory) =>
         guarantees.Tolerate(directory) && !nodes.Any(n => n is { HasOldImage: true, Retired: false });
 
-    public void Inject(SimNode node, Fault fault)
+    public void Inject(SimMember node, Fault fault)
     {
         if (node.Identity is null || checker[node.Index].IsLost || !MayLose(node.Identity.Directory))
         {
@@ -50,7 +50,7 @@ internal sealed class DirectoryFaults(
         }
     }
 
-    private void DamageJournal(SimNode node, long downFor)
+    private void DamageJournal(SimMember node, long downFor)
     {
         var intact = node.Journal.Writes.SelectMany(write => write.Records).ToArray();
         if (!node.Journal.Damage(random))
@@ -73,7 +73,7 @@ internal sealed class DirectoryFaults(
         );
     }
 
-    private void DamageSnapshots(SimNode node, bool all, long downFor)
+    private void DamageSnapshots(SimMember node, bool all, long downFor)
     {
         foreach (var snapshot in node.Snapshots.All.Take(all ? 2 : 1).Where(snapshot => snapshot.Intact))
         {
@@ -92,7 +92,7 @@ internal sealed class DirectoryFaults(
     /// <summary>
     /// Checks that the start does not resume from a directory that has lost data, and retires its node.
     /// </summary>
-    public void SetAside(SimNode node, JournalContents journal, long downFor, JoiningDirectory? joining = null)
+    public void SetAside(SimMember node, JournalContents journal, long downFor, JoiningDirectory? joining = null)
     {
         var snapshot = node.Snapshots.All.FirstOrDefault(s => s.Intact)?.Base;
         var outcome = node.Decide(journal, snapshot, joining);
@@ -122,14 +122,14 @@ internal sealed class DirectoryFaults(
     /// Puts an old image of the journal back, if a peer can tell. Until a peer has told the node, no protocol can keep
     /// it from breaking its promises, so the node receives nothing else; see <see cref="IsHeldBack"/>.
     /// </summary>
-    private void RestoreImage(SimNode node)
+    private void RestoreImage(SimMember node)
     {
         var records = nodes
             .Where(peer => !peer.Retired)
             .SelectMany(peer => peer.Journal.Writes)
             .SelectMany(w => w.Records);
         var undone = node.Journal.ImagePosition + MinWritesUndone;
-        if (!records.Any(r => r is PeerPositionRecord peer && peer.Node == node.Id && peer.Position > undone))
+        if (!records.Any(r => r is PeerPositionRecord peer && peer.Member == node.Id && peer.Position > undone))
         {
             return;
         }
@@ -141,7 +141,7 @@ internal sealed class DirectoryFaults(
     }
 
     /// <summary>Returns whether to drop a message because its receiver has not heard of its old image.</summary>
-    public bool IsHeldBack(SimNode node, int from, Role role, Message message)
+    public bool IsHeldBack(SimMember node, int from, Role role, Message message)
     {
         if (!node.HasOldImage || node.HasHeardOfOldImage || role == Role.Facade)
         {
@@ -168,7 +168,7 @@ internal sealed class DirectoryFaults(
     }
 
     /// <summary>Ends a node for good, because its directory is gone.</summary>
-    public void Retire(SimNode node)
+    public void Retire(SimMember node)
     {
         if (node.Up)
         {
@@ -179,7 +179,7 @@ internal sealed class DirectoryFaults(
         OnLost(node);
     }
 
-    private void OnLost(SimNode node)
+    private void OnLost(SimMember node)
     {
         sim.Trace.Note(sim.Now, node.Index, "has lost its directory");
         checker[node.Index].IsLost = true;

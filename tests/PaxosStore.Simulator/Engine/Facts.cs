@@ -74,7 +74,7 @@ internal sealed class SlotFacts
 /// <summary>
 /// The checker's record of one node: its disk, and the highest ballots that it has promised or accepted in messages.
 /// </summary>
-internal sealed class NodeFacts
+internal sealed class MemberFacts
 {
     private readonly Dictionary<long, (Ballot Ballot, Value Value)> _votes = [];
 

@@ -4,11 +4,11 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// Executes the work that a replica returns, one part at a time, so that the node can crash between any two.
+/// Executes the work that the roles return, one part at a time, so that the node can crash between any two.
 /// </summary>
 internal sealed partial class Simulation
 {
-    public void Perform(SimNode node, Role role, ReplicaOutput ready)
+    public void Perform(SimMember node, Role role, RoleOutput ready)
     {
         if (role == Role.Proposer)
         {
@@ -99,7 +99,7 @@ internal sealed partial class Simulation
         }
     }
 
-    private void RecordLeadership(SimNode node)
+    private void RecordLeadership(SimMember node)
     {
         var leading = node.Proposer.Phase == ProposerPhase.Leading;
         if (leading && !node.WasLeading)
@@ -118,7 +118,7 @@ internal sealed partial class Simulation
         node.WasLeading = leading;
     }
 
-    private void Apply(SimNode node, ChosenValue chosen)
+    private void Apply(SimMember node, ChosenValue chosen)
     {
         node.State.Apply(chosen, _checker);
         node.SinceSnapshot++;
@@ -133,7 +133,7 @@ internal sealed partial class Simulation
 
     // Journal.
 
-    private void BeginWrite(SimNode node, ImmutableArray<JournalRecord> records)
+    private void BeginWrite(SimMember node, ImmutableArray<JournalRecord> records)
     {
         foreach (var record in records)
         {
@@ -156,7 +156,7 @@ internal sealed partial class Simulation
         );
     }
 
-    private void WriteDone(SimNode node, Event e)
+    private void WriteDone(SimMember node, Event e)
     {
         if (!node.WriteInProgress.IsEmpty && !TryPersist(node))
         {
@@ -170,12 +170,12 @@ internal sealed partial class Simulation
         }
         else
         {
-            Perform(node, Role.Acceptor, node.Replica.OnWritten());
+            Perform(node, Role.Acceptor, node.Roles.OnWritten());
         }
     }
 
     /// <summary>Completes the write. Returns false if the write failed and the node stopped.</summary>
-    private bool TryPersist(SimNode node)
+    private bool TryPersist(SimMember node)
     {
         try
         {
@@ -198,7 +198,7 @@ internal sealed partial class Simulation
         return true;
     }
 
-    private void OnDurable(SimNode node, ImmutableArray<JournalRecord> records)
+    private void OnDurable(SimMember node, ImmutableArray<JournalRecord> records)
     {
         foreach (var record in records)
         {
@@ -209,7 +209,7 @@ internal sealed partial class Simulation
 
     // Messages.
 
-    private void Send(SimNode node, Role from, Outgoing outgoing)
+    private void Send(SimMember node, Role from, Outgoing outgoing)
     {
         var to = (int)outgoing.To.Value - 1;
         _checker.OnSent(node.Index, node.Incarnation, node.Tenure, to != node.Index, outgoing.Message, _now);
@@ -224,7 +224,7 @@ internal sealed partial class Simulation
     }
 
     /// <summary>Sends to another role of the same node: fast, in order, and lost only with the process.</summary>
-    public void SendLocally(SimNode node, Role from, Role to, Message message)
+    public void SendLocally(SimMember node, Role from, Role to, Message message)
     {
         ref var last = ref node.LocalArrival[((int)from * 4) + (int)to];
         last = Math.Max(last, _now + _localRandom.Below(60));
@@ -300,7 +300,7 @@ internal sealed partial class Simulation
                 (FlowDefect.NeverHandsOver, TakeOver);
 
     /// <summary>Tells a node's proposer that the process of a peer has ended, as its transport does.</summary>
-    private void ReportDown(SimNode node, NodeId peer, long delay)
+    private void ReportDown(SimMember node, MemberId peer, long delay)
     {
         Message report =
             Defects.Flow == FlowDefect.FalseAlarmSkipsProbe ? new TakeOver(node.Acceptor.Promised) : new PeerDown(peer);
@@ -311,27 +311,27 @@ internal sealed partial class Simulation
     }
 
     /// <summary>Sends from the facade of a node to the leader's proposer.</summary>
-    public void SendFromClient(SimNode node, NodeId leader, Message message) =>
+    public void SendFromClient(SimMember node, MemberId leader, Message message) =>
         Send(node, Role.Facade, new Outgoing(leader, Role.Proposer, message));
 
     /// <summary>Hands a message to a node's own proposer immediately.</summary>
-    public void ProposeHere(SimNode node, Message message) =>
-        Perform(node, Role.Proposer, node.Replica.Step(Role.Proposer, node.Id, message, node.Instant(_now)));
+    public void ProposeHere(SimMember node, Message message) =>
+        Perform(node, Role.Proposer, node.Roles.Step(Role.Proposer, node.Id, message, node.Instant(_now)));
 
     /// <summary>Sends from the facade of one node to that of another.</summary>
-    public void SendToClients(SimNode node, NodeId to, Message message) =>
+    public void SendToClients(SimMember node, MemberId to, Message message) =>
         Send(node, Role.Facade, new Outgoing(to, Role.Facade, message));
 
     // Crashes.
 
-    private static void ScheduleCrash(SimNode node)
+    private static void ScheduleCrash(SimMember node)
     {
         node.DiesAfter = node.DiesAfterChange;
         node.DownFor = Plan.ElectionTimeout;
         node.DiesAfterChange = -1;
     }
 
-    public bool CrashIfScheduled(SimNode node)
+    public bool CrashIfScheduled(SimMember node)
     {
         if (node.DiesAfter < 0)
         {
@@ -347,7 +347,7 @@ internal sealed partial class Simulation
         return true;
     }
 
-    public void Crash(SimNode node, long downFor, bool tears = false)
+    public void Crash(SimMember node, long downFor, bool tears = false)
     {
         Counters.Crashes++;
         Die(node, tears);
@@ -364,7 +364,7 @@ internal sealed partial class Simulation
         return _faultRandom.Below(3) == 0 ? Ending.PowerFailure : Ending.Kill;
     }
 
-    public void Die(SimNode node, bool tears = false)
+    public void Die(SimMember node, bool tears = false)
     {
         var inProgress = node.WriteInProgress;
         var kept = node.Journal.Die(node.WriteInProgress, _faultRandom, DrawEnding(tears));

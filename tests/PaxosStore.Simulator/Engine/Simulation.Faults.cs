@@ -109,7 +109,7 @@ internal sealed partial class Simulation
     }
 
     /// <summary>Drops all messages from a node for the given time (in microseconds).</summary>
-    public void Mute(SimNode node, long time)
+    public void Mute(SimMember node, long time)
     {
         Trace.Note(_now, node.Index, "is muted");
         Counters.Partitions++;
@@ -138,7 +138,7 @@ internal sealed partial class Simulation
         return best;
     }
 
-    public void Resume(SimNode node, int incarnation)
+    public void Resume(SimMember node, int incarnation)
     {
         if (!node.Up || !node.Paused || node.Incarnation != incarnation)
         {

@@ -8,9 +8,9 @@ namespace PaxosStore.Simulator;
 /// </summary>
 internal sealed partial class Simulation
 {
-    public bool HasStarted(SimNode node, Role role) => End.HasBegun || _now >= node.RoleStartsAt[(int)role];
+    public bool HasStarted(SimMember node, Role role) => End.HasBegun || _now >= node.RoleStartsAt[(int)role];
 
-    private void DrawLateStarts(SimNode node)
+    private void DrawLateStarts(SimMember node)
     {
         node.MissedSlots = false;
         node.MissedConfigurations = false;
@@ -21,7 +21,7 @@ internal sealed partial class Simulation
         }
     }
 
-    private static void DropBeforeStart(SimNode node, Message message)
+    private static void DropBeforeStart(SimMember node, Message message)
     {
         node.MissedConfigurations |= message is Configured;
         node.MissedSlots |= message switch
@@ -32,14 +32,14 @@ internal sealed partial class Simulation
         };
     }
 
-    private void ExpectStopAtGap(SimNode node, Learned learned)
+    private void ExpectStopAtGap(SimMember node, Learned learned)
     {
         // A snapshot may have closed the gap.
         var hasGap = learned.First > node.Acceptor.Chosen.Next;
-        ReplicaOutput output;
+        RoleOutput output;
         try
         {
-            output = node.Replica.Step(Role.Acceptor, node.Id, learned, node.Instant(_now));
+            output = node.Roles.Step(Role.Acceptor, node.Id, learned, node.Instant(_now));
         }
         catch (InvariantViolationException x) when (hasGap)
         {

@@ -12,7 +12,7 @@ internal sealed partial class Simulation
     /// <summary>
     /// Starts a member of the first configuration. In an old cluster it has a snapshot, as after a restore.
     /// </summary>
-    public void StartFoundingMember(SimNode node)
+    public void StartFoundingMember(SimMember node)
     {
         var origin = new Slot(_plan.Extras.Origin);
         var start = new LogBase(origin, default, [new EffectiveConfiguration(origin.Next, _founders)]);
@@ -26,7 +26,7 @@ internal sealed partial class Simulation
         Start(node);
     }
 
-    public void Start(SimNode node)
+    public void Start(SimMember node)
     {
         try
         {
@@ -49,8 +49,8 @@ internal sealed partial class Simulation
         DrawLateStarts(node);
         Workload.OnStarted(node);
         var startedIncarnation = node.Incarnation;
-        Perform(node, Role.Acceptor, node.Replica.Begin());
-        foreach (var ready in node.Replica.BeginLearner(node.Instant(_now)))
+        Perform(node, Role.Acceptor, node.Roles.Begin());
+        foreach (var ready in node.Roles.BeginLearner(node.Instant(_now)))
         {
             if (node.Up && node.Incarnation == startedIncarnation)
             {
@@ -69,7 +69,7 @@ internal sealed partial class Simulation
         );
     }
 
-    private void StopPermanently(SimNode node, StopReason reason)
+    private void StopPermanently(SimMember node, StopReason reason)
     {
         Trace.Note(_now, node.Index, $"stops for good: {reason}");
         _checker.OnStopped(node.Index, reason, node.Identity!.JoinedAt);
@@ -100,7 +100,7 @@ internal sealed partial class Simulation
     /// <summary>Schedules the first start of each new node in a configuration.</summary>
     private void ExpectJoiners(Configuration configuration)
     {
-        foreach (var id in configuration.Nodes)
+        foreach (var id in configuration.MemberIds)
         {
             if (Node(id).Identity is null && _expected.Add(Node(id).Index))
             {
@@ -112,7 +112,7 @@ internal sealed partial class Simulation
     /// <summary>
     /// Starts a new node with the configurations received from a member. Retries later if no member knows the node yet.
     /// </summary>
-    public void Join(SimNode node)
+    public void Join(SimMember node)
     {
         if (node.Identity is not null || _checker.Proposed.Append(_checker.Newest).All(c => c.Find(node.Id) is null))
         {
@@ -131,7 +131,7 @@ internal sealed partial class Simulation
         }
     }
 
-    private LogBase? AskToJoin(SimNode node)
+    private LogBase? AskToJoin(SimMember node)
     {
         var peers = _nodes
             .Where(n =>

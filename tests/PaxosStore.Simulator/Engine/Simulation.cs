@@ -17,7 +17,7 @@ internal sealed partial class Simulation
 
     private readonly Plan _plan;
     private readonly EventQueue _queue = new();
-    private readonly SimNode[] _nodes;
+    private readonly SimMember[] _nodes;
     private readonly ProtocolChecker _checker;
     private readonly Guarantees _guarantees;
     private readonly LoadChecker? _loadChecker;
@@ -44,13 +44,13 @@ internal sealed partial class Simulation
             .Range(0, plan.FirstNodes)
             .Select(i =>
                 Operator.CreateMember(
-                    new NodeId((ulong)i + 1),
+                    new MemberId((ulong)i + 1),
                     i < plan.Voters ? MemberKind.Voter : MemberKind.NonVoting
                 )
             )
             .Select((member, i) => HasHosts ? member with { Address = Host.AddressOf(i) } : member);
         _founders = new Configuration(0, plan.Extras.Alpha, founders);
-        _nodes = [.. Enumerable.Range(0, plan.Nodes).Select(i => new SimNode(i, plan, defects))];
+        _nodes = [.. Enumerable.Range(0, plan.Nodes).Select(i => new SimMember(i, plan, defects))];
         _checker = new ProtocolChecker(plan, _founders) { ChecksDisksWhenDone = !defects.HidesUntilOutage };
         _guarantees = new Guarantees(_checker, () => _now);
         _loadChecker = plan.Load == Load.None ? null : new LoadChecker(plan);
@@ -214,7 +214,7 @@ internal sealed partial class Simulation
         }
     }
 
-    private void DeferEvent(SimNode node, in Event e)
+    private void DeferEvent(SimMember node, in Event e)
     {
         // One tick makes up for all that were missed.
         if (e.Kind == EventKind.Tick)
@@ -227,7 +227,7 @@ internal sealed partial class Simulation
         }
     }
 
-    private void HandleOnNode(SimNode node, in Event e)
+    private void HandleOnNode(SimMember node, in Event e)
     {
         try
         {
@@ -238,7 +238,7 @@ internal sealed partial class Simulation
                     break;
                 case EventKind.Deadline:
                     node.TickDeadline = TimeSpan.MaxValue;
-                    Perform(node, Role.Proposer, node.Replica.Tick(Role.Proposer, node.Instant(_now)));
+                    Perform(node, Role.Proposer, node.Roles.Tick(Role.Proposer, node.Instant(_now)));
                     break;
                 case EventKind.SnapshotDone:
                     Storage.OnSnapshotDone(node);
@@ -260,7 +260,7 @@ internal sealed partial class Simulation
         }
     }
 
-    private void Deliver(SimNode node, in Event e)
+    private void Deliver(SimMember node, in Event e)
     {
         // On a link with a bandwidth, Arg is the sender's process. Its queued data ends with it.
         if (e.Arg != 0 && (!_nodes[e.From].Up || _nodes[e.From].Incarnation != e.Arg))
@@ -281,7 +281,7 @@ internal sealed partial class Simulation
         }
 
         Trace.RecordDelivered(_now, e, message);
-        var from = new NodeId((ulong)e.From + 1);
+        var from = new MemberId((ulong)e.From + 1);
         if (e.Role == Role.Facade)
         {
             Workload.OnMessage(node, from, message);
@@ -289,7 +289,7 @@ internal sealed partial class Simulation
             return;
         }
 
-        if (node.Replica.IsDiskBehind)
+        if (node.Roles.IsDiskBehind)
         {
             Counters.DroppedByBacklog++;
         }
@@ -306,7 +306,7 @@ internal sealed partial class Simulation
         else
         {
             var allocated = GC.GetAllocatedBytesForCurrentThread();
-            var output = node.Replica.Step(role, from, message, node.Instant(_now));
+            var output = node.Roles.Step(role, from, message, node.Instant(_now));
             if (GC.GetAllocatedBytesForCurrentThread() - allocated > MaxBytesPerStep)
             {
                 throw new ViolationException(
@@ -325,7 +325,7 @@ internal sealed partial class Simulation
     }
 
     /// <summary>Learns the address of an unknown sender, as <see cref="Routes.Accepts"/> does.</summary>
-    private bool Accepts(SimNode node, int from, Message message)
+    private bool Accepts(SimMember node, int from, Message message)
     {
         if (PeerMessage.NeedsSenderUrl(message) && !Defects.IgnoresUnknownMembers)
         {
@@ -335,12 +335,12 @@ internal sealed partial class Simulation
         return !Defects.IgnoresUnknownMembers || from == node.Index || (node.Routes & (1UL << from)) != 0;
     }
 
-    private void Tick(SimNode node, in Event e)
+    private void Tick(SimMember node, in Event e)
     {
         if (HasStarted(node, Role.Proposer))
         {
             node.TickDeadline = TimeSpan.MaxValue;
-            Perform(node, Role.Proposer, node.Replica.Tick(Role.Proposer, node.Instant(_now)));
+            Perform(node, Role.Proposer, node.Roles.Tick(Role.Proposer, node.Instant(_now)));
         }
 
         if (IsStill(node, e))
@@ -350,12 +350,12 @@ internal sealed partial class Simulation
 
         if (IsStill(node, e) && HasStarted(node, Role.Acceptor))
         {
-            Perform(node, Role.Acceptor, node.Replica.Tick(Role.Acceptor, node.Instant(_now)));
+            Perform(node, Role.Acceptor, node.Roles.Tick(Role.Acceptor, node.Instant(_now)));
         }
 
         if (IsStill(node, e) && HasStarted(node, Role.Learner))
         {
-            Perform(node, Role.Learner, node.Replica.Tick(Role.Learner, node.Instant(_now)));
+            Perform(node, Role.Learner, node.Roles.Tick(Role.Learner, node.Instant(_now)));
         }
 
         if (node.Up)
@@ -365,7 +365,7 @@ internal sealed partial class Simulation
     }
 
     /// <summary>Schedules the proposer's extra tick, as the proposer's actor does.</summary>
-    private void ScheduleDeadline(SimNode node)
+    private void ScheduleDeadline(SimMember node)
     {
         var now = node.Instant(_now);
         if (node.Proposer.GetTickDeadline(now) is { } deadline && deadline < node.TickDeadline)
@@ -376,7 +376,7 @@ internal sealed partial class Simulation
         }
     }
 
-    private static bool IsStill(SimNode node, in Event e) => node.Up && node.Incarnation == e.Incarnation;
+    private static bool IsStill(SimMember node, in Event e) => node.Up && node.Incarnation == e.Incarnation;
 
-    public SimNode Node(NodeId id) => _nodes[(int)id.Value - 1];
+    public SimMember Node(MemberId id) => _nodes[(int)id.Value - 1];
 }

@@ -54,7 +54,7 @@ internal sealed class Trace(Action<string>? line = null)
     private static ulong Digest(Message message) =>
         message switch
         {
-            Prepare m => Of(1, m.Ballot, m.Held.Number),
+            Prepare m => Of(1, m.Ballot, m.ChosenThrough.Number),
             Promise m => Of(2, m.Ballot, m.Chosen.Number + (m.Entries.Length * 1000)),
             PrepareRejected m => Of(3, m.Promised, 0),
             Accept m => Of(4, m.Ballot, m.First.Number + (m.Values.Length * 1000)),
@@ -82,14 +82,14 @@ internal sealed class Trace(Action<string>? line = null)
             TakeOver m => Of(29, m.Ballot, 0),
             Truncate m => Of(30, default, m.Base.Through.Number),
             Installed m => Of(31, default, m.Base.Through.Number),
-            Configured m => Of(32, default, m.Governing[^1].Configuration.Version),
+            Configured m => Of(32, default, m.ActiveConfigurations[^1].Configuration.Version),
             Reconfigure m => Of(33, default, m.Number),
             ReconfigureRejected m => Of(34, default, m.Number),
             _ => 21,
         };
 
     private static ulong Of(ulong kind, Ballot ballot, long number) =>
-        (kind * 0x9E3779B97F4A7C15) ^ ((ulong)ballot.Round << 32) ^ (ballot.Node.Value << 24) ^ (ulong)number;
+        (kind * 0x9E3779B97F4A7C15) ^ ((ulong)ballot.Round << 32) ^ (ballot.Member.Value << 24) ^ (ulong)number;
 
     internal static string Describe(Message message) =>
         message switch
@@ -101,7 +101,7 @@ internal sealed class Trace(Action<string>? line = null)
             Entries m => $"Entries from {m.First} x{m.Values.Length} chosen {m.Chosen}",
             Learned m => $"Learned through {m.Through}, {m.Missing.Length} missing",
             Propose m => $"Propose {m.Batch} x{m.Commands.Length}",
-            Configured m => $"Configured {string.Join(", ", m.Governing)}",
+            Configured m => $"Configured {string.Join(", ", m.ActiveConfigurations)}",
             SnapshotPiece m => $"SnapshotPiece {m.Index + 1}/{m.Count} of {m.Base.Through}",
             Installed m => $"Installed {m.Base.Through}",
             Truncate m => $"Truncate {m.Base.Through}",

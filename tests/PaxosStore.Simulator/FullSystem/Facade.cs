@@ -28,7 +28,7 @@ internal sealed record InstalledInput(KvView View) : FacadeInput
 }
 
 /// <summary>The leader that this node knows, or null.</summary>
-internal sealed record LeaderInput(NodeId? Leader) : FacadeInput;
+internal sealed record LeaderInput(MemberId? Leader) : FacadeInput;
 
 /// <summary>
 /// The facade of one process. It drives the product's <see cref="RequestTracker"/> as the facade actor does, and
@@ -38,7 +38,7 @@ internal sealed class Facade
 {
     private readonly RequestTracker _tracker;
     private readonly Action<ReadOnlyMemory<byte>, Call?> _ask;
-    private NodeId? _leader;
+    private MemberId? _leader;
 
     /// <param name="node">The node that hosts the facade.</param>
     /// <param name="replica">The node's state.</param>
@@ -46,15 +46,15 @@ internal sealed class Facade
     /// <param name="newClientId">Generates the IDs of client sessions.</param>
     /// <param name="ask">Called before each command is sent, with the request that it belongs to.</param>
     public Facade(
-        SimNode node,
-        KvReplica replica,
+        SimMember node,
+        KvMemberState replica,
         TimeSpan requestTimeout,
         Func<ulong> newClientId,
         Action<ReadOnlyMemory<byte>, Call?> ask
     )
     {
         Node = node;
-        Replica = replica;
+        Roles = replica;
         Incarnation = node.Incarnation;
         _ask = ask;
         Checksums = new ChecksumLedger(node.Id, TimeSpan.FromMicroseconds(Plan.Heartbeat));
@@ -66,9 +66,9 @@ internal sealed class Facade
         );
     }
 
-    public SimNode Node { get; }
+    public SimMember Node { get; }
 
-    public KvReplica Replica { get; }
+    public KvMemberState Roles { get; }
 
     public int Incarnation { get; }
 
@@ -76,7 +76,7 @@ internal sealed class Facade
     public List<Call> Calls { get; } = [];
 
     /// <summary>Returns whether the leader has changed since the last call.</summary>
-    public bool TryUpdateLeader(NodeId? leader)
+    public bool TryUpdateLeader(MemberId? leader)
     {
         if (_leader == leader)
         {
@@ -87,7 +87,7 @@ internal sealed class Facade
         return true;
     }
 
-    public NodeId? Leader => _leader;
+    public MemberId? Leader => _leader;
 
     /// <summary>Decides when this node advances log time.</summary>
     public LogTimeTrigger Pace { get; } = new();

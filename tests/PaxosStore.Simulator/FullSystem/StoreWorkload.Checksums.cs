@@ -30,7 +30,7 @@ internal sealed partial class StoreWorkload
     private static void RecordChecksum(Facade facade, Slot slot, LogHash log)
     {
         var reported = facade.HasDiverged ? new LogHash(log.Bits ^ OtherHistory) : log;
-        facade.Checksums.Record(slot, reported, facade.Replica.Machine.View.Checksum);
+        facade.Checksums.Record(slot, reported, facade.Roles.Machine.View.Checksum);
     }
 
     private void CompareChecksums(Facade facade)
@@ -65,7 +65,7 @@ internal sealed partial class StoreWorkload
     }
 
     /// <summary>Returns the leader that a node's facade may use.</summary>
-    private NodeId? GetUsableLeader(Facade facade) =>
+    private MemberId? GetUsableLeader(Facade facade) =>
         facade.Checksums.MayServe || _defect == FullSystemDefect.ServesBeforeComparing
             ? facade.Node.Proposer.Leader
             : null;

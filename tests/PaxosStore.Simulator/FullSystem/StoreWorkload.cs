@@ -19,7 +19,7 @@ internal sealed partial class StoreWorkload : IWorkload
 
     private readonly Simulation _simulation;
     private readonly FullSystemDefect _defect;
-    private readonly SimNode[] _nodes;
+    private readonly SimMember[] _nodes;
     private readonly ProtocolChecker _protocolChecker;
     private readonly HistoryChecker _checker;
     private readonly Facade?[] _facades;
@@ -32,7 +32,7 @@ internal sealed partial class StoreWorkload : IWorkload
     private bool _probing;
     private bool _probeWrote;
 
-    public StoreWorkload(Simulation simulation, Plan plan, Defects defects, SimNode[] nodes, ProtocolChecker protocol)
+    public StoreWorkload(Simulation simulation, Plan plan, Defects defects, SimMember[] nodes, ProtocolChecker protocol)
     {
         _simulation = simulation;
         _checker = new HistoryChecker(plan.Extras.Origin);
@@ -127,7 +127,7 @@ internal sealed partial class StoreWorkload : IWorkload
             new Event(EventKind.ClientTurn, Node: client.Index, Role: Role.Facade, Arg: ++client.Turn)
         );
 
-    private SimNode? PickNode(int home) =>
+    private SimMember? PickNode(int home) =>
         Enumerable.Range(0, _nodes.Length).Select(i => _nodes[(home + i) % _nodes.Length]).FirstOrDefault(n => n.Up);
 
     private void Begin(Client client, Step step)
@@ -138,7 +138,7 @@ internal sealed partial class StoreWorkload : IWorkload
             return;
         }
 
-        var view = _facades[node.Index]!.Replica.Machine.View;
+        var view = _facades[node.Index]!.Roles.Machine.View;
         client.Home = node.Index;
         if (client.Session != 0 && !client.Opened)
         {
@@ -167,7 +167,7 @@ internal sealed partial class StoreWorkload : IWorkload
         var question = Requests.ReadOperation(step, view);
         client.Call = new Call(step, client.Index)
         {
-            Caller = client == Probe ? Caller.Node : Requests.CallerOf(client.Index, view),
+            Caller = client == Probe ? Caller.Member : Requests.CallerOf(client.Index, view),
             ReadOperation = question,
             Command = question switch
             {
@@ -175,7 +175,7 @@ internal sealed partial class StoreWorkload : IWorkload
                 _ when client.Session != 0 && !client.Opened => new OpenClientSessionCommand(),
                 _ => Requests.Command(step, view)! with
                 {
-                    Caller = client == Probe ? Caller.Node : Requests.CallerOf(client.Index, view),
+                    Caller = client == Probe ? Caller.Member : Requests.CallerOf(client.Index, view),
                 },
             },
             FloorSlot = _checker.KnownSlot,
@@ -260,10 +260,10 @@ internal sealed partial class StoreWorkload : IWorkload
 
     // Nodes.
 
-    public void OnStarted(SimNode node)
+    public void OnStarted(SimMember node)
     {
         ulong id = 0;
-        var replica = (KvReplica)node.State;
+        var replica = (KvMemberState)node.State;
         var facade = new Facade(
             node,
             replica,
@@ -296,7 +296,7 @@ internal sealed partial class StoreWorkload : IWorkload
         _checker.Ask(bytes, new Asked(id, envelope.RequestNumber, envelope.AcknowledgedBelow, command, call));
     }
 
-    public void OnStopped(SimNode node)
+    public void OnStopped(SimMember node)
     {
         _facades[node.Index] = null;
         _watchers.OnStopped(node);
@@ -323,9 +323,9 @@ internal sealed partial class StoreWorkload : IWorkload
         }
     }
 
-    public void OnResumed(SimNode node) => Pump(node);
+    public void OnResumed(SimMember node) => Pump(node);
 
-    public void OnProposer(SimNode node)
+    public void OnProposer(SimMember node)
     {
         if (_facades[node.Index] is { } facade && facade.TryUpdateLeader(GetUsableLeader(facade)))
         {
@@ -333,14 +333,14 @@ internal sealed partial class StoreWorkload : IWorkload
         }
     }
 
-    public void OnTick(SimNode node)
+    public void OnTick(SimMember node)
     {
         if (_facades[node.Index] is not { } facade)
         {
             return;
         }
 
-        for (var slices = 0; slices < 8 && facade.Replica.Machine.TrimHistory(); slices++) { }
+        for (var slices = 0; slices < 8 && facade.Roles.Machine.TrimHistory(); slices++) { }
 
         facade.Checksums.Tick(node.Elapsed(_simulation.Now), node.Learner.ActiveConfigurations[^1].Configuration);
         CompareChecksums(facade);
@@ -356,7 +356,7 @@ internal sealed partial class StoreWorkload : IWorkload
             _defect != FullSystemDefect.IdleStoreForgetsLeases
             && facade.Pace.IsDue(
                 node.Proposer.Chosen,
-                facade.Replica.Machine.View,
+                facade.Roles.Machine.View,
                 facade.AppliedAt,
                 node.Elapsed(_simulation.Now)
             )
@@ -366,9 +366,9 @@ internal sealed partial class StoreWorkload : IWorkload
         }
     }
 
-    public void OnApplied(SimNode node, ChosenValue chosen)
+    public void OnApplied(SimMember node, ChosenValue chosen)
     {
-        var replica = (KvReplica)node.State;
+        var replica = (KvMemberState)node.State;
         _checker.OnApplied(node.Index, chosen, replica.Machine.View, replica.LastApplied);
         _facades[node.Index]!.AppliedAt = node.Elapsed(_simulation.Now);
         _simulation.SendLocally(
@@ -380,14 +380,14 @@ internal sealed partial class StoreWorkload : IWorkload
         RecordChecksum(_facades[node.Index]!, chosen.Slot, chosen.Hash);
     }
 
-    public void OnInstalled(SimNode node, LogBase snapshot)
+    public void OnInstalled(SimMember node, LogBase snapshot)
     {
         var facade = _facades[node.Index]!;
         RecordChecksum(facade, snapshot.Through, snapshot.Hash);
-        _simulation.SendLocally(node, Role.Learner, Role.Facade, new InstalledInput(facade.Replica.Machine.View));
+        _simulation.SendLocally(node, Role.Learner, Role.Facade, new InstalledInput(facade.Roles.Machine.View));
     }
 
-    public void OnMessage(SimNode node, NodeId from, Message message)
+    public void OnMessage(SimMember node, MemberId from, Message message)
     {
         if (_facades[node.Index] is not { } facade)
         {
@@ -427,7 +427,7 @@ internal sealed partial class StoreWorkload : IWorkload
             || (_defect == FullSystemDefect.ReadWithoutBarrier && call.ReadOperation is not null);
         if (atOnce)
         {
-            Show(facade, call, facade.Replica.Machine.View);
+            Show(facade, call, facade.Roles.Machine.View);
         }
         else if (call.ReadOperation is not null)
         {
@@ -445,7 +445,7 @@ internal sealed partial class StoreWorkload : IWorkload
 
     private void KeepAlone(Facade facade, Call call, LeaseKeepAliveCommand kept)
     {
-        var view = facade.Replica.Machine.View;
+        var view = facade.Roles.Machine.View;
         Acknowledge(
             call,
             new LeaseKeepAliveResult([.. kept.Ids.Select(id => view.Lease(id)?.GrantedTtlSeconds ?? 0)])
@@ -458,7 +458,7 @@ internal sealed partial class StoreWorkload : IWorkload
     }
 
     /// <summary>Sends the messages of a node's facade, and hands answers to the waiting clients.</summary>
-    private void Pump(SimNode node)
+    private void Pump(SimMember node)
     {
         if (_facades[node.Index] is not { } facade || node.Paused)
         {
@@ -568,7 +568,7 @@ internal sealed partial class StoreWorkload : IWorkload
             call,
             view.AppliedSlot,
             replyText,
-            facade.Replica.Machine.View.CompactRevision,
+            facade.Roles.Machine.View.CompactRevision,
             fresh: call.Step.Kind != StepKind.StaleGet
         );
         var client = _clients[call.Client];

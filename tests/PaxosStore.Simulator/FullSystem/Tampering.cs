@@ -197,7 +197,7 @@ internal static class Tampering
             FullSystemDefect.CallerForgotten => With(batch, e =>
                 e with
                 {
-                    Command = e.Command with { Caller = Caller.Node },
+                    Command = e.Command with { Caller = Caller.Member },
                 }
             ),
             FullSystemDefect.RepeatGetsNewNumber => With(batch, e =>

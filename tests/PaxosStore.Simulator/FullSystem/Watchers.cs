@@ -12,7 +12,7 @@ namespace PaxosStore.Simulator.FullSystem;
 /// </summary>
 internal sealed class Watchers(
     Simulation simulation,
-    SimNode[] nodes,
+    SimMember[] nodes,
     HistoryChecker checker,
     int firstIndex,
     FullSystemDefect defect,
@@ -24,7 +24,7 @@ internal sealed class Watchers(
 
     private readonly List<ActiveWatch> _watches = [];
 
-    public void Open(Step step, SimNode node)
+    public void Open(Step step, SimMember node)
     {
         if (_watches.Count >= MaxWatches)
         {
@@ -72,7 +72,7 @@ internal sealed class Watchers(
         watch.Cursor?.Dispose();
     }
 
-    private void Attach(ActiveWatch watch, SimNode node, WatchSpec spec)
+    private void Attach(ActiveWatch watch, SimMember node, WatchSpec spec)
     {
         var machine = MachineOf(node);
         var cursor = machine.Watches.Open(spec);
@@ -104,7 +104,7 @@ internal sealed class Watchers(
             new Event(EventKind.ClientTurn, Node: watch.Index, Role: Role.Facade, Arg: ++watch.Turns)
         );
 
-    public void OnStopped(SimNode node)
+    public void OnStopped(SimMember node)
     {
         foreach (var watch in _watches.Where(w => w.Node == node && !w.Ended))
         {
@@ -266,7 +266,7 @@ internal sealed class Watchers(
             && w.Record!.Bookmark < MachineOf(w.Node).View.Revision
         );
 
-    private static KvStateMachine MachineOf(SimNode node) => ((KvReplica)node.State).Machine;
+    private static KvStateMachine MachineOf(SimMember node) => ((KvMemberState)node.State).Machine;
 
     private sealed class ActiveWatch(int index, WatchSpec spec, string? user, int maxBytes, int pause)
     {
@@ -286,7 +286,7 @@ internal sealed class Watchers(
 
         public IKvWatcher? Cursor { get; set; }
 
-        public SimNode? Node { get; set; }
+        public SimMember? Node { get; set; }
 
         public int Incarnation { get; set; }
 

@@ -13,7 +13,7 @@ internal sealed class Clients : IWorkload
     private readonly Simulation _simulation;
     private readonly Plan _plan;
     private readonly Defects _defects;
-    private readonly SimNode[] _nodes;
+    private readonly SimMember[] _nodes;
     private readonly ProtocolChecker _checker;
     private readonly SplitMix _random;
     private readonly Client[] _clients;
@@ -22,7 +22,7 @@ internal sealed class Clients : IWorkload
     private bool _probing;
     private bool _probeWrote;
 
-    public Clients(Simulation simulation, Plan plan, Defects defects, SimNode[] nodes, ProtocolChecker checker)
+    public Clients(Simulation simulation, Plan plan, Defects defects, SimMember[] nodes, ProtocolChecker checker)
     {
         _simulation = simulation;
         _plan = plan;
@@ -208,7 +208,7 @@ internal sealed class Clients : IWorkload
             new Event(EventKind.ClientTurn, Node: client.Index, Role: Role.Facade, Arg: ++client.Turn)
         );
 
-    public void OnMessage(SimNode node, NodeId from, Message message)
+    public void OnMessage(SimMember node, MemberId from, Message message)
     {
         switch (message)
         {
@@ -232,7 +232,7 @@ internal sealed class Clients : IWorkload
         }
     }
 
-    private Client? FindRequester(SimNode node, long number)
+    private Client? FindRequester(SimMember node, long number)
     {
         foreach (var client in _clients)
         {
@@ -264,7 +264,7 @@ internal sealed class Clients : IWorkload
     }
 
     /// <summary>Delivers the requests that clients sent to a node while it was paused.</summary>
-    public void OnResumed(SimNode node)
+    public void OnResumed(SimMember node)
     {
         foreach (var client in _clients)
         {
@@ -276,7 +276,7 @@ internal sealed class Clients : IWorkload
     }
 
     /// <summary>Completes the requests that wait for the applied slot.</summary>
-    public void OnApplied(SimNode node, ChosenValue chosen)
+    public void OnApplied(SimMember node, ChosenValue chosen)
     {
         foreach (var client in _clients)
         {
@@ -297,7 +297,7 @@ internal sealed class Clients : IWorkload
     }
 
     /// <summary>Completes reads that waited for the installed state. Clients retry their writes.</summary>
-    public void OnInstalled(SimNode node, LogBase snapshot)
+    public void OnInstalled(SimMember node, LogBase snapshot)
     {
         foreach (var client in _clients)
         {
@@ -313,22 +313,22 @@ internal sealed class Clients : IWorkload
         }
     }
 
-    public void OnStarted(SimNode node)
+    public void OnStarted(SimMember node)
     {
         // Nothing to do: clients retry the requests that they sent to the previous process.
     }
 
-    public void OnStopped(SimNode node)
+    public void OnStopped(SimMember node)
     {
         // See OnStarted.
     }
 
-    public void OnProposer(SimNode node)
+    public void OnProposer(SimMember node)
     {
         // Each attempt looks up the leader.
     }
 
-    public void OnTick(SimNode node)
+    public void OnTick(SimMember node)
     {
         // Clients schedule their own turns.
     }
@@ -338,7 +338,7 @@ internal sealed class Clients : IWorkload
         // The checker has already checked everything.
     }
 
-    private void FinishRead(Client client, SimNode node)
+    private void FinishRead(Client client, SimMember node)
     {
         if (node.State.Applied < client.Barrier && !_defects.ReadBeforeApplied)
         {
@@ -350,7 +350,7 @@ internal sealed class Clients : IWorkload
         BecomeIdle(client);
     }
 
-    private void FinishWrite(Client client, SimNode node, ChosenValue chosen)
+    private void FinishWrite(Client client, SimMember node, ChosenValue chosen)
     {
         foreach (var bytes in chosen.Value.Commands)
         {
@@ -411,7 +411,7 @@ internal sealed class Clients : IWorkload
         public long Barrier { get; set; } = -1;
 
         /// <summary>Gets or sets the leader that has the current write, or null.</summary>
-        public NodeId? SentTo { get; set; }
+        public MemberId? SentTo { get; set; }
 
         public long Floor { get; set; }
         public long Turn { get; set; }

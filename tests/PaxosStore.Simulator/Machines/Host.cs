@@ -14,7 +14,7 @@ internal sealed class Host(int index)
     public string Address { get; } = AddressOf(index);
 
     /// <summary>Gets or sets the member whose data is on the disk, or null if it has none.</summary>
-    public SimNode? Member { get; set; }
+    public SimMember? Member { get; set; }
 
     /// <summary>Gets or sets the ID of the directory on the disk.</summary>
     public ulong Directory { get; set; }
@@ -37,10 +37,10 @@ internal sealed class Host(int index)
 /// <summary>Carries a <see cref="JoinRequest"/> or a <see cref="JoinAnswer"/> between hosts.</summary>
 internal sealed record HostMessage(object Content) : Message;
 
-/// <summary>What one process of a member knows for its <see cref="JoinPolicy"/>, beyond its replica.</summary>
+/// <summary>What one process of a member knows for its <see cref="JoinPolicy"/>, beyond its roles.</summary>
 /// <param name="StartedAt">When the process started.</param>
 /// <param name="CaughtUpAt">The slot that it must apply before it serves.</param>
-internal sealed record MemberProcess(long StartedAt, long CaughtUpAt)
+internal sealed record ProcessFacts(long StartedAt, long CaughtUpAt)
 {
-    public Dictionary<NodeId, long> HeardAt { get; } = [];
+    public Dictionary<MemberId, long> HeardAt { get; } = [];
 }

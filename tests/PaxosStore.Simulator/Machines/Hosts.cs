@@ -11,7 +11,7 @@ namespace PaxosStore.Simulator;
 internal sealed class Hosts(
     Simulation sim,
     Plan plan,
-    SimNode[] nodes,
+    SimMember[] nodes,
     Configuration founders,
     ProtocolChecker checker,
     Guarantees guarantees,
@@ -23,10 +23,10 @@ internal sealed class Hosts(
 
     private readonly List<Host> _hosts = [];
     private readonly Dictionary<int, Host> _hostOf = [];
-    private readonly Dictionary<NodeId, MemberProcess> _processes = [];
+    private readonly Dictionary<MemberId, ProcessFacts> _processes = [];
 
     // The slot in which each member has published its name.
-    private readonly Dictionary<NodeId, long> _publishedAt = [];
+    private readonly Dictionary<MemberId, long> _publishedAt = [];
     private readonly HashSet<Host> _wipedBeforeFounding = [];
     private ulong _clusterId;
     private ulong _lastDirectory = Extras.MaxNodes;
@@ -34,12 +34,12 @@ internal sealed class Hosts(
     private ulong _joinChanges;
 
     /// <summary>Gets the members whose data is on the hosts' disks.</summary>
-    public IEnumerable<SimNode> Members => _hosts.Select(host => host.Member).OfType<SimNode>();
+    public IEnumerable<SimMember> Members => _hosts.Select(host => host.Member).OfType<SimMember>();
 
     /// <summary>Gets whether a host can't become a member again, because the run has used all member IDs.</summary>
     public bool LacksIds => _hosts.Any(host => host.Member is null && FindNextMember(host) is null);
 
-    private IEnumerable<SimNode> UnusedNodes =>
+    private IEnumerable<SimMember> UnusedNodes =>
         nodes.Where(n => n.Identity is null && !checker.WasMember(n.Id, long.MaxValue));
 
     public int PlaceOf(int node) => sim.HasHosts && _hostOf.TryGetValue(node, out var host) ? host.Index : node;
@@ -51,14 +51,14 @@ internal sealed class Hosts(
     /// <summary>Returns the host on which a member runs.</summary>
     public Host Of(int node) => _hostOf[node];
 
-    public void OnStarted(SimNode node) => _processes[node.Id] = new MemberProcess(sim.Now, checker.AppliedAnywhere);
+    public void OnStarted(SimMember node) => _processes[node.Id] = new ProcessFacts(sim.Now, checker.AppliedAnywhere);
 
     /// <summary>Returns what the hosts without a member wait for.</summary>
     public string DescribeWaiting() =>
         string.Join(" | ", _hosts.Where(h => h.Attempt is not null).Select(h => h.Attempt!.Describe(HostClock)));
 
     /// <summary>Gives a damaged member's host a new directory. After a refusal, the operator sets --join.</summary>
-    public void SetAside(SimNode node, long downFor, IReadOnlyList<string>? formerPeers) =>
+    public void SetAside(SimMember node, long downFor, IReadOnlyList<string>? formerPeers) =>
         ReplaceDirectory(_hostOf[node.Index], downFor, formerPeers ?? [.. _hosts.Select(host => host.Address)]);
 
     public void Start()
@@ -132,7 +132,7 @@ internal sealed class Hosts(
 
     private static bool JoinsByItself(Host host) => host.Index % 2 == 0;
 
-    private void Request(SimNode leader, Configuration next)
+    private void Request(SimMember leader, Configuration next)
     {
         // The server draws a new ID for each attempt, which also identifies the change.
         next = new Configuration(next.Version, next.Alpha, next.Members, ++_joinChanges);
@@ -140,7 +140,7 @@ internal sealed class Hosts(
         sim.SendFromClient(leader, leader.Id, new Reconfigure(0, next));
     }
 
-    private void ReportStatus(Host host, SimNode member)
+    private void ReportStatus(Host host, SimMember member)
     {
         if (GetLeader(member) is not null)
         {
@@ -160,7 +160,7 @@ internal sealed class Hosts(
         }
     }
 
-    private NodeId? GetLeader(SimNode member) =>
+    private MemberId? GetLeader(SimMember member) =>
         member.State.Applied >= _processes[member.Id].CaughtUpAt ? member.Proposer.Leader : null;
 
     private JoinAttempt CreateAttempt(Host host)
@@ -229,7 +229,7 @@ internal sealed class Hosts(
         StartOn(host, self, LogBase.Initial(first));
     }
 
-    private void StartOn(Host host, SimNode node, LogBase start)
+    private void StartOn(Host host, SimMember node, LogBase start)
     {
         if (node.Identity is not null)
         {
@@ -280,7 +280,7 @@ internal sealed class Hosts(
     }
 
     /// <summary>Returns the member that receives a message for another one, because it runs at that address.</summary>
-    public SimNode FindReceiver(in Event e)
+    public SimMember FindReceiver(in Event e)
     {
         var isRemote = e is { Kind: EventKind.Deliver, Incarnation: 0, Role: not Role.Facade };
         return sim.HasHosts && isRemote && _hostOf.GetValueOrDefault(e.Node)?.Member is { } member
@@ -288,7 +288,7 @@ internal sealed class Hosts(
             : nodes[e.Node];
     }
 
-    private JoinPolicy CreatePolicy(Host host, SimNode member, JoinRequest request)
+    private JoinPolicy CreatePolicy(Host host, SimMember member, JoinRequest request)
     {
         var process = _processes[member.Id];
         var governing = member.Learner.ActiveConfigurations;
@@ -302,7 +302,7 @@ internal sealed class Hosts(
             AllowsChange = true,
             DistrustsPeers = false,
             MaxNonVoting = 1,
-            Governing = sim.Defects.EntersByAddress
+            ActiveConfigurations = sim.Defects.EntersByAddress
                 ? [governing[^1] with { Configuration = NameDirectory() }]
                 : governing,
             Leader = GetLeader(member),
@@ -325,7 +325,7 @@ internal sealed class Hosts(
         }
     }
 
-    private void ProposeChange(SimNode leader, JoinPolicy policy, Host host, JoinRequest request)
+    private void ProposeChange(SimMember leader, JoinPolicy policy, Host host, JoinRequest request)
     {
         if (FindNextMember(host) is not { } spare || policy.GetChange(request, spare.Id) is not var (next, previous))
         {
@@ -348,7 +348,7 @@ internal sealed class Hosts(
     }
 
     /// <summary>A node that was proposed for a host may still become its member, so no other gets it.</summary>
-    private SimNode? FindNextMember(Host host) =>
+    private SimMember? FindNextMember(Host host) =>
         UnusedNodes.FirstOrDefault(n => _hostOf.GetValueOrDefault(n.Index, host) == host);
 
     // Faults.

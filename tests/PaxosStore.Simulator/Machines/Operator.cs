@@ -6,7 +6,7 @@ namespace PaxosStore.Simulator;
 /// Simulates an operator who changes the membership. Reads the membership from a possibly stale node and sends each
 /// change to that node's leader. Retries until the change is in the log, or gives up.
 /// </summary>
-internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes, ProtocolChecker checker)
+internal sealed class Operator(Simulation simulation, Plan plan, SimMember[] nodes, ProtocolChecker checker)
 {
     private readonly SplitMix _random = new(Plan.Mix(plan.Seed, 10));
     private Configuration? _targetConfiguration;
@@ -18,7 +18,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
 
     // State for conflicting changes: the muted leader, and the number of polls for its successor (−1 before the first
     // change).
-    private SimNode? _mutedLeader;
+    private SimMember? _mutedLeader;
     private int _successorPolls;
 
     public void Begin() => Schedule(plan.Extras.Pace);
@@ -129,7 +129,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
         }
     }
 
-    private Configuration? PickChange(SimNode node)
+    private Configuration? PickChange(SimMember node)
     {
         var known = node.Learner.ActiveConfigurations[^1].Configuration;
         var members = plan.Extras.Churn switch
@@ -167,7 +167,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
     /// Requests a change from the muted leader. Once a new leader is elected, asks the new leader for a conflicting
     /// change based on the same configuration.
     /// </summary>
-    private void ContinueConflictingChanges(SimNode muted)
+    private void ContinueConflictingChanges(SimMember muted)
     {
         if (_successorPolls < 0)
         {
@@ -203,7 +203,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
         Schedule(Plan.Heartbeat);
     }
 
-    private void AskItself(SimNode leader)
+    private void AskItself(SimMember leader)
     {
         if (PickChange(leader) is { } next)
         {
@@ -223,7 +223,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
         simulation.SendFromClient(node, leader, new Reconfigure(++_number, _targetConfiguration!));
     }
 
-    private void TransferLeadership(SimNode asked)
+    private void TransferLeadership(SimMember asked)
     {
         if (asked.Proposer.Leader is not { } leader)
         {
@@ -234,13 +234,13 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
         simulation.SendFromClient(asked, leader, new HandOver(_random.Below(2) == 0 ? null : Pick(newest.Voters)));
     }
 
-    private SimNode? PickNode()
+    private SimMember? PickNode()
     {
         var up = nodes.Where(n => n.Up && !n.Paused).ToArray();
         return up.Length == 0 ? null : up[_random.Below(up.Length)];
     }
 
-    private bool IsLost(NodeId id)
+    private bool IsLost(MemberId id)
     {
         var node = nodes[(int)id.Value - 1];
         return node.Identity is null || checker[node.Index].IsLost;
@@ -252,7 +252,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
     /// Returns a node that has never been a member. IDs are never reused, even if the member was removed before it
     /// started.
     /// </summary>
-    private NodeId? PickSpareNode(Configuration known)
+    private MemberId? PickSpareNode(Configuration known)
     {
         var spares = nodes.Where(n => n.Identity is null && !checker.WasMember(n.Id, known.Version)).ToArray();
         return spares.Length == 0 ? null : spares[_random.Below(spares.Length)].Id;
@@ -279,7 +279,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
         return known.Voters.Length > plan.Voters ? Without(known, Pick(known.Voters)) : Grow(known);
     }
 
-    private Member[]? PickArbitraryMembers(Configuration known, SimNode node)
+    private Member[]? PickArbitraryMembers(Configuration known, SimMember node)
     {
         switch (_random.Below(9))
         {
@@ -288,7 +288,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
             case 1 when PickSpareNode(known) is { } spare:
                 return [.. known.Members, CreateMember(spare, MemberKind.Candidate)];
             case 2:
-                return Without(known, Pick(known.Nodes));
+                return Without(known, Pick(known.MemberIds));
             case 3 when node.Proposer.Leader is { } leader && known.Find(leader) is not null:
                 return Without(known, leader);
             case 4:
@@ -306,7 +306,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
                     ),
                 ];
             case 6:
-                var moved = Pick(known.Nodes);
+                var moved = Pick(known.MemberIds);
                 return [.. known.Members.Select(m => m.Id == moved ? m with { Directory = ulong.MaxValue } : m)];
             default:
                 // Draw the voters among all members.
@@ -323,7 +323,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
     }
 
     /// <summary>Returns a member that names its directory. Without hosts, that has the ID of the node.</summary>
-    public static Member CreateMember(NodeId id, MemberKind kind) => new(id, kind, Directory: id.Value);
+    public static Member CreateMember(MemberId id, MemberKind kind) => new(id, kind, Directory: id.Value);
 
-    private static Member[] Without(Configuration known, NodeId node) => [.. known.Members.Where(m => m.Id != node)];
+    private static Member[] Without(Configuration known, MemberId node) => [.. known.Members.Where(m => m.Id != node)];
 }

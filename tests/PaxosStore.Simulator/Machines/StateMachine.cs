@@ -7,7 +7,7 @@ namespace PaxosStore.Simulator;
 /// A minimal state machine for protocol-only runs. Stores each client's last request with its slot, and a hash chain
 /// over all applied values.
 /// </summary>
-internal sealed class StateMachine(int clients, Extras extras, Defects defects) : INodeState
+internal sealed class StateMachine(int clients, Extras extras, Defects defects) : IMemberState
 {
     private const int SessionBytes = sizeof(int) + sizeof(long);
 
@@ -99,7 +99,7 @@ internal sealed class StateMachine(int clients, Extras extras, Defects defects) 
 
     public void Install(byte[] saved) => Load(saved);
 
-    public INodeState Read(byte[] saved)
+    public IMemberState Read(byte[] saved)
     {
         var state = new StateMachine(clients, extras, defects);
         state.Load(saved);

@@ -11,7 +11,7 @@ internal sealed class Storage(
     SplitMix random
 )
 {
-    public void TakeSnapshotIfDue(SimNode node)
+    public void TakeSnapshotIfDue(SimMember node)
     {
         if (plan.Extras.SnapshotEvery == 0 || node.Writing is not null || !node.State.WantsSnapshot(node.SinceSnapshot))
         {
@@ -36,10 +36,10 @@ internal sealed class Storage(
         }
     }
 
-    public long DrawStorageDelay(SimNode node, int times) =>
+    public long DrawStorageDelay(SimMember node, int times) =>
         20 + (long)(-Math.Log(1 - random.NextUnit()) * plan.DiskMean * times * plan.Extras.DiskFactors[node.Index]);
 
-    public void OnSnapshotDone(SimNode node)
+    public void OnSnapshotDone(SimMember node)
     {
         var (covers, data) = node.Writing!.Value;
         node.Writing = null;
@@ -64,11 +64,11 @@ internal sealed class Storage(
         }
 
         var unchosen = new Truncate(new LogBase(acceptor.Last, default, acceptor.Configurations));
-        sim.Perform(node, Role.Acceptor, node.Replica.Step(Role.Acceptor, node.Id, unchosen, node.Instant(sim.Now)));
+        sim.Perform(node, Role.Acceptor, node.Roles.Step(Role.Acceptor, node.Id, unchosen, node.Instant(sim.Now)));
     }
 
     /// <summary>Stores a durable snapshot and checks it.</summary>
-    public void StoreSnapshot(SimNode node, Snapshot snapshot)
+    public void StoreSnapshot(SimMember node, Snapshot snapshot)
     {
         node.Snapshots.Add(snapshot);
         RecordSnapshots(node);
@@ -76,11 +76,11 @@ internal sealed class Storage(
         checker.CheckSnapshot(node.Index, snapshot, node.State.Read(snapshot.Data));
     }
 
-    public void RecordSnapshots(SimNode node) =>
+    public void RecordSnapshots(SimMember node) =>
         checker[node.Index].Snapshot = node.Snapshots.All.FirstOrDefault(s => s.Intact)?.Slot ?? Slot.Zero;
 
     /// <summary>Deletes old writes, or randomly skips the deletion. The next deletion then removes them.</summary>
-    public void DeleteWrites(SimNode node, long through)
+    public void DeleteWrites(SimMember node, long through)
     {
         if (random.Below(2) == 0)
         {
@@ -101,7 +101,7 @@ internal sealed class Storage(
 
     // Snapshots sent to other nodes.
 
-    public Message ReadSnapshotChunk(SimNode node, SnapshotRequest m)
+    public Message ReadSnapshotChunk(SimMember node, SnapshotRequest m)
     {
         var snapshot =
             m.Slot == Slot.Zero ? node.Snapshots.Newest : node.Snapshots.All.FirstOrDefault(s => s.Slot == m.Slot);
@@ -116,7 +116,7 @@ internal sealed class Storage(
         return new SnapshotPiece(snapshot.Base, count, m.Index, BitConverter.GetBytes(snapshot.Digest), data);
     }
 
-    public void OnChunkStored(SimNode node, SnapshotPiece piece)
+    public void OnChunkStored(SimMember node, SnapshotPiece piece)
     {
         if (piece.Index == 0)
         {
@@ -125,13 +125,13 @@ internal sealed class Storage(
 
         if (node.IncomingSnapshot is not { } intake)
         {
-            node.Replica.AbandonSnapshotTransfer();
+            node.Roles.AbandonSnapshotTransfer();
             return;
         }
 
         intake.Add(piece);
         var incarnation = node.Incarnation;
-        sim.Perform(node, Role.Learner, node.Replica.OnPieceStored(node.Elapsed(sim.Now)));
+        sim.Perform(node, Role.Learner, node.Roles.OnPieceStored(node.Elapsed(sim.Now)));
         if (!node.Up || node.Incarnation != incarnation || (piece.Index + 1 < piece.Count && !sim.Defects.InstallsPart))
         {
             return;
@@ -143,7 +143,7 @@ internal sealed class Storage(
         );
     }
 
-    public void OnIncomingSnapshotDone(SimNode node)
+    public void OnIncomingSnapshotDone(SimMember node)
     {
         if (node.IncomingSnapshot is not { } intake)
         {
@@ -159,7 +159,7 @@ internal sealed class Storage(
 
         if (!whole.Intact)
         {
-            node.Replica.AbandonSnapshotTransfer();
+            node.Roles.AbandonSnapshotTransfer();
             return;
         }
 
@@ -186,6 +186,6 @@ internal sealed class Storage(
             return;
         }
 
-        sim.Perform(node, Role.Learner, node.Replica.Install(whole.Base, node.Elapsed(sim.Now)));
+        sim.Perform(node, Role.Learner, node.Roles.Install(whole.Base, node.Elapsed(sim.Now)));
     }
 }

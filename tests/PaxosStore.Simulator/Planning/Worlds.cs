@@ -3,7 +3,7 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator;
 
 /// <summary>The replicated state of one node: a function of the log.</summary>
-internal interface INodeState
+internal interface IMemberState
 {
     /// <summary>Gets the highest slot applied.</summary>
     long Applied { get; }
@@ -43,7 +43,7 @@ internal interface INodeState
     void Install(byte[] saved);
 
     /// <summary>Reads a snapshot into a separate state, for checks.</summary>
-    INodeState Read(byte[] saved);
+    IMemberState Read(byte[] saved);
 }
 
 /// <summary>The clients of a run, and the checks on their results.</summary>
@@ -64,28 +64,28 @@ internal interface IWorkload
     void Turn(int index, long turn);
 
     /// <summary>Called with each message for the facade of a node.</summary>
-    void OnMessage(SimNode node, NodeId from, Message message);
+    void OnMessage(SimMember node, MemberId from, Message message);
 
     /// <summary>Called when a node has started with the state of its snapshot.</summary>
-    void OnStarted(SimNode node);
+    void OnStarted(SimMember node);
 
     /// <summary>Called when a node's process has ended.</summary>
-    void OnStopped(SimNode node);
+    void OnStopped(SimMember node);
 
     /// <summary>Called when a paused node resumes.</summary>
-    void OnResumed(SimNode node);
+    void OnResumed(SimMember node);
 
     /// <summary>Called when a node's proposer may have changed its state.</summary>
-    void OnProposer(SimNode node);
+    void OnProposer(SimMember node);
 
     /// <summary>Called at each tick of a node.</summary>
-    void OnTick(SimNode node);
+    void OnTick(SimMember node);
 
     /// <summary>Called when a node has applied a slot.</summary>
-    void OnApplied(SimNode node, ChosenValue chosen);
+    void OnApplied(SimMember node, ChosenValue chosen);
 
     /// <summary>Called when a node has installed a snapshot.</summary>
-    void OnInstalled(SimNode node, LogBase snapshot);
+    void OnInstalled(SimMember node, LogBase snapshot);
 
     /// <summary>Runs the final checks, once all core nodes have applied the same log.</summary>
     void Settle();

@@ -76,7 +76,7 @@ public sealed class BlackboxRun
             Wrapper = node =>
                 [
                     .. _plan.Has("full-disk") && FaultTools.OwnNamespaces ? DiskFaults.SmallDiskWrapper(node) : [],
-                    .. _plan.Has("clock") && FaultTools.FakeTime is not null ? NodeFaults.ClockWrapper(node) : [],
+                    .. _plan.Has("clock") && FaultTools.FakeTime is not null ? MemberFaults.ClockWrapper(node) : [],
                 ],
         };
 
@@ -152,7 +152,7 @@ public sealed class BlackboxRun
         return recording;
     }
 
-    private async Task BeginOldLogAsync(NodeClient client)
+    private async Task BeginOldLogAsync(MemberClient client)
     {
         var status = await client.Maintenance.StatusAsync(new Etcdserverpb.StatusRequest());
         if (status.RaftAppliedIndex < OldBackup.Age || status.Header.Revision < OldBackup.Age)
@@ -278,7 +278,7 @@ public sealed class BlackboxRun
                 var request = new Etcdserverpb.CompactionRequest { Revision = revision };
                 await client.Kv.CompactAsync(
                     request,
-                    deadline: NodeClient.Within(TimeSpan.FromSeconds(1)),
+                    deadline: MemberClient.Within(TimeSpan.FromSeconds(1)),
                     cancellationToken: stop
                 );
                 last = revision;

@@ -16,7 +16,7 @@ internal sealed class FaultContext(
     int seed
 )
 {
-    private readonly ConcurrentDictionary<NodeProcess, bool> _reserved = [];
+    private readonly ConcurrentDictionary<MemberProcess, bool> _reserved = [];
     private readonly ConcurrentQueue<FaultMark> _marks = [];
     private readonly ConcurrentQueue<string> _violations = [];
     private readonly Random _random = new(seed);
@@ -61,7 +61,7 @@ internal sealed class FaultContext(
         _marks.Enqueue(new FaultMark(what, nodes, from, HistoryRecorder.Now));
 
     /// <summary>Resolves a fault's target to the current nodes.</summary>
-    public IReadOnlyList<NodeProcess> Find(string target)
+    public IReadOnlyList<MemberProcess> Find(string target)
     {
         var nodes = cluster.Nodes;
         var shuffled = nodes.ToArray();
@@ -83,13 +83,13 @@ internal sealed class FaultContext(
     }
 
     /// <summary>Reserves the target's nodes for one fault, except those that another fault has reserved.</summary>
-    public IReadOnlyList<NodeProcess> Reserve(string target) => [.. Find(target).Where(TryReserve)];
+    public IReadOnlyList<MemberProcess> Reserve(string target) => [.. Find(target).Where(TryReserve)];
 
     /// <summary>Reserves one node, if it runs and no other fault has reserved it.</summary>
-    public bool TryReserve(NodeProcess node) => node.IsRunning && _reserved.TryAdd(node, true);
+    public bool TryReserve(MemberProcess node) => node.IsRunning && _reserved.TryAdd(node, true);
 
     /// <summary>Releases nodes, and starts those that are down and still members.</summary>
-    public void Release(IEnumerable<NodeProcess> nodes)
+    public void Release(IEnumerable<MemberProcess> nodes)
     {
         foreach (var node in nodes)
         {

@@ -10,13 +10,13 @@ internal static class FaultTable
 {
     private static readonly Dictionary<string, (Injection Inject, Func<bool> IsPossible)> Table = new()
     {
-        ["kill"] = (NodeFaults.KillAsync, Always),
-        ["restart-cluster"] = (NodeFaults.RestartClusterAsync, Always),
-        ["pause"] = (NodeFaults.PauseAsync, Always),
-        ["rolling"] = (NodeFaults.RollAsync, Always),
-        ["clock"] = (NodeFaults.ShiftClockAsync, () => FaultTools.FakeTime is not null),
+        ["kill"] = (MemberFaults.KillAsync, Always),
+        ["restart-cluster"] = (MemberFaults.RestartClusterAsync, Always),
+        ["pause"] = (MemberFaults.PauseAsync, Always),
+        ["rolling"] = (MemberFaults.RollAsync, Always),
+        ["clock"] = (MemberFaults.ShiftClockAsync, () => FaultTools.FakeTime is not null),
         ["members"] = (AdminFaults.ReplaceMemberAsync, Always),
-        ["wipe"] = (NodeFaults.WipeAsync, Always),
+        ["wipe"] = (MemberFaults.WipeAsync, Always),
         ["auth"] = (AdminFaults.ToggleAuthAsync, Always),
         ["move-leader"] = (AdminFaults.MoveLeaderAsync, Always),
         ["isolate"] = (LinkFaults.IsolateAsync, Always),

@@ -34,7 +34,7 @@ internal sealed class FinalStateChecker(
                 (
                     await client.Lease.LeaseLeasesAsync(
                         new LeaseLeasesRequest(),
-                        deadline: NodeClient.Within(CallTimeout)
+                        deadline: MemberClient.Within(CallTimeout)
                     )
                 )
                     .Leases
@@ -79,7 +79,7 @@ internal sealed class FinalStateChecker(
     private async Task CompareNodesAsync(long revision)
     {
         var state = new Replay(logRecorder.Dump()).State;
-        var caughtUp = new List<NodeClient>();
+        var caughtUp = new List<MemberClient>();
         foreach (var node in context.Cluster.Clients)
         {
             if (!await WaitUntilAsync(async () => (await ReadStateAsync(node)).Header.Revision >= revision))
@@ -99,12 +99,12 @@ internal sealed class FinalStateChecker(
     /// Compares the nodes' hashes once all nodes have applied the last compaction, because a hash covers only the
     /// history above the compacted revision.
     /// </summary>
-    private async Task CompareHashesAsync(List<NodeClient> nodes, long revision)
+    private async Task CompareHashesAsync(List<MemberClient> nodes, long revision)
     {
-        NodeHash[] hashes = [];
+        MemberHash[] hashes = [];
         if (
             !await WaitUntilAsync(async () =>
-                NodeHash.AreComparable(hashes = await Task.WhenAll(nodes.Select(HashAsync)))
+                MemberHash.AreComparable(hashes = await Task.WhenAll(nodes.Select(HashAsync)))
             )
         )
         {
@@ -118,13 +118,13 @@ internal sealed class FinalStateChecker(
             findings.Add($"state: the nodes' hashes at revision {revision} differ: {string.Join(", ", hashes)}");
         }
 
-        async Task<NodeHash> HashAsync(NodeClient node)
+        async Task<MemberHash> HashAsync(MemberClient node)
         {
             var reply = await node.Maintenance.HashKVAsync(
                 new HashKVRequest { Revision = revision },
-                deadline: NodeClient.Within(CallTimeout)
+                deadline: MemberClient.Within(CallTimeout)
             );
-            return new NodeHash(reply.Hash, reply.CompactRevision);
+            return new MemberHash(reply.Hash, reply.CompactRevision);
         }
     }
 
@@ -151,7 +151,7 @@ internal sealed class FinalStateChecker(
         }
     }
 
-    private static async Task<RangeResponse> ReadStateAsync(NodeClient node) =>
+    private static async Task<RangeResponse> ReadStateAsync(MemberClient node) =>
         await node.Kv.RangeAsync(
             new RangeRequest
             {
@@ -159,7 +159,7 @@ internal sealed class FinalStateChecker(
                 RangeEnd = FromFirstKey,
                 Serializable = true,
             },
-            deadline: NodeClient.Within(CallTimeout)
+            deadline: MemberClient.Within(CallTimeout)
         );
 
     private static Task<bool> WaitUntilAsync(Func<Task<bool>> holds) =>
@@ -167,10 +167,10 @@ internal sealed class FinalStateChecker(
 }
 
 /// <summary>A node's hash of the keys' history above its compacted revision.</summary>
-internal readonly record struct NodeHash(uint Hash, long CompactRevision)
+internal readonly record struct MemberHash(uint Hash, long CompactRevision)
 {
     /// <summary>Returns whether the hashes cover histories that begin at the same revision.</summary>
-    public static bool AreComparable(IEnumerable<NodeHash> hashes) =>
+    public static bool AreComparable(IEnumerable<MemberHash> hashes) =>
         hashes.Select(h => h.CompactRevision).Distinct().Count() <= 1;
 
     public override string ToString() => $"{Hash:x8} above {CompactRevision}";

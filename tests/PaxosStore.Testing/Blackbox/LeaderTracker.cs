@@ -69,13 +69,13 @@ internal sealed class LeaderTracker
         }
     }
 
-    private static async Task<(string Name, bool Leads, ulong Term)> AskAsync(NodeClient client)
+    private static async Task<(string Name, bool Leads, ulong Term)> AskAsync(MemberClient client)
     {
         try
         {
             var status = await client.Maintenance.StatusAsync(
                 new StatusRequest(),
-                deadline: NodeClient.Within(TimeSpan.FromSeconds(1))
+                deadline: MemberClient.Within(TimeSpan.FromSeconds(1))
             );
             return (client.Name, status.Leader != 0 && status.Leader == status.Header.MemberId, status.RaftTerm);
         }

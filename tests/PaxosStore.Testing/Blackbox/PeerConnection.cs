@@ -11,8 +11,8 @@ namespace PaxosStore.Testing.Blackbox;
 internal sealed class PeerConnection(
     PeerNetwork network,
     FaultCounts counts,
-    NodeProcess caller,
-    NodeProcess callee,
+    MemberProcess caller,
+    MemberProcess callee,
     Socket incoming,
     Socket outgoing
 ) : IDisposable
@@ -23,10 +23,10 @@ internal sealed class PeerConnection(
     private readonly CancellationTokenSource _closed = new();
 
     /// <summary>Gets the node that opened the connection.</summary>
-    public NodeProcess Caller => caller;
+    public MemberProcess Caller => caller;
 
     /// <summary>Gets the node that accepted the connection.</summary>
-    public NodeProcess Callee => callee;
+    public MemberProcess Callee => callee;
 
     /// <summary>Forwards data until one side closes the connection.</summary>
     public async Task RunAsync()
@@ -58,7 +58,7 @@ internal sealed class PeerConnection(
 
     public void Dispose() => _closed.Dispose();
 
-    private async Task ForwardAsync(Socket from, Socket to, NodeProcess sender, NodeProcess receiver)
+    private async Task ForwardAsync(Socket from, Socket to, MemberProcess sender, MemberProcess receiver)
     {
         var queue = Channel.CreateBounded<(byte[] Bytes, long Due)>(Queue);
         var reading = ReadAsync(from, queue.Writer, sender, receiver);
@@ -81,8 +81,8 @@ internal sealed class PeerConnection(
     private async Task ReadAsync(
         Socket from,
         ChannelWriter<(byte[] Bytes, long Due)> queue,
-        NodeProcess sender,
-        NodeProcess receiver
+        MemberProcess sender,
+        MemberProcess receiver
     )
     {
         var buffer = new byte[ChunkBytes];
@@ -111,7 +111,7 @@ internal sealed class PeerConnection(
     }
 
     /// <summary>Applies the link's delay, stall and bandwidth limit to a chunk.</summary>
-    private async Task ApplyRuleAsync(int bytes, long due, NodeProcess sender, NodeProcess receiver)
+    private async Task ApplyRuleAsync(int bytes, long due, MemberProcess sender, MemberProcess receiver)
     {
         if (due - HistoryRecorder.Now is var wait and > 0)
         {

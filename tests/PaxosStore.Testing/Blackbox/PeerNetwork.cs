@@ -17,18 +17,18 @@ internal sealed class PeerNetwork : IDisposable
     private readonly ConcurrentDictionary<PeerConnection, bool> _connections = [];
     private readonly Lock _gate = new();
     private readonly FaultCounts _counts;
-    private Func<IReadOnlyList<NodeProcess>> _nodes = () => [];
+    private Func<IReadOnlyList<MemberProcess>> _nodes = () => [];
     private ImmutableList<Imposed> _imposed = [];
 
     public PeerNetwork(FaultCounts counts) => _counts = counts;
 
     /// <summary>Sets the nodes that the network connects.</summary>
-    public void Serve(Func<IReadOnlyList<NodeProcess>> nodes) => _nodes = nodes;
+    public void Serve(Func<IReadOnlyList<MemberProcess>> nodes) => _nodes = nodes;
 
     /// <summary>Allocates ports for a new node and starts proxying its peer port.</summary>
-    public NodePorts NewPorts()
+    public MemberPorts NewPorts()
     {
-        var ports = new NodePorts(FreePorts.One(), FreePorts.One(), FreePorts.One());
+        var ports = new MemberPorts(FreePorts.One(), FreePorts.One(), FreePorts.One());
         var listener = new TcpListener(IPAddress.Loopback, ports.Advertised);
         listener.Start();
         lock (_gate)
@@ -44,7 +44,7 @@ internal sealed class PeerNetwork : IDisposable
     /// Imposes a rule on everything that nodes matching <paramref name="from"/> send to nodes matching
     /// <paramref name="to"/>, until the result is disposed.
     /// </summary>
-    public IDisposable Impose(LinkRule rule, Func<NodeProcess, bool> from, Func<NodeProcess, bool> to)
+    public IDisposable Impose(LinkRule rule, Func<MemberProcess, bool> from, Func<MemberProcess, bool> to)
     {
         var imposed = new Imposed(this, rule, from, to);
         ImmutableInterlocked.Update(ref _imposed, l => l.Add(imposed));
@@ -57,7 +57,7 @@ internal sealed class PeerNetwork : IDisposable
     }
 
     /// <summary>Resets or closes all connections between two groups of nodes. Returns their number.</summary>
-    public int Break(Func<NodeProcess, bool> from, Func<NodeProcess, bool> to, bool reset)
+    public int Break(Func<MemberProcess, bool> from, Func<MemberProcess, bool> to, bool reset)
     {
         var broken = 0;
         foreach (
@@ -90,7 +90,7 @@ internal sealed class PeerNetwork : IDisposable
         _end.Dispose();
     }
 
-    internal LinkRule RuleFor(NodeProcess from, NodeProcess to) =>
+    internal LinkRule RuleFor(MemberProcess from, MemberProcess to) =>
         Volatile
             .Read(ref _imposed)
             .Where(i => i.From(from) && i.To(to))
@@ -156,15 +156,15 @@ internal sealed class PeerNetwork : IDisposable
     private sealed class Imposed(
         PeerNetwork network,
         LinkRule rule,
-        Func<NodeProcess, bool> from,
-        Func<NodeProcess, bool> to
+        Func<MemberProcess, bool> from,
+        Func<MemberProcess, bool> to
     ) : IDisposable
     {
         public LinkRule Rule => rule;
 
-        public Func<NodeProcess, bool> From => from;
+        public Func<MemberProcess, bool> From => from;
 
-        public Func<NodeProcess, bool> To => to;
+        public Func<MemberProcess, bool> To => to;
 
         public void Dispose() => ImmutableInterlocked.Update(ref network._imposed, l => l.Remove(this));
     }

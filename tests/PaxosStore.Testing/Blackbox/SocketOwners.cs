@@ -7,7 +7,7 @@ namespace PaxosStore.Testing.Blackbox;
 internal static class SocketOwners
 {
     /// <summary>Returns the node that connected from <paramref name="port"/>, or null.</summary>
-    public static NodeProcess? Of(int port, IEnumerable<NodeProcess> nodes)
+    public static MemberProcess? Of(int port, IEnumerable<MemberProcess> nodes)
     {
         string[] tables = ["/proc/net/tcp", "/proc/net/tcp6"];
         var link = tables.Select(t => FindInode(t, port)).FirstOrDefault(i => i is not null);

@@ -144,7 +144,7 @@ internal sealed class WatchClient
         };
     }
 
-    private async Task FollowAsync(NodeClient client, WatchStream stream)
+    private async Task FollowAsync(MemberClient client, WatchStream stream)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(_stop);
         if (_options.MaxStreamMilliseconds > 0)

@@ -27,7 +27,7 @@ internal sealed class GrowthStore
         Acknowledge();
         KvCommand[] setup =
         [
-            new PublishSettingsCommand(1, new MemberSettings(1, 1, quotaBytes, Retention.Default)),
+            new PublishSettingsCommand(1, new PublishedSettings(1, 1, quotaBytes, Retention.Default)),
             new ConfigureCommand([1]),
             new LeaseGrantCommand(1, 600),
             new RegisterClientCommand(1),
@@ -53,7 +53,7 @@ internal sealed class GrowthStore
 
         ReadOnlyMemory<byte> EncodeOne(KvCommand command, int i)
         {
-            var caller = i == 0 ? Caller.Node : new Caller($"caller{i}", View.Auth.Revision);
+            var caller = i == 0 ? Caller.Member : new Caller($"caller{i}", View.Auth.Revision);
             return CommandCodec.Encode(
                 (ulong)(i % Members) + 1,
                 ++_number,

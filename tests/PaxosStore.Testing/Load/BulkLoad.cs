@@ -60,7 +60,7 @@ internal sealed class BulkLoad : IDisposable
                                 .ToArray();
                             var request = new TxnRequest();
                             request.Success.AddRange(keys.Select(k => new RequestOp { RequestPut = Put(k) }));
-                            await Connect(client).Kv.TxnAsync(request, deadline: NodeClient.Within(Timeout));
+                            await Connect(client).Kv.TxnAsync(request, deadline: MemberClient.Within(Timeout));
                             Array.ForEach(keys, k => _acknowledged[k] = _attempted[k]);
                         }
                     })
@@ -115,7 +115,7 @@ internal sealed class BulkLoad : IDisposable
                 var end = Math.Min(first + KeysPerPage, _acknowledged.Length);
                 var page = await client.Kv.RangeAsync(
                     new RangeRequest { Key = Key(first), RangeEnd = Key(end) },
-                    deadline: NodeClient.Within(Timeout)
+                    deadline: MemberClient.Within(Timeout)
                 );
                 var found = page.Kvs.ToDictionary(
                     kv => kv.Key,
@@ -145,7 +145,7 @@ internal sealed class BulkLoad : IDisposable
 
     private static ByteString Key(int number) => ByteString.CopyFromUtf8($"bulk/{number:D8}");
 
-    private NodeClient Connect(int client)
+    private MemberClient Connect(int client)
     {
         var nodes = _cluster.Nodes;
         var connections = _connections[client / nodes.Length % _connections.Count];
@@ -155,12 +155,12 @@ internal sealed class BulkLoad : IDisposable
         }
     }
 
-    private async Task<bool> TryPutAsync(NodeClient client, int key)
+    private async Task<bool> TryPutAsync(MemberClient client, int key)
     {
         var put = Put(key);
         try
         {
-            await client.Kv.PutAsync(put, deadline: NodeClient.Within(Timeout));
+            await client.Kv.PutAsync(put, deadline: MemberClient.Within(Timeout));
             _acknowledged[key] = _attempted[key];
             return true;
         }

@@ -5,10 +5,10 @@ namespace PaxosStore.Testing.Load;
 /// <summary>One client's connections to the members of a cluster, opened at first use.</summary>
 internal sealed class Connections(TestCluster cluster) : IDisposable
 {
-    private readonly Dictionary<NodeProcess, NodeClient> _clients = [];
+    private readonly Dictionary<MemberProcess, MemberClient> _clients = [];
 
     /// <summary>Returns the connection to a random member, other than <paramref name="except"/> if possible.</summary>
-    public NodeClient Any(Random random, string? except = null)
+    public MemberClient Any(Random random, string? except = null)
     {
         var nodes = cluster.Nodes;
         var others = nodes.Where(n => n.Name != except).ToArray();
@@ -16,7 +16,7 @@ internal sealed class Connections(TestCluster cluster) : IDisposable
     }
 
     /// <summary>Returns the connection to one node.</summary>
-    public NodeClient To(NodeProcess node)
+    public MemberClient To(MemberProcess node)
     {
         if (!_clients.TryGetValue(node, out var client))
         {

@@ -18,7 +18,7 @@ internal sealed class EtcdWorker(RecordingClient client, Random random, TimeSpan
     private string _leaseKey = "";
 
     /// <summary>Performs the operation that <paramref name="roll"/> selects.</summary>
-    public async Task<Operation> StepAsync(NodeClient node, string key, int roll)
+    public async Task<Operation> StepAsync(MemberClient node, string key, int roll)
     {
         var done = await (
             roll switch
@@ -54,7 +54,7 @@ internal sealed class EtcdWorker(RecordingClient client, Random random, TimeSpan
     /// Grants a lease, attaches keys to it and reads them, keeps the lease alive occasionally, and revokes it or
     /// lets it expire.
     /// </summary>
-    private async Task<Operation> LeaseStepAsync(NodeClient node)
+    private async Task<Operation> LeaseStepAsync(MemberClient node)
     {
         if (_lease == 0)
         {

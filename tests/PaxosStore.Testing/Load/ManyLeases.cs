@@ -6,12 +6,12 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Testing.Load;
 
 /// <summary>Keeps thousands of leases alive on one node, over twenty streams.</summary>
-internal sealed class ManyLeases(NodeProcess node, int ttl) : IDisposable
+internal sealed class ManyLeases(MemberProcess node, int ttl) : IDisposable
 {
     private const int Streams = 20;
-    private readonly NodeClient[] _clients =
+    private readonly MemberClient[] _clients =
     [
-        .. Enumerable.Range(0, 4).Select(i => new NodeClient($"leases{i}", node.ClientUrl)),
+        .. Enumerable.Range(0, 4).Select(i => new MemberClient($"leases{i}", node.ClientUrl)),
     ];
     private readonly List<long> _leases = [];
 

@@ -13,20 +13,20 @@ internal sealed class ManyWatchers : IDisposable
     private const int Connections = 10;
     private const int Streams = 100;
     private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(3);
-    private readonly NodeClient[] _clients;
+    private readonly MemberClient[] _clients;
     private readonly List<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> _calls = [];
     private readonly List<Task> _reading = [];
     private long _created;
     private long _events;
 
-    private ManyWatchers(NodeProcess node) =>
-        _clients = [.. Enumerable.Range(0, Connections).Select(i => new NodeClient($"watchers{i}", node.ClientUrl))];
+    private ManyWatchers(MemberProcess node) =>
+        _clients = [.. Enumerable.Range(0, Connections).Select(i => new MemberClient($"watchers{i}", node.ClientUrl))];
 
     /// <summary>Gets the number of events that have arrived.</summary>
     public long Events => Interlocked.Read(ref _events);
 
     /// <summary>Opens <paramref name="count"/> watchers and waits until the node has confirmed all.</summary>
-    public static async Task<ManyWatchers> OpenAsync(NodeProcess node, int count, Func<int, ByteString> key)
+    public static async Task<ManyWatchers> OpenAsync(MemberProcess node, int count, Func<int, ByteString> key)
     {
         var watchers = new ManyWatchers(node);
         await Task.WhenAll(Enumerable.Range(0, Streams).Select(stream => watchers.OpenStreamAsync(stream, count, key)));

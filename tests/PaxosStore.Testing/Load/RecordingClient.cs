@@ -20,11 +20,11 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
     /// <summary>Returns a value that no other operation of this process writes.</summary>
     public static string UniqueValue() => $"v{Interlocked.Increment(ref _values)}";
 
-    public Task<Operation> GetAsync(NodeClient node, string key, TimeSpan limit, bool serializable = false) =>
+    public Task<Operation> GetAsync(MemberClient node, string key, TimeSpan limit, bool serializable = false) =>
         PerformAsync(CreateOperation(node, OperationKind.Get, key) with { Serializable = serializable }, async draft =>
         {
             var request = new RangeRequest { Key = Bytes(key), Serializable = serializable };
-            var reply = await node.Kv.RangeAsync(request, deadline: NodeClient.Within(limit));
+            var reply = await node.Kv.RangeAsync(request, deadline: MemberClient.Within(limit));
             return draft with
             {
                 Revision = reply.Header.Revision,
@@ -33,7 +33,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
         });
 
     /// <summary>Reads all keys that begin with <paramref name="prefix"/>.</summary>
-    public Task<Operation> RangeAsync(NodeClient node, string prefix, TimeSpan limit, bool serializable = false) =>
+    public Task<Operation> RangeAsync(MemberClient node, string prefix, TimeSpan limit, bool serializable = false) =>
         PerformAsync(
             CreateOperation(node, OperationKind.Range, prefix) with
             {
@@ -47,7 +47,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
                     RangeEnd = PrefixEnd(prefix),
                     Serializable = serializable,
                 };
-                var reply = await node.Kv.RangeAsync(request, deadline: NodeClient.Within(limit));
+                var reply = await node.Kv.RangeAsync(request, deadline: MemberClient.Within(limit));
                 var seen = reply
                     .Kvs.Select(kv => KeyValuePair.Create(kv.Key.ToStringUtf8(), kv.Value.ToStringUtf8()))
                     .ToArray();
@@ -59,7 +59,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
     /// Writes a unique value of at least <paramref name="padding"/> characters, and attaches the key to
     /// <paramref name="lease"/> unless that is 0.
     /// </summary>
-    public Task<Operation> PutAsync(NodeClient node, string key, TimeSpan limit, int padding = 0, long lease = 0) =>
+    public Task<Operation> PutAsync(MemberClient node, string key, TimeSpan limit, int padding = 0, long lease = 0) =>
         PerformAsync(
             CreateOperation(node, OperationKind.Put, key) with
             {
@@ -74,12 +74,12 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
                     Value = Bytes(draft.Value!),
                     Lease = lease,
                 };
-                var reply = await node.Kv.PutAsync(request, deadline: NodeClient.Within(limit));
+                var reply = await node.Kv.PutAsync(request, deadline: MemberClient.Within(limit));
                 return draft with { Revision = reply.Header.Revision };
             }
         );
 
-    public Task<Operation> CompareAndSetAsync(NodeClient node, string key, string? expected, TimeSpan limit) =>
+    public Task<Operation> CompareAndSetAsync(MemberClient node, string key, string? expected, TimeSpan limit) =>
         PerformAsync(
             CreateOperation(node, OperationKind.CompareAndSet, key) with
             {
@@ -112,7 +112,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
                     },
                     Failure = { new RequestOp { RequestRange = new RangeRequest { Key = Bytes(key) } } },
                 };
-                var reply = await node.Kv.TxnAsync(request, deadline: NodeClient.Within(limit));
+                var reply = await node.Kv.TxnAsync(request, deadline: MemberClient.Within(limit));
                 var seen = reply.Succeeded
                     ? null
                     : reply.Responses[0].ResponseRange.Kvs.FirstOrDefault()?.Value.ToStringUtf8();
@@ -120,7 +120,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
             }
         );
 
-    public Task<Operation> DeleteAsync(NodeClient node, string key, TimeSpan limit) =>
+    public Task<Operation> DeleteAsync(MemberClient node, string key, TimeSpan limit) =>
         PerformAsync(CreateOperation(node, OperationKind.Delete, key) with { Value = UniqueValue() }, async draft =>
         {
             var request = new TxnRequest
@@ -137,7 +137,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
                     },
                 },
             };
-            var reply = await node.Kv.TxnAsync(request, deadline: NodeClient.Within(limit));
+            var reply = await node.Kv.TxnAsync(request, deadline: MemberClient.Within(limit));
             var deleted = reply.Responses[0].ResponseDeleteRange;
             return draft with
             {
@@ -148,29 +148,29 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
         });
 
     /// <summary>Grants a lease with an ID that the client chose.</summary>
-    public Task<Operation> GrantAsync(NodeClient node, long lease, long seconds, TimeSpan limit) =>
+    public Task<Operation> GrantAsync(MemberClient node, long lease, long seconds, TimeSpan limit) =>
         PerformAsync(CreateOperation(node, OperationKind.LeaseGrant, "") with { Lease = lease }, async draft =>
         {
             var reply = await node.Lease.LeaseGrantAsync(
                 new LeaseGrantRequest { ID = lease, TTL = seconds },
-                deadline: NodeClient.Within(limit)
+                deadline: MemberClient.Within(limit)
             );
             return draft with { Revision = reply.Header.Revision, Ttl = reply.TTL, Succeeded = true };
         });
 
-    public Task<Operation> KeepAliveAsync(NodeClient node, long lease, TimeSpan limit) =>
+    public Task<Operation> KeepAliveAsync(MemberClient node, long lease, TimeSpan limit) =>
         PerformAsync(CreateOperation(node, OperationKind.LeaseKeepAlive, "") with { Lease = lease }, async draft =>
         {
             var reply = await node.KeepAliveAsync(lease, limit);
             return draft with { Revision = reply.Header.Revision, Ttl = reply.TTL, Succeeded = reply.TTL > 0 };
         });
 
-    public Task<Operation> RevokeAsync(NodeClient node, long lease, TimeSpan limit) =>
+    public Task<Operation> RevokeAsync(MemberClient node, long lease, TimeSpan limit) =>
         PerformAsync(CreateOperation(node, OperationKind.LeaseRevoke, "") with { Lease = lease }, async draft =>
         {
             var reply = await node.Lease.LeaseRevokeAsync(
                 new LeaseRevokeRequest { ID = lease },
-                deadline: NodeClient.Within(limit)
+                deadline: MemberClient.Within(limit)
             );
             return draft with { Revision = reply.Header.Revision, Succeeded = true };
         });
@@ -205,7 +205,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
         return wasRejected || wasNeverSent ? Outcome.Fail : Outcome.Info;
     }
 
-    private Operation CreateOperation(NodeClient node, OperationKind kind, string key) =>
+    private Operation CreateOperation(MemberClient node, OperationKind kind, string key) =>
         new()
         {
             Client = _id,

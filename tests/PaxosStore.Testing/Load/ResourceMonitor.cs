@@ -43,7 +43,7 @@ internal sealed class ResourceMonitor : IAsyncDisposable
         }
     }
 
-    private sealed class Series(NodeProcess node)
+    private sealed class Series(MemberProcess node)
     {
         private readonly List<double> _memory = [];
         private readonly List<int> _marks = [];

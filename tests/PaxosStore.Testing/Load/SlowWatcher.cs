@@ -8,18 +8,18 @@ namespace PaxosStore.Testing.Load;
 /// <summary>A watcher that opens its stream, but reads nothing until <see cref="ReadAsync"/>.</summary>
 internal sealed class SlowWatcher : IDisposable
 {
-    private readonly NodeClient _client;
+    private readonly MemberClient _client;
     private readonly AsyncDuplexStreamingCall<WatchRequest, WatchResponse> _call;
 
-    private SlowWatcher(NodeClient client)
+    private SlowWatcher(MemberClient client)
     {
         _client = client;
         _call = client.Watch.Watch();
     }
 
-    public static async Task<SlowWatcher> OpenAsync(NodeProcess node, ByteString key)
+    public static async Task<SlowWatcher> OpenAsync(MemberProcess node, ByteString key)
     {
-        var watcher = new SlowWatcher(new NodeClient("slow", node.ClientUrl));
+        var watcher = new SlowWatcher(new MemberClient("slow", node.ClientUrl));
         await watcher._call.RequestStream.WriteAsync(
             new WatchRequest { CreateRequest = new WatchCreateRequest { Key = key } }
         );

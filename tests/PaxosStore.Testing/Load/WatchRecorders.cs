@@ -50,7 +50,7 @@ internal sealed class WatchRecorders : IAsyncDisposable
         private readonly CancellationToken _stop;
         private long _last = 1;
 
-        public Recording(TestCluster cluster, NodeProcess node, CancellationToken stop)
+        public Recording(TestCluster cluster, MemberProcess node, CancellationToken stop)
         {
             _cluster = cluster;
             _stop = stop;
@@ -58,7 +58,7 @@ internal sealed class WatchRecorders : IAsyncDisposable
             Running = Task.Run(RunAsync, CancellationToken.None);
         }
 
-        public NodeProcess Node { get; private set; }
+        public MemberProcess Node { get; private set; }
 
         public Task Running { get; }
 
@@ -88,7 +88,7 @@ internal sealed class WatchRecorders : IAsyncDisposable
             }
         }
 
-        private async Task FollowAsync(NodeClient client)
+        private async Task FollowAsync(MemberClient client)
         {
             using var call = client.Watch.Watch(cancellationToken: _stop);
             var create = new WatchCreateRequest

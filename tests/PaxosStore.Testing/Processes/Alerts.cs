@@ -25,7 +25,7 @@ internal static class Alerts
     /// <param name="limit">The maximum time to wait.</param>
     /// <param name="expected">The names of alerts.</param>
     public static async Task WaitFiringAsync(
-        IReadOnlyList<NodeProcess> nodes,
+        IReadOnlyList<MemberProcess> nodes,
         Func<Task> meanwhile,
         TimeSpan limit,
         params string[] expected
@@ -93,7 +93,7 @@ internal static class Alerts
         }
     }
 
-    private static async Task<List<object>> CollectSeriesAsync(IReadOnlyList<NodeProcess> nodes, Func<Task> meanwhile)
+    private static async Task<List<object>> CollectSeriesAsync(IReadOnlyList<MemberProcess> nodes, Func<Task> meanwhile)
     {
         var begun = TimeProvider.System.GetTimestamp();
         var before = await Task.WhenAll(nodes.Select(ScrapeAsync));
@@ -135,7 +135,7 @@ internal static class Alerts
         };
 
     /// <summary>Returns the samples of a node by name and labels, or null if it does not answer.</summary>
-    private static async Task<Dictionary<string, MetricSample>?> ScrapeAsync(NodeProcess node)
+    private static async Task<Dictionary<string, MetricSample>?> ScrapeAsync(MemberProcess node)
     {
         try
         {

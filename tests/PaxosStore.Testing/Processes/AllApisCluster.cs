@@ -27,9 +27,9 @@ internal sealed class AllApisCluster : IAsyncDisposable
 
     public TestCluster Cluster { get; }
 
-    public NodeProcess Process => Cluster.Nodes[0];
+    public MemberProcess Process => Cluster.Nodes[0];
 
-    public NodeClient Grpc => Cluster.Clients[0];
+    public MemberClient Grpc => Cluster.Clients[0];
 
     public HttpClient Etcd { get; }
 

@@ -11,7 +11,7 @@ internal sealed record ClusterPlan(string Purpose, int Size, params string[] Fla
     public Target Target { get; init; } = Target.UnderTest;
 
     /// <summary>Gets a function that returns a node's wrapper command, or an empty list for none.</summary>
-    public Func<NodeProcess, IReadOnlyList<string>> Wrapper { get; init; } = _ => [];
+    public Func<MemberProcess, IReadOnlyList<string>> Wrapper { get; init; } = _ => [];
 
     /// <summary>Gets a function that returns additional flags for a node, given its zero-based index.</summary>
     public Func<int, string[]> FlagsOf { get; init; } = _ => [];
@@ -20,7 +20,7 @@ internal sealed record ClusterPlan(string Purpose, int Size, params string[] Fla
     public bool UsesSql { get; init; }
 
     /// <summary>Provides the ports of the next node.</summary>
-    public Func<NodePorts> Ports { get; init; } = NodePorts.Allocate;
+    public Func<MemberPorts> Ports { get; init; } = MemberPorts.Allocate;
 
     /// <summary>Provides the token for the requests of the harness's clients, or null for none.</summary>
     public Func<string?>? Token { get; init; }

@@ -15,7 +15,7 @@ internal sealed class Membership(TestCluster cluster)
     /// automatically unless it is added as a learner. On etcd the member always joins as a learner, because etcd counts
     /// a voter toward the quorum before it has started.
     /// </summary>
-    public async Task<NodeProcess> AddAsync(bool learner = false)
+    public async Task<MemberProcess> AddAsync(bool learner = false)
     {
         learner |= cluster.Target.IsEtcd;
         var ports = cluster.NewPorts();
@@ -38,7 +38,7 @@ internal sealed class Membership(TestCluster cluster)
     /// Adds and starts a read replica, and waits until it serves requests. It is not in
     /// <see cref="TestCluster.Nodes"/>.
     /// </summary>
-    public async Task<NodeProcess> AddReplicaAsync(params string[] flags)
+    public async Task<MemberProcess> AddReplicaAsync(params string[] flags)
     {
         var ports = cluster.NewPorts();
         var peerUrl = $"{cluster.PeerScheme}://127.0.0.1:{ports.Advertised}";
@@ -49,7 +49,7 @@ internal sealed class Membership(TestCluster cluster)
     }
 
     /// <summary>Removes a member, waits for its process to exit if it was started, and returns the exit code.</summary>
-    public async Task<int> RemoveAsync(NodeProcess node)
+    public async Task<int> RemoveAsync(MemberProcess node)
     {
         var id = (await MemberAsync(node)).ID;
         await RetryUntilAsync($"remove {node}", node, async client =>
@@ -58,7 +58,7 @@ internal sealed class Membership(TestCluster cluster)
             {
                 await client.Cluster.MemberRemoveAsync(
                     new MemberRemoveRequest { ID = id },
-                    deadline: NodeClient.Within(CallTimeout)
+                    deadline: MemberClient.Within(CallTimeout)
                 );
             }
             catch (RpcException e) when (e.StatusCode == StatusCode.NotFound)
@@ -77,7 +77,7 @@ internal sealed class Membership(TestCluster cluster)
     }
 
     /// <summary>Waits until a node that has lost its directory votes under another ID than its old one.</summary>
-    public async Task WaitReplacedAsync(NodeProcess node, ulong oldId)
+    public async Task WaitReplacedAsync(MemberProcess node, ulong oldId)
     {
         await RetryUntilAsync($"see {node} replace itself", node, async _ =>
             await MemberAsync(node) is { Name.Length: > 0 } member && member.ID != oldId
@@ -86,10 +86,10 @@ internal sealed class Membership(TestCluster cluster)
     }
 
     /// <summary>Returns the node's entry in the list of members.</summary>
-    public async Task<Member> MemberAsync(NodeProcess node) =>
+    public async Task<Member> MemberAsync(MemberProcess node) =>
         (await ListAsync(node)).Single(m => m.PeerURLs.Contains(node.PeerUrl));
 
-    private async Task<IReadOnlyList<Member>> ListAsync(NodeProcess? avoid)
+    private async Task<IReadOnlyList<Member>> ListAsync(MemberProcess? avoid)
     {
         IReadOnlyList<Member> members = [];
         await RetryUntilAsync("list the members", avoid, async client =>
@@ -99,7 +99,7 @@ internal sealed class Membership(TestCluster cluster)
                 .. (
                     await client.Cluster.MemberListAsync(
                         new MemberListRequest { Linearizable = true },
-                        deadline: NodeClient.Within(CallTimeout)
+                        deadline: MemberClient.Within(CallTimeout)
                     )
                 ).Members,
             ];
@@ -131,7 +131,7 @@ internal sealed class Membership(TestCluster cluster)
             };
             members =
             [
-                .. (await client.Cluster.MemberAddAsync(request, deadline: NodeClient.Within(CallTimeout))).Members,
+                .. (await client.Cluster.MemberAddAsync(request, deadline: MemberClient.Within(CallTimeout))).Members,
             ];
             return true;
         });
@@ -145,14 +145,14 @@ internal sealed class Membership(TestCluster cluster)
         ];
     }
 
-    private Task PromoteAsync(NodeProcess node) => RetryUntilAsync($"promote {node}", node, async client =>
+    private Task PromoteAsync(MemberProcess node) => RetryUntilAsync($"promote {node}", node, async client =>
         {
             var member = await MemberAsync(node);
             if (member.IsLearner)
             {
                 await client.Cluster.MemberPromoteAsync(
                     new MemberPromoteRequest { ID = member.ID },
-                    deadline: NodeClient.Within(CallTimeout)
+                    deadline: MemberClient.Within(CallTimeout)
                 );
             }
 
@@ -160,7 +160,7 @@ internal sealed class Membership(TestCluster cluster)
         });
 
     /// <summary>The list shows a promotion once it is chosen. The node is ready only when it is done.</summary>
-    private async Task WaitVoterAsync(NodeProcess node)
+    private async Task WaitVoterAsync(MemberProcess node)
     {
         await RetryUntilAsync($"see {node} vote", node, async _ => !(await MemberAsync(node)).IsLearner);
         if (!cluster.Target.IsEtcd)
@@ -173,7 +173,7 @@ internal sealed class Membership(TestCluster cluster)
     /// Retries on each member in turn until the attempt succeeds. Members reject a change while another change is
     /// pending or a learner is catching up.
     /// </summary>
-    private async Task RetryUntilAsync(string what, NodeProcess? avoid, Func<NodeClient, Task<bool>> attempt)
+    private async Task RetryUntilAsync(string what, MemberProcess? avoid, Func<MemberClient, Task<bool>> attempt)
     {
         var attempts = 0;
         var reason = "";

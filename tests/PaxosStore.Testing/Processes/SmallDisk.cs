@@ -35,13 +35,13 @@ internal static class SmallDisk
     }
 
     /// <summary>Returns the wrapper command that mounts the disk and starts the node.</summary>
-    public static IReadOnlyList<string> Wrapper(NodeProcess node) =>
+    public static IReadOnlyList<string> Wrapper(MemberProcess node) =>
         [.. _unshare, "sh", "-c", Mount, node.DataDirectory];
 
     /// <summary>
     /// Fills the disk. Pauses before the last megabytes, so that the node can detect the low free space.
     /// </summary>
-    public static async Task FillAsync(NodeProcess node)
+    public static async Task FillAsync(MemberProcess node)
     {
         await using var file = new FileStream(
             GetFillerPath(node),
@@ -71,14 +71,14 @@ internal static class SmallDisk
     }
 
     /// <summary>Fills the disk except for some bytes.</summary>
-    public static Task FillUpToAsync(NodeProcess node, long freeBytes)
+    public static Task FillUpToAsync(MemberProcess node, long freeBytes)
     {
         var room = new DriveInfo(Path.GetDirectoryName(GetFillerPath(node))!).AvailableFreeSpace - freeBytes;
         return File.WriteAllBytesAsync(GetFillerPath(node), new byte[room]);
     }
 
     /// <summary>Frees the space again.</summary>
-    public static void Free(NodeProcess node) => File.Delete(GetFillerPath(node));
+    public static void Free(MemberProcess node) => File.Delete(GetFillerPath(node));
 
-    private static string GetFillerPath(NodeProcess node) => $"/proc/{node.Pid}/root{node.DataDirectory}/ballast";
+    private static string GetFillerPath(MemberProcess node) => $"/proc/{node.Pid}/root{node.DataDirectory}/ballast";
 }

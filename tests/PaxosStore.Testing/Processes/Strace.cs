@@ -10,7 +10,7 @@ internal static class Strace
     /// Applies <paramref name="injection"/>, in strace's syntax, to the node's system calls on its data files until the
     /// returned process exits.
     /// </summary>
-    public static BackgroundProcess Inject(NodeProcess node, string injection, string output)
+    public static BackgroundProcess Inject(MemberProcess node, string injection, string output)
     {
         var files = Directory
             .GetFiles(node.DataDirectory, "*", SearchOption.AllDirectories)

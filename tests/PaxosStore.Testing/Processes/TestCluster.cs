@@ -12,9 +12,9 @@ internal sealed class TestCluster : IAsyncDisposable
 {
     private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(60);
     private readonly ClusterPlan _plan;
-    private readonly List<NodeClient> _connections = [];
+    private readonly List<MemberClient> _connections = [];
     private Roster _roster = new([], []);
-    private ImmutableArray<NodeProcess> _created = [];
+    private ImmutableArray<MemberProcess> _created = [];
     private bool _keepFiles;
 
     private TestCluster(ClusterPlan plan)
@@ -41,7 +41,7 @@ internal sealed class TestCluster : IAsyncDisposable
     public string Directory { get; }
 
     /// <summary>Gets all nodes ever created, including removed members.</summary>
-    public ImmutableArray<NodeProcess> Created => _created;
+    public ImmutableArray<MemberProcess> Created => _created;
 
     /// <summary>Keeps data and logs when the cluster is disposed.</summary>
     public void Keep() => _keepFiles = true;
@@ -50,10 +50,10 @@ internal sealed class TestCluster : IAsyncDisposable
     /// Gets the current members, running or not. The array is replaced as a whole, so other threads may read it while
     /// members change.
     /// </summary>
-    public ImmutableArray<NodeProcess> Nodes => Volatile.Read(ref _roster).Nodes;
+    public ImmutableArray<MemberProcess> Nodes => Volatile.Read(ref _roster).Nodes;
 
     /// <summary>Gets a connection to each of <see cref="Nodes"/>, in the same order.</summary>
-    public ImmutableArray<NodeClient> Clients => Volatile.Read(ref _roster).Clients;
+    public ImmutableArray<MemberClient> Clients => Volatile.Read(ref _roster).Clients;
 
     /// <summary>
     /// Starts <paramref name="size"/> nodes of the target under test and waits until each serves linearizable reads.
@@ -89,15 +89,15 @@ internal sealed class TestCluster : IAsyncDisposable
     public string NextName => $"n{_created.Length + 1}";
 
     /// <summary>Returns the ports for a new node.</summary>
-    public NodePorts NewPorts() => _plan.Ports();
+    public MemberPorts NewPorts() => _plan.Ports();
 
     /// <summary>Opens another connection to a node, with the plan's credentials.</summary>
-    public NodeClient Connect(NodeProcess node) => new(node.Name, node.ClientUrl, _plan.Tls, _plan.Token);
+    public MemberClient Connect(MemberProcess node) => new(node.Name, node.ClientUrl, _plan.Tls, _plan.Token);
 
     /// <summary>Creates a node that is not yet in <see cref="Nodes"/>. Its process ends with the cluster.</summary>
-    public NodeProcess NewNode(NodePorts ports, IEnumerable<string> flags)
+    public MemberProcess NewNode(MemberPorts ports, IEnumerable<string> flags)
     {
-        var node = new NodeProcess(
+        var node = new MemberProcess(
             _plan,
             NextName,
             Directory,
@@ -110,7 +110,7 @@ internal sealed class TestCluster : IAsyncDisposable
     }
 
     /// <summary>Adds a node to <see cref="Nodes"/>.</summary>
-    public void Enlist(NodeProcess node)
+    public void Enlist(MemberProcess node)
     {
         var client = Connect(node);
         _connections.Add(client);
@@ -118,7 +118,7 @@ internal sealed class TestCluster : IAsyncDisposable
     }
 
     /// <summary>Removes a node from <see cref="Nodes"/>.</summary>
-    public void Retire(NodeProcess node)
+    public void Retire(MemberProcess node)
     {
         var index = Nodes.IndexOf(node);
         Volatile.Write(ref _roster, new Roster(Nodes.RemoveAt(index), Clients.RemoveAt(index)));
@@ -140,7 +140,7 @@ internal sealed class TestCluster : IAsyncDisposable
     public Task WaitServingAsync(int index, TimeSpan limit) => WaitServingAsync(Nodes[index], limit);
 
     /// <summary>Waits until the node answers a linearizable read.</summary>
-    public async Task WaitServingAsync(NodeProcess node, TimeSpan limit)
+    public async Task WaitServingAsync(MemberProcess node, TimeSpan limit)
     {
         using var client = Connect(node);
         try
@@ -160,7 +160,7 @@ internal sealed class TestCluster : IAsyncDisposable
     }
 
     /// <summary>Returns whether the node answers and passes <c>/readyz</c>.</summary>
-    public async Task<bool> IsReadyAsync(NodeProcess node)
+    public async Task<bool> IsReadyAsync(MemberProcess node)
     {
         using var handler = new SocketsHttpHandler { UseProxy = false, SslOptions = _plan.Tls };
         using var http = new HttpClient(handler) { Timeout = TimeSpan.FromSeconds(5) };
@@ -260,7 +260,7 @@ internal sealed class TestCluster : IAsyncDisposable
             return (
                 index,
                 await Clients[index]
-                    .Maintenance.StatusAsync(new StatusRequest(), deadline: NodeClient.Within(TimeSpan.FromSeconds(1)))
+                    .Maintenance.StatusAsync(new StatusRequest(), deadline: MemberClient.Within(TimeSpan.FromSeconds(1)))
             );
         }
         catch (RpcException)
@@ -269,7 +269,7 @@ internal sealed class TestCluster : IAsyncDisposable
         }
     }
 
-    private sealed record Roster(ImmutableArray<NodeProcess> Nodes, ImmutableArray<NodeClient> Clients);
+    private sealed record Roster(ImmutableArray<MemberProcess> Nodes, ImmutableArray<MemberClient> Clients);
 }
 
 /// <summary>A scenario failed. The message contains the last lines of the logs.</summary>

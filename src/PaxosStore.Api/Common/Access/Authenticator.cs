@@ -252,7 +252,7 @@ internal sealed class Authenticator(
     {
         if (view.Cluster.Incarnation == 0)
         {
-            await store.ExecuteAsync(new TouchTokensCommand([]) { Caller = Caller.Node }, cancellation);
+            await store.ExecuteAsync(new TouchTokensCommand([]) { Caller = Caller.Member }, cancellation);
         }
 
         return store.View.Cluster.Incarnation;

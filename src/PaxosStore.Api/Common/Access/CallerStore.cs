@@ -126,7 +126,7 @@ internal sealed class CallerStore(
         var before = store.View.Revision;
         for (var attempt = 1; ; attempt++)
         {
-            var caller = renews && _renewsWithoutAuth ? Caller.Node : await AuthorizeAsync(command, cancellation);
+            var caller = renews && _renewsWithoutAuth ? Caller.Member : await AuthorizeAsync(command, cancellation);
             RequestAccount.Current?.OnWrite();
             try
             {
@@ -157,10 +157,10 @@ internal sealed class CallerStore(
     }
 
     /// <summary>
-    /// Executes a cleanup command with the node's identity, because the caller may have lost its permissions.
+    /// Executes a cleanup command with the member's identity, because the caller may have lost its permissions.
     /// </summary>
     internal ValueTask<KvResult> UndoAsync(KvCommand command) =>
-        store.ExecuteAsync(command with { Caller = Caller.Node, Origin = Client }, CancellationToken.None);
+        store.ExecuteAsync(command with { Caller = Caller.Member, Origin = Client }, CancellationToken.None);
 
     /// <summary>Returns a view and the caller, authenticated against that view.</summary>
     /// <exception cref="KvException">

@@ -71,7 +71,7 @@ internal sealed class TokenRenewer : IDisposable
         try
         {
             await _store.ExecuteAsync(
-                new TouchTokensCommand([.. ids]) { Caller = Caller.Node },
+                new TouchTokensCommand([.. ids]) { Caller = Caller.Member },
                 CancellationToken.None
             );
         }

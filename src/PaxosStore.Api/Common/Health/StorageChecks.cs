@@ -159,12 +159,12 @@ internal static class StorageChecks
     private static Finding? ExplainStandby(KvView view) =>
         view.Cluster.Move switch
         {
-            MovePhase.Waiting or MovePhase.Copied => Problem(
+            MigrationPhase.Waiting or MigrationPhase.Copied => Problem(
                 "the cluster is on standby for a migration from etcd",
                 "If no migration is running, run 'paxosctl migrate etcd' again. After a crash of paxosctl, 'paxosctl "
                     + "migrate thaw' returns to etcd, and 'paxosctl migrate switch' ends the move."
             ),
-            MovePhase.Retired => Problem(
+            MigrationPhase.Retired => Problem(
                 "the cluster was retired by 'paxosctl migrate back'",
                 "Stop and disable its members. To use it again instead, stop etcd and run 'paxosctl migrate switch'."
             ),
@@ -174,7 +174,7 @@ internal static class StorageChecks
     /// <summary>A cluster that was created from a backup does not know that it has replaced etcd.</summary>
     private static IEnumerable<Finding> CheckTakeover(Diagnosis cluster, KvView view) =>
         from member in cluster.Reporting
-        where view is { Cluster.Move: MovePhase.None, DataBytes: > 0 } && member.Self.TakeOverUrls.Count > 0
+        where view is { Cluster.Move: MigrationPhase.None, DataBytes: > 0 } && member.Self.TakeOverUrls.Count > 0
         select Problem(
             $"member {member.Name} does not listen on {member.Self.TakeOverUrls[0]}, where etcd's clients connect",
             "If this cluster has replaced etcd, run 'paxosctl migrate switch' with etcd's addresses.",

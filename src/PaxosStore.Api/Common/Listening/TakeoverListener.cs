@@ -28,7 +28,7 @@ internal sealed class BlockedPorts
 }
 
 /// <summary>
-/// Binds a port once the store has <see cref="MovePhase.Switched"/> and the port is free. A free port alone is no
+/// Binds a port once the store has <see cref="MigrationPhase.Switched"/> and the port is free. A free port alone is no
 /// reason: etcd may only be restarting, and its clients would find an empty or an outdated store. The port is
 /// released when the store retires, so that etcd can return.
 /// </summary>
@@ -52,7 +52,7 @@ internal sealed class TakeoverListener(
     /// <inheritdoc/>
     public EndPoint EndPoint => endpoint.Port;
 
-    private bool IsDue => store.HasState && store.View.Cluster.Move == MovePhase.Switched;
+    private bool IsDue => store.HasState && store.View.Cluster.Move == MigrationPhase.Switched;
 
     private Task<IConnectionListener?> Binding
     {

@@ -112,7 +112,7 @@ internal sealed class AgentSyncEndpoint(ConsulStore store, IKvStore unguarded) :
         {
             // The agent probes for every service on its node, but does not have their tokens.
             var command = new CheckStatusCommand(agent.Node, result.Id, result.Status, result.Output, result.Revision);
-            await unguarded.ExecuteAsync(command with { Caller = Caller.Node }, cancellation);
+            await unguarded.ExecuteAsync(command with { Caller = Caller.Member }, cancellation);
         }
         catch (KvException e) when (e.Code == KvErrorCode.CheckNotFound)
         {

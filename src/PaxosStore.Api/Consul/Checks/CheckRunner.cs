@@ -83,7 +83,7 @@ internal sealed class CheckRunner(
 
             try
             {
-                var command = new RunnerAliveCommand(store.Status.MemberId, LeaseTtl) { Caller = Caller.Node };
+                var command = new RunnerAliveCommand(store.Status.MemberId, LeaseTtl) { Caller = Caller.Member };
                 await store.ExecuteAsync(command, stopping);
             }
             catch (KvException e)
@@ -263,6 +263,6 @@ internal sealed class CheckRunner(
         }
 
         var status = new CheckStatusCommand(check.Node, check.Id, result.Status, result.Output, probed.ModRevision);
-        return new ProbeCommand(scheduled.Runner, verdict, status) { Caller = Caller.Node };
+        return new ProbeCommand(scheduled.Runner, verdict, status) { Caller = Caller.Member };
     }
 }

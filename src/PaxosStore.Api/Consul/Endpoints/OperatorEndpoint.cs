@@ -118,7 +118,7 @@ internal sealed class OperatorEndpoint(ConsulStore store, ConsulOptions options)
     {
         var state = await store.ReadAsync(call, ReadConsistency.Linearizable);
         var (view, caller) = state;
-        GuardedStore.ThrowIfError(view.Auth.CheckAdmin(caller));
+        Authenticator.ThrowIfError(view.Auth.CheckAdmin(caller));
         var node = store.OpenCatalog(state).FindAnyNode(call.Parameter("node"))?.Record
             ?? throw ConsulException.BadRequest("Invalid value for ?node: register the node first");
         var check = (await call.ReadJsonAsync<CheckRegistration>()).ToRecord(node.Name, "Bad check status");

@@ -33,7 +33,7 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
         var status = store.Status;
         var reply = new MemberAddResponse { Header = CreateHeader(status), Member = ToWire(added) };
 
-        // This node may not have applied the change yet, but the reply must include it.
+        // This member may not have applied the change yet, but the reply must include it.
         reply.Members.AddRange(status.Members.Where(m => m.Id != added.Id).Append(added).Select(ToWire));
         return reply;
     }

@@ -114,7 +114,7 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
     /// <inheritdoc/>
     public override async Task<CompactionResponse> Compact(CompactionRequest request, ServerCallContext context)
     {
-        // The "physical" field, which asks to wait until the space is freed, is ignored. The node frees the space in
+        // The "physical" field, which asks to wait until the space is freed, is ignored. The member frees the space in
         // the background. Defragment waits for that work.
         var result = await context
             .Store()

@@ -108,7 +108,7 @@ public sealed class AgentAccessTests : AgentTestBase
         ];
         foreach (var command in commands)
         {
-            await Host.Store.ExecuteAsync(command with { Caller = Caller.Node }, default);
+            await Host.Store.ExecuteAsync(command with { Caller = Caller.Member }, default);
         }
     }
 }

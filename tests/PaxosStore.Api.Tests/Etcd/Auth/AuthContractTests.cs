@@ -183,13 +183,13 @@ public sealed class AuthContractTests : IAsyncLifetime
         var names = 0;
         _fixture.Api.Store.BeforeCommand = command =>
         {
-            if (command.Caller is { IsNode: true } || changes++ > 1)
+            if (command.Caller is { IsMember: true } || changes++ > 1)
             {
                 return;
             }
 
             var change = _fixture.Api.Store.ExecuteAsync(
-                new RoleAddCommand($"r{names++}") { Caller = Caller.Node },
+                new RoleAddCommand($"r{names++}") { Caller = Caller.Member },
                 default
             );
             Assert.True(change.IsCompletedSuccessfully);

@@ -46,12 +46,12 @@ internal sealed class AuthFixture : IAsyncDisposable
         var n = 0;
         Api.Store.BeforeCommand = command =>
         {
-            if (command.Caller is { IsNode: true })
+            if (command.Caller is { IsMember: true })
             {
                 return;
             }
 
-            var change = Api.Store.ExecuteAsync(new RoleAddCommand($"change{n++}") { Caller = Caller.Node }, default);
+            var change = Api.Store.ExecuteAsync(new RoleAddCommand($"change{n++}") { Caller = Caller.Member }, default);
             Assert.True(change.IsCompletedSuccessfully);
         };
     }

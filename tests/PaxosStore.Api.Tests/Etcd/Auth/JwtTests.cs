@@ -51,7 +51,7 @@ public sealed class JwtTests : IDisposable
         await api.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k") }, metadata);
         await api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k") }, metadata);
 
-        await api.Store.ExecuteAsync(new RoleAddCommand("r") { Caller = Caller.Node }, default);
+        await api.Store.ExecuteAsync(new RoleAddCommand("r") { Caller = Caller.Member }, default);
         const string old = "etcdserver: revision of auth store is old";
         await AssertRpcErrorAsync(
             StatusCode.InvalidArgument,
@@ -80,7 +80,7 @@ public sealed class JwtTests : IDisposable
             await stream.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = 7 });
             Assert.True(await stream.ResponseStream.MoveNext(default));
             Assert.Equal(60, stream.ResponseStream.Current.TTL);
-            await api.Store.ExecuteAsync(new RoleAddCommand($"r{i}") { Caller = Caller.Node }, default);
+            await api.Store.ExecuteAsync(new RoleAddCommand($"r{i}") { Caller = Caller.Member }, default);
         }
 
         using var late = api.Client.Lease.LeaseKeepAlive(metadata);

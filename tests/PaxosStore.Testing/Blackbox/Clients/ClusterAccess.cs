@@ -13,7 +13,7 @@ internal sealed record ClusterAccess(TestCluster Cluster, ApiPorts Ports, Creden
     public static TimeSpan Timeout { get; } = TimeSpan.FromSeconds(3);
 
     /// <summary>Returns a random member other than the one named <paramref name="except"/>.</summary>
-    public NodeProcess AnyNode(Random random, string except)
+    public MemberProcess AnyNode(Random random, string except)
     {
         var others = Cluster.Nodes.Where(n => n.Name != except).ToArray();
         return others[random.Next(others.Length)];

@@ -13,7 +13,7 @@ namespace PaxosStore.Testing.Blackbox.Clients;
 internal sealed class DotNetClient(ClusterAccess access, Random random) : IRegisterClient, ISessionClient
 {
     private readonly List<PaxosStoreClient> _stores = [];
-    private ImmutableArray<NodeProcess> _members;
+    private ImmutableArray<MemberProcess> _members;
     private StoreLock? _lock;
 
     public ClientKind Kind => ClientKind.DotNet;

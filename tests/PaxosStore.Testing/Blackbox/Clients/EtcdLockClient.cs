@@ -19,9 +19,9 @@ internal sealed class EtcdLockClient(ClusterAccess access, Random random) : ISes
 
     public string SessionId => $"{_lease:x}";
 
-    private static DateTime Deadline => NodeClient.Within(ClusterAccess.Timeout);
+    private static DateTime Deadline => MemberClient.Within(ClusterAccess.Timeout);
 
-    private NodeClient Node => _connections.Any(random);
+    private MemberClient Node => _connections.Any(random);
 
     public async Task<SessionReply> OpenAsync(string name, TimeSpan timeout)
     {

@@ -55,7 +55,7 @@ internal static class AdminFaults
                 await TryAsync(context, c =>
                     c.Auth.AuthEnableAsync(
                         new AuthEnableRequest(),
-                        deadline: NodeClient.Within(CallTimeout)
+                        deadline: MemberClient.Within(CallTimeout)
                     ).ResponseAsync
                 )
             )
@@ -69,7 +69,7 @@ internal static class AdminFaults
                 await TryAsync(context, c =>
                     c.Auth.AuthDisableAsync(
                         new AuthDisableRequest(),
-                        deadline: NodeClient.Within(CallTimeout)
+                        deadline: MemberClient.Within(CallTimeout)
                     ).ResponseAsync
                 )
             )
@@ -103,7 +103,7 @@ internal static class AdminFaults
             var isDisabled = await TryAsync(context, c =>
                 c.Auth.AuthDisableAsync(
                     new AuthDisableRequest(),
-                    deadline: NodeClient.Within(CallTimeout)
+                    deadline: MemberClient.Within(CallTimeout)
                 ).ResponseAsync
             );
             if (!isDisabled)
@@ -127,7 +127,7 @@ internal static class AdminFaults
             var members = (
                 await client.Cluster.MemberListAsync(
                     new MemberListRequest(),
-                    deadline: NodeClient.Within(CallTimeout),
+                    deadline: MemberClient.Within(CallTimeout),
                     cancellationToken: heal
                 )
             ).Members;
@@ -141,7 +141,7 @@ internal static class AdminFaults
 
             await client.Maintenance.MoveLeaderAsync(
                 new MoveLeaderRequest { TargetID = next.ID },
-                deadline: NodeClient.Within(CallTimeout),
+                deadline: MemberClient.Within(CallTimeout),
                 cancellationToken: heal
             );
             context.Counts.Add("leader moved", 1);
@@ -158,14 +158,14 @@ internal static class AdminFaults
         var request = new AuthenticateRequest { Name = "root", Password = Password };
         await TryAsync(context, async c =>
         {
-            var reply = await c.Auth.AuthenticateAsync(request, deadline: NodeClient.Within(CallTimeout));
+            var reply = await c.Auth.AuthenticateAsync(request, deadline: MemberClient.Within(CallTimeout));
             context.Credentials.Token = reply.Token;
             return reply;
         });
     }
 
     /// <summary>Calls each node in turn until one succeeds. Returns false if none does.</summary>
-    private static async Task<bool> TryAsync<T>(FaultContext context, Func<NodeClient, Task<T>> call)
+    private static async Task<bool> TryAsync<T>(FaultContext context, Func<MemberClient, Task<T>> call)
     {
         foreach (var (node, client) in context.Cluster.Nodes.Zip(context.Cluster.Clients))
         {

@@ -72,7 +72,7 @@ internal static class DiskFaults
     }
 
     /// <summary>Mounts a small disk for a node, visible only to this process and its children.</summary>
-    public static IReadOnlyList<string> SmallDiskWrapper(NodeProcess node)
+    public static IReadOnlyList<string> SmallDiskWrapper(MemberProcess node)
     {
         Directory.CreateDirectory(node.DataDirectory);
         Programs.Run("mount", "-t", "tmpfs", "-o", "size=128m", "tmpfs", node.DataDirectory).EnsureSuccess();
@@ -80,14 +80,14 @@ internal static class DiskFaults
     }
 
     /// <summary>Unmounts the small disk.</summary>
-    public static void Unmount(NodeProcess node) => Programs.Run("umount", "-l", node.DataDirectory);
+    public static void Unmount(MemberProcess node) => Programs.Run("umount", "-l", node.DataDirectory);
 
     private static async Task InjectWithStraceAsync(
         FaultContext context,
         PlannedFault fault,
         string injection,
         string what,
-        Func<NodeProcess, Task> waitForEnd
+        Func<MemberProcess, Task> waitForEnd
     )
     {
         if (context.Reserve(fault.Target) is not [var node])
@@ -117,7 +117,7 @@ internal static class DiskFaults
     }
 
     /// <summary>Returns whether the node exits within <see cref="ExitTimeout"/>.</summary>
-    private static Task<bool> ExitsAsync(NodeProcess node) => Poll.TryUntilAsync(() => !node.IsRunning, ExitTimeout);
+    private static Task<bool> ExitsAsync(MemberProcess node) => Poll.TryUntilAsync(() => !node.IsRunning, ExitTimeout);
 
     /// <summary>
     /// Returns the number of calls that strace changed. strace does not record a call that killed the node.

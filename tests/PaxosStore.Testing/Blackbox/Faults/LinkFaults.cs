@@ -121,7 +121,7 @@ internal static class LinkFaults
     private static async Task CutAsync(
         FaultContext context,
         PlannedFault fault,
-        IReadOnlyList<NodeProcess> inside,
+        IReadOnlyList<MemberProcess> inside,
         CancellationToken heal
     )
     {

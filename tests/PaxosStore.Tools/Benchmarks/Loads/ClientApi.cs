@@ -27,10 +27,10 @@ internal abstract class ClientApi
                 or InvalidOperationException;
 
     /// <summary>Sends a request that needs a quorum. Throws if the node does not serve it.</summary>
-    public abstract Task ProbeAsync(NodePlan node);
+    public abstract Task ProbeAsync(MemberPlan node);
 
     /// <summary>Returns whether the node is the leader.</summary>
-    public abstract Task<bool> IsLeaderAsync(NodePlan node);
+    public abstract Task<bool> IsLeaderAsync(MemberPlan node);
 
     /// <summary>Writes the keys that all loads share.</summary>
     public virtual Task FillAsync(int port) => Task.CompletedTask;

@@ -9,7 +9,7 @@ internal sealed class ConsulApi : ClientApi
 
     public override IReadOnlyList<string> Operations { get; } = ["put", "get-consistent", "get-stale"];
 
-    public override async Task ProbeAsync(NodePlan node)
+    public override async Task ProbeAsync(MemberPlan node)
     {
         using var http = CreateClient(node.ClientPort);
         using var response = await http.GetAsync("kv/probe?consistent");
@@ -19,7 +19,7 @@ internal sealed class ConsulApi : ClientApi
         }
     }
 
-    public override async Task<bool> IsLeaderAsync(NodePlan node)
+    public override async Task<bool> IsLeaderAsync(MemberPlan node)
     {
         using var http = CreateClient(node.ClientPort);
         return (await http.GetStringAsync("status/leader")).Trim() == $"\"127.0.0.1:{node.AdvertisedPeerPort}\"";

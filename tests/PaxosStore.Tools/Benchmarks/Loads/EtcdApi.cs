@@ -22,13 +22,13 @@ internal sealed class EtcdApi(int keys = 10_000, int valueBytes = ClientApi.Valu
 
     private static DateTime Deadline => TimeProvider.System.GetUtcNow().UtcDateTime + Timeout;
 
-    public override async Task ProbeAsync(NodePlan node)
+    public override async Task ProbeAsync(MemberPlan node)
     {
         using var connection = new Connection(node.ClientPort);
         await connection.ProbeAsync();
     }
 
-    public override async Task<bool> IsLeaderAsync(NodePlan node)
+    public override async Task<bool> IsLeaderAsync(MemberPlan node)
     {
         using var connection = new Connection(node.ClientPort);
         var status = await connection.Maintenance.StatusAsync(new StatusRequest(), deadline: Deadline);

@@ -13,9 +13,9 @@ internal sealed class ZooKeeperApi : ClientApi
 
     public override IReadOnlyList<string> Operations { get; } = ["getData", "setData", "multi", "create"];
 
-    public override Task ProbeAsync(NodePlan node) => OpenAndCloseSessionAsync(node.ClientPort);
+    public override Task ProbeAsync(MemberPlan node) => OpenAndCloseSessionAsync(node.ClientPort);
 
-    public override async Task<bool> IsLeaderAsync(NodePlan node)
+    public override async Task<bool> IsLeaderAsync(MemberPlan node)
     {
         using var timeout = new CancellationTokenSource(Timeout);
         using var client = new TcpClient();

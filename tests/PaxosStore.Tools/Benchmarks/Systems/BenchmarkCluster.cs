@@ -12,7 +12,7 @@ internal sealed class BenchmarkCluster : IDisposable
     private readonly string _directory = Directory.CreateTempSubdirectory("paxosstore-bench-").FullName;
     private readonly StoreSystem _system;
     private readonly ClientApi _api;
-    private readonly List<NodePlan> _nodes = [];
+    private readonly List<MemberPlan> _nodes = [];
     private readonly List<BackgroundProcess> _processes = [];
     private readonly List<IDisposable> _resources = [];
     private readonly Lock _gate = new();
@@ -34,7 +34,7 @@ internal sealed class BenchmarkCluster : IDisposable
             }
 
             var directory = Directory.CreateDirectory(Path.Combine(_directory, $"{id}")).FullName;
-            _nodes.Add(new NodePlan(id, directory, FreePorts.One(), peerPort, advertisedPort, FreePorts.One()));
+            _nodes.Add(new MemberPlan(id, directory, FreePorts.One(), peerPort, advertisedPort, FreePorts.One()));
         }
 
         _resources.Add(PosixSignalRegistration.Create(PosixSignal.SIGINT, OnSignal));

@@ -9,7 +9,7 @@ internal sealed class PaxosStoreSystem(string name, string program, string api) 
 {
     private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false });
 
-    public override string[] Prepare(NodePlan node, IReadOnlyList<NodePlan> members)
+    public override string[] Prepare(MemberPlan node, IReadOnlyList<MemberPlan> members)
     {
         string[] apiFlags = api switch
         {
@@ -20,13 +20,13 @@ internal sealed class PaxosStoreSystem(string name, string program, string api) 
         return [.. Programs.GetCommand(program), .. EtcdFlags(node, members, EtcdPort(node)), .. apiFlags];
     }
 
-    public override async Task<double> ReadAllocatedBytesAsync(NodePlan node)
+    public override async Task<double> ReadAllocatedBytesAsync(MemberPlan node)
     {
         var variables = await Http.GetFromJsonAsync<JsonElement>($"http://127.0.0.1:{EtcdPort(node)}/debug/vars");
         return variables.GetProperty("memstats").GetProperty("TotalAlloc").GetDouble();
     }
 
-    private int EtcdPort(NodePlan node) => api == "etcd" ? node.ClientPort : node.ExtraPort;
+    private int EtcdPort(MemberPlan node) => api == "etcd" ? node.ClientPort : node.ExtraPort;
 
     /// <summary>Returns the version and the kind of build, such as "0.1.0 (native)".</summary>
     private static string Describe(string program)

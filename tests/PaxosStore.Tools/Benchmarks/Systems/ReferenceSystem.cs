@@ -42,14 +42,14 @@ internal static partial class ReferenceSystem
 
     private sealed class Etcd(string version) : StoreSystem("etcd", version)
     {
-        public override string[] Prepare(NodePlan node, IReadOnlyList<NodePlan> members) =>
+        public override string[] Prepare(MemberPlan node, IReadOnlyList<MemberPlan> members) =>
             [Target.Etcd.Executable, .. EtcdFlags(node, members, node.ClientPort)];
     }
 
     /// <summary>Consul with the Raft timing that HashiCorp recommends for production.</summary>
     private sealed class Consul(string version) : StoreSystem("Consul", version)
     {
-        public override string[] Prepare(NodePlan node, IReadOnlyList<NodePlan> members)
+        public override string[] Prepare(MemberPlan node, IReadOnlyList<MemberPlan> members)
         {
             var configuration = new
             {
@@ -81,7 +81,7 @@ internal static partial class ReferenceSystem
     /// <summary>Debian's ZooKeeper with the default heap size of its start script.</summary>
     private sealed class ZooKeeper(string version) : StoreSystem("ZooKeeper", version)
     {
-        public override string[] Prepare(NodePlan node, IReadOnlyList<NodePlan> members)
+        public override string[] Prepare(MemberPlan node, IReadOnlyList<MemberPlan> members)
         {
             Directory.CreateDirectory(node.DataDirectory);
             File.WriteAllText(Path.Combine(node.DataDirectory, "myid"), $"{node.Id}");

@@ -10,13 +10,13 @@ internal abstract class StoreSystem(string name, string version)
     public string Title => $"{name} {version}";
 
     /// <summary>Writes the configuration files of a node, and returns its command line.</summary>
-    public abstract string[] Prepare(NodePlan node, IReadOnlyList<NodePlan> members);
+    public abstract string[] Prepare(MemberPlan node, IReadOnlyList<MemberPlan> members);
 
     /// <summary>Returns the bytes that a node has allocated since its start, or NaN if they are unknown.</summary>
-    public virtual Task<double> ReadAllocatedBytesAsync(NodePlan node) => Task.FromResult(double.NaN);
+    public virtual Task<double> ReadAllocatedBytesAsync(MemberPlan node) => Task.FromResult(double.NaN);
 
     /// <summary>Returns the flags that etcd and PaxosStore have in common.</summary>
-    protected static string[] EtcdFlags(NodePlan node, IReadOnlyList<NodePlan> members, int clientPort) =>
+    protected static string[] EtcdFlags(MemberPlan node, IReadOnlyList<MemberPlan> members, int clientPort) =>
         [
             $"--name={node.Name}",
             $"--data-dir={node.DataDirectory}",
@@ -37,7 +37,7 @@ internal abstract class StoreSystem(string name, string version)
 /// <param name="PeerPort">The port on which it listens for the other members.</param>
 /// <param name="AdvertisedPeerPort">The port to which they connect: the peer port or its proxy.</param>
 /// <param name="ExtraPort">The port for gossip, for elections or for a second API.</param>
-internal sealed record NodePlan(
+internal sealed record MemberPlan(
     int Id,
     string Directory,
     int ClientPort,

@@ -7,10 +7,10 @@ using PaxosStore.Sql;
 namespace PaxosStore.Node.Tests;
 
 /// <summary>Creates the settings and context of a single-node cluster for actor tests.</summary>
-internal static class TestNode
+internal static class TestMember
 {
-    public static NodeSettings Settings(string extraHocon = "") =>
-        NodeSettings.FromConfig(
+    public static MemberSettings Settings(string extraHocon = "") =>
+        MemberSettings.FromConfig(
             ConfigurationFactory.ParseString(
                 $$"""
                 paxosstore {
@@ -24,10 +24,10 @@ internal static class TestNode
             SqlStorage.Create
         );
 
-    public static NodeContext Context(string extraHocon = "") => new(Settings(extraHocon), TimeProvider.System);
+    public static MemberContext Context(string extraHocon = "") => new(Settings(extraHocon), TimeProvider.System);
 
-    /// <summary>Creates a message from the node to one of its own roles.</summary>
-    public static PeerMessage MessageToSelf(NodeContext node, Message message) =>
+    /// <summary>Creates a message from the member to one of its own roles.</summary>
+    public static PeerMessage MessageToSelf(MemberContext node, Message message) =>
         new(node.ClusterId, node.Self, message);
 
     public static Value Value(params byte[][] commands) =>

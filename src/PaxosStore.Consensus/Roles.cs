@@ -7,10 +7,10 @@ namespace PaxosStore.Consensus;
 /// <param name="Records">The records in the order written.</param>
 public readonly record struct JournalWrite(long Number, ImmutableArray<JournalRecord> Records);
 
-/// <summary>The initial state of a replica.</summary>
-/// <param name="Self">This node.</param>
+/// <summary>The initial state of the roles.</summary>
+/// <param name="Self">This member.</param>
 /// <param name="Log">The log base to use if neither the journal nor the snapshot contains one.</param>
-public sealed record ReplicaStart(NodeId Self, LogBase Log)
+public sealed record RolesStart(MemberId Self, LogBase Log)
 {
     /// <summary>The journal, oldest write first.</summary>
     public IReadOnlyList<JournalWrite> Journal { get; init; } = [];
@@ -22,7 +22,7 @@ public sealed record ReplicaStart(NodeId Self, LogBase Log)
     public Slot OmittedThrough { get; init; }
 
     /// <summary>
-    /// The highest round in the stored state, which may come from another cluster's backup. The node uses only higher
+    /// The highest round in the stored state, which may come from another cluster's backup. The member uses only higher
     /// rounds.
     /// </summary>
     public long UsedRound { get; init; }
@@ -30,29 +30,29 @@ public sealed record ReplicaStart(NodeId Self, LogBase Log)
     /// <summary>The base of the newest local snapshot, or null if there is none. It must reach the log.</summary>
     public LogBase? Snapshot { get; init; }
 
-    /// <summary>The version of the newest configuration that this node knew when it became a member.</summary>
+    /// <summary>The version of the newest configuration that this member knew when it joined.</summary>
     public long JoinedAt { get; init; }
 
     /// <summary>A random number that identifies this process.</summary>
     public ulong Run { get; init; }
 
-    /// <summary>A random seed generated at each start, so that timeouts differ between nodes.</summary>
+    /// <summary>A random seed generated at each start, so that timeouts differ between members.</summary>
     public ulong Seed { get; init; }
 }
 
 /// <summary>
-/// Combines the proposer, acceptor and learner of one node. It holds messages back until their records are durable,
+/// Combines the proposer, acceptor and learner of one member. It holds messages back until their records are durable,
 /// and drops input while the disk is behind. The host (the actors, the simulator or a test) calls it and performs the
 /// returned actions. Each role must be called by one thread at a time; different roles may run concurrently.
 /// </summary>
-public sealed class Replica
+public sealed class Roles
 {
-    private readonly NodeId _self;
+    private readonly MemberId _self;
     private readonly PaxosOptions _options;
     private readonly JournalQueue _journal;
     private readonly JournalTruncation _truncation;
     private readonly JournalIndex _index;
-    private readonly ReplicaOutput[] _outputs = [new(), new(), new()];
+    private readonly RoleOutput[] _outputs = [new(), new(), new()];
     private readonly List<Outgoing> _releasedMessages = [];
     private ImmutableArray<Message> _recoveredMessages;
 
@@ -65,10 +65,10 @@ public sealed class Replica
     /// before any other step.
     /// </summary>
     /// <exception cref="InvariantViolationException">A chosen value is missing from the journal.</exception>
-    public Replica(ReplicaStart start, PaxosOptions options)
+    public Roles(RolesStart start, PaxosOptions options)
         : this(start, options, SafetyRules.Paxos) { }
 
-    internal Replica(ReplicaStart start, PaxosOptions options, SafetyRules rules)
+    internal Roles(RolesStart start, PaxosOptions options, SafetyRules rules)
     {
         _self = start.Self;
         _options = options;
@@ -125,7 +125,7 @@ public sealed class Replica
     public bool IsDiskBehind => _isDiskBehind;
 
     /// <summary>Runs the acceptor's first step, which writes the records queued at startup.</summary>
-    public ReplicaOutput Begin()
+    public RoleOutput Begin()
     {
         var output = Clear(Role.Acceptor);
         output.RecordsToWrite = _journal.Next();
@@ -136,8 +136,8 @@ public sealed class Replica
     /// Runs the learner's first steps, which replay the journal after the snapshot. Process each result before
     /// requesting the next.
     /// </summary>
-    /// <exception cref="InvariantViolationException">The node must stop.</exception>
-    public IEnumerable<ReplicaOutput> BeginLearner(Instant now)
+    /// <exception cref="InvariantViolationException">The member must stop.</exception>
+    public IEnumerable<RoleOutput> BeginLearner(Instant now)
     {
         foreach (var message in _recoveredMessages)
         {
@@ -148,8 +148,8 @@ public sealed class Replica
     }
 
     /// <summary>Handles one input of one role.</summary>
-    /// <exception cref="InvariantViolationException">The node must stop.</exception>
-    public ReplicaOutput Step(Role role, NodeId from, Message message, Instant now)
+    /// <exception cref="InvariantViolationException">The member must stop.</exception>
+    public RoleOutput Step(Role role, MemberId from, Message message, Instant now)
     {
         var output = Clear(role);
         if (_isStopped)
@@ -173,13 +173,13 @@ public sealed class Replica
                     ? output
                     : Learn(output, Learner.Step(from, message, now.Elapsed));
             default:
-                throw new ArgumentOutOfRangeException(nameof(role), role, "A replica does not have this role.");
+                throw new ArgumentOutOfRangeException(nameof(role), role, "A roles does not have this role.");
         }
     }
 
     /// <summary>Advances the timers of one role.</summary>
-    /// <exception cref="InvariantViolationException">The node must stop.</exception>
-    public ReplicaOutput Tick(Role role, Instant now)
+    /// <exception cref="InvariantViolationException">The member must stop.</exception>
+    public RoleOutput Tick(Role role, Instant now)
     {
         var output = Clear(role);
         if (_isStopped)
@@ -196,7 +196,7 @@ public sealed class Replica
     }
 
     /// <summary>Reports that the current journal write is durable.</summary>
-    public ReplicaOutput OnWritten()
+    public RoleOutput OnWritten()
     {
         var output = Clear(Role.Acceptor);
         var records = _journal.OnWritten();
@@ -217,24 +217,24 @@ public sealed class Replica
     }
 
     /// <summary>Reports that a snapshot piece has been stored.</summary>
-    public ReplicaOutput OnPieceStored(TimeSpan now) => Learn(Clear(Role.Learner), Learner.OnPieceStored(now));
+    public RoleOutput OnPieceStored(TimeSpan now) => Learn(Clear(Role.Learner), Learner.OnPieceStored(now));
 
     /// <summary>Advances the learner to a complete local snapshot that the state machine has already loaded.</summary>
-    public ReplicaOutput Install(LogBase snapshot, TimeSpan now) =>
+    public RoleOutput Install(LogBase snapshot, TimeSpan now) =>
         Learn(Clear(Role.Learner), Learner.Install(snapshot, now));
 
     /// <summary>Cancels the snapshot transfer. The learner then fetches the missing slots again.</summary>
     public void AbandonSnapshotTransfer() => Learner.AbandonSnapshotTransfer();
 
     /// <summary>Queues the records that the journal lacks at startup, and updates the acceptor to match.</summary>
-    private void QueueStartupRecords(ReplicaStart start, LogBase logBase, SafetyRules rules)
+    private void QueueStartupRecords(RolesStart start, LogBase logBase, SafetyRules rules)
     {
         if (start.Journal.Count == 0)
         {
             _journal.Add([new BaseRecord(logBase, Ballot.None, logBase.Through)], messages: []);
         }
 
-        // The node crashed after it saved the snapshot but before the journal recorded it.
+        // The member crashed after it saved the snapshot but before the journal recorded it.
         if (start.Snapshot is { } snapshot && rules.IsNewToJournal(snapshot.Through, Acceptor.Chosen))
         {
             var effects = Acceptor.Step(_self, new Installed(snapshot), TimeSpan.Zero);
@@ -242,22 +242,22 @@ public sealed class Replica
         }
     }
 
-    private Ballot GetHighestUsedBallot(ReplicaStart start) =>
+    private Ballot GetHighestUsedBallot(RolesStart start) =>
         start.UsedRound > Acceptor.Promised.Round ? new Ballot(start.UsedRound, _self) : Acceptor.Promised;
 
-    private ReplicaOutput Clear(Role role)
+    private RoleOutput Clear(Role role)
     {
         var output = _outputs[(int)role];
         output.Clear();
         return output;
     }
 
-    private ReplicaOutput Dispatch(ReplicaOutput output, Effects effects)
+    private RoleOutput Dispatch(RoleOutput output, Effects effects)
     {
         output.ValuesToApply = effects.Deliver;
         output.Stop = effects.Stop;
 
-        // A node that must stop sends nothing, because its messages may contradict records that it has lost.
+        // A member that must stop sends nothing, because its messages may contradict records that it has lost.
         if (effects.Stop == StopReason.None)
         {
             output.MessagesToSend = effects.ImmediateMessages;
@@ -270,7 +270,7 @@ public sealed class Replica
         return output;
     }
 
-    private ReplicaOutput Persist(ReplicaOutput output, Effects effects)
+    private RoleOutput Persist(RoleOutput output, Effects effects)
     {
         if (Dispatch(output, effects).Stop != StopReason.None)
         {
@@ -286,7 +286,7 @@ public sealed class Replica
         return AdvanceJournal(output, effects.ImmediateMessages);
     }
 
-    private ReplicaOutput AdvanceJournal(ReplicaOutput output, List<Outgoing> released)
+    private RoleOutput AdvanceJournal(RoleOutput output, List<Outgoing> released)
     {
         output.RecordsToWrite = _journal.Next();
         _journal.Release(released);
@@ -294,7 +294,7 @@ public sealed class Replica
         return output;
     }
 
-    private ReplicaOutput Learn(ReplicaOutput output, Effects effects)
+    private RoleOutput Learn(RoleOutput output, Effects effects)
     {
         output.PieceToStore = effects.PieceToStore;
         if (_isDiskBehind)
@@ -309,6 +309,6 @@ public sealed class Replica
     /// Returns whether to drop a catch-up message because the disk is behind. Fetched entries would add to the backlog.
     /// The learner retries later.
     /// </summary>
-    private bool ShouldDropCatchUp(NodeId peer, Message message) =>
+    private bool ShouldDropCatchUp(MemberId peer, Message message) =>
         _isDiskBehind && peer != _self && message is Fetch or Entries;
 }

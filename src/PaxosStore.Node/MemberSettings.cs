@@ -12,22 +12,22 @@ using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Node;
 
-/// <summary>Specifies how a node without a journal starts.</summary>
+/// <summary>Specifies how a member without a journal starts.</summary>
 public enum ClusterState
 {
-    /// <summary>The node founds a cluster with the other members, unless they have one.</summary>
+    /// <summary>The member founds a cluster with the other members, unless they have one.</summary>
     New,
 
-    /// <summary>The node never founds a cluster.</summary>
+    /// <summary>The member never founds a cluster.</summary>
     Existing,
 }
 
-/// <summary>The validated settings of a node.</summary>
-public sealed record NodeSettings
+/// <summary>The validated settings of a member.</summary>
+public sealed record MemberSettings
 {
     internal const long DefaultQuotaBytes = 2L << 30;
 
-    /// <summary>Name of the node, unique in the cluster.</summary>
+    /// <summary>Name of the member, unique in the cluster.</summary>
     public required string Name { get; init; }
 
     /// <summary>Directory of the snapshots and, without <see cref="Sql"/>, of the journal.</summary>
@@ -39,13 +39,13 @@ public sealed record NodeSettings
     /// <summary>Addresses that serve clients: gRPC, and JSON over HTTP/1.1.</summary>
     public required IReadOnlyList<Uri> ListenClientUrls { get; init; }
 
-    /// <summary>Addresses at which clients reach this node.</summary>
+    /// <summary>Addresses at which clients reach this member.</summary>
     public required IReadOnlyList<Uri> AdvertiseClientUrls { get; init; }
 
-    /// <summary>Address on which the node listens for peers.</summary>
+    /// <summary>Address on which the member listens for peers.</summary>
     public required Uri ListenPeerUrl { get; init; }
 
-    /// <summary>Address at which peers reach this node; the same on all members.</summary>
+    /// <summary>Address at which peers reach this member; the same on all members.</summary>
     public required Uri AdvertisePeerUrl { get; init; }
 
     /// <summary>
@@ -69,13 +69,13 @@ public sealed record NodeSettings
     /// <summary>Distinguishes clusters that use the same addresses.</summary>
     public required string ClusterToken { get; init; }
 
-    /// <summary>Whether a node without a journal forms a cluster or joins one.</summary>
+    /// <summary>Whether a member without a journal forms a cluster or joins one.</summary>
     public required ClusterState ClusterState { get; init; }
 
-    /// <summary>Peer URLs of a running cluster, to which a node without a journal adds itself.</summary>
+    /// <summary>Peer URLs of a running cluster, to which a member without a journal adds itself.</summary>
     public IReadOnlyList<Uri> JoinUrls { get; init; } = [];
 
-    /// <summary>Whether nodes without a journal may replace or add a member by themselves.</summary>
+    /// <summary>Whether members without a journal may replace or add a member by themselves.</summary>
     public bool AutoJoin { get; init; } = true;
 
     /// <inheritdoc cref="Joining.JoinAttempt.ListenTime"/>
@@ -105,7 +105,7 @@ public sealed record NodeSettings
     /// <summary>The schedule of backups; null for none.</summary>
     public BackupSettings? Backups { get; init; }
 
-    /// <summary>The time without a heartbeat after which a node may start an election.</summary>
+    /// <summary>The time without a heartbeat after which a member may start an election.</summary>
     public TimeSpan ElectionTimeout => Paxos.ElectionTimeout;
 
     /// <summary>Interval of the leader's heartbeats.</summary>
@@ -117,10 +117,10 @@ public sealed record NodeSettings
     /// <summary>Settings of the protocol.</summary>
     public required PaxosOptions Paxos { get; init; }
 
-    /// <summary>User-supplied HOCON whose <c>akka</c> section overrides the node's Akka settings.</summary>
+    /// <summary>User-supplied HOCON whose <c>akka</c> section overrides the member's Akka settings.</summary>
     public Config AkkaOverrides { get; init; } = Config.Empty;
 
-    /// <summary>Id of this node if it is a founder: a digest of token and peer URL.</summary>
+    /// <summary>Id of this member if it is a founder: a digest of token and peer URL.</summary>
     public ulong MemberId => MemberIdOf(AdvertisePeerUrl);
 
     /// <summary>Whether a caller of the peer port needs a certificate.</summary>
@@ -154,13 +154,13 @@ public sealed record NodeSettings
     }
 
     /// <summary>
-    /// Reads and checks the section <c>paxosstore</c>, for applications that host a node and keep its options in their
+    /// Reads and checks the section <c>paxosstore</c>, for applications that host a member and keep its options in their
     /// own configuration.
     /// </summary>
-    /// <exception cref="NodeStartupException">
+    /// <exception cref="MemberStartupException">
     /// A value is missing, is not readable or contradicts another one.
     /// </exception>
-    public static NodeSettings FromConfig(Config config, JournalDatabaseFactory? databases = null)
+    public static MemberSettings FromConfig(Config config, JournalDatabaseFactory? databases = null)
     {
         var values = new OptionValues();
         foreach (var option in OptionFile.Reference.Values)
@@ -181,14 +181,14 @@ public sealed record NodeSettings
     /// <summary>Checks the given options and completes them with defaults.</summary>
     /// <param name="values">The options.</param>
     /// <param name="databases">Null if the program has no SQL storage.</param>
-    /// <exception cref="NodeStartupException">A value is missing or contradicts another one.</exception>
-    public static NodeSettings From(OptionValues values, JournalDatabaseFactory? databases)
+    /// <exception cref="MemberStartupException">A value is missing or contradicts another one.</exception>
+    public static MemberSettings From(OptionValues values, JournalDatabaseFactory? databases)
     {
         ArgumentNullException.ThrowIfNull(values);
         RequireFixedPorts(values);
         var name = values.Get(OptionKeys.Name);
         var advertisePeer = ReadSingleUrl(values, OptionKeys.AdvertisePeerUrls);
-        var settings = new NodeSettings
+        var settings = new MemberSettings
         {
             Name = name,
             DataDirectory = Path.GetFullPath(
@@ -233,7 +233,7 @@ public sealed record NodeSettings
         return settings;
     }
 
-    /// <summary>Returns the node's name and IDs, without any secrets.</summary>
+    /// <summary>Returns the member's name and IDs, without any secrets.</summary>
     public override string ToString() => $"{Name} ({MemberId:x})";
 
     private static IJournalDatabase? ReadStorage(OptionValues values, JournalDatabaseFactory? databases)
@@ -241,7 +241,7 @@ public sealed record NodeSettings
         if (values.Get<string>("storage-connection") is { Length: > 0 } connection)
         {
             return databases?.Invoke(values.Get<string>("storage-provider"), connection)
-                ?? throw new NodeStartupException(
+                ?? throw new MemberStartupException(
                     "storage-connection needs SQL storage: add the package PaxosStore.Sql, and call "
                         + "services.AddPaxosStoreSql()"
                 );
@@ -249,7 +249,7 @@ public sealed record NodeSettings
 
         // A member whose connection string is missing from its environment must not silently use files.
         return values.Has("storage-provider")
-            ? throw new NodeStartupException(
+            ? throw new MemberStartupException(
                 "storage-provider needs a database: set --storage-connection, such as "
                     + "Host=db.example;Database=paxosstore;Username=paxosstore"
             )
@@ -268,7 +268,7 @@ public sealed record NodeSettings
         }
 
         return values.Has("backup-interval") || values.Has("backup-keep")
-            ? throw new NodeStartupException("backup-interval and backup-keep need a directory: set --backup-dir")
+            ? throw new MemberStartupException("backup-interval and backup-keep need a directory: set --backup-dir")
             : null;
     }
 
@@ -297,7 +297,7 @@ public sealed record NodeSettings
                 continue;
             }
 
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"initial-cluster: '{name}={FormatUrl(url)}' appears twice; every member needs a unique name "
                     + "and peer URL"
             );
@@ -310,7 +310,7 @@ public sealed record NodeSettings
         values.Get(option) switch
         {
             [var one] => one,
-            var many => throw new NodeStartupException(
+            var many => throw new MemberStartupException(
                 $"{option.Name}: exactly one URL is supported, not {many.Length}"
             ),
         };
@@ -328,7 +328,7 @@ public sealed record NodeSettings
     {
         if (!InitialCluster.TryGetValue(Name, out var own))
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"initial-cluster names {string.Join(", ", InitialCluster.Keys)} but not this member '{Name}': "
                     + $"add '{Name}={AdvertisePeerUrl}' or change --name"
             );
@@ -336,7 +336,7 @@ public sealed record NodeSettings
 
         if (own != AdvertisePeerUrl)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"initial-cluster says '{Name}' is reached at {own}, initial-advertise-peer-urls says "
                     + $"{AdvertisePeerUrl}: make them equal"
             );
@@ -350,7 +350,7 @@ public sealed record NodeSettings
             return;
         }
 
-        throw new NodeStartupException(
+        throw new MemberStartupException(
             $"election-timeout ({ElectionTimeout.TotalMilliseconds} ms) must be at least 5 times "
                 + $"heartbeat-interval ({HeartbeatInterval.TotalMilliseconds} ms), or a late heartbeat would "
                 + "trigger an election"
@@ -365,7 +365,7 @@ public sealed record NodeSettings
             { Key: not null } other
         )
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"listen-peer-urls is {ListenPeerUrl}, but initial-cluster has {other.Key}={other.Value}: "
                     + "peer URLs must be all http or all https"
             );
@@ -373,7 +373,7 @@ public sealed record NodeSettings
 
         if (JoinUrls.FirstOrDefault(url => IsTls(url) != IsTls(ListenPeerUrl)) is { } member)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"listen-peer-urls is {ListenPeerUrl}, but --join has {member}: peer URLs must be all http or all https"
             );
         }
@@ -386,7 +386,7 @@ public sealed record NodeSettings
         PeerTls.Check(ListenPeerUrl);
         if (PeerTls is { IsSelfSigned: true, IsMutual: true })
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 "--peer-auto-tls generates self-signed certificates, but --peer-trusted-ca-file requires "
                     + "CA-signed ones: set --peer-cert-file and --peer-key-file"
             );
@@ -414,7 +414,7 @@ public sealed record NodeSettings
             .Concat(values.Get(OptionKeys.InitialCluster).Select(member => member.Url));
         if (urls.FirstOrDefault(url => !OptionValue.HasFixedPort(url)) is { } invalid)
         {
-            throw new NodeStartupException($"{FormatUrl(invalid)} is invalid here; use a TCP port other than 0");
+            throw new MemberStartupException($"{FormatUrl(invalid)} is invalid here; use a TCP port other than 0");
         }
     }
 }

@@ -4,12 +4,12 @@ using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Node;
 
-/// <summary>The identity of a node. The identity file and the journal both hold it.</summary>
-/// <param name="ClusterId">The random ID of the cluster, or 0 while the node has none.</param>
+/// <summary>The identity of a member. The identity file and the journal both hold it.</summary>
+/// <param name="ClusterId">The random ID of the cluster, or 0 while the member has none.</param>
 /// <param name="Self">The id of the member.</param>
 /// <param name="DirectoryId">The random ID that the directory stored before the cluster named it.</param>
 /// <param name="JournalId">Distinguishes the journal from other journals in a database.</param>
-internal sealed record NodeIdentity(ulong ClusterId, NodeId Self, ulong DirectoryId, ulong JournalId = 0)
+internal sealed record MemberIdentity(ulong ClusterId, MemberId Self, ulong DirectoryId, ulong JournalId = 0)
 {
     /// <summary>The journal's name in a database, which members may share.</summary>
     public string PersistenceId => $"acceptor-{JournalId:x}";
@@ -17,24 +17,24 @@ internal sealed record NodeIdentity(ulong ClusterId, NodeId Self, ulong Director
     public IdentityRecord ToRecord(string name) => new(ClusterId, Self.Value, name, DirectoryId, JournalId);
 
     /// <summary>Reads the identity from a journal.</summary>
-    public static NodeIdentity From(IdentityRecord record) =>
-        new(record.ClusterId, new NodeId(record.MemberId), record.DirectoryId, record.JournalId);
+    public static MemberIdentity From(IdentityRecord record) =>
+        new(record.ClusterId, new MemberId(record.MemberId), record.DirectoryId, record.JournalId);
 
     /// <summary>Returns a random nonzero 64-bit ID.</summary>
     public static ulong CreateRandomId() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
 
     /// <summary>Returns the ID for a member that is added.</summary>
-    public static NodeId CreateMemberId() => new(CreateRandomId() & long.MaxValue);
+    public static MemberId CreateMemberId() => new(CreateRandomId() & long.MaxValue);
 
     /// <summary>The founders in the flags, whose directories are not known yet.</summary>
-    public static Configuration FirstConfiguration(NodeSettings settings) =>
+    public static Configuration FirstConfiguration(MemberSettings settings) =>
         new(
             0,
             Configuration.DefaultAlpha,
             settings.InitialCluster.Values.Select(url => new Member(
-                new NodeId(settings.MemberIdOf(url)),
+                new MemberId(settings.MemberIdOf(url)),
                 MemberKind.Voter,
-                NodeSettings.FormatUrl(url)
+                MemberSettings.FormatUrl(url)
             ))
         );
 }

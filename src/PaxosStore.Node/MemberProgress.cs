@@ -2,8 +2,8 @@ using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Node;
 
-/// <summary>The progress of the node. Each value has one writer; any thread may read it.</summary>
-internal sealed class NodeProgress(KvView initial)
+/// <summary>The progress of the member. Each value has one writer; any thread may read it.</summary>
+internal sealed class MemberProgress(KvView initial)
 {
     public sealed record Point(KvView View, TimeSpan At);
 
@@ -16,7 +16,7 @@ internal sealed class NodeProgress(KvView initial)
     private long _lastBackupTicks = Never;
     private volatile bool _hasCaughtUp;
 
-    /// <summary>Whether the node has completed a linearizable read since it started.</summary>
+    /// <summary>Whether the member has completed a linearizable read since it started.</summary>
     public bool HasCaughtUp => _hasCaughtUp;
 
     public Actors.ApplyWatchdog Watchdog { get; } = new();
@@ -25,7 +25,7 @@ internal sealed class NodeProgress(KvView initial)
 
     public KvView View => Volatile.Read(ref _applied).View;
 
-    /// <summary>The applied state, and the elapsed time at which the node applied its last slot.</summary>
+    /// <summary>The applied state, and the elapsed time at which the member applied its last slot.</summary>
     public Point Applied => Volatile.Read(ref _applied);
 
     public ulong Leader
@@ -34,7 +34,7 @@ internal sealed class NodeProgress(KvView initial)
         set => Volatile.Write(ref _leader, value);
     }
 
-    /// <summary>The elapsed time at which this node last led or heard from a leader.</summary>
+    /// <summary>The elapsed time at which this member last led or heard from a leader.</summary>
     public TimeSpan LeaderContactAt
     {
         get => new(Volatile.Read(ref _leaderContactTicks));

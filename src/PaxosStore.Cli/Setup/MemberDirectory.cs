@@ -7,7 +7,7 @@ namespace PaxosStore.Cli.Setup;
 /// <summary>The data directory on which an offline command works.</summary>
 /// <param name="Path">Its full path.</param>
 /// <param name="Config">The server's configuration, if that has named the directory.</param>
-internal sealed record NodeDirectory(string Path, ConfigFile? Config)
+internal sealed record MemberDirectory(string Path, ConfigFile? Config)
 {
     private static readonly Option<string> DataDirectory = Symbols.Text(
         "--data-dir",
@@ -23,7 +23,7 @@ internal sealed record NodeDirectory(string Path, ConfigFile? Config)
     /// <summary>Gets the options that select the directory.</summary>
     internal static Option[] Options => [DataDirectory, ServerFile];
 
-    /// <summary>Gets the clause that tells how to start the node on this directory.</summary>
+    /// <summary>Gets the clause that tells how to start the member on this directory.</summary>
     internal string HowToStart =>
         Config?.Path == Installation.ServerFile
             ? "run 'systemctl start paxosstore'"
@@ -31,26 +31,26 @@ internal sealed record NodeDirectory(string Path, ConfigFile? Config)
 
     /// <summary>Finds the directory as the server does: a flag precedes a variable, which precedes the file.</summary>
     /// <exception cref="UsageException">Nothing names a directory.</exception>
-    internal static NodeDirectory Find(Session session)
+    internal static MemberDirectory Find(CommandContext context)
     {
-        if ((session.Get(DataDirectory) ?? session.GetVariable("PAXOSSTORE_DATA_DIR")) is { } given)
+        if ((context.Get(DataDirectory) ?? context.GetVariable("PAXOSSTORE_DATA_DIR")) is { } given)
         {
-            return new NodeDirectory(GetFullPath(given), Config: null);
+            return new MemberDirectory(GetFullPath(given), Config: null);
         }
 
-        var file = session.Get(ServerFile)
-            ?? session.GetVariable(Installation.ServerFileVariable)
+        var file = context.Get(ServerFile)
+            ?? context.GetVariable(Installation.ServerFileVariable)
             ?? throw new UsageException($"--data-dir is required, because there is no {Installation.ServerFile}");
         var config = ConfigFile.Read(file, "paxosstore");
         var directory = config.Get("data-dir")
             ?? throw new UsageException($"--data-dir is required, because {config.Path} does not set data-dir");
-        return new NodeDirectory(GetFullPath(directory), config);
+        return new MemberDirectory(GetFullPath(directory), config);
     }
 
     /// <summary>Finds a directory that must exist.</summary>
-    internal static NodeDirectory FindExisting(Session session)
+    internal static MemberDirectory FindExisting(CommandContext context)
     {
-        var directory = Find(session);
+        var directory = Find(context);
         return Directory.Exists(directory.Path)
             ? directory
             : throw new CtlException(
@@ -59,8 +59,8 @@ internal sealed record NodeDirectory(string Path, ConfigFile? Config)
             );
     }
 
-    /// <summary>Keeps a node from starting. Returns null if no node has used the directory.</summary>
-    /// <exception cref="CtlException">A node is running.</exception>
+    /// <summary>Keeps a member from starting. Returns null if no member has used the directory.</summary>
+    /// <exception cref="CtlException">A member is running.</exception>
     internal FileStream? Lock()
     {
         var path = PathOf("LOCK");
@@ -79,7 +79,7 @@ internal sealed record NodeDirectory(string Path, ConfigFile? Config)
         }
     }
 
-    /// <summary>Writes a request for the node's next start, and returns its path.</summary>
+    /// <summary>Writes a request for the member's next start, and returns its path.</summary>
     internal string WriteMarker(string name, string json)
     {
         var path = PathOf(name);

@@ -7,31 +7,31 @@ using PaxosStore.Node.Diagnostics;
 
 namespace PaxosStore.Node.Actors;
 
-/// <summary>Holds the state shared by a node's actors: its identity, its clock and the membership.</summary>
-internal sealed class NodeContext
+/// <summary>Holds the state shared by a member's actors: its identity, its clock and the membership.</summary>
+internal sealed class MemberContext
 {
     private readonly TimeProvider _time;
     private readonly long _start;
-    private NodeIdentity _identity;
-    private volatile EffectiveConfiguration[] _governing;
+    private MemberIdentity _identity;
+    private volatile EffectiveConfiguration[] _configurations;
 
     /// <summary>
     /// Creates a context with a provisional identity from the settings. Startup replaces the identity.
     /// </summary>
-    public NodeContext(NodeSettings settings, TimeProvider time, IMeterFactory? meters = null)
+    public MemberContext(MemberSettings settings, TimeProvider time, IMeterFactory? meters = null)
     {
-        Metrics = new NodeMetrics(meters);
+        Metrics = new MemberMetrics(meters);
         Settings = settings;
         _time = time;
         _start = time.GetTimestamp();
-        _identity = new NodeIdentity(ClusterId: 0, new NodeId(settings.MemberId), NodeIdentity.CreateRandomId());
-        _governing = [new EffectiveConfiguration(Slot.Zero.Next, NodeIdentity.FirstConfiguration(settings))];
+        _identity = new MemberIdentity(ClusterId: 0, new MemberId(settings.MemberId), MemberIdentity.CreateRandomId());
+        _configurations = [new EffectiveConfiguration(Slot.Zero.Next, MemberIdentity.FirstConfiguration(settings))];
         Routes = new Routes(this);
     }
 
-    public NodeSettings Settings { get; }
+    public MemberSettings Settings { get; }
 
-    public NodeMetrics Metrics { get; }
+    public MemberMetrics Metrics { get; }
 
     public Routes Routes { get; }
 
@@ -39,17 +39,17 @@ internal sealed class NodeContext
 
     public MemberHealth Health { get; } = new();
 
-    public NodeIdentity Identity => Volatile.Read(ref _identity);
+    public MemberIdentity Identity => Volatile.Read(ref _identity);
 
-    public NodeId Self => Identity.Self;
+    public MemberId Self => Identity.Self;
 
     public ulong ClusterId => Identity.ClusterId;
 
     /// <summary>The configurations that govern the slots after the applied ones.</summary>
-    public ImmutableArray<EffectiveConfiguration> Governing => ImmutableCollectionsMarshal.AsImmutableArray(_governing);
+    public ImmutableArray<EffectiveConfiguration> ActiveConfigurations => ImmutableCollectionsMarshal.AsImmutableArray(_configurations);
 
     /// <summary>The newest applied configuration.</summary>
-    public Configuration Newest => Governing[^1].Configuration;
+    public Configuration Newest => ActiveConfigurations[^1].Configuration;
 
     /// <summary>
     /// Gets the monotonic time since startup, including any time for which the process was suspended.
@@ -59,16 +59,16 @@ internal sealed class NodeContext
     public Instant Now => new(Elapsed, _time.GetUtcNow().ToUnixTimeMilliseconds());
 
     /// <summary>Sets the identity determined at startup.</summary>
-    public void SetIdentity(NodeIdentity identity) => Volatile.Write(ref _identity, identity);
+    public void SetIdentity(MemberIdentity identity) => Volatile.Write(ref _identity, identity);
 
-    /// <summary>Sets the governing configurations, after their members have become reachable.</summary>
-    public void SetConfigurations(ImmutableArray<EffectiveConfiguration> governing)
+    /// <summary>Sets the active configurations, after their members have become reachable.</summary>
+    public void SetConfigurations(ImmutableArray<EffectiveConfiguration> configurations)
     {
-        Routes.Add(governing);
-        _governing = [.. governing];
+        Routes.Add(configurations);
+        _configurations = [.. configurations];
     }
 
-    /// <summary>Ticks all roles at once, so that an idle node wakes only once per heartbeat interval.</summary>
+    /// <summary>Ticks all roles at once, so that an idle member wakes only once per heartbeat interval.</summary>
     public ITimer StartTicks()
     {
         var interval = Settings.HeartbeatInterval;
@@ -82,6 +82,6 @@ internal sealed class NodeContext
         return _time.CreateTimer(_ => actor.Tell(Tick.Instance, ActorRefs.NoSender), null, never, never);
     }
 
-    /// <summary>Returns whether a governing configuration lists a node.</summary>
-    public bool IsMember(NodeId node) => Governing.Nodes().Contains(node);
+    /// <summary>Returns whether an active configuration lists a member.</summary>
+    public bool IsMember(MemberId member) => ActiveConfigurations.MemberIds().Contains(member);
 }

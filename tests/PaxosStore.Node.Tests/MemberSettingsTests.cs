@@ -2,15 +2,15 @@ using Akka.Configuration;
 
 namespace PaxosStore.Node.Tests;
 
-/// <summary>The node validates its settings at startup, and each error identifies the invalid setting.</summary>
-public sealed class NodeSettingsTests
+/// <summary>The member validates its settings at startup, and each error identifies the invalid setting.</summary>
+public sealed class MemberSettingsTests
 {
     private const string Three = "a=http://127.0.0.1:1,b=http://127.0.0.1:2,c=http://127.0.0.1:3";
 
     [Fact]
     public void The_defaults_configure_a_single_node_cluster()
     {
-        var settings = NodeSettings.FromConfig(Config.Empty);
+        var settings = MemberSettings.FromConfig(Config.Empty);
         Assert.Equal("default", settings.Name);
         Assert.Equal(new Uri("http://127.0.0.1:2380"), Assert.Single(settings.InitialCluster).Value);
         Assert.Equal(settings.ListenClientUrls, settings.AdvertiseClientUrls);
@@ -40,7 +40,7 @@ public sealed class NodeSettingsTests
     public void An_invalid_setting_gives_a_descriptive_error(string setting, string message) =>
         Assert.Contains(
             message,
-            Assert.Throws<NodeStartupException>(() => Read(setting)).Message,
+            Assert.Throws<MemberStartupException>(() => Read(setting)).Message,
             StringComparison.Ordinal
         );
 
@@ -58,6 +58,6 @@ public sealed class NodeSettingsTests
             initial-cluster = "{{Three}}"
             """;
 
-    private static NodeSettings Read(string section) =>
-        NodeSettings.FromConfig(ConfigurationFactory.ParseString($"paxosstore {{\n{section}\n}}"));
+    private static MemberSettings Read(string section) =>
+        MemberSettings.FromConfig(ConfigurationFactory.ParseString($"paxosstore {{\n{section}\n}}"));
 }

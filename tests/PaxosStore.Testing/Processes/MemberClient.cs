@@ -10,13 +10,13 @@ using ClusterApi = Etcdserverpb.Cluster;
 namespace PaxosStore.Testing.Processes;
 
 /// <summary>A separate connection to one node.</summary>
-internal sealed class NodeClient : IDisposable
+internal sealed class MemberClient : IDisposable
 {
     private static readonly byte[] FromFirstKey = [0];
     private readonly GrpcChannel _channel;
     private readonly Paxosstorepb.Apis.ApisClient _apis;
 
-    public NodeClient(
+    public MemberClient(
         string name,
         string url,
         SslClientAuthenticationOptions? tls = null,

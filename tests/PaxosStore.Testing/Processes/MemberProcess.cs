@@ -3,7 +3,7 @@ namespace PaxosStore.Testing.Processes;
 /// <summary>
 /// Runs a node as a real process. Tests can kill, pause, resume and restart it with the same data and ports.
 /// </summary>
-internal sealed class NodeProcess : IDisposable
+internal sealed class MemberProcess : IDisposable
 {
     private readonly Target _target;
     private readonly string[] _flags;
@@ -14,7 +14,7 @@ internal sealed class NodeProcess : IDisposable
     private BackgroundProcess? _process;
     private long _logStart;
 
-    public NodeProcess(ClusterPlan plan, string name, string directory, NodePorts ports, IEnumerable<string> extraFlags)
+    public MemberProcess(ClusterPlan plan, string name, string directory, MemberPorts ports, IEnumerable<string> extraFlags)
     {
         _target = plan.UsesSql ? Target.Managed : plan.Target;
         _clientScheme = plan.ClientScheme;
@@ -30,7 +30,7 @@ internal sealed class NodeProcess : IDisposable
 
     public string Name { get; }
 
-    public NodePorts Ports { get; }
+    public MemberPorts Ports { get; }
 
     public string DataDirectory { get; }
 
@@ -198,10 +198,10 @@ internal sealed class NodeProcess : IDisposable
 /// The ports of one node. A node can advertise a proxy's port instead of its own peer port, so that the proxy can
 /// inject network faults.
 /// </summary>
-internal readonly record struct NodePorts(int Client, int Peer, int Advertised)
+internal readonly record struct MemberPorts(int Client, int Peer, int Advertised)
 {
-    public NodePorts(int client, int peer)
+    public MemberPorts(int client, int peer)
         : this(client, peer, peer) { }
 
-    public static NodePorts Allocate() => new(FreePorts.One(), FreePorts.One());
+    public static MemberPorts Allocate() => new(FreePorts.One(), FreePorts.One());
 }

@@ -14,13 +14,13 @@ using PaxosStore.Node.Storage;
 namespace PaxosStore.Node.Actors;
 
 /// <summary>
-/// Starts the role actors after the journal and snapshot are loaded, and answers join requests. It stops the node when
+/// Starts the role actors after the journal and snapshot are loaded, and answers join requests. It stops the member when
 /// any actor fails, because a restarted actor's state might not match the disk.
 /// </summary>
-internal sealed class NodeSupervisor : UntypedActor
+internal sealed class MemberSupervisor : UntypedActor
 {
-    private readonly NodeContext _node;
-    private readonly NodeServices _services;
+    private readonly MemberContext _context;
+    private readonly MemberServices _services;
     private readonly SnapshotFiles _files;
     private readonly IActorRef _facade;
     private readonly ITimer _ticks;
@@ -28,25 +28,25 @@ internal sealed class NodeSupervisor : UntypedActor
     private IActorRef? _joiner;
     private JoinResponder? _responder;
 
-    public NodeSupervisor(NodeContext node, NodeServices services)
+    public MemberSupervisor(MemberContext context, MemberServices services)
     {
-        _node = node;
+        _context = context;
         _services = services;
         _files = services.Start.Files;
         _facade = Context.ActorOf(
-            Props.Create(() => new KvFacadeActor(node, services.Store)),
+            Props.Create(() => new KvFacadeActor(context, services.Store)),
             Routes.GetActorName(Role.Facade)
         );
         services.Store.Attach(_facade);
-        node.Routes.Register(Role.Facade, _facade);
-        _ticks = node.StartTicks();
+        context.Routes.Register(Role.Facade, _facade);
+        _ticks = context.StartTicks();
     }
 
     protected override void PreStart()
     {
         if (_services.Start.CreateJoinAttempt() is { } attempt)
         {
-            _joiner = Context.ActorOf(Props.Create(() => new JoinActor(_node, attempt, _services.Log)), "join");
+            _joiner = Context.ActorOf(Props.Create(() => new JoinActor(_context, attempt, _services.Log)), "join");
         }
         else
         {
@@ -67,7 +67,7 @@ internal sealed class NodeSupervisor : UntypedActor
         failure switch
         {
             InvariantViolationException => $"a protocol invariant was violated: {failure.Message}",
-            NodeStartupException or ApplyFailedException => failure.Message,
+            MemberStartupException or ApplyFailedException => failure.Message,
 
             // Akka wraps the failure of a constructor, which is where the learner replays the journal.
             ActorInitializationException
@@ -90,13 +90,13 @@ internal sealed class NodeSupervisor : UntypedActor
                 Start(m);
                 break;
             case AcceptorStarted when !_services.Directory.Identity.HasJournal:
-                Task.Run(() => _services.Directory.RecordLastJournalWrite(_node.Status.LastWrite))
+                Task.Run(() => _services.Directory.RecordLastJournalWrite(_context.Status.LastWrite))
                     .PipeTo(Self, failure: StartFailed);
                 break;
-            case NodeFailure m:
+            case MemberFailure m:
                 _services.Fail(m.Reason);
                 break;
-            case PeerDiffers m when _node.Newest.Find(m.Member) is not null:
+            case PeerDiffers m when _context.Newest.Find(m.Member) is not null:
                 RaiseCorrupt(m);
                 break;
             case JournalOutdated:
@@ -115,21 +115,21 @@ internal sealed class NodeSupervisor : UntypedActor
     }
 
     private void Load(JoinStep? joined) =>
-        Task.Run(() => _services.Start.RunAsync(_node, joined, _services.Stopping))
+        Task.Run(() => _services.Start.RunAsync(_context, joined, _services.Stopping))
             .PipeTo(Self, ActorRefs.NoSender, prepared => prepared, StartFailed);
 
-    private NodeFailure MarkOutdated()
+    private MemberFailure MarkOutdated()
     {
-        _services.Directory.WriteJoining(new JoiningDirectory(NodeIdentity.CreateRandomId(), IsOutdated: true));
-        _node.Status.IsOutdated = true;
-        return NodeFailures.Outdated(_node);
+        _services.Directory.WriteJoining(new JoiningDirectory(MemberIdentity.CreateRandomId(), IsOutdated: true));
+        _context.Status.IsOutdated = true;
+        return MemberFailures.Outdated(_context);
     }
 
-    private static NodeFailure StartFailed(Exception error) =>
+    private static MemberFailure StartFailed(Exception error) =>
         new(
             error switch
             {
-                NodeStartupException => error.Message,
+                MemberStartupException => error.Message,
                 IOException or UnauthorizedAccessException =>
                     $"the member can't start ({error.Message}): check the disk, then start the member again",
                 _ => $"the member can't start: {error}",
@@ -138,21 +138,21 @@ internal sealed class NodeSupervisor : UntypedActor
 
     private void Start(StartupState m)
     {
-        var replica = m.Replica;
+        var roles = m.Roles;
         var log = _services.Log;
         var self = Self;
-        var acceptor = replica.Acceptor;
+        var acceptor = roles.Acceptor;
         log.Recovered(
             acceptor.Chosen.Number,
             acceptor.Last.Number,
             acceptor.Promised.ToString(),
-            (long)_node.Elapsed.TotalMilliseconds
+            (long)_context.Elapsed.TotalMilliseconds
         );
         log.Identity(
-            _node.Self.ToString(),
-            _node.ClusterId.ToString("x"),
+            _context.Self.ToString(),
+            _context.ClusterId.ToString("x"),
             acceptor.Configurations[^1].Configuration.Members.Length,
-            _node.Settings.DataDirectory
+            _context.Settings.DataDirectory
         );
         _services.Progress.RecordChosen(acceptor.Chosen.Number);
         if (m.State is not null)
@@ -163,23 +163,23 @@ internal sealed class NodeSupervisor : UntypedActor
             _facade.Tell(new StateInstalled(_services.Progress.View), ActorRefs.NoSender);
         }
 
-        _node.SetConfigurations(acceptor.Configurations);
+        _context.SetConfigurations(acceptor.Configurations);
         _acceptor = Context.ActorOf(
-            Props.Create(() => new AcceptorActor(_node, self, _services.Directory.HasRoom, _services.Log)),
+            Props.Create(() => new AcceptorActor(_context, self, _services.Directory.HasRoom, _services.Log)),
             Routes.GetActorName(Role.Acceptor)
         );
 
         // The learner starts last, because the other roles must receive all of its messages.
-        _acceptor.Tell(new StartAcceptor(replica));
-        _node.Routes.Register(Role.Acceptor, _acceptor);
+        _acceptor.Tell(new StartAcceptor(roles));
+        _context.Routes.Register(Role.Acceptor, _acceptor);
         Context.Watch(_acceptor);
         Register(
             Role.Proposer,
-            Props.Create(() => new ProposerActor(_node, replica, _services.Progress, _facade, log))
+            Props.Create(() => new ProposerActor(_context, roles, _services.Progress, _facade, log))
         );
         var snapshots = Context.ActorOf(
             Props.Create(() =>
-                new SnapshotActor(_node, _files, m.Snapshots, _services.Directory.HasRoom, log, _services.Stopping)
+                new SnapshotActor(_context, _files, m.Snapshots, _services.Directory.HasRoom, log, _services.Stopping)
             ),
             "snapshots"
         );
@@ -188,8 +188,8 @@ internal sealed class NodeSupervisor : UntypedActor
             Role.Learner,
             Props.Create(() =>
                 new LearnerActor(
-                    _node,
-                    replica,
+                    _context,
+                    roles,
                     bytes,
                     _services.State,
                     _services.Progress,
@@ -200,17 +200,17 @@ internal sealed class NodeSupervisor : UntypedActor
                 )
             )
         );
-        _responder = new JoinResponder(_node, _services.Progress, log);
-        _node.Status.HasStarted = true;
+        _responder = new JoinResponder(_context, _services.Progress, log);
+        _context.Status.HasStarted = true;
     }
 
     private void Register(Role role, Props props) =>
-        _node.Routes.Register(role, Context.ActorOf(props, Routes.GetActorName(role)));
+        _context.Routes.Register(role, Context.ActorOf(props, Routes.GetActorName(role)));
 
     /// <summary>Raises the cluster-wide CORRUPT alarm for a member, and tries again until that succeeds.</summary>
     private void RaiseCorrupt(PeerDiffers difference)
     {
-        var alarm = new AlarmCommand(true, difference.Member.Value, AlarmKind.Corrupt) { Caller = Caller.Node };
+        var alarm = new AlarmCommand(true, difference.Member.Value, AlarmKind.Corrupt) { Caller = Caller.Member };
         var scheduler = Context.System.Scheduler;
         var self = Self;
         _ = RaiseAsync();
@@ -223,7 +223,7 @@ internal sealed class NodeSupervisor : UntypedActor
             }
             catch (KvException e) when (e.Code != KvErrorCode.Stopped)
             {
-                scheduler.ScheduleTellOnce(_node.Settings.ElectionTimeout, self, difference, self);
+                scheduler.ScheduleTellOnce(_context.Settings.ElectionTimeout, self, difference, self);
             }
         }
     }
@@ -233,12 +233,12 @@ internal sealed class NodeSupervisor : UntypedActor
 internal sealed record AcceptorStarted : INoSerializationVerificationNeeded;
 
 /// <summary>The services that the supervisor passes to the role actors.</summary>
-internal sealed record NodeServices(
+internal sealed record MemberServices(
     KvStateMachine State,
-    NodeProgress Progress,
+    MemberProgress Progress,
     PaxosKvStore Store,
     DataDirectory Directory,
-    NodeStart Start,
+    MemberStart Start,
     ILogger Log,
     Action<string> Fail,
     CancellationToken Stopping

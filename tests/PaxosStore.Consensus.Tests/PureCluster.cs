@@ -2,19 +2,19 @@ using System.Text;
 
 namespace PaxosStore.Consensus.Tests;
 
-/// <summary>Replicas with instant disks and links. Each operation runs until the cluster is at rest.</summary>
-internal sealed class ReplicaCluster
+/// <summary>Members with instant disks and links. Each operation runs until the cluster is at rest.</summary>
+internal sealed class PureCluster
 {
     private readonly PaxosOptions _options;
     private readonly Dictionary<int, Node> _nodes = [];
-    private readonly Queue<(NodeId From, Outgoing Message)> _messages = new();
-    private readonly Queue<(NodeId From, Outgoing Message)> _delayed = new();
+    private readonly Queue<(MemberId From, Outgoing Message)> _messages = new();
+    private readonly Queue<(MemberId From, Outgoing Message)> _delayed = new();
     private Instant _now;
     private ulong _runs;
     private long _requests;
 
     /// <summary>Starts the voters 1 to <paramref name="size"/>.</summary>
-    public ReplicaCluster(int size, PaxosOptions? options = null)
+    public PureCluster(int size, PaxosOptions? options = null)
     {
         _options = options ?? new PaxosOptions();
         int[] founders = [.. Enumerable.Range(1, size)];
@@ -26,19 +26,19 @@ internal sealed class ReplicaCluster
         Start(founders);
     }
 
-    /// <summary>Gets or sets which messages between nodes get lost.</summary>
+    /// <summary>Gets or sets which messages between members get lost.</summary>
     public Func<Outgoing, bool> Drops { get; set; } = _ => false;
 
     /// <summary>
-    /// Gets or sets which messages within a node wait. They arrive in order once they no longer match.
+    /// Gets or sets which messages within a member wait. They arrive in order once they no longer match.
     /// </summary>
     public Func<Outgoing, bool> Delays { get; set; } = _ => false;
 
     /// <summary>Gets every message that was sent.</summary>
-    public List<(NodeId From, Outgoing Message)> Sent { get; } = [];
+    public List<(MemberId From, Outgoing Message)> Sent { get; } = [];
 
     public int? Leader =>
-        _nodes.Keys.Cast<int?>().FirstOrDefault(id => this[id!.Value].Replica?.Proposer.Phase == ProposerPhase.Leading);
+        _nodes.Keys.Cast<int?>().FirstOrDefault(id => this[id!.Value].Roles?.Proposer.Phase == ProposerPhase.Leading);
 
     /// <summary>Gets the newest configuration that the leader has applied.</summary>
     public Configuration Members => Leading.Learner.ActiveConfigurations[^1].Configuration;
@@ -46,18 +46,18 @@ internal sealed class ReplicaCluster
     /// <summary>Gets whether the leader calls the change to <see cref="Members"/> done.</summary>
     public bool IsChangeDone => Leading.Acceptor.DoneVersion == Members.Version;
 
-    public Replica Leading => this[Leader!.Value].Replica!;
+    public Roles Leading => this[Leader!.Value].Roles!;
 
     public Node this[int id] => _nodes[id];
 
-    public static NodeId Id(int id) => new((ulong)id);
+    public static MemberId Id(int id) => new((ulong)id);
 
     public void Start(params int[] ids)
     {
         foreach (var id in ids)
         {
             var node = this[id];
-            var start = new ReplicaStart(Id(id), node.Start)
+            var start = new RolesStart(Id(id), node.Start)
             {
                 Journal = [.. node.Journal],
                 JoinedAt = node.Start.Configurations[^1].Configuration.Version,
@@ -65,9 +65,9 @@ internal sealed class ReplicaCluster
                 Seed = _runs,
             };
             node.Applied.Clear();
-            node.Replica = new Replica(start, _options);
-            Perform(id, node.Replica.Begin());
-            foreach (var output in node.Replica.BeginLearner(_now))
+            node.Roles = new Roles(start, _options);
+            Perform(id, node.Roles.Begin());
+            foreach (var output in node.Roles.BeginLearner(_now))
             {
                 Perform(id, output);
             }
@@ -78,7 +78,7 @@ internal sealed class ReplicaCluster
 
     public void Stop(params int[] ids)
     {
-        Array.ForEach(ids, id => this[id].Replica = null);
+        Array.ForEach(ids, id => this[id].Roles = null);
         Run();
     }
 
@@ -109,7 +109,7 @@ internal sealed class ReplicaCluster
     /// <summary>Removes a member. Returns the leader's objection, if any.</summary>
     public Rejection? Remove(int id) => Change(Members.Members.Where(member => member.Id != Id(id)));
 
-    public void Resend(IEnumerable<(NodeId From, Outgoing Message)> messages)
+    public void Resend(IEnumerable<(MemberId From, Outgoing Message)> messages)
     {
         foreach (var message in messages)
         {
@@ -129,7 +129,7 @@ internal sealed class ReplicaCluster
             {
                 foreach (var role in (Role[])[Role.Proposer, Role.Acceptor, Role.Learner])
                 {
-                    Perform(id, node.Replica?.Tick(role, _now));
+                    Perform(id, node.Roles?.Tick(role, _now));
                 }
 
                 Deliver();
@@ -164,13 +164,13 @@ internal sealed class ReplicaCluster
             }
             else if (role != Role.Facade && (to == next.From || !Drops(next.Message)))
             {
-                var replica = _nodes.GetValueOrDefault((int)to.Value)?.Replica;
-                Perform((int)to.Value, replica?.Step(role, next.From, message, _now));
+                var roles = _nodes.GetValueOrDefault((int)to.Value)?.Roles;
+                Perform((int)to.Value, roles?.Step(role, next.From, message, _now));
             }
         }
     }
 
-    private void Perform(int id, ReplicaOutput? output)
+    private void Perform(int id, RoleOutput? output)
     {
         if (output is null)
         {
@@ -196,12 +196,12 @@ internal sealed class ReplicaCluster
         if (output.Stop != StopReason.None)
         {
             node.Stop = output.Stop;
-            node.Replica = null;
+            node.Roles = null;
         }
         else if (!output.RecordsToWrite.IsEmpty && !node.IsDiskStalled)
         {
             node.Journal.Add(new JournalWrite(node.Journal.Count + 1, output.RecordsToWrite));
-            Perform(id, node.Replica!.OnWritten());
+            Perform(id, node.Roles!.OnWritten());
         }
     }
 
@@ -211,7 +211,7 @@ internal sealed class ReplicaCluster
 
         public List<JournalWrite> Journal { get; } = [];
 
-        public Replica? Replica { get; set; }
+        public Roles? Roles { get; set; }
 
         public StopReason Stop { get; set; }
 

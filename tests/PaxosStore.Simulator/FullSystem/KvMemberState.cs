@@ -11,7 +11,7 @@ namespace PaxosStore.Simulator.FullSystem;
 /// The real state machine of one node, driven as the node's learner drives it: it applies batches, writes snapshots at
 /// the same time, and installs states under open watches.
 /// </summary>
-internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INodeState
+internal sealed class KvMemberState(SimMember node, Plan plan, Defects defects) : IMemberState
 {
     // Small, so that the node applies many batches while it writes a snapshot.
     private const int ChunkBytes = 512;
@@ -150,9 +150,9 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
         _trigger.OnSnapshotFinished(saved.Length);
     }
 
-    public INodeState Read(byte[] saved)
+    public IMemberState Read(byte[] saved)
     {
-        var other = new KvReplica(node, plan, defects);
+        var other = new KvMemberState(node, plan, defects);
         other.Load(saved);
         return other;
     }

@@ -15,7 +15,7 @@ namespace PaxosStore.Cli.Migration;
 /// Copies a tree of znodes. It reads and validates the whole tree first, so a read failure leaves the destination
 /// unchanged.
 /// </summary>
-internal sealed class TreeCopy(Session session, string? digest)
+internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
 {
     private const int BatchSize = 200;
     private const int BatchBytes = 32 << 20;
@@ -36,8 +36,8 @@ internal sealed class TreeCopy(Session session, string? digest)
         "The dataDir and dataLogDir of a ZooKeeper server, or a copy. Only they tell containers and TTL nodes."
     );
 
-    private readonly TreeAddress _from = TreeAddress.Parse(session, From);
-    private readonly TreeAddress _to = TreeAddress.Parse(session, To);
+    private readonly TreeAddress _from = TreeAddress.Parse(context, From);
+    private readonly TreeAddress _to = TreeAddress.Parse(context, To);
 
     // Parents precede their children.
     private readonly List<SourceZnode> _nodes = [];
@@ -69,23 +69,23 @@ internal sealed class TreeCopy(Session session, string? digest)
                 + "super user always has."
         );
 
-    private static async Task<int> RunAsync(Session session)
+    private static async Task<int> RunAsync(CommandContext context)
     {
-        await session.Cluster.ReadCredentialsAsync();
-        var digest = session.Cluster.Credentials is { } user ? $"{user.Name}:{user.Password}" : null;
-        if (digest is null && session.Get(Sasl))
+        await context.Cluster.ReadCredentialsAsync();
+        var digest = context.Cluster.Credentials is { } user ? $"{user.Name}:{user.Password}" : null;
+        if (digest is null && context.Get(Sasl))
         {
             throw new UsageException("--sasl needs --user");
         }
 
-        await new TreeCopy(session, digest).RunAsync();
+        await new ZooKeeperMigration(context, digest).RunAsync();
         return Ctl.Success;
     }
 
     private async Task RunAsync()
     {
         var time = Stopwatch.StartNew();
-        await session.Prompts.ShowProgressAsync($"reading {_from}", ReadAsync);
+        await context.Prompts.ShowProgressAsync($"reading {_from}", ReadAsync);
         AddKinds();
         using (var destination = await ConnectAsync(_to))
         {
@@ -102,16 +102,16 @@ internal sealed class TreeCopy(Session session, string? digest)
             $"sessions and {Units.Count(_ephemerals, "ephemeral znode")}, which their clients must recreate",
             "the field pzxid, which grows; cversion and numChildren, where ephemeral children are left out"
         );
-        if (!await _plan.ConfirmAsync(session, "The programs that write to this tree must be stopped."))
+        if (!await _plan.ConfirmAsync(context, "The programs that write to this tree must be stopped."))
         {
             return;
         }
 
         time.Restart();
         using var client = await ConnectAsync(_to);
-        await session.Prompts.ShowProgressAsync($"writing {_to}", report => WriteAsync(client, report));
+        await context.Prompts.ShowProgressAsync($"writing {_to}", report => WriteAsync(client, report));
         _plan.Finish(
-            session,
+            context,
             $"copied {Units.Count(_nodes.Count, "znode")} with {size} from {_from} to {_to}; both sides are equal",
             time.Elapsed
         );
@@ -120,7 +120,7 @@ internal sealed class TreeCopy(Session session, string? digest)
     /// <summary>Reads the files after the tree, so that they have the creation of every znode in it.</summary>
     private void AddKinds()
     {
-        if (session.Get(SourceData) is not { } directories)
+        if (context.Get(SourceData) is not { } directories)
         {
             _plan.Stays.Add(
                 $"the kind of containers and TTL nodes, which become persistent; add {SourceData.Name} to keep it"
@@ -160,10 +160,10 @@ internal sealed class TreeCopy(Session session, string? digest)
 
     private async Task<ZooKeeperClient> ConnectAsync(TreeAddress address)
     {
-        var client = new ZooKeeperClient(session, address.Server);
+        var client = new ZooKeeperClient(context, address.Server);
         try
         {
-            await client.ConnectAsync(digest, session.Get(Sasl));
+            await client.ConnectAsync(digest, context.Get(Sasl));
             return client;
         }
         catch
@@ -306,7 +306,7 @@ internal sealed class TreeCopy(Session session, string? digest)
         // An ACL may forbid creating children, so the final ACLs are set last. The temporary ACL is open only if the
         // source was read without credentials.
         ImmutableArray<AclEntry> temporaryAcl =
-            digest is null && session.GetSetting(CommonOptions.Cert) is null
+            digest is null && context.GetSetting(CommonOptions.Cert) is null
                 ? ZnodeAcl.Open
                 : [new(ZnodeRights.All, new AclId("auth", ""))];
         try
@@ -495,9 +495,9 @@ internal sealed class TreeCopy(Session session, string? digest)
     /// <param name="Root">The root of the copied tree; empty for <c>/</c>.</param>
     private sealed record TreeAddress(Uri Server, string Root)
     {
-        public static TreeAddress Parse(Session session, Argument<string> argument)
+        public static TreeAddress Parse(CommandContext context, Argument<string> argument)
         {
-            var text = session.Get(argument);
+            var text = context.Get(argument);
             var (scheme, rest) = text.Split("://", 2) switch
             {
                 ["tls", var after] => ("https", after),

@@ -3,13 +3,13 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// The actions that the host must perform after a step of a <see cref="Replica"/>. A crash between any two actions is
+/// The actions that the host must perform after a step of a <see cref="Roles"/>. A crash between any two actions is
 /// safe. The role reuses the instance in its next step.
 /// </summary>
-public sealed class ReplicaOutput
+public sealed class RoleOutput
 {
     /// <summary>
-    /// The records to write to the journal. Call <see cref="Replica.OnWritten"/> once they are durable. Empty while a
+    /// The records to write to the journal. Call <see cref="Roles.OnWritten"/> once they are durable. Empty while a
     /// write is in progress.
     /// </summary>
     public ImmutableArray<JournalRecord> RecordsToWrite { get; internal set; } = [];
@@ -29,13 +29,13 @@ public sealed class ReplicaOutput
     public JournalRead? EntriesToServe { get; internal set; }
 
     /// <summary>A peer's request for a snapshot piece.</summary>
-    public (NodeId To, SnapshotRequest Request)? PieceToServe { get; internal set; }
+    public (MemberId To, SnapshotRequest Request)? PieceToServe { get; internal set; }
 
-    /// <summary>A received snapshot piece. Store it, then call <see cref="Replica.OnPieceStored"/>.</summary>
+    /// <summary>A received snapshot piece. Store it, then call <see cref="Roles.OnPieceStored"/>.</summary>
     public SnapshotPiece? PieceToStore { get; internal set; }
 
     /// <summary>
-    /// The reason, if any, why the node must stop and never restart with this ID. The replica ignores further input.
+    /// The reason, if any, why the member must stop and never restart with this ID. The roles ignore further input.
     /// </summary>
     public StopReason Stop { get; internal set; }
 

@@ -6,14 +6,14 @@ using PaxosStore.Node.Transport;
 
 namespace PaxosStore.Node.Hosting;
 
-/// <summary>The node's services for the plug-ins that Akka creates by name: transport, serializer and logger.</summary>
-internal sealed class NodeSetup(PeerTls? tls, ILogger log, NodeMetrics? metrics) : Setup
+/// <summary>The member's services for the plug-ins that Akka creates by name: transport, serializer and logger.</summary>
+internal sealed class MemberSetup(PeerTls? tls, ILogger log, MemberMetrics? metrics) : Setup
 {
     public PeerTls? Tls => tls;
 
     public ILogger Log => log;
 
-    public NodeMetrics? Metrics => metrics;
+    public MemberMetrics? Metrics => metrics;
 
     public PeerLinks? Links { get; init; }
 }

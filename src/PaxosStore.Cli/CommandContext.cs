@@ -8,13 +8,13 @@ using PaxosStore.Client;
 namespace PaxosStore.Cli;
 
 /// <summary>The arguments, the streams and the connections of a running command.</summary>
-internal sealed class Session : IDisposable
+internal sealed class CommandContext : IDisposable
 {
     private readonly ParseResult _parsed;
     private readonly IReadOnlyDictionary<string, string> _environment;
     private readonly Lazy<Dictionary<Option, string>> _config;
 
-    internal Session(
+    internal CommandContext(
         ParseResult parsed,
         IReadOnlyDictionary<string, string> environment,
         Terminal terminal,

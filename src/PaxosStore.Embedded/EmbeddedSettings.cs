@@ -7,20 +7,20 @@ using PaxosStore.Platform.Options;
 namespace PaxosStore.Embedded;
 
 /// <summary><see cref="EmbeddedOptions"/> after the server's own parsers have read and checked them.</summary>
-internal sealed record MemberSettings(NodeSettings Node, ApiOptions Apis)
+internal sealed record EmbeddedSettings(MemberSettings Member, ApiOptions Apis)
 {
-    /// <exception cref="NodeStartupException">An option is invalid.</exception>
-    internal static MemberSettings From(EmbeddedOptions options, JournalDatabaseFactory? databases)
+    /// <exception cref="MemberStartupException">An option is invalid.</exception>
+    internal static EmbeddedSettings From(EmbeddedOptions options, JournalDatabaseFactory? databases)
     {
         var values = Read(options);
-        return new MemberSettings(ReadNode(values, options, databases), new ApiOptions(values));
+        return new EmbeddedSettings(ReadNode(values, options, databases), new ApiOptions(values));
     }
 
     private static OptionValues Read(EmbeddedOptions options)
     {
         if (options.HistoryRetention < TimeSpan.Zero)
         {
-            throw new NodeStartupException("HistoryRetention is negative. Set it to a duration such as 01:00:00.");
+            throw new MemberStartupException("HistoryRetention is negative. Set it to a duration such as 01:00:00.");
         }
 
         var values = new OptionValues();
@@ -31,7 +31,7 @@ internal sealed record MemberSettings(NodeSettings Node, ApiOptions Apis)
         var peerUrl = options.ListenPeerUrl;
         if (options.Members.Count > 0 && !options.Members.TryGetValue(options.Name, out peerUrl))
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"Members has no entry for '{options.Name}'. Add one, or set Name to one of the members."
             );
         }
@@ -57,15 +57,15 @@ internal sealed record MemberSettings(NodeSettings Node, ApiOptions Apis)
         }
     }
 
-    private static NodeSettings ReadNode(OptionValues values, EmbeddedOptions options, JournalDatabaseFactory? databases)
+    private static MemberSettings ReadNode(OptionValues values, EmbeddedOptions options, JournalDatabaseFactory? databases)
     {
-        var settings = NodeSettings.From(values, databases) with
+        var settings = MemberSettings.From(values, databases) with
         {
             Retention = options.HistoryRetention is { } age ? new Retention(age) : Retention.Default,
         };
-        if (settings.ListenClientUrls.Any(NodeSettings.IsTls))
+        if (settings.ListenClientUrls.Any(MemberSettings.IsTls))
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 "ListenClientUrl does not support TLS. Use http:// on a loopback address, or run the server."
             );
         }
@@ -85,6 +85,6 @@ internal sealed record MemberSettings(NodeSettings Node, ApiOptions Apis)
         var flag = name.Replace('_', '-');
         var known = OptionFile.Reference.Values.Where(option => !option.IsServerOnly).Select(option => option.Name);
         return known.FirstOrDefault(option => option.Equals(flag, StringComparison.OrdinalIgnoreCase))
-            ?? throw new NodeStartupException($"Settings:{name} is unknown. Use one of: {string.Join(", ", known)}.");
+            ?? throw new MemberStartupException($"Settings:{name} is unknown. Use one of: {string.Join(", ", known)}.");
     }
 }

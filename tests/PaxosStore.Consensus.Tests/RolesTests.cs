@@ -1,14 +1,14 @@
 namespace PaxosStore.Consensus.Tests;
 
 /// <summary>Tests when a replica may write, send messages and lead.</summary>
-public class ReplicaTests
+public class RolesTests
 {
-    private static readonly NodeId Self = new(1);
-    private static readonly NodeId Leader = new(2);
+    private static readonly MemberId Self = new(1);
+    private static readonly MemberId Leader = new(2);
     private static readonly Ballot Ballot = new(5, Leader);
-    private static readonly LogBase Beginning = LogBase.Initial(new Configuration([Self, Leader, new NodeId(3)]));
+    private static readonly LogBase Beginning = LogBase.Initial(new Configuration([Self, Leader, new MemberId(3)]));
 
-    private readonly Replica _replica = Start();
+    private readonly Roles _roles = Start();
 
     [Fact]
     public void A_vote_is_sent_after_its_write_and_concurrent_votes_share_the_next_write()
@@ -21,17 +21,17 @@ public class ReplicaTests
             Assert.Empty(Accept(slot).RecordsToWrite);
         }
 
-        var done = _replica.OnWritten();
+        var done = _roles.OnWritten();
         Assert.Equal([1L], Votes(done));
         Assert.Equal(3, done.RecordsToWrite.OfType<AcceptRecord>().Count());
-        Assert.Equal([2L, 3L, 4L], Votes(_replica.OnWritten()));
+        Assert.Equal([2L, 3L, 4L], Votes(_roles.OnWritten()));
     }
 
     [Fact]
     public void A_backlogged_disk_blocks_new_writes_and_catch_up()
     {
         var large = new byte[1 << 20];
-        for (var slot = 1; !_replica.IsDiskBehind; slot++)
+        for (var slot = 1; !_roles.IsDiskBehind; slot++)
         {
             Accept(slot, large);
         }
@@ -44,9 +44,9 @@ public class ReplicaTests
         Assert.Contains(Step(Role.Acceptor, new Confirm(Ballot, 1, Slot.Zero)).MessagesToSend, o =>
             o.Message is Confirmed
         );
-        while (_replica.IsDiskBehind)
+        while (_roles.IsDiskBehind)
         {
-            _replica.OnWritten();
+            _roles.OnWritten();
         }
 
         Assert.Single(Step(Role.Learner, entries).ValuesToApply);
@@ -65,8 +65,8 @@ public class ReplicaTests
             Accept(1);
         }
 
-        Assert.True(_replica.IsDiskBehind);
-        Assert.InRange(_replica.OnWritten().MessagesToSend.Count, 1, max);
+        Assert.True(_roles.IsDiskBehind);
+        Assert.InRange(_roles.OnWritten().MessagesToSend.Count, 1, max);
     }
 
     [Fact]
@@ -80,7 +80,7 @@ public class ReplicaTests
     [Fact]
     public void A_node_stops_when_it_detects_journal_loss()
     {
-        var fresh = new Replica(new ReplicaStart(Self, Beginning), new PaxosOptions());
+        var fresh = new Roles(new RolesStart(Self, Beginning), new PaxosOptions());
         fresh.Begin();
         Assert.Equal(
             StopReason.Outdated,
@@ -93,14 +93,14 @@ public class ReplicaTests
     }
 
     /// <summary>
-    /// The node's snapshot dates from a single-member cluster. With that configuration, it would immediately elect
+    /// The member's snapshot dates from a single-member cluster. With that configuration, it would immediately elect
     /// itself and depose the real leader.
     /// </summary>
     [Fact]
     public void A_restarted_founder_contacts_the_members_that_joined_later()
     {
         var alone = LogBase.Initial(new Configuration([Self]));
-        var later = new NodeId(7);
+        var later = new MemberId(7);
         var grown = new Value(
             new Ballot(1, default),
             TimeSpan.Zero,
@@ -128,7 +128,7 @@ public class ReplicaTests
                 new ChosenRecord(new Slot(Configuration.DefaultAlpha + 1)),
             ]
         );
-        var founder = new Replica(new ReplicaStart(Self, alone) { Journal = [journal] }, new PaxosOptions());
+        var founder = new Roles(new RolesStart(Self, alone) { Journal = [journal] }, new PaxosOptions());
 
         Assert.Empty(founder.Tick(Role.Proposer, At(1)).MessagesToSend);
         Assert.Equal(
@@ -137,21 +137,21 @@ public class ReplicaTests
         );
     }
 
-    /// <summary>A peer that lags sent a snapshot from before the node joined.</summary>
+    /// <summary>A peer that lags sent a snapshot from before the member joined.</summary>
     [Fact]
     public void A_member_does_not_consider_itself_removed_after_a_restart()
     {
-        var four = new NodeId(4);
-        var before = Beginning.Configurations[0].Configuration.With(new NodeId(3), MemberKind.NonVoting);
+        var four = new MemberId(4);
+        var before = Beginning.Configurations[0].Configuration.With(new MemberId(3), MemberKind.NonVoting);
         var joined = before.With([.. before.Members, new Member(four, MemberKind.NonVoting)], change: 1);
-        var start = new ReplicaStart(
+        var start = new RolesStart(
             four,
             new LogBase(Slot.Zero, default, [new EffectiveConfiguration(new Slot(1), joined)])
         )
         {
             JoinedAt = joined.Version,
         };
-        var first = new Replica(start, new PaxosOptions());
+        var first = new Roles(start, new PaxosOptions());
         var journal = new List<JournalWrite> { new(1, first.Begin().RecordsToWrite) };
         var snapshot = new LogBase(new Slot(9), default, [new EffectiveConfiguration(new Slot(1), before)]);
         first.OnWritten();
@@ -159,28 +159,28 @@ public class ReplicaTests
             new JournalWrite(2, first.Step(Role.Acceptor, four, new Installed(snapshot), At(0)).RecordsToWrite)
         );
 
-        var second = new Replica(start with { Journal = journal, Snapshot = snapshot }, new PaxosOptions());
+        var second = new Roles(start with { Journal = journal, Snapshot = snapshot }, new PaxosOptions());
         foreach (var voter in before.Voters)
         {
             Assert.Equal(StopReason.None, second.Step(Role.Learner, voter, new NotMember(before.Version), At(1)).Stop);
         }
     }
 
-    private static Replica Start(params JournalRecord[] records)
+    private static Roles Start(params JournalRecord[] records)
     {
         var journal = new JournalWrite(1, [.. records]);
-        return new Replica(new ReplicaStart(Self, Beginning) { Journal = [journal] }, new PaxosOptions());
+        return new Roles(new RolesStart(Self, Beginning) { Journal = [journal] }, new PaxosOptions());
     }
 
-    private ReplicaOutput Accept(int slot, byte[]? command = null) =>
+    private RoleOutput Accept(int slot, byte[]? command = null) =>
         Step(Role.Acceptor, new Accept(Ballot, new Slot(slot), [Value(command ?? [1])], Slot.Zero));
 
-    private ReplicaOutput Step(Role role, Message message) => _replica.Step(role, Leader, message, At(0));
+    private RoleOutput Step(Role role, Message message) => _roles.Step(role, Leader, message, At(0));
 
     private static Value Value(byte[] command) => new(new Ballot(1, default), TimeSpan.Zero, 0, [command]);
 
     private static Instant At(int second) => new(TimeSpan.FromSeconds(second), 0);
 
-    private static long[] Votes(ReplicaOutput ready) =>
+    private static long[] Votes(RoleOutput ready) =>
         [.. ready.MessagesToSend.Select(o => o.Message).OfType<Accepted>().Select(a => a.First.Number)];
 }

@@ -3,8 +3,8 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Node.Diagnostics;
 
-/// <summary>The instruments of one node. They have the names and buckets that etcd's alert rules expect.</summary>
-internal sealed class NodeMetrics
+/// <summary>The instruments of one member. They have the names and buckets that etcd's alert rules expect.</summary>
+internal sealed class MemberMetrics
 {
     private const string MeterName = "PaxosStore.Node";
 
@@ -14,8 +14,8 @@ internal sealed class NodeMetrics
     private readonly Histogram<double> _roundTrips;
     private readonly Counter<long> _failedPings;
 
-    /// <param name="meters">The host's factory; null for a node without a host.</param>
-    public NodeMetrics(IMeterFactory? meters)
+    /// <param name="meters">The host's factory; null for a member without a host.</param>
+    public MemberMetrics(IMeterFactory? meters)
     {
         _meter = meters?.Create(new MeterOptions(MeterName)) ?? new Meter(MeterName);
 
@@ -67,13 +67,13 @@ internal sealed class NodeMetrics
         _backendCommit.Record(duration.TotalSeconds);
     }
 
-    public void RecordPingReply(NodeId member, TimeSpan roundTrip)
+    public void RecordPingReply(MemberId member, TimeSpan roundTrip)
     {
         _roundTrips.Record(roundTrip.TotalSeconds, To(member));
         _failedPings.Add(0, To(member));
     }
 
-    public void RecordPingFailure(NodeId member) => _failedPings.Add(1, To(member));
+    public void RecordPingFailure(MemberId member) => _failedPings.Add(1, To(member));
 
     public void Gauge(string name, string description, Func<double> observe) =>
         _meter.CreateObservableGauge(name, observe, description: description);
@@ -86,7 +86,7 @@ internal sealed class NodeMetrics
         return counter;
     }
 
-    private static KeyValuePair<string, object?> To(NodeId member) => new("To", $"{member.Value:x}");
+    private static KeyValuePair<string, object?> To(MemberId member) => new("To", $"{member.Value:x}");
 
     private Histogram<double> Histogram(string name, string description, double firstBucket, int buckets)
     {

@@ -4,7 +4,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Testing.Blackbox.Faults;
 
 /// <summary>Injects process faults: kills, wipes, pauses, restarts and clock shifts.</summary>
-internal static class NodeFaults
+internal static class MemberFaults
 {
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(20);
 
@@ -150,7 +150,7 @@ internal static class NodeFaults
     /// Returns the wrapper command that lets a test shift the node's wall clock. The monotonic clock and timers are not
     /// affected.
     /// </summary>
-    public static IReadOnlyList<string> ClockWrapper(NodeProcess node)
+    public static IReadOnlyList<string> ClockWrapper(MemberProcess node)
     {
         Set(node, 0);
         return
@@ -174,12 +174,12 @@ internal static class NodeFaults
         Array.ForEach(Directory.GetDirectories(directory), inner => Directory.Delete(inner, recursive: true));
     }
 
-    private static void Set(NodeProcess node, int seconds) =>
+    private static void Set(MemberProcess node, int seconds) =>
         File.WriteAllText(ClockFile(node), $"{seconds:+0;-0;+0}\n");
 
-    private static string ClockFile(NodeProcess node) => node.LogFile + ".clock";
+    private static string ClockFile(MemberProcess node) => node.LogFile + ".clock";
 
-    private static async Task WaitServingAsync(FaultContext context, NodeProcess node, CancellationToken heal)
+    private static async Task WaitServingAsync(FaultContext context, MemberProcess node, CancellationToken heal)
     {
         var end = HistoryRecorder.Now + 10_000_000_000;
         using var client = context.Cluster.Connect(node);

@@ -18,21 +18,21 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node;
 
-/// <summary>A running node, which owns a data directory, an ActorSystem and the Paxos actors.</summary>
-public sealed class PaxosNode : IAsyncDisposable
+/// <summary>A running member, which owns a data directory, an ActorSystem and the Paxos actors.</summary>
+public sealed class PaxosMember : IAsyncDisposable
 {
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan HandOverPollInterval = TimeSpan.FromMilliseconds(10);
 
-    private readonly NodeSettings _settings;
+    private readonly MemberSettings _settings;
     private readonly ILogger _log;
     private readonly DataDirectory _directory;
     private readonly bool _isThrottlingEnabled;
     private readonly KvStateMachine _state = new();
     private readonly PaxosKvStore _store;
     private readonly StoreAdmin _admin;
-    private readonly NodeProgress _progress;
-    private readonly NodeContext _context;
+    private readonly MemberProgress _progress;
+    private readonly MemberContext _context;
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource<string> _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -43,16 +43,16 @@ public sealed class PaxosNode : IAsyncDisposable
     private volatile bool _isTerminating;
     private int _disposed;
 
-    private PaxosNode(NodeStart startup, ILogger log, DataDirectory directory, bool throttler, IMeterFactory? meters)
+    private PaxosMember(MemberStart startup, ILogger log, DataDirectory directory, bool throttler, IMeterFactory? meters)
     {
         _settings = startup.Settings;
         _log = log;
         _directory = directory;
         _isThrottlingEnabled = throttler;
 
-        _context = new NodeContext(_settings, TimeProvider.System, meters);
+        _context = new MemberContext(_settings, TimeProvider.System, meters);
         _context.SetIdentity(startup.Identity);
-        _progress = new NodeProgress(_state.View);
+        _progress = new MemberProgress(_state.View);
         _store = new PaxosKvStore(_context, _state, _progress, () => directory.Bytes);
         _admin = new StoreAdmin(_context, _store, _progress);
 
@@ -70,7 +70,7 @@ public sealed class PaxosNode : IAsyncDisposable
         }
     }
 
-    /// <summary>The node's ActorSystem.</summary>
+    /// <summary>The member's ActorSystem.</summary>
     public ActorSystem System => _system;
 
     /// <summary>The store that the APIs use.</summary>
@@ -79,44 +79,44 @@ public sealed class PaxosNode : IAsyncDisposable
     /// <summary>Gets the operations for membership, leadership and backups.</summary>
     public IStoreAdmin Admin => _admin;
 
-    /// <summary>Completes when the node has served a first linearizable read.</summary>
+    /// <summary>Completes when the member has served a first linearizable read.</summary>
     public Task Ready => _ready.Task;
 
-    /// <summary>Completes, with the reason, when the node must stop.</summary>
+    /// <summary>Completes, with the reason, when the member must stop.</summary>
     public Task<string> Failed => _failed.Task;
 
     /// <summary>
-    /// Whether the node has failed because its directory is outdated. A new start replaces the member.
+    /// Whether the member has failed because its directory is outdated. A new start replaces the member.
     /// </summary>
     public bool IsOutdated => _context.Status.IsOutdated;
 
-    /// <summary>Completes when a disposed node has released its directory and its peer port.</summary>
+    /// <summary>Completes when a disposed member has released its directory and its peer port.</summary>
     public Task Released => Task.WhenAll(_released.Task, _system.WhenTerminated);
 
     private bool IsLeader => _progress.Leader == _context.Self.Value;
 
     /// <summary>
-    /// Reads the data directory and starts a node. The node accepts requests when a quorum is running; see
+    /// Reads the data directory and starts a member. The member accepts requests when a quorum is running; see
     /// <see cref="Ready"/>.
     /// </summary>
-    /// <exception cref="NodeStartupException">The node can't start.</exception>
-    public static PaxosNode Start(NodeSettings settings, ILogger log, IMeterFactory? meters = null) =>
+    /// <exception cref="MemberStartupException">The member can't start.</exception>
+    public static PaxosMember Start(MemberSettings settings, ILogger log, IMeterFactory? meters = null) =>
         Start(settings, log, throttler: false, meters);
 
     /// <summary>Returns whether a member has already started in a data directory.</summary>
     public static bool HasMember(string dataDirectory) =>
         File.Exists(Path.Combine(dataDirectory, DataDirectory.IdentityName));
 
-    internal static PaxosNode Start(NodeSettings settings, ILogger log, bool throttler, IMeterFactory? meters = null)
+    internal static PaxosMember Start(MemberSettings settings, ILogger log, bool throttler, IMeterFactory? meters = null)
     {
         ArgumentNullException.ThrowIfNull(settings);
         var directory = DataDirectory.Open(settings.DataDirectory);
         try
         {
-            var startup = new NodeStart(settings, directory, log);
+            var startup = new MemberStart(settings, directory, log);
             directory.Claim();
             startup.StoreDirectoryId();
-            return new PaxosNode(startup, log, directory, throttler, meters);
+            return new PaxosMember(startup, log, directory, throttler, meters);
         }
         catch
         {
@@ -126,8 +126,8 @@ public sealed class PaxosNode : IAsyncDisposable
     }
 
     /// <summary>
-    /// Transfers leadership to another voter before a planned stop, if this node is the leader. Returns when another
-    /// node leads, or after an election timeout.
+    /// Transfers leadership to another voter before a planned stop, if this member is the leader. Returns when another
+    /// member leads, or after an election timeout.
     /// </summary>
     public async Task HandOverAsync()
     {
@@ -144,7 +144,7 @@ public sealed class PaxosNode : IAsyncDisposable
             var leader = _progress.Leader;
             if (leader != 0 && leader != _context.Self.Value)
             {
-                _log.HandedOver(new NodeId(leader).ToString());
+                _log.HandedOver(new MemberId(leader).ToString());
                 return;
             }
         }
@@ -172,11 +172,11 @@ public sealed class PaxosNode : IAsyncDisposable
         _released.SetResult();
     }
 
-    private void StartActors(ActorSystem system, NodeStart startup)
+    private void StartActors(ActorSystem system, MemberStart startup)
     {
         _context.Routes.Connect(system);
-        var services = new NodeServices(_state, _progress, _store, _directory, startup, _log, Fail, _stopping.Token);
-        system.ActorOf(Props.Create(() => new NodeSupervisor(_context, services)), AkkaNames.RootActor);
+        var services = new MemberServices(_state, _progress, _store, _directory, startup, _log, Fail, _stopping.Token);
+        system.ActorOf(Props.Create(() => new MemberSupervisor(_context, services)), AkkaNames.RootActor);
         system.ActorOf(Props.Create(() => new PeerLinkLog(_log, new LogThrottle(TimeProvider.System))), "peer-links");
         system.ActorOf(Props.Create(() => new PeerPings(_context, _store)), "peer-pings");
     }
@@ -192,9 +192,9 @@ public sealed class PaxosNode : IAsyncDisposable
             );
             return AkkaConfig.Start(_settings, _log, tls, _isThrottlingEnabled, _directory, _context.Metrics, links);
         }
-        catch (Exception e) when (e is not NodeStartupException && e.GetBaseException() is SocketException socket)
+        catch (Exception e) when (e is not MemberStartupException && e.GetBaseException() is SocketException socket)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"can't listen for peers on {_settings.ListenPeerUrl} ({socket.Message}): is another member "
                     + "running there? Choose another port with --listen-peer-urls"
             );
@@ -202,7 +202,7 @@ public sealed class PaxosNode : IAsyncDisposable
     }
 
     /// <summary>
-    /// Fails the node if the ActorSystem terminates unexpectedly, for example through the host application.
+    /// Fails the member if the ActorSystem terminates unexpectedly, for example through the host application.
     /// </summary>
     private async Task FailOnTerminationAsync(ActorSystem system)
     {
@@ -255,7 +255,7 @@ public sealed class PaxosNode : IAsyncDisposable
         return new AuthOffRequest(_context, _store, _log).RunAsync(_stopping.Token);
     }
 
-    /// <summary>Waits until the node is ready, then runs background maintenance until it stops.</summary>
+    /// <summary>Waits until the member is ready, then runs background maintenance until it stops.</summary>
     private async Task RunHousekeepingAsync()
     {
         var housekeeper = new Housekeeper(_context, _store, _progress, _directory, _log);

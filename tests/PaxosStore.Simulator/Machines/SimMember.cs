@@ -19,7 +19,7 @@ internal sealed record Identity(ulong Directory, LogBase Start)
 /// One node: its roles, disks, clock and state machine. <see cref="Simulation"/> executes the work that its replica
 /// returns.
 /// </summary>
-internal sealed class SimNode
+internal sealed class SimMember
 {
     private readonly Plan _plan;
     private readonly Defects _defects;
@@ -29,24 +29,24 @@ internal sealed class SimNode
     private double _clock;
     private double _rate;
 
-    public SimNode(int index, Plan plan, Defects defects)
+    public SimMember(int index, Plan plan, Defects defects)
     {
         Index = index;
         _plan = plan;
         _defects = defects;
         _rate = plan.Extras.Rates[index];
-        Id = new NodeId((ulong)index + 1);
+        Id = new MemberId((ulong)index + 1);
         _seeds = new SplitMix(Plan.Mix(plan.Seed, 20 + (ulong)index));
         State = plan.Steps is null
             ? new StateMachine(plan.Clients + 1, plan.Extras, defects)
-            : new FullSystem.KvReplica(this, plan, defects);
+            : new FullSystem.KvMemberState(this, plan, defects);
         Journal = new SimulatedJournal(defects.Journal);
         Snapshots = new SnapshotStore(defects.OldSnapshotWins);
     }
 
     public int Index { get; }
 
-    public NodeId Id { get; }
+    public MemberId Id { get; }
 
     /// <summary>Gets or sets the node's identity, or null before its first start.</summary>
     public Identity? Identity { get; set; }
@@ -99,15 +99,15 @@ internal sealed class SimNode
 
     public SnapshotStore Snapshots { get; }
 
-    public Replica Replica { get; private set; } = null!;
+    public Roles Roles { get; private set; } = null!;
 
-    public Proposer Proposer => Replica.Proposer;
+    public Proposer Proposer => Roles.Proposer;
 
-    public Acceptor Acceptor => Replica.Acceptor;
+    public Acceptor Acceptor => Roles.Acceptor;
 
-    public Learner Learner => Replica.Learner;
+    public Learner Learner => Roles.Learner;
 
-    public INodeState State { get; }
+    public IMemberState State { get; }
 
     /// <summary>
     /// Gets or sets the version of the newest configuration that the learner received outside the log.
@@ -175,7 +175,7 @@ internal sealed class SimNode
             StartPlan damaged => throw new ViolationException("start finds damage", $"n{Index + 1}: {damaged.Damage}"),
             var refusal => throw new ViolationException("start refused", $"n{Index + 1}: {refusal}"),
         };
-        var start = plan.ToReplicaStart(snapshot?.Base) with { Run = Run, Seed = _seeds.Next() };
+        var start = plan.ToRolesStart(snapshot?.Base) with { Run = Run, Seed = _seeds.Next() };
         if (snapshot is not null && _plan.Options.LogMemoryBytes < new PaxosOptions().LogMemoryBytes)
         {
             start = OmitCommands(start, snapshot.Slot);
@@ -187,7 +187,7 @@ internal sealed class SimNode
             options = options with { PipelineBytes = int.MaxValue };
         }
 
-        Replica = new Replica(start, options, _defects.Rules);
+        Roles = new Roles(start, options, _defects.Rules);
         if (snapshot is not null)
         {
             State.Load(snapshot.Data);
@@ -204,7 +204,7 @@ internal sealed class SimNode
 
     public void AddRoutes(ImmutableArray<EffectiveConfiguration> governing)
     {
-        foreach (var member in governing.Nodes())
+        foreach (var member in governing.MemberIds())
         {
             Routes |= 1UL << ((int)member.Value - 1);
         }
@@ -217,7 +217,7 @@ internal sealed class SimNode
     public StartOutcome Decide(JournalContents journal, LogBase? snapshot, JoiningDirectory? joining = null)
     {
         var identity = Identity!;
-        var owner = new NodeIdentity(ClusterId: 1, Id, identity.Directory);
+        var owner = new MemberIdentity(ClusterId: 1, Id, identity.Directory);
         var file = new DirectoryIdentity(owner, $"n{Index + 1}", identity.Start) { JoinedAt = identity.JoinedAt };
         var disk = new DiskFacts
         {
@@ -257,7 +257,7 @@ internal sealed class SimNode
     }
 
     /// <summary>Drops the commands that a snapshot covers, as the journal of files does.</summary>
-    private static ReplicaStart OmitCommands(ReplicaStart start, Slot through) =>
+    private static RolesStart OmitCommands(RolesStart start, Slot through) =>
         start with
         {
             OmittedThrough = through,

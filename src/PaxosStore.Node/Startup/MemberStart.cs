@@ -11,16 +11,16 @@ using PaxosStore.Node.Storage;
 namespace PaxosStore.Node.Startup;
 
 /// <summary>The loaded state from which the actors start.</summary>
-/// <param name="Replica">The roles, built from the journal and the snapshot.</param>
+/// <param name="Roles">The roles, built from the journal and the snapshot.</param>
 /// <param name="State">The initial state machine, or null if there is no snapshot.</param>
 /// <param name="Snapshots">Snapshots on disk, newest first.</param>
-internal sealed record StartupState(Replica Replica, KvStateMachine? State, IReadOnlyList<SnapshotManifest> Snapshots) : INoSerializationVerificationNeeded;
+internal sealed record StartupState(Roles Roles, KvStateMachine? State, IReadOnlyList<SnapshotManifest> Snapshots) : INoSerializationVerificationNeeded;
 
 /// <summary>
-/// Executes a <see cref="StartPlan"/>. Writing the identity file commits the plan. If the node crashes before that
+/// Executes a <see cref="StartPlan"/>. Writing the identity file commits the plan. If the member crashes before that
 /// write, the next start makes the same decision. If it crashes afterward, the next start completes the plan.
 /// </summary>
-internal sealed class NodeStart
+internal sealed class MemberStart
 {
     private readonly DataDirectory _directory;
     private readonly ILogger _log;
@@ -29,8 +29,8 @@ internal sealed class NodeStart
     private (StartPlan Plan, DirectorySurvey Survey)? _pending;
 
     /// <summary>Reads the directory and creates the plan without modifying any file.</summary>
-    /// <exception cref="NodeStartupException">The node cannot start. The message gives the remedy.</exception>
-    public NodeStart(NodeSettings settings, DataDirectory directory, ILogger log)
+    /// <exception cref="MemberStartupException">The member cannot start. The message gives the remedy.</exception>
+    public MemberStart(MemberSettings settings, DataDirectory directory, ILogger log)
     {
         _directory = directory;
         _log = log;
@@ -39,7 +39,7 @@ internal sealed class NodeStart
         var outcome = StartDecision.Decide(survey.Facts, flags);
         if (outcome is StartRefusal refusal)
         {
-            throw new NodeStartupException(refusal.Reason);
+            throw new MemberStartupException(refusal.Reason);
         }
 
         var plan = (StartPlan)outcome;
@@ -58,22 +58,22 @@ internal sealed class NodeStart
         }
 
         _pending = (plan, survey);
-        Identity = plan.Identity.Node;
+        Identity = plan.Identity.Owner;
         Settings = Override(settings, plan);
         Files = new SnapshotFiles(directory.SnapshotPath, log) { Owner = Identity.DirectoryId };
     }
 
-    /// <summary>The node's identity. A joining node receives its cluster ID and member ID later.</summary>
-    public NodeIdentity Identity { get; }
+    /// <summary>The member's identity. A joiner receives its cluster ID and member ID later.</summary>
+    public MemberIdentity Identity { get; }
 
     /// <summary>The effective settings. Values stored in the directory override the bootstrap flags.</summary>
-    public NodeSettings Settings { get; }
+    public MemberSettings Settings { get; }
 
     /// <summary>The member's snapshots.</summary>
     public SnapshotFiles Files { get; }
 
-    /// <summary>Stores the ID of a directory that no cluster names yet. The node must own the directory.</summary>
-    /// <exception cref="NodeStartupException">The directory can't be written.</exception>
+    /// <summary>Stores the ID of a directory that no cluster names yet. The member must own the directory.</summary>
+    /// <exception cref="MemberStartupException">The directory can't be written.</exception>
     public void StoreDirectoryId()
     {
         try
@@ -85,7 +85,7 @@ internal sealed class NodeStart
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"data directory {_directory.Path} can't be written ({e.Message}): check the disk, then start the "
                     + "member again"
             );
@@ -100,14 +100,14 @@ internal sealed class NodeStart
             return null;
         }
 
-        var run = NodeIdentity.CreateRandomId();
+        var run = MemberIdentity.CreateRandomId();
         var request = new JoinRequest(Settings.ClusterToken, Settings.Name, plan.PeerUrl, joining.DirectoryId, run)
         {
             Founding = joining.Founding,
             AllowsChange = Settings.AutoJoin,
             WantsToBeAdded = Settings.JoinUrls.Count > 0,
         };
-        var peers = Settings.InitialCluster.Values.Concat(Settings.JoinUrls).Select(NodeSettings.FormatUrl);
+        var peers = Settings.InitialCluster.Values.Concat(Settings.JoinUrls).Select(MemberSettings.FormatUrl);
         return new JoinAttempt(request, peers.Concat(plan.FormerPeers), Settings.Paxos)
         {
             ListenTime = Settings.ListenTime,
@@ -115,22 +115,22 @@ internal sealed class NodeStart
         };
     }
 
-    /// <summary>Makes the plan durable and builds the replica.</summary>
-    /// <param name="node">Receives the identity.</param>
-    /// <param name="joined">The last step of the node's <see cref="JoinAttempt"/>, or null if it needed none.</param>
+    /// <summary>Makes the plan durable and builds the roles.</summary>
+    /// <param name="context">Receives the identity.</param>
+    /// <param name="joined">The last step of the member's <see cref="JoinAttempt"/>, or null if it needed none.</param>
     /// <param name="cancellation">Ends the start.</param>
-    public async Task<StartupState> RunAsync(NodeContext node, JoinStep? joined, CancellationToken cancellation)
+    public async Task<StartupState> RunAsync(MemberContext context, JoinStep? joined, CancellationToken cancellation)
     {
         var (plan, survey) = _pending ?? throw new InvalidOperationException("The member has started before.");
         _pending = null;
         if (joined is JoinStep.Found founding)
         {
-            joined = StartDecision.Found(plan, founding, NodeIdentity.CreateRandomId());
+            joined = StartDecision.Found(plan, founding, MemberIdentity.CreateRandomId());
         }
 
         if (joined is JoinStep.Enter place)
         {
-            plan = StartDecision.Enter(plan, place, NodeIdentity.CreateRandomId());
+            plan = StartDecision.Enter(plan, place, MemberIdentity.CreateRandomId());
             _log.Joining($"this is the new member {place.Member} of cluster {place.Cluster.Id:x}");
         }
 
@@ -154,7 +154,7 @@ internal sealed class NodeStart
                 ? "starting a new cluster from a backup"
                 : "recovered as a new single-member cluster";
             _log.NewCluster(
-                $"{what}: id={plan.Identity.Node.ClusterId:x} slot={manifest.Slot} revision={newState.View.Revision}"
+                $"{what}: id={plan.Identity.Owner.ClusterId:x} slot={manifest.Slot} revision={newState.View.Revision}"
             );
         }
 
@@ -168,38 +168,38 @@ internal sealed class NodeStart
             DataDirectory.JoiningName
         );
 
-        node.SetIdentity(plan.Identity.Node);
-        var start = plan.ToReplicaStart(snapshots.LatestSnapshot?.Base) with
+        context.SetIdentity(plan.Identity.Owner);
+        var start = plan.ToRolesStart(snapshots.LatestSnapshot?.Base) with
         {
             OmittedThrough = plan.Journal.Count > 0 ? survey.Facts.Journal.OmittedThrough : Slot.Zero,
             UsedRound = (long)(snapshots.State?.View.Term ?? 0),
-            Run = NodeIdentity.CreateRandomId(),
-            Seed = NodeIdentity.CreateRandomId(),
+            Run = MemberIdentity.CreateRandomId(),
+            Seed = MemberIdentity.CreateRandomId(),
         };
         if (Settings.MembersMoved)
         {
             var log = new LogOutline(plan.Identity.Start, plan.Journal.SelectMany(w => w.Records), start.Snapshot);
             var published = (snapshots.State ?? new KvStateMachine()).View.Members;
-            node.Routes.Moved = MovedMembers.Find(Settings.InitialCluster, plan.Identity, published, log);
+            context.Routes.Moved = MovedMembers.Find(Settings.InitialCluster, plan.Identity, published, log);
         }
 
-        return new StartupState(new Replica(start, Settings.Paxos), snapshots.State, snapshots.Usable);
+        return new StartupState(new Roles(start, Settings.Paxos), snapshots.State, snapshots.Usable);
     }
 
-    private static StartFlags GetFlags(NodeSettings settings)
+    private static StartFlags GetFlags(MemberSettings settings)
     {
-        // A founder's journal ID derives from the flags, so that a node that lost its directory still detects its old
+        // A founder's journal ID derives from the flags, so that a member that lost its directory still detects its old
         // journal in a database.
-        var node = new NodeIdentity(
+        var context = new MemberIdentity(
             ClusterId: 0,
-            new NodeId(settings.MemberId),
-            NodeIdentity.CreateRandomId(),
+            new MemberId(settings.MemberId),
+            MemberIdentity.CreateRandomId(),
             JournalId: settings.MemberId
         );
         var founder = new DirectoryIdentity(
-            node,
+            context,
             settings.Name,
-            LogBase.Initial(NodeIdentity.FirstConfiguration(settings))
+            LogBase.Initial(MemberIdentity.FirstConfiguration(settings))
         )
         {
             Storage = settings.Sql is null ? JournalKind.Files : JournalKind.Sql,
@@ -209,7 +209,7 @@ internal sealed class NodeStart
         return new StartFlags(
             Path.TrimEndingDirectorySeparator(settings.DataDirectory),
             founder,
-            NodeIdentity.CreateRandomId()
+            MemberIdentity.CreateRandomId()
         )
         {
             Founding = settings.Founding,
@@ -219,12 +219,12 @@ internal sealed class NodeStart
             HasPeers = settings.InitialCluster.Count > 1 || settings.JoinUrls.Any(u => u != settings.AdvertisePeerUrl),
             MembersMoved = settings.MembersMoved,
             MaxFeatureLevel = settings.MaxFeatureLevel,
-            PeerUrl = NodeSettings.FormatUrl(settings.AdvertisePeerUrl),
+            PeerUrl = MemberSettings.FormatUrl(settings.AdvertisePeerUrl),
             PeerUrlIsGiven = !settings.AdvertisePeerUrlIsDefault,
         };
     }
 
-    private static NodeSettings Override(NodeSettings settings, StartPlan plan)
+    private static MemberSettings Override(MemberSettings settings, StartPlan plan)
     {
         var identity = plan.Identity;
         var peerUrl = new Uri(plan.PeerUrl);
@@ -275,7 +275,7 @@ internal sealed class NodeStart
         return reader.Complete(new RestoreOptions(Slot: start.Through.Number));
     }
 
-    private DirectorySurvey Survey(NodeSettings settings, StartFlags flags)
+    private DirectorySurvey Survey(MemberSettings settings, StartFlags flags)
     {
         try
         {
@@ -283,7 +283,7 @@ internal sealed class NodeStart
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new NodeStartupException(
+            throw new MemberStartupException(
                 $"data directory {_directory.Path} can't be read ({e.Message}): check the disk, and that "
                     + "the member's user owns the directory and its files"
             );

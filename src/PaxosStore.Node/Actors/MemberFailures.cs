@@ -1,0 +1,27 @@
+namespace PaxosStore.Node.Actors;
+
+/// <summary>Creates the messages for permanent member failures. Each includes the remedy.</summary>
+internal static class MemberFailures
+{
+    public static MemberFailure Outdated(MemberContext context) =>
+        new(
+            $"{context.Settings.DataDirectory} is older than another member remembers, as after a restore of a disk "
+                + $"image, so member {context.Self} ('{context.Settings.Name}') must not vote again. The server now starts "
+                + "it again; an application must do so itself. It then replaces itself and sets the data aside"
+        );
+
+    public static MemberFailure Removed(MemberContext context) =>
+        new(
+            $"member {context.Self} ('{context.Settings.Name}') was removed from the cluster. To rejoin, move away "
+                + $"{context.Settings.DataDirectory}, and start the member with --join and the peer URL of a member"
+        );
+
+    public static MemberFailure Corrupt(MemberContext context, long slot) =>
+        new(
+            $"the log or state of member {context.Self} ('{context.Settings.Name}') differs from that of the other members "
+                + $"at slot {slot}, so it stops. Keep {context.Settings.DataDirectory}: it may hold the only copy of "
+                + "acknowledged writes. Save them with 'paxosctl offline export FILE --data-dir "
+                + $"{context.Settings.DataDirectory}', and compare them with the cluster's data. Then start the member on "
+                + "a new directory, where it replaces itself, and run 'paxosctl alarm disarm'"
+        );
+}
