@@ -125,12 +125,6 @@ internal class SafetyRules
     /// </summary>
     public virtual Slot GovernsFrom(Slot slot, Configuration next) => slot + next.Alpha;
 
-    /// <summary>
-    /// Only the next version of the configuration is valid. If two competing leaders each proposed one, the first in
-    /// the log takes effect and the second is ignored.
-    /// </summary>
-    public virtual bool Succeeds(long newest, long next) => next == newest + 1;
-
     /// <summary>Phase 1 needs a quorum of every configuration that governs any slot of the suffix.</summary>
     public virtual ImmutableArray<EffectiveConfiguration> ToPrepare(ImmutableArray<EffectiveConfiguration> configurations) =>
         configurations;

@@ -79,12 +79,12 @@ internal sealed class ConfigurationHistory(IEnumerable<EffectiveConfiguration> k
     }
 
     /// <summary>
-    /// Adds the configuration stored in <paramref name="slot"/>. Returns false if it is not the next version. Two
-    /// competing leaders may each propose a successor of the same configuration, and only the first in the log counts.
+    /// Adds the configuration stored in <paramref name="slot"/>. Returns false if it is not the next version: a
+    /// member that has joined reads the changes again that led to its first configuration.
     /// </summary>
     public bool Add(Slot slot, Configuration next, SafetyRules rules)
     {
-        if (!rules.Succeeds(LatestConfiguration.Version, next.Version))
+        if (next.Version != LatestConfiguration.Version + 1)
         {
             return false;
         }

@@ -20,12 +20,13 @@ public partial class OperationsDocumentTests
 
     private static readonly string[] Hosts = [N1, N2, N3];
 
-    // Any page may have a procedure, and each must run.
-    private static readonly string[] Pages = Directory.GetFiles(
-        Path.Combine(Repository.Root, "docs"),
-        "*.md",
-        SearchOption.AllDirectories
-    );
+    // Any page may have a procedure, and each must run. Those of the chart run in scripts/kubernetes.sh.
+    private static readonly string[] Pages =
+    [
+        .. Directory
+            .GetFiles(Path.Combine(Repository.Root, "docs"), "*.md", SearchOption.AllDirectories)
+            .Where(page => Path.GetFileName(page) != "containers.md"),
+    ];
 
     [SkippableFact]
     public async Task Every_procedure_works_on_the_documented_installation()

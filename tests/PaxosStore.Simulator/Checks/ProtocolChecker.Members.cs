@@ -25,14 +25,8 @@ internal sealed partial class ProtocolChecker
     /// <summary>Gets the configurations that somebody has requested, and that may still become the newest.</summary>
     public IEnumerable<Configuration> Requested => _requestedChanges.Values.Where(c => c.Version > Newest.Version);
 
-    /// <summary>
-    /// Gets the number of membership changes in the log that took effect, and the number that were stale.
-    /// </summary>
-    public (long Effective, long Void) Changes =>
-        (
-            _changes.Count,
-            _slots.Take((int)(_watermark - _origin)).Count(s => s.Chosen!.Next is not null) - _changes.Count
-        );
+    /// <summary>Gets the number of membership changes in the log.</summary>
+    public long Changes => _changes.Count;
 
     /// <summary>Gets the highest configuration version whose change the cluster has called done.</summary>
     public long DoneVersion { get; private set; }

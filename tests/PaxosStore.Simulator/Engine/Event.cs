@@ -71,7 +71,6 @@ internal sealed class Counters
     public long Damaged { get; set; }
     public long Wiped { get; set; }
     public long Changes { get; set; }
-    public long Void { get; set; }
     public long Joined { get; set; }
     public long Removed { get; set; }
     public long Outdated { get; set; }
@@ -108,7 +107,6 @@ internal sealed class Counters
         Damaged = Damaged + o.Damaged;
         Wiped = Wiped + o.Wiped;
         Changes = Changes + o.Changes;
-        Void = Void + o.Void;
         Joined = Joined + o.Joined;
         Removed = Removed + o.Removed;
         Outdated = Outdated + o.Outdated;
@@ -127,7 +125,7 @@ internal sealed class Counters
             )}
             faults: crashes {Crashes:N0} (records lost {RecordsLost:N0}), pauses {Pauses:N0}, partitions {Partitions:N0}, disk {DiskFaults:N0}, clock {ClockFaults:N0}
             snapshots: taken {Snapshots:N0}, installed {Installed:N0}, log cut {Cuts:N0}, journal reads {JournalReads:N0}; storage: damaged {Damaged:N0}, torn {TornWrites:N0}, old images {OldImages:N0} (noticed {Outdated:N0}), wiped {Wiped:N0}, quorums lost {QuorumsLost:N0}
-            members: changes {Changes:N0}, void {Void:N0}, joined {Joined:N0}, removed {Removed:N0}
+            members: changes {Changes:N0}, joined {Joined:N0}, removed {Removed:N0}
             messages {Messages:N0}: dropped {Dropped:N0}, duplicated {Duplicated:N0}, late {Late:N0}, cut off {Cut:N0}, while a disk was behind {DroppedByBacklog:N0}
             """;
 }

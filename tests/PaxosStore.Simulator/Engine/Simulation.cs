@@ -113,7 +113,7 @@ internal sealed partial class Simulation
         End.HealCore();
         End.CheckProgress();
         Counters.Chosen = _checker.Chosen;
-        (Counters.Changes, Counters.Void) = _checker.Changes;
+        Counters.Changes = _checker.Changes;
     }
 
     /// <summary>Records that a client's write has completed.</summary>

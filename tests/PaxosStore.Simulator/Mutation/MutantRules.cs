@@ -216,11 +216,6 @@ internal sealed partial record Mutant
         public override bool KnowsVoters(Slot slot, Slot chosen, int alpha) => true;
     }
 
-    private sealed class VoidApplied : SafetyRules
-    {
-        public override bool Succeeds(long newest, long next) => next >= newest;
-    }
-
     private sealed class PromotesLaggard : SafetyRules
     {
         public override bool HasCaughtUp(long? behind) => true;

@@ -225,12 +225,6 @@ internal sealed partial record Mutant(string Name, int Source, string What, Defe
             "slots are proposed whose voters are not decided",
             new BeyondAlpha()
         ),
-        CreateRuleMutant(
-            "void-change-applied",
-            36,
-            "of two successors of one configuration the second takes effect too",
-            new VoidApplied()
-        ),
         CreateRuleMutant("promotes-laggard", 37, "a node gets a vote before it has caught up", new PromotesLaggard()),
         new(
             "leaves-at-once",
