@@ -36,7 +36,7 @@ internal sealed class GoPattern : IDisposable
             );
         }
 
-        _account?.RequireTurn();
+        _account?.Scheduler.RequireTurn();
         Charge(MinBytes + (BytesPerSetPair * sets * sets));
         try
         {

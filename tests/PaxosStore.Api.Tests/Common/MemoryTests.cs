@@ -200,7 +200,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         Task<bool> MatchAsync()
         {
             using var pattern = new GoPattern("a", "filter");
-            return Task.FromResult(pattern.IsMatch("a") && account.IsLargeRead);
+            return Task.FromResult(pattern.IsMatch("a") && account.Scheduler.IsLargeRead);
         }
     }
 

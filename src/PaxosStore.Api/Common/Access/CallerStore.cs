@@ -127,7 +127,7 @@ internal sealed class CallerStore(
         for (var attempt = 1; ; attempt++)
         {
             var caller = renews && _renewsWithoutAuth ? Caller.Member : await AuthorizeAsync(command, cancellation);
-            RequestAccount.Current?.OnWrite();
+            RequestAccount.Current?.Scheduler.OnWrite();
             try
             {
                 var result = await store.ExecuteAsync(command with { Caller = caller, Origin = Origin }, cancellation);
@@ -171,10 +171,10 @@ internal sealed class CallerStore(
         await gate.PassAsync(StartupGate.MaxHold, cancellation);
         var view = await store.ReadAsync(consistency, cancellation);
         var request = RequestAccount.Current;
-        if (request is { IsLargeRead: true })
+        if (request is { Scheduler.IsLargeRead: true })
         {
             // A waiting read must not keep an old view in memory.
-            await request.WaitForTurnAsync(cancellation);
+            await request.Scheduler.WaitForTurnAsync(cancellation);
             view = store.View;
         }
 

@@ -121,7 +121,7 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
                 await http.Response.BodyWriter.FlushAsync(CancellationToken.None);
             }
 
-            await request.YieldIfDueAsync();
+            await request.Scheduler.YieldIfDueAsync();
         }
 
         private static long GetHeaderLength(HttpContext http)

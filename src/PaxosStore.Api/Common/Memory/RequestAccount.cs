@@ -1,4 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
 using System.IO.Pipelines;
 using System.Security.Cryptography;
 using Microsoft.AspNetCore.Http;
@@ -11,13 +10,11 @@ namespace PaxosStore.Api.Common;
 /// <summary>
 /// Charges one request, or one stream of requests, to its connection: its input, what it reads from the store, and its
 /// reply. Each is charged before it is allocated, so a request that does not fit fails instead of the member.
-/// <para>It is also the budget of the request's reads. A read starts with a small budget on the caller's thread. If it
-/// needs more, it starts again from the <see cref="FairQueue"/>, and stops when its client leaves.</para>
 /// </summary>
 /// <remarks>One task may charge input while another one reads and replies.</remarks>
 internal sealed class RequestAccount(ConnectionAccount connection, FairQueue largeReads) : IReadBudget, IDisposable
 {
-    private const long SmallReadBytes = 2 << 20;
+    private const long MaxChargeAheadBytes = 2 << 20;
 
     // Most requests stay below this size in each part, and never touch the shared account for it.
     private const long UnchargedBytes = 4 << 10;
@@ -29,18 +26,6 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
     private Part _read;
     private Part _reply;
     private long _reservedBytes;
-    private ReadMode _mode;
-    private long _work;
-    private long _workSinceYield;
-    private bool _hasWritten;
-    private CancellationToken _disconnected;
-
-    private enum ReadMode
-    {
-        None,
-        Small,
-        Large,
-    }
 
     /// <summary>Gets or sets the account of the running HTTP request; null on a host without accounts.</summary>
     public static RequestAccount? Current
@@ -51,15 +36,10 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
 
     public ConnectionAccount Connection => connection;
 
-    /// <summary>Gets whether the request must call <see cref="WaitForTurnAsync"/> before it reads a view.</summary>
-    public bool IsLargeRead => _mode == ReadMode.Large;
+    public RequestScheduler Scheduler { get; } = new(connection, largeReads);
 
     /// <summary>Gets whether a charged reply waits for the client.</summary>
     public bool IsSending { get; private set; }
-
-    /// <summary>Makes the current request wait for its turn, because it will visit the whole state.</summary>
-    public static Task BeginFullScanAsync(CancellationToken disconnected) =>
-        Current?.WaitForTurnAsync(disconnected) ?? Task.CompletedTask;
 
     /// <summary>Charges memory that lasts until <see cref="Release"/> or the end of the request.</summary>
     public bool TryCharge(long bytes)
@@ -101,11 +81,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
     public async ValueTask BeginDecodingAsync(long bytes)
     {
         Charge(0, bytes);
-        if (IsLargeRead)
-        {
-            await WaitForTurnAsync(_disconnected);
-        }
-
+        await Scheduler.WaitIfLargeAsync();
         ChargeInput(bytes);
     }
 
@@ -115,108 +91,40 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
     /// <summary>Releases the input, for a stream that knows that it keeps none.</summary>
     public void EndInput() => TryResize(ref _input, 0);
 
-    /// <summary>Runs a request's handler, and runs it again as a large read if it needs that before it writes.</summary>
-    public async Task<T> RunAsync<T>(Func<Task<T>> handler, CancellationToken disconnected)
-    {
-        try
-        {
-            BeginRead(ReadMode.Small, disconnected);
-            return await handler();
-        }
-        catch (LargeReadException)
-        {
-            BeginRead(ReadMode.Large, disconnected);
-            EndReply();
-            await WaitForTurnAsync(disconnected);
-            return await handler();
-        }
-        finally
-        {
-            _mode = ReadMode.None;
-        }
-    }
+    /// <inheritdoc cref="RequestScheduler.RunAsync"/>
+    public Task<T> RunAsync<T>(Func<Task<T>> handler, CancellationToken disconnected) =>
+        Scheduler.RunAsync(this, handler, disconnected);
 
     /// <summary>Runs one read of a stream. Its result stays charged until <see cref="EndRead"/> or the next read.</summary>
-    public async ValueTask<T> ReadAsync<TState, T>(
+    public ValueTask<T> ReadAsync<TState, T>(
         TState state,
         Func<TState, IReadBudget, T> read,
         CancellationToken disconnected
-    )
-    {
-        var (outerMode, hasWritten) = (_mode, _hasWritten);
-        T result;
-        try
-        {
-            BeginRead(ReadMode.Small, disconnected);
-            result = read(state, this);
-        }
-        catch (LargeReadException)
-        {
-            BeginRead(ReadMode.Large, disconnected);
-            await WaitForTurnAsync(disconnected);
-            result = read(state, this);
-        }
-        finally
-        {
-            // The read may be one step of a request that has written, such as a lock.
-            _mode = outerMode;
-            _hasWritten = hasWritten && outerMode != ReadMode.None;
-        }
-
-        await YieldIfDueAsync();
-        return result;
-    }
+    ) => Scheduler.ReadAsync(this, state, read, disconnected);
 
     /// <summary>Returns the view with this budget, unless the request is a stream that meters its own reads.</summary>
-    public KvView Meter(KvView view) => _mode == ReadMode.None ? view : view.WithBudget(this);
-
-    /// <summary>Continues on a thread of the <see cref="FairQueue"/>.</summary>
-    public Task WaitForTurnAsync(CancellationToken disconnected)
-    {
-        _workSinceYield = SmallReadBytes;
-        return largeReads.WaitAsync(connection.Caller, disconnected);
-    }
-
-    /// <summary>Gives up the thread after much work, because a client can keep a loop from ever waiting.</summary>
-    public async ValueTask YieldIfDueAsync()
-    {
-        if (_workSinceYield >= SmallReadBytes)
-        {
-            _workSinceYield = 0;
-            await Task.Yield();
-        }
-    }
-
-    /// <summary>Reports a write. The request cannot start again, and a later refusal leaves its outcome open.</summary>
-    public void OnWrite() => _hasWritten = true;
+    public KvView Meter(KvView view) => Scheduler.IsReading ? view.WithBudget(this) : view;
 
     /// <inheritdoc/>
     public void Charge(long allocatedBytes, long scannedBytes)
     {
-        if (_mode == ReadMode.None)
+        if (!Scheduler.IsReading)
         {
             return;
         }
 
-        CountWork(allocatedBytes + scannedBytes);
+        Scheduler.CountWork(allocatedBytes + scannedBytes);
         Grow(ref _read, allocatedBytes);
     }
-
-    /// <summary>Makes the request a large read before work whose cost is not known in advance.</summary>
-    public void RequireTurn() => Charge(0, SmallReadBytes + 1);
 
     /// <summary>Charges an object that is slow to build, and that the request keeps until it ends.</summary>
     /// <exception cref="KvException">The member has no memory for it.</exception>
     public void ChargeCompilation(long bytes)
     {
-        if (_mode != ReadMode.None)
-        {
-            CountWork(bytes);
-        }
-
+        Scheduler.CountWork(bytes);
         if (!TryCharge(bytes))
         {
-            throw new KvException(KvErrorCode.Overloaded, _hasWritten ? KvOutcome.Unknown : KvOutcome.DidNotHappen);
+            throw new KvException(KvErrorCode.Overloaded, Scheduler.HasWritten ? KvOutcome.Unknown : KvOutcome.DidNotHappen);
         }
     }
 
@@ -232,11 +140,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
     public void ChargeReply(long bytes)
     {
         // A reply can repeat records, so it can be far larger than its read.
-        if (_mode != ReadMode.None)
-        {
-            CountWork(bytes);
-        }
-
+        Scheduler.CountWork(bytes);
         var reserved = Math.Min(Math.Min(bytes, _reservedBytes), _read.ChargedBytes);
         _reservedBytes -= reserved;
         _read = new Part(_read.Bytes - reserved, _read.ChargedBytes - reserved);
@@ -287,34 +191,9 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
         connection.OnRequestClosed();
     }
 
-    private void BeginRead(ReadMode mode, CancellationToken disconnected)
-    {
-        EndRead();
-        _mode = mode;
-        _work = 0;
-        _hasWritten = false;
-        _disconnected = disconnected;
-    }
-
     // The connection, its input and the other clients always take a part.
     private bool CanEverFit(long bytes) =>
         _read.Bytes + _reply.Bytes + bytes <= connection.Account.CapacityBytes / 8 * 7;
-
-    private void CountWork(long bytes)
-    {
-        _work += bytes;
-        _workSinceYield += bytes;
-        if (_work <= SmallReadBytes)
-        {
-            return;
-        }
-
-        _disconnected.ThrowIfCancellationRequested();
-        if (_mode == ReadMode.Small && !_hasWritten)
-        {
-            throw new LargeReadException();
-        }
-    }
 
     private void Grow(ref Part part, long bytes)
     {
@@ -324,7 +203,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
             return;
         }
 
-        throw _hasWritten
+        throw Scheduler.HasWritten
             ? new KvException(KvErrorCode.Overloaded, KvOutcome.Unknown)
             : new KvException(canEverFit ? KvErrorCode.Overloaded : KvErrorCode.ReplyTooLarge);
     }
@@ -334,7 +213,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
     {
         if (bytes > part.ChargedBytes + UnchargedBytes)
         {
-            var charged = bytes + Math.Min(bytes / 16, SmallReadBytes);
+            var charged = bytes + Math.Min(bytes / 16, MaxChargeAheadBytes);
             if (!TryCharge(charged - part.ChargedBytes))
             {
                 return false;
@@ -353,8 +232,4 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
     }
 
     private record struct Part(long Bytes, long ChargedBytes);
-
-    /// <summary>Unwinds a read that has exceeded the small budget.</summary>
-    [SuppressMessage("Design", "CA1064", Justification = "It never leaves this class.")]
-    private sealed class LargeReadException : Exception;
 }

@@ -75,7 +75,7 @@ internal sealed class SnapshotRestoreEndpoint(ConsulStore store) : IConsulEndpoi
         try
         {
             var file = await ReadStateFileAsync(call);
-            await RequestAccount.BeginFullScanAsync(call.Aborted);
+            await RequestScheduler.BeginFullScanAsync(call.Aborted);
             ReadAt read = (offset, into) => file.AsSpan((int)offset, into.Length).CopyTo(into);
             KvBackupReader.CheckHash(read, file.Length);
             return new KvBackupReader(read, file.Length - SHA256.HashSizeInBytes).CreateImage(isMove: false);

@@ -121,7 +121,7 @@ internal sealed class MaintenanceService(
     /// </summary>
     public override async Task<HashResponse> Hash(HashRequest request, ServerCallContext context)
     {
-        await RequestAccount.BeginFullScanAsync(context.CancellationToken);
+        await RequestScheduler.BeginFullScanAsync(context.CancellationToken);
         var (view, digest) = ScanLatestView(view => view.ComputeDigest());
         return new HashResponse { Header = headers.At(view), Hash = BinaryPrimitives.ReadUInt32LittleEndian(digest) };
     }
@@ -132,7 +132,7 @@ internal sealed class MaintenanceService(
     /// </summary>
     public override async Task<HashKVResponse> HashKV(HashKVRequest request, ServerCallContext context)
     {
-        await RequestAccount.BeginFullScanAsync(context.CancellationToken);
+        await RequestScheduler.BeginFullScanAsync(context.CancellationToken);
         var (view, hash) = ScanLatestView(view => view.HashKv(request.Revision));
         return new HashKVResponse
         {
@@ -151,7 +151,7 @@ internal sealed class MaintenanceService(
     )
     {
         using var end = streams.Begin(context);
-        await RequestAccount.BeginFullScanAsync(end.Token);
+        await RequestScheduler.BeginFullScanAsync(end.Token);
         using var backup = admin.OpenBackup();
         context.Store().RecordBackup();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(end.Token, backup.Cancelled);

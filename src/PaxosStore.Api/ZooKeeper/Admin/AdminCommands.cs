@@ -94,7 +94,7 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
     {
         if (command.IsPrivate && account is not null)
         {
-            await account.WaitForTurnAsync(cancellation);
+            await account.Scheduler.WaitForTurnAsync(cancellation);
         }
 
         return Run(command);
