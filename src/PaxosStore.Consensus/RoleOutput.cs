@@ -3,7 +3,7 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// The actions that the host must perform after a step of a <see cref="Roles"/>. A crash between any two actions is
+/// The actions that the host must perform after a step of one of the <see cref="Roles"/>. A crash between any two actions is
 /// safe. The role reuses the instance in its next step.
 /// </summary>
 public sealed class RoleOutput

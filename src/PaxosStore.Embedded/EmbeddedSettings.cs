@@ -13,7 +13,7 @@ internal sealed record EmbeddedSettings(MemberSettings Member, ApiOptions Apis)
     internal static EmbeddedSettings From(EmbeddedOptions options, JournalDatabaseFactory? databases)
     {
         var values = Read(options);
-        return new EmbeddedSettings(ReadNode(values, options, databases), new ApiOptions(values));
+        return new EmbeddedSettings(ReadMemberSettings(values, options, databases), new ApiOptions(values));
     }
 
     private static OptionValues Read(EmbeddedOptions options)
@@ -57,7 +57,7 @@ internal sealed record EmbeddedSettings(MemberSettings Member, ApiOptions Apis)
         }
     }
 
-    private static MemberSettings ReadNode(OptionValues values, EmbeddedOptions options, JournalDatabaseFactory? databases)
+    private static MemberSettings ReadMemberSettings(OptionValues values, EmbeddedOptions options, JournalDatabaseFactory? databases)
     {
         var settings = MemberSettings.From(values, databases) with
         {

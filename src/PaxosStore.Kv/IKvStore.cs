@@ -91,7 +91,7 @@ public enum ReadConsistency
 /// <param name="AppliedSlot">Highest slot applied to the state.</param>
 /// <param name="StorageBytes">Bytes that the member's durable storage occupies.</param>
 /// <param name="StorageBytesInUse">See <see cref="KvView.ChargedBytes"/>.</param>
-/// <param name="IsNonVoting">Whether the member is a non-voting member.</param>
+/// <param name="IsNonVoting">Whether the member has no vote.</param>
 /// <param name="LacksVote">
 /// Whether the member is meant to vote, but waits for a place in the cluster or for its promotion to be done. Stopping
 /// another member in this state may cause a loss of quorum.
@@ -170,7 +170,7 @@ public sealed record MemberInfo(
     /// <summary>Whether the member is a read replica: a non-voting member that is never promoted.</summary>
     public bool IsReplica { get; init; }
 
-    /// <summary>Whether the member failed to respond to this member's last ping.</summary>
+    /// <summary>Whether the member did not answer the last ping of the member that reports it.</summary>
     public bool IsUnreachable { get; init; }
 
     /// <summary>Whether the member reports a full disk, which prevents it from voting.</summary>

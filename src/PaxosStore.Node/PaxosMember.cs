@@ -27,7 +27,7 @@ public sealed class PaxosMember : IAsyncDisposable
     private readonly MemberSettings _settings;
     private readonly ILogger _log;
     private readonly DataDirectory _directory;
-    private readonly bool _isThrottlingEnabled;
+    private readonly bool _hasThrottler;
     private readonly KvStateMachine _state = new();
     private readonly PaxosKvStore _store;
     private readonly StoreAdmin _admin;
@@ -43,15 +43,15 @@ public sealed class PaxosMember : IAsyncDisposable
     private volatile bool _isTerminating;
     private int _disposed;
 
-    private PaxosMember(MemberStart startup, ILogger log, DataDirectory directory, bool throttler, IMeterFactory? meters)
+    private PaxosMember(MemberStart start, ILogger log, DataDirectory directory, bool throttler, IMeterFactory? meters)
     {
-        _settings = startup.Settings;
+        _settings = start.Settings;
         _log = log;
         _directory = directory;
-        _isThrottlingEnabled = throttler;
+        _hasThrottler = throttler;
 
         _context = new MemberContext(_settings, TimeProvider.System, meters);
-        _context.SetIdentity(startup.Identity);
+        _context.SetIdentity(start.Identity);
         _progress = new MemberProgress(_state.View);
         _store = new PaxosKvStore(_context, _state, _progress, () => directory.Bytes);
         _admin = new StoreAdmin(_context, _store, _progress);
@@ -59,7 +59,7 @@ public sealed class PaxosMember : IAsyncDisposable
         _context.Routes.Links = new PeerLinks(_context, log);
         _system = CreateSystem(_context.Routes.Links);
         _ = FailOnTerminationAsync(_system);
-        StartActors(_system, startup);
+        StartActors(_system, start);
         _housekeeping = RunHousekeepingAsync();
         _backups = _settings.Backups is { } backups
             ? new BackupScheduler(backups, _context, _store, _progress, log).RunAsync(Ready, _stopping.Token)
@@ -113,10 +113,10 @@ public sealed class PaxosMember : IAsyncDisposable
         var directory = DataDirectory.Open(settings.DataDirectory);
         try
         {
-            var startup = new MemberStart(settings, directory, log);
+            var start = new MemberStart(settings, directory, log);
             directory.Claim();
-            startup.StoreDirectoryId();
-            return new PaxosMember(startup, log, directory, throttler, meters);
+            start.StoreDirectoryId();
+            return new PaxosMember(start, log, directory, throttler, meters);
         }
         catch
         {
@@ -172,10 +172,10 @@ public sealed class PaxosMember : IAsyncDisposable
         _released.SetResult();
     }
 
-    private void StartActors(ActorSystem system, MemberStart startup)
+    private void StartActors(ActorSystem system, MemberStart start)
     {
         _context.Routes.Connect(system);
-        var services = new MemberServices(_state, _progress, _store, _directory, startup, _log, Fail, _stopping.Token);
+        var services = new MemberServices(_state, _progress, _store, _directory, start, _log, Fail, _stopping.Token);
         system.ActorOf(Props.Create(() => new MemberSupervisor(_context, services)), AkkaNames.RootActor);
         system.ActorOf(Props.Create(() => new PeerLinkLog(_log, new LogThrottle(TimeProvider.System))), "peer-links");
         system.ActorOf(Props.Create(() => new PeerPings(_context, _store)), "peer-pings");
@@ -190,7 +190,7 @@ public sealed class PaxosMember : IAsyncDisposable
             _context.Metrics.Gauge("paxosstore_disk_free_bytes", "Free space on the disk of the data directory.", () =>
                 new DriveInfo(_settings.DataDirectory).AvailableFreeSpace
             );
-            return AkkaConfig.Start(_settings, _log, tls, _isThrottlingEnabled, _directory, _context.Metrics, links);
+            return AkkaConfig.Start(_settings, _log, tls, _hasThrottler, _directory, _context.Metrics, links);
         }
         catch (Exception e) when (e is not MemberStartupException && e.GetBaseException() is SocketException socket)
         {

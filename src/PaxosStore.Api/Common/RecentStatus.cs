@@ -4,7 +4,7 @@ namespace PaxosStore.Api.Common;
 
 /// <summary>
 /// Caches this member's status for up to <see cref="MaxAge"/>, because it describes all members. Use it for
-/// values that rarely change, such as whether the member is a voting member or has a leader.
+/// values that rarely change, such as whether the member votes or has a leader.
 /// </summary>
 internal sealed class RecentStatus(IKvStore store, TimeProvider time)
 {

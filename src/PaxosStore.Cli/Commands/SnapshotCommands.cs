@@ -53,7 +53,7 @@ internal static class SnapshotCommands
     }
 
     /// <summary>Writes a backup to a file, which exists only once it is complete.</summary>
-    /// <param name="context">The command.</param>
+    /// <param name="context">The context of the running command.</param>
     /// <param name="file">The full path.</param>
     /// <param name="prepare">Runs on the member that gives the backup, before that begins.</param>
     internal static async Task<(long Revision, long Size, string Member)> SaveAsync(

@@ -9,7 +9,7 @@ using PaxosStore.Platform.Options;
 namespace PaxosStore.Cli.Connections;
 
 /// <summary>Creates clients from the connection options, and disposes them when the command ends.</summary>
-/// <param name="context">The command.</param>
+/// <param name="context">The context of the running command.</param>
 /// <param name="isSource">Whether the clients are for the source of a migration, whose own options come first.</param>
 internal sealed class ClusterAccess(CommandContext context, bool isSource = false) : IDisposable
 {

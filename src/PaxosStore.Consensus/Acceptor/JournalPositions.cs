@@ -8,7 +8,7 @@ namespace PaxosStore.Consensus;
 /// has lost records.
 /// <para>
 /// A member reports only durable writes, so no report of an earlier process is ahead of an intact journal, however late
-/// it arrives. The member itself compares, because only it knows which process is the current one.
+/// it arrives. The member makes the comparison itself, because only it knows which process is the current one.
 /// </para>
 /// </summary>
 /// <param name="self">This member.</param>

@@ -12,7 +12,7 @@ internal enum LeaseEnding : byte
     /// <summary>The lease of a Consul session, check or lock delay. The owning record determines the effect.</summary>
     Catalog = 1,
 
-    /// <summary>The lease of a ZooKeeper session, container or TTL member. Expiry deletes znodes.</summary>
+    /// <summary>The lease of a ZooKeeper session, container or TTL node. Expiry deletes znodes.</summary>
     Znodes = 2,
 }
 

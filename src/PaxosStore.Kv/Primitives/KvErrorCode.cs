@@ -135,13 +135,13 @@ public enum KvErrorCode
     InvalidAuthManagement = 74,
 
     // Catalog errors. The request had no effect.
-    /// <summary>There is no such member.</summary>
+    /// <summary>There is no such node.</summary>
     NodeNotFound = 80,
 
-    /// <summary>There is no such service on the member.</summary>
+    /// <summary>There is no such service on the node.</summary>
     ServiceNotFound = 81,
 
-    /// <summary>There is no such check on the member.</summary>
+    /// <summary>There is no such check on the node.</summary>
     CheckNotFound = 82,
 
     /// <summary>The check is critical.</summary>

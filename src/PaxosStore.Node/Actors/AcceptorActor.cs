@@ -17,7 +17,7 @@ internal sealed record MemberFailure(string Reason) : INoSerializationVerificati
 internal sealed record JournalOutdated : INoSerializationVerificationNeeded;
 
 /// <summary>
-/// Drives the acceptor of a <see cref="Roles"/> and writes its journal. A failed or rejected write stops the member,
+/// Drives <see cref="Roles.Acceptor"/> and writes its journal. A failed or rejected write stops the member,
 /// because the content of the disk is then unknown. A full disk, or a database that is known to be down, only
 /// delays the write.
 /// </summary>

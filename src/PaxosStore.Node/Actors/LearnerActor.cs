@@ -22,7 +22,7 @@ internal sealed record StateInstalled(KvView View) : INoSerializationVerificatio
 internal sealed record ConfigurationDecided(Configuration Configuration, bool IsSuperseded) : INoSerializationVerificationNeeded;
 
 /// <summary>
-/// Drives the learner of a <see cref="Roles"/>, applies the chosen values to the key-value state, and requests
+/// Drives <see cref="Roles.Learner"/>, applies the chosen values to the key-value state, and requests
 /// snapshots of it.
 /// </summary>
 internal sealed class LearnerActor : UntypedActor
@@ -147,13 +147,13 @@ internal sealed class LearnerActor : UntypedActor
 
     private void OnPeer(PeerMessage m)
     {
-        if (m.Message is not StateChecksum other)
+        if (m.Message is not StateChecksum checksum)
         {
             Dispatch(_roles.Step(Role.Learner, m.From, m.Message, _context.Now));
         }
         else if (_context.IsMember(m.From))
         {
-            _checksums.OnReport(m.From, other);
+            _checksums.OnReport(m.From, checksum);
         }
     }
 

@@ -9,7 +9,7 @@ internal sealed class LocalStatus
     private readonly Lock _gate = new();
     private long _doneVersion;
 
-    /// <summary>Whether the identity is final. Until then the member must not speak as a member.</summary>
+    /// <summary>Whether the identity is final. Until then the process must not use its member ID.</summary>
     public bool HasStarted
     {
         get => Volatile.Read(ref field);

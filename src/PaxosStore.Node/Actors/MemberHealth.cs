@@ -4,7 +4,7 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
 
-/// <summary>This member's view of the members' health. Quorums never use it.</summary>
+/// <summary>What this member knows about its own health and that of its peers. Quorums never use it.</summary>
 internal sealed class MemberHealth
 {
     private readonly ConcurrentDictionary<MemberId, bool> _unreachable = new();

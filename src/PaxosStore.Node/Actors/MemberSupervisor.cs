@@ -25,7 +25,7 @@ internal sealed class MemberSupervisor : UntypedActor
     private readonly IActorRef _facade;
     private readonly ITimer _ticks;
     private IActorRef? _acceptor;
-    private IActorRef? _joiner;
+    private IActorRef? _joinActor;
     private JoinResponder? _responder;
 
     public MemberSupervisor(MemberContext context, MemberServices services)
@@ -46,7 +46,7 @@ internal sealed class MemberSupervisor : UntypedActor
     {
         if (_services.Start.CreateJoinAttempt() is { } attempt)
         {
-            _joiner = Context.ActorOf(Props.Create(() => new JoinActor(_context, attempt, _services.Log)), "join");
+            _joinActor = Context.ActorOf(Props.Create(() => new JoinActor(_context, attempt, _services.Log)), "join");
         }
         else
         {
@@ -106,7 +106,7 @@ internal sealed class MemberSupervisor : UntypedActor
                 _responder.Answer(m, Sender);
                 break;
             case JoinRequest m:
-                _joiner?.Forward(m);
+                _joinActor?.Forward(m);
                 break;
             case Terminated m when m.ActorRef.Equals(_acceptor):
                 _services.Fail("the acceptor has stopped");

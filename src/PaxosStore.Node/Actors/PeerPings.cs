@@ -66,7 +66,7 @@ internal sealed class PeerPings(MemberContext context, PaxosKvStore store) : Unt
                 continue;
             }
 
-            // A member with an empty directory has no proposer, so it does not pass for the member at its address.
+            // A joiner has no proposer, so it does not pass for the member that had its address.
             _unanswered[peer.Id] = new Ping(++_last, now);
             context.Routes.RoleAt(url, Role.Proposer).Tell(new Identify(_last), Self);
             status ??= new MemberStatus(context.Health.IsDiskFull(context.Self), store.CreateReport());

@@ -9,7 +9,7 @@ namespace PaxosStore.Node.Actors;
 internal sealed record LeaderChange(MemberId? Leader) : INoSerializationVerificationNeeded;
 
 /// <summary>
-/// Drives the proposer of a <see cref="Roles"/>. On the leader, it also advances the log time so that key leases
+/// Drives <see cref="Roles.Proposer"/>. On the leader, it also advances the log time so that key leases
 /// expire.
 /// </summary>
 internal sealed class ProposerActor : UntypedActor

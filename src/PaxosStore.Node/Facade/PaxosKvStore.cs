@@ -13,7 +13,7 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Facade;
 
-/// <summary>The store's channels hold requests.</summary>
+/// <summary>Tells the facade that requests wait in the store's channels.</summary>
 internal sealed record Submitted : INoSerializationVerificationNeeded
 {
     public static readonly Submitted Instance = new();
@@ -103,7 +103,7 @@ internal sealed class PaxosKvStore : IKvStore
                 StorageBytesInUse: view.ChargedBytes,
                 IsNonVoting: !isVoter,
                 LacksVote: isVoter && !_context.Status.MayVote,
-                Members: [.. configuration.Members.Select(m => Member(m, view, own))]
+                Members: [.. configuration.Members.Select(m => Describe(m, view, own))]
             )
             {
                 IsReplica = configuration.Find(_context.Self)?.Kind == MemberKind.ReadReplica,
@@ -213,7 +213,7 @@ internal sealed class PaxosKvStore : IKvStore
 
     public IKvWatcher Watch(WatchSpec spec) => State.Watches.Open(spec);
 
-    /// <summary>Returns a recent size, because many requests read the status and a new one lists directories.</summary>
+    /// <summary>Returns a cached size, because many requests read the status, and measuring lists directories.</summary>
     private long GetStorageBytes()
     {
         var now = _context.Elapsed;
@@ -226,7 +226,7 @@ internal sealed class PaxosKvStore : IKvStore
             }
             catch (IOException)
             {
-                // The size only informs, so a lack of file descriptors must not stop its callers, such as timers.
+                // The size is only informational, so a lack of file descriptors must not stop its callers, such as timers.
                 return size?.Bytes ?? 0;
             }
         }
@@ -256,7 +256,7 @@ internal sealed class PaxosKvStore : IKvStore
         return await change.AnswerAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    private MemberInfo Member(Member member, KvView view, MemberReport own)
+    private MemberInfo Describe(Member member, KvView view, MemberReport own)
     {
         var report = member.Id == _context.Self ? own : _context.Health.GetReport(member.Id, _context.Elapsed);
         var published = view.Members.GetValueOrDefault(member.Id.Value);

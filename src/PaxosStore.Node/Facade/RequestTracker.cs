@@ -53,7 +53,7 @@ internal sealed class ProposedBatch(long number, TimeSpan queryAt)
 {
     public long Number => number;
 
-    /// <summary>The time of the next question whether the leader has received the batch.</summary>
+    /// <summary>When to ask the leader next whether it has received the batch.</summary>
     public TimeSpan QueryAt { get; set; } = queryAt;
 
     public List<PendingWrite> Writes { get; } = [];

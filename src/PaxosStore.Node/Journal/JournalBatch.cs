@@ -12,7 +12,7 @@ internal sealed record JournalBatch(ImmutableArray<JournalRecord> Records);
 
 /// <summary>
 /// The owner of a journal. It is the journal's first record and is written again whenever the journal is truncated. A
-/// member refuses a journal of another member.
+/// member refuses another member's journal.
 /// </summary>
 /// <param name="ClusterId">Id of the cluster.</param>
 /// <param name="MemberId">Id of the member.</param>

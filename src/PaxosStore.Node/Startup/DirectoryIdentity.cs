@@ -20,7 +20,7 @@ internal readonly record struct JournalExtent(long LastWrite, long DeletedThroug
 /// <summary>
 /// The content of the identity file, which names the member and the journal that own a data directory.
 /// </summary>
-/// <param name="Owner">The cluster, the member and its journal.</param>
+/// <param name="Owner">The IDs of the cluster, the member, the directory and the journal.</param>
 /// <param name="Name">The member's name.</param>
 /// <param name="Start">The beginning of the log, unless the journal or a snapshot holds a later one.</param>
 internal sealed record DirectoryIdentity(MemberIdentity Owner, string Name, LogBase Start)

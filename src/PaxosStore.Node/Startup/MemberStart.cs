@@ -92,7 +92,7 @@ internal sealed class MemberStart
         }
     }
 
-    /// <summary>Returns the attempt that must end before <see cref="RunAsync"/>, or null for a member.</summary>
+    /// <summary>Returns the attempt that must end before <see cref="RunAsync"/>, or null if none is needed.</summary>
     public JoinAttempt? CreateJoinAttempt()
     {
         if (_pending?.Plan is not { Joining: { } joining } plan)
@@ -116,7 +116,7 @@ internal sealed class MemberStart
     }
 
     /// <summary>Makes the plan durable and builds the roles.</summary>
-    /// <param name="context">Receives the identity.</param>
+    /// <param name="context">The context, which receives the final identity.</param>
     /// <param name="joined">The last step of the member's <see cref="JoinAttempt"/>, or null if it needed none.</param>
     /// <param name="cancellation">Ends the start.</param>
     public async Task<StartupState> RunAsync(MemberContext context, JoinStep? joined, CancellationToken cancellation)
@@ -190,14 +190,14 @@ internal sealed class MemberStart
     {
         // A founder's journal ID derives from the flags, so that a member that lost its directory still detects its old
         // journal in a database.
-        var context = new MemberIdentity(
+        var owner = new MemberIdentity(
             ClusterId: 0,
             new MemberId(settings.MemberId),
             MemberIdentity.CreateRandomId(),
             JournalId: settings.MemberId
         );
         var founder = new DirectoryIdentity(
-            context,
+            owner,
             settings.Name,
             LogBase.Initial(MemberIdentity.FirstConfiguration(settings))
         )

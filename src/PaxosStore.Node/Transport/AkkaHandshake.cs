@@ -6,7 +6,7 @@ namespace PaxosStore.Node.Transport;
 
 /// <summary>
 /// Checks which member answered an outbound connection. A stale DNS record can lead to another member, and Akka.Remote
-/// would keep that connection although the member drops all its messages.
+/// would keep that connection although the wrong member drops all its messages.
 /// </summary>
 internal static class AkkaHandshake
 {

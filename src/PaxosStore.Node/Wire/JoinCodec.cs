@@ -3,7 +3,7 @@ using PaxosStore.Node.Joining;
 
 namespace PaxosStore.Node.Wire;
 
-/// <summary>Converts the messages of a member without a place in a cluster to and from their wire format.</summary>
+/// <summary>Converts the messages of a join to and from their wire format.</summary>
 internal static class JoinCodec
 {
     public static WireJoinRequest ToWire(JoinRequest m)

@@ -28,7 +28,7 @@ internal static class Lifecycle
     /// <summary>The options are invalid.</summary>
     internal const int Usage = 2;
 
-    // No exit code: the member starts again in this process.
+    // Not an exit code: the member starts again in this process.
     private const int Restart = -1;
 
     // Supervisors kill a process that does not stop in time after SIGTERM.

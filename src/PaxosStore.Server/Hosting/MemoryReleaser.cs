@@ -26,7 +26,7 @@ internal sealed class MemoryReleaser(TimeProvider time) : BackgroundService
     {
         None,
 
-        /// <summary>Runs beside the member, and leaves only live objects in the heap's size.</summary>
+        /// <summary>Runs while the member serves, and leaves only live objects in the heap's size.</summary>
         Background,
 
         /// <summary>Pauses the member, and returns all free memory.</summary>
