@@ -43,15 +43,17 @@ public sealed record Prepare(Ballot Ballot, Slot ChosenThrough) : Message;
 
 /// <summary>
 /// Phase 1b: reports the votes in a range of slots. A promise may be split into parts, and is complete when they cover
-/// all slots from <see cref="Prepare.ChosenThrough"/> to <see cref="Slot.End"/>. Each part states its range, because a resent
-/// promise may be split differently.
+/// all slots from <see cref="Prepare.ChosenThrough"/> to <see cref="Slot.End"/>. Each part states its range, because a
+/// resent promise may be split differently.
 /// </summary>
 /// <param name="Ballot">The ballot promised.</param>
 /// <param name="Chosen">The acceptor's chosen watermark.</param>
 /// <param name="First">First slot this part covers.</param>
 /// <param name="Last">Last slot this part covers; <see cref="Slot.End"/> in the final part.</param>
 /// <param name="Entries">All of the acceptor's votes in the range.</param>
-/// <param name="ActiveConfigurations">The known configurations that govern the slots after <paramref name="Chosen"/>.</param>
+/// <param name="ActiveConfigurations">
+/// The known configurations that govern the slots after <paramref name="Chosen"/>.
+/// </param>
 public sealed record Promise(
     Ballot Ballot,
     Slot Chosen,
@@ -182,8 +184,8 @@ public sealed record JournalReport(ulong Run, long Start, long Current) : Messag
 public sealed record JournalReceipt(MemberId Member, ulong Run, long Position) : Message;
 
 /// <summary>
-/// Reply to a <see cref="Fetch"/> from a removed member. The sender has recorded as chosen every slot that the member could
-/// vote in, and no longer needs it.
+/// Reply to a <see cref="Fetch"/> from a removed member. The sender has recorded as chosen every slot that the member
+/// could vote in, and no longer needs it.
 /// </summary>
 /// <param name="Version">Version of the newest configuration that the sender knows.</param>
 public sealed record NotMember(long Version) : Message;

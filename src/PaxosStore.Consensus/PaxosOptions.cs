@@ -65,8 +65,8 @@ public sealed record PaxosOptions
     public int MessageBytes { get; init; } = 1 << 20;
 
     /// <summary>
-    /// Number of bytes waiting for the disk at which the member starts to drop messages that would add more. This limits
-    /// memory use when the disk is full or stalled.
+    /// Number of bytes waiting for the disk at which the member starts to drop messages that would add more. This
+    /// limits memory use when the disk is full or stalled.
     /// </summary>
     public int BacklogBytes { get; init; } = 64 << 20;
 

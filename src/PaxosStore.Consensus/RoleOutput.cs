@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// The actions that the host must perform after a step of one of the <see cref="Roles"/>. A crash between any two actions is
-/// safe. The role reuses the instance in its next step.
+/// The actions that the host must perform after a step of one of the <see cref="Roles"/>. A crash between any two
+/// actions is safe. The role reuses the instance in its next step.
 /// </summary>
 public sealed class RoleOutput
 {

@@ -5,8 +5,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// Encodes and decodes log commands and messages between members. Every message starts with the format version. Tags must
-/// never change their meaning; golden tests enforce this. Decoding throws a <see cref="FormatException"/> for
+/// Encodes and decodes log commands and messages between members. Every message starts with the format version. Tags
+/// must never change their meaning; golden tests enforce this. Decoding throws a <see cref="FormatException"/> for
 /// non-canonical input. Decoded byte strings are slices of the input.
 /// </summary>
 public static class CommandCodec

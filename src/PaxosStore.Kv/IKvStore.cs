@@ -6,9 +6,9 @@ using PaxosStore.Kv.Watch;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// The interface between the APIs and a member. Any member serves any request: writes go through consensus, linearizable
-/// reads wait for a read barrier from the leader, and watchers read the event history. All methods and properties are
-/// thread-safe and non-blocking.
+/// The interface between the APIs and a member. Any member serves any request: writes go through consensus,
+/// linearizable reads wait for a read barrier from the leader, and watchers read the event history. All methods and
+/// properties are thread-safe and non-blocking.
 /// </summary>
 public interface IKvStore
 {
@@ -80,7 +80,9 @@ public enum ReadConsistency
     Serializable,
 }
 
-/// <summary>A member's view of itself and the cluster. IDs are opaque positive integers, equal on all members.</summary>
+/// <summary>
+/// A member's view of itself and the cluster. IDs are opaque positive integers, equal on all members.
+/// </summary>
 /// <param name="ClusterId">The cluster ID, which never changes.</param>
 /// <param name="MemberId">Identity of this member.</param>
 /// <param name="LeaderId">The ID of the leader, or 0 if it is unknown.</param>

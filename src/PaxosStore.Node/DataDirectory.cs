@@ -172,8 +172,8 @@ internal sealed class DataDirectory : IDisposable
     }
 
     /// <summary>
-    /// Moves a former member's files into a subdirectory that the member never deletes, and returns its path. The offline
-    /// commands accept it as a data directory.
+    /// Moves a former member's files into a subdirectory that the member never deletes, and returns its path. The
+    /// offline commands accept it as a data directory.
     /// </summary>
     public string SetAsideMember()
     {

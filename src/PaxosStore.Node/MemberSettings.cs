@@ -154,8 +154,8 @@ public sealed record MemberSettings
     }
 
     /// <summary>
-    /// Reads and checks the section <c>paxosstore</c>, for applications that host a member and keep its options in their
-    /// own configuration.
+    /// Reads and checks the section <c>paxosstore</c>, for applications that host a member and keep its options in
+    /// their own configuration.
     /// </summary>
     /// <exception cref="MemberStartupException">
     /// A value is missing, is not readable or contradicts another one.

@@ -14,7 +14,9 @@ public static class DualStack
     public static IPAddress GetListenAddress(Uri url) =>
         url.DnsSafeHost == "localhost" ? IPAddress.Loopback : Widen(IPAddress.Parse(url.DnsSafeHost));
 
-    /// <summary>Returns an IPv4 endpoint in its usual form. An IPv6 socket reports it as <c>::ffff:10.0.0.1</c>.</summary>
+    /// <summary>
+    /// Returns an IPv4 endpoint in its usual form. An IPv6 socket reports it as <c>::ffff:10.0.0.1</c>.
+    /// </summary>
     public static EndPoint? Unmap(EndPoint? endpoint) =>
         endpoint is IPEndPoint { Address.IsIPv4MappedToIPv6: true } mapped
             ? new IPEndPoint(mapped.Address.MapToIPv4(), mapped.Port)

@@ -470,8 +470,8 @@ public sealed partial class Acceptor
         }
         else if (HasLeft(from, m))
         {
-            // The removed member has every slot that it could vote in. It may leave once those slots are durably recorded
-            // as chosen here.
+            // The removed member has every slot that it could vote in. It may leave once those slots are durably
+            // recorded as chosen here.
             RecordChosen();
             _effects.AfterDurable.Add(
                 new Outgoing(from, Role.Learner, new NotMember(Configurations[^1].Configuration.Version))

@@ -4,8 +4,8 @@ namespace PaxosStore.Consensus;
 
 /// <summary>
 /// Detects a journal that went back in time. Each voter reports its position, the number of its last durable write, to
-/// the other voters, and they store it. A member whose process started before a position that an earlier process reported
-/// has lost records.
+/// the other voters, and they store it. A member whose process started before a position that an earlier process
+/// reported has lost records.
 /// <para>
 /// A member reports only durable writes, so no report of an earlier process is ahead of an intact journal, however late
 /// it arrives. The member makes the comparison itself, because only it knows which process is the current one.

@@ -246,9 +246,9 @@ public sealed class Learner
     }
 
     /// <summary>
-    /// Asks the remaining voters to release this removed member. Until a quorum of them has recorded as chosen every slot
-    /// that this member could vote in, they need this member's promises. If this member left earlier, a cluster that shrinks
-    /// from two members to one could stall forever.
+    /// Asks the remaining voters to release this removed member. Until a quorum of them has recorded as chosen every
+    /// slot that this member could vote in, they need this member's promises. If this member left earlier, a cluster
+    /// that shrinks from two members to one could stall forever.
     /// </summary>
     private void AskToLeave(TimeSpan now)
     {

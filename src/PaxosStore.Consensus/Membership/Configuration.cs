@@ -58,7 +58,9 @@ public sealed class Configuration : IEquatable<Configuration>
     /// </param>
     /// <param name="members">The distinct members, including 1 to 63 voters.</param>
     /// <param name="change">The ID of the request that created the configuration.</param>
-    /// <exception cref="ArgumentException">The number of voters is out of range, or a member is listed twice.</exception>
+    /// <exception cref="ArgumentException">
+    /// The number of voters is out of range, or a member is listed twice.
+    /// </exception>
     public Configuration(long version, int alpha, IEnumerable<Member> members, ulong change = 0)
     {
         Version = version;

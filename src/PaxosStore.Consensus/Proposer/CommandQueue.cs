@@ -3,9 +3,9 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Batches the commands that a leader has not proposed yet. Every slot costs each member a disk flush, and a client that
-/// has just received a reply often sends its next request immediately. The queue therefore waits briefly for as many
-/// commands as have just completed. A single client is never delayed.
+/// Batches the commands that a leader has not proposed yet. Every slot costs each member a disk flush, and a client
+/// that has just received a reply often sends its next request immediately. The queue therefore waits briefly for as
+/// many commands as have just completed. A single client is never delayed.
 /// </summary>
 internal sealed class CommandQueue(PaxosOptions options)
 {

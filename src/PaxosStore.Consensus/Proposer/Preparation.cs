@@ -27,7 +27,9 @@ internal sealed class Preparation(MemberId self, ImmutableArray<EffectiveConfigu
     /// </summary>
     public bool KnowsVoters => _activeConfigurations[0].From <= ChosenThrough.Next;
 
-    /// <summary>Whether this member and a quorum of every configuration that governs the suffix have promised.</summary>
+    /// <summary>
+    /// Whether this member and a quorum of every configuration that governs the suffix have promised.
+    /// </summary>
     public bool HasQuorum =>
         KnowsVoters
         && HasPromised(self)
@@ -47,7 +49,9 @@ internal sealed class Preparation(MemberId self, ImmutableArray<EffectiveConfigu
     /// <summary>The members whose promises count.</summary>
     public ImmutableArray<MemberId> Voters => _activeConfigurations.Voters();
 
-    /// <summary>Gets the configurations that govern the suffix, ignoring changes after <see cref="ChosenThrough"/>.</summary>
+    /// <summary>
+    /// Gets the configurations that govern the suffix, ignoring changes after <see cref="ChosenThrough"/>.
+    /// </summary>
     public ImmutableArray<EffectiveConfiguration> InitialConfigurations => _initialConfigurations;
 
     /// <summary>Gets the local acceptor's chosen watermark at the time of its promise.</summary>
@@ -156,8 +160,8 @@ internal sealed class Preparation(MemberId self, ImmutableArray<EffectiveConfigu
     }
 
     /// <summary>
-    /// Returns the values to propose again after <see cref="ChosenThrough"/>. Each slot gets the reported value with the highest
-    /// ballot, or a no-op if the quorum reported no vote, in which case nothing can have been chosen.
+    /// Returns the values to propose again after <see cref="ChosenThrough"/>. Each slot gets the reported value with
+    /// the highest ballot, or a no-op if the quorum reported no vote, in which case nothing can have been chosen.
     /// </summary>
     public IEnumerable<Value> Adopted(long wallClock)
     {

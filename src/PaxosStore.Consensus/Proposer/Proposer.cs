@@ -42,8 +42,8 @@ public sealed class Proposer
 
     private ProposerPhase _phase;
 
-    // The configurations that govern the undelivered slots. They select the members to probe; phase 1 determines its own
-    // configurations from the promises.
+    // The configurations that govern the undelivered slots. They select the members to probe; phase 1 determines its
+    // own configurations from the promises.
     private ImmutableArray<EffectiveConfiguration> _activeConfigurations;
 
     // Invariant: belongs to this member and increases with each attempt.
@@ -254,7 +254,8 @@ public sealed class Proposer
     // Election.
 
     /// <summary>
-    /// Cancels the election when this member is no longer a voter, so that it follows a leader even with a lower ballot.
+    /// Cancels the election when this member is no longer a voter, so that it follows a leader even with a lower
+    /// ballot.
     /// </summary>
     private void CancelElection()
     {
@@ -424,8 +425,8 @@ public sealed class Proposer
     }
 
     /// <summary>
-    /// Asks another voter to take over, because a pending membership change removes this member's vote. The proposer then
-    /// waits a full timeout so that it does not keep preempting that voter.
+    /// Asks another voter to take over, because a pending membership change removes this member's vote. The proposer
+    /// then waits a full timeout so that it does not keep preempting that voter.
     /// </summary>
     private void Yield(TimeSpan now)
     {
@@ -521,7 +522,8 @@ public sealed class Proposer
     }
 
     /// <summary>
-    /// Asks another voter to take over. This member leads until it sees the higher ballot, so the cluster does not pause.
+    /// Asks another voter to take over. This member leads until it sees the higher ballot, so the cluster does not
+    /// pause.
     /// </summary>
     private void HandOver(MemberId? to)
     {

@@ -30,7 +30,9 @@ public readonly record struct Caller(string User, long AuthRevision)
     /// </summary>
     public static Caller Guest(ClientApi api) => new($"guest of {api}", 0) { GuestOf = api };
 
-    /// <summary>Puts this user's name on a client. <see cref="Member"/> and guests have none, so the client keeps its own.</summary>
+    /// <summary>
+    /// Puts this user's name on a client. <see cref="Member"/> and guests have none, so the client keeps its own.
+    /// </summary>
     public Author Sign(Author client)
     {
         ArgumentNullException.ThrowIfNull(client);

@@ -56,7 +56,8 @@ internal static class RangeQueries
         {
             reader.ChargeVisits(versions.Count * (long)int.Log2(versions.Count));
 
-            // With a limit, this selects the first keys without sorting the others. One more key shows that some remain.
+            // With a limit, this selects the first keys without sorting the others. One more key shows that some
+            // remain.
             var wanted = op.Limit is > 0 and < int.MaxValue ? (int)op.Limit + 1 : int.MaxValue;
             versions = [.. versions.Order(new VersionOrder(op.Target, op.Order == SortOrder.Descend)).Take(wanted)];
         }

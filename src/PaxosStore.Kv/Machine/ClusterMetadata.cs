@@ -87,7 +87,9 @@ public sealed record ClusterMetadata
     /// <summary>The free bytes that a full store needs before it accepts data again; 0 while it is not full.</summary>
     internal long RequiredFreeBytes { get; init; }
 
-    /// <summary>Whether the store was restored, and has yet to move its revision past those of earlier stores.</summary>
+    /// <summary>
+    /// Whether the store was restored, and has yet to move its revision past those of earlier stores.
+    /// </summary>
     internal bool AwaitsRevisionJump { get; init; }
 
     internal bool IsFull => RequiredFreeBytes > 0;

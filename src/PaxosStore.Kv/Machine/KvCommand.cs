@@ -5,8 +5,8 @@ namespace PaxosStore.Kv.Machine;
 
 /// <summary>
 /// A command in the replicated log. Each command class defines its encoding, authorization and effect, and has an entry
-/// in <see cref="CommandTable"/>. <see cref="Check"/> and <see cref="Apply"/> must be deterministic, so that all members
-/// get the same result.
+/// in <see cref="CommandTable"/>. <see cref="Check"/> and <see cref="Apply"/> must be deterministic, so that all
+/// members get the same result.
 /// </summary>
 public abstract record KvCommand
 {
@@ -41,7 +41,9 @@ public abstract record KvCommand
     /// </summary>
     internal virtual bool RunsWhenCorrupt => false;
 
-    /// <summary>Gets whether the command may run while the store is on standby; see <see cref="MigrationPhase"/>.</summary>
+    /// <summary>
+    /// Gets whether the command may run while the store is on standby; see <see cref="MigrationPhase"/>.
+    /// </summary>
     internal virtual bool RunsOnStandby => RunsWhenCorrupt;
 
     /// <summary>

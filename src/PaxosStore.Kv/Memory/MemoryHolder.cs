@@ -31,13 +31,17 @@ public abstract class MemoryHolder(MemoryAccount account) : IDisposable
     /// <summary>Whether the holder has been cancelled or disposed.</summary>
     protected bool IsClosed => Volatile.Read(ref _isClosed);
 
-    /// <summary>The client's address. It tells apart the holders of one owner, such as callers without a user.</summary>
+    /// <summary>
+    /// The client's address. It tells apart the holders of one owner, such as callers without a user.
+    /// </summary>
     protected internal virtual string Address => "";
 
     /// <summary>Whether the holder waits for a client that does not read.</summary>
     protected internal virtual bool IsStalled => false;
 
-    /// <summary>The time since the last request. Among small holders, the longest idle one is cancelled first.</summary>
+    /// <summary>
+    /// The time since the last request. Among small holders, the longest idle one is cancelled first.
+    /// </summary>
     protected internal virtual TimeSpan IdleTime => TimeSpan.Zero;
 
     /// <summary>
@@ -110,7 +114,9 @@ public abstract class MemoryHolder(MemoryAccount account) : IDisposable
     /// <summary>Runs after the holder has left the account.</summary>
     protected virtual void OnDisposed() { }
 
-    /// <summary>Sets whether the holder keeps a view of the present state, which then outlives its compaction.</summary>
+    /// <summary>
+    /// Sets whether the holder keeps a view of the present state, which then outlives its compaction.
+    /// </summary>
     protected void RetainState(bool retains)
     {
         _retainedStateBytes = Account.StateBytes;

@@ -2,7 +2,9 @@ using System.Runtime.CompilerServices;
 
 namespace PaxosStore.Kv.Mvcc;
 
-/// <summary>An entry of the key tree: a <see cref="KeyNode"/>, or the newest <see cref="KeyVersion"/> of a key.</summary>
+/// <summary>
+/// An entry of the key tree: a <see cref="KeyNode"/>, or the newest <see cref="KeyVersion"/> of a key.
+/// </summary>
 internal abstract class KeyEntry(byte[] key)
 {
     /// <summary>The lowest internal key: the key space byte followed by the client-visible key.</summary>

@@ -89,7 +89,8 @@ internal static class KeyTree
 
     /// <summary>
     /// Number of live keys of <paramref name="range"/> at <paramref name="revision"/>. O(log n) at the newest revision;
-    /// at an older one it also descends into the subtrees that have changed since, and charges their keys to the budget.
+    /// at an older one it also descends into the subtrees that have changed since, and charges their keys to the
+    /// budget.
     /// </summary>
     public static long Count(KeyNode? root, in KeyRange range, long revision, IReadBudget? budget = null)
     {
@@ -153,7 +154,9 @@ internal static class KeyTree
         return Find(root, range.Start.Span) is not { } head || visitor.Visit(head);
     }
 
-    /// <summary>Visits the keys from <paramref name="start"/> to <paramref name="end"/>. An empty bound is open.</summary>
+    /// <summary>
+    /// Visits the keys from <paramref name="start"/> to <paramref name="end"/>. An empty bound is open.
+    /// </summary>
     private static bool Traverse<TVisitor>(
         KeyNode node,
         ReadOnlySpan<byte> start,

@@ -8,7 +8,9 @@ namespace PaxosStore.Kv.Mvcc;
 /// </summary>
 internal sealed class KeyVersion : KeyEntry
 {
-    /// <summary>The memory of a version beside its key and value: three objects, and its place in tree and history.</summary>
+    /// <summary>
+    /// The memory of a version beside its key and value: three objects, and its place in tree and history.
+    /// </summary>
     public const int Overhead = 199;
 
     private KeyVersion? _previous;

@@ -2,7 +2,9 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Kv.Mvcc;
 
-/// <summary>The revisions whose versions must keep their links to older ones, because a pinned view follows them.</summary>
+/// <summary>
+/// The revisions whose versions must keep their links to older ones, because a pinned view follows them.
+/// </summary>
 /// <param name="After">The compact revision of the view.</param>
 /// <param name="Through">The revision of the view.</param>
 internal readonly record struct PinnedRange(long After, long Through)

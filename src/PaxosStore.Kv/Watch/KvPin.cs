@@ -29,7 +29,9 @@ public sealed class KvPin : MemoryHolder
     /// <summary>The pinned view.</summary>
     public KvView View { get; }
 
-    /// <summary>Signals that the member needed the memory and the pin has lost its history. Its user must stop.</summary>
+    /// <summary>
+    /// Signals that the member needed the memory and the pin has lost its history. Its user must stop.
+    /// </summary>
     public CancellationToken Cancelled => _cancellation.Token;
 
     /// <summary>Runs the user's callbacks on another thread, so that they cannot delay or fail a batch.</summary>

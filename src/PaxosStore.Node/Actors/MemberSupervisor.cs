@@ -14,8 +14,8 @@ using PaxosStore.Node.Storage;
 namespace PaxosStore.Node.Actors;
 
 /// <summary>
-/// Starts the role actors after the journal and snapshot are loaded, and answers join requests. It stops the member when
-/// any actor fails, because a restarted actor's state might not match the disk.
+/// Starts the role actors after the journal and snapshot are loaded, and answers join requests. It stops the member
+/// when any actor fails, because a restarted actor's state might not match the disk.
 /// </summary>
 internal sealed class MemberSupervisor : UntypedActor
 {

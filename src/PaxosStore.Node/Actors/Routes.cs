@@ -11,8 +11,8 @@ namespace PaxosStore.Node.Actors;
 
 /// <summary>
 /// Delivers messages to the roles of this member and of its peers. A route is an actor path without a UID, so it also
-/// reaches a restarted process. A role actor must never be recreated within one ActorSystem, because the receiver caches
-/// the resolved path.
+/// reaches a restarted process. A role actor must never be recreated within one ActorSystem, because the receiver
+/// caches the resolved path.
 /// </summary>
 internal sealed class Routes(MemberContext context)
 {
@@ -44,8 +44,8 @@ internal sealed class Routes(MemberContext context)
     }
 
     /// <summary>
-    /// Adds routes to the members of the configurations. Routes to removed members remain, so that they can be notified.
-    /// A new member may load a snapshot with former addresses, which must not replace the current ones.
+    /// Adds routes to the members of the configurations. Routes to removed members remain, so that they can be
+    /// notified. A new member may load a snapshot with former addresses, which must not replace the current ones.
     /// </summary>
     public void Add(ImmutableArray<EffectiveConfiguration> configurations)
     {

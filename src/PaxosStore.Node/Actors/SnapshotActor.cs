@@ -30,7 +30,9 @@ internal sealed record SnapshotPieceStored : INoSerializationVerificationNeeded;
 /// <summary>All pieces are stored; the snapshot is verified and durable.</summary>
 internal sealed record SnapshotReceived(LogBase Base, KvStateMachine State, long Bytes) : INoSerializationVerificationNeeded;
 
-/// <summary>The member has applied the slot of the snapshot that it was receiving, so it needs no more pieces.</summary>
+/// <summary>
+/// The member has applied the slot of the snapshot that it was receiving, so it needs no more pieces.
+/// </summary>
 internal sealed record SnapshotObsolete : INoSerializationVerificationNeeded;
 
 /// <summary>The received pieces are unusable.</summary>

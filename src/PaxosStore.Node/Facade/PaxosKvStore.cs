@@ -213,7 +213,9 @@ internal sealed class PaxosKvStore : IKvStore
 
     public IKvWatcher Watch(WatchSpec spec) => State.Watches.Open(spec);
 
-    /// <summary>Returns a cached size, because many requests read the status, and measuring lists directories.</summary>
+    /// <summary>
+    /// Returns a cached size, because many requests read the status, and measuring lists directories.
+    /// </summary>
     private long GetStorageBytes()
     {
         var now = _context.Elapsed;
@@ -226,7 +228,8 @@ internal sealed class PaxosKvStore : IKvStore
             }
             catch (IOException)
             {
-                // The size is only informational, so a lack of file descriptors must not stop its callers, such as timers.
+                // The size is only informational, so a lack of file descriptors must not stop its callers, such as
+                // timers.
                 return size?.Bytes ?? 0;
             }
         }

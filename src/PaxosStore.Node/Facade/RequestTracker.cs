@@ -41,7 +41,9 @@ internal sealed class PendingWrite(KvCommand command) : Pending<KvResult>
     /// </summary>
     public int Attempts { get; set; }
 
-    /// <summary>Frees the command of a completed write, which may stay in a queue after its memory is released.</summary>
+    /// <summary>
+    /// Frees the command of a completed write, which may stay in a queue after its memory is released.
+    /// </summary>
     public void ReleaseCommand() => Command = null;
 }
 
@@ -62,8 +64,8 @@ internal sealed class ProposedBatch(long number, TimeSpan queryAt)
 }
 
 /// <summary>
-/// Tracks a member's pending writes and linearizable reads. It numbers writes within a client session, sends them to the
-/// leader in batches and resends lost and deferred ones; the session deduplicates them. A write completes when this
+/// Tracks a member's pending writes and linearizable reads. It numbers writes within a client session, sends them to
+/// the leader in batches and resends lost and deferred ones; the session deduplicates them. A write completes when this
 /// member applies it, and a read when this member reaches its read barrier. Single-threaded; its only side effect is to
 /// complete tasks.
 /// </summary>

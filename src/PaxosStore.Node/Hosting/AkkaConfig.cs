@@ -53,8 +53,8 @@ internal static class AkkaConfig
     }
 
     /// <summary>
-    /// Starts an ActorSystem that reaches the member's database and opens no port. Its caller reports errors, so it logs
-    /// nothing.
+    /// Starts an ActorSystem that reaches the member's database and opens no port. Its caller reports errors, so it
+    /// logs nothing.
     /// </summary>
     public static ActorSystem StartLocal(MemberSettings settings, IJournalDatabase sql)
     {

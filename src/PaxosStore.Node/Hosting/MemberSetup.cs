@@ -6,7 +6,9 @@ using PaxosStore.Node.Transport;
 
 namespace PaxosStore.Node.Hosting;
 
-/// <summary>The member's services for the plug-ins that Akka creates by name: transport, serializer and logger.</summary>
+/// <summary>
+/// The member's services for the plug-ins that Akka creates by name: transport, serializer and logger.
+/// </summary>
 internal sealed class MemberSetup(PeerTls? tls, ILogger log, MemberMetrics? metrics) : Setup
 {
     public PeerTls? Tls => tls;

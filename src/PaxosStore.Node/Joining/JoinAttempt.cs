@@ -184,8 +184,8 @@ internal sealed class JoinAttempt
     }
 
     /// <summary>
-    /// Returns whether this joiner may belong to the cluster of an answer. A caller's place that no directory has claimed
-    /// may be a typing error, so it counts only for a joiner that knows no other peer.
+    /// Returns whether this joiner may belong to the cluster of an answer. A caller's place that no directory has
+    /// claimed may be a typing error, so it counts only for a joiner that knows no other peer.
     /// </summary>
     private bool IsRelated(JoinAnswer answer, Configuration members) =>
         _configured.Contains(answer.PeerUrl)

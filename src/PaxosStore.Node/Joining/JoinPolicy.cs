@@ -12,9 +12,9 @@ internal sealed record JoinChange(Configuration Next, Member? Previous);
 /// <summary>
 /// Decides how a member answers a joiner. It is a pure function of what the member knows.
 /// <para>
-/// Each way in is one membership change that names the joiner's directory. The joiner claims a member that an administrator
-/// has added, replaces the member whose name and address it has, or adds a member without a vote. Agreement therefore
-/// depends only on the rules for changes. This type decides whether a change is wanted.
+/// Each way in is one membership change that names the joiner's directory. The joiner claims a member that an
+/// administrator has added, replaces the member whose name and address it has, or adds a member without a vote.
+/// Agreement therefore depends only on the rules for changes. This type decides whether a change is wanted.
 /// </para>
 /// </summary>
 internal sealed record JoinPolicy

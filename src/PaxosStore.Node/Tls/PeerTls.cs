@@ -47,7 +47,9 @@ internal sealed class PeerTls
 
     public void RegisterMetrics(Meter meter) => _files.RegisterMetrics(meter, "peer");
 
-    /// <summary>Secures a connection that a peer has opened. Blocks until the handshake or the connection ends.</summary>
+    /// <summary>
+    /// Secures a connection that a peer has opened. Blocks until the handshake or the connection ends.
+    /// </summary>
     public Stream SecureInbound(Stream connection, string caller)
     {
         var stream = Wrap(connection, caller, CertificateUse.Client);

@@ -25,8 +25,8 @@ internal sealed record PeerMessage(ulong ClusterId, MemberId From, Message Messa
     internal byte[]? Encoded { get; set; }
 
     /// <summary>
-    /// Returns whether a message carries <see cref="SenderUrl"/>. A member repeats these to a peer that does not answer,
-    /// so the frequent messages need none. The receiver of a report checks where it comes from.
+    /// Returns whether a message carries <see cref="SenderUrl"/>. A member repeats these to a peer that does not
+    /// answer, so the frequent messages need none. The receiver of a report checks where it comes from.
     /// </summary>
     public static bool NeedsSenderUrl(Message message) => message is Probe or Prepare or Fetch or Ping or JournalReport;
 }

@@ -22,7 +22,9 @@ public sealed record OptionType(string Placeholder, string Expected, Func<string
     /// <summary>Whether the values are durations.</summary>
     public bool IsDuration => Placeholder == "TIME";
 
-    /// <summary>Returns the type that a line <c>Type:</c> names. The comments give the .NET type of its values.</summary>
+    /// <summary>
+    /// Returns the type that a line <c>Type:</c> names. The comments give the .NET type of its values.
+    /// </summary>
     internal static OptionType Parse(string name) =>
         name.Split([' ', ','], StringSplitOptions.RemoveEmptyEntries) switch
         {

@@ -34,7 +34,9 @@ public sealed class OptionValues : Dictionary<string, ConfiguredValue>
     public T Get<T>(OptionKey<T> option) => Get<T>(option.Name);
 
     /// <summary>Returns the value of a text option whose format only its user knows.</summary>
-    /// <exception cref="MemberStartupException"><paramref name="parse"/> throws a <see cref="FormatException"/>.</exception>
+    /// <exception cref="MemberStartupException">
+    /// <paramref name="parse"/> throws a <see cref="FormatException"/>.
+    /// </exception>
     public T Parse<T>(string name, Func<string, T> parse)
     {
         try

@@ -12,7 +12,9 @@ internal static class PeerAddresses
 {
     /// <summary>Selects one URL for each peer option and each member.</summary>
     /// <returns>The address at which peers reach this member.</returns>
-    /// <exception cref="MemberStartupException">The member can't derive an address; the operator must give it.</exception>
+    /// <exception cref="MemberStartupException">
+    /// The member can't derive an address; the operator must give it.
+    /// </exception>
     internal static Uri Complete(OptionValues values, List<string> notices, List<DetectedAddress> detected)
     {
         var name = values.Get(OptionKeys.Name);

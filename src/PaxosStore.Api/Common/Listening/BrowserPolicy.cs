@@ -26,7 +26,8 @@ public static class BrowserPolicy
 
     /// <summary>
     /// Whether a web page may have caused the request. Over plain HTTP, a page can suppress all of these headers except
-    /// the user agent. PowerShell's user agent begins like a browser's, and Go's client sends a Referer after a redirect.
+    /// the user agent. PowerShell's user agent begins like a browser's, and Go's client sends a Referer after a
+    /// redirect.
     /// </summary>
     internal static bool IsFromBrowser(HttpRequest request)
     {

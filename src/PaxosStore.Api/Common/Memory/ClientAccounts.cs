@@ -8,7 +8,9 @@ using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Api.Common;
 
-/// <summary>Gives each connection on every port, and each HTTP request, its part of the member's memory account.</summary>
+/// <summary>
+/// Gives each connection on every port, and each HTTP request, its part of the member's memory account.
+/// </summary>
 internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalLog log)
 {
     private readonly Lock _gate = new();

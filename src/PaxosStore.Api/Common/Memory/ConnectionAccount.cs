@@ -73,7 +73,9 @@ internal sealed class ConnectionAccount : MemoryHolder
     /// <summary>Charges HTTP/2 after a handshake. Returns false if the connection has been closed.</summary>
     public bool ChargeHttp2() => ChargeOrClose(Http2Bytes);
 
-    /// <summary>Charges the buffers that decode HTTP headers. They keep their largest size until the connection ends.</summary>
+    /// <summary>
+    /// Charges the buffers that decode HTTP headers. They keep their largest size until the connection ends.
+    /// </summary>
     public bool TryChargeHeaders(long length)
     {
         if (length <= _maxHeaderLength)

@@ -3,7 +3,9 @@ using System.IO.Pipelines;
 
 namespace PaxosStore.Api.Common;
 
-/// <summary>Collects a reply in segments, each charged before it is allocated, and sends it at the client's pace.</summary>
+/// <summary>
+/// Collects a reply in segments, each charged before it is allocated, and sends it at the client's pace.
+/// </summary>
 /// <param name="account">The account of the request; null for none.</param>
 internal sealed class ReplyBuffer(RequestAccount? account) : IBufferWriter<byte>
 {
@@ -87,7 +89,9 @@ internal sealed class ReplyBuffer(RequestAccount? account) : IBufferWriter<byte>
         account?.EndReply();
     }
 
-    /// <summary>Frees the reply at once. Others already use its charge, and the sender may wait long for a thread.</summary>
+    /// <summary>
+    /// Frees the reply at once. Others already use its charge, and the sender may wait long for a thread.
+    /// </summary>
     private void Drop() => _written = null;
 
     private ReadOnlyMemory<byte>? GetSegment(int index) =>

@@ -29,8 +29,8 @@ internal sealed partial class ScriptCheck(string[] arguments, CheckDefinition de
     internal CheckDefinition Definition => definition;
 
     /// <summary>
-    /// Runs the program, or repeats its last result if it is not due. A client can restart the check through the catalog,
-    /// but must not decide how often the program runs. A reload of the files makes it due.
+    /// Runs the program, or repeats its last result if it is not due. A client can restart the check through the
+    /// catalog, but must not decide how often the program runs. A reload of the files makes it due.
     /// </summary>
     internal async Task<ProbeResult> RunAsync(TimeProvider time, CancellationToken stopping)
     {

@@ -34,7 +34,9 @@ internal sealed partial class ConsulCall
         _parameters = RequestTarget.ParseQuery(RawQuery);
     }
 
-    /// <summary>The memory of the request; null in an agent. A large read makes the handler run a second time.</summary>
+    /// <summary>
+    /// The memory of the request; null in an agent. A large read makes the handler run a second time.
+    /// </summary>
     internal RequestAccount? Account { get; } = RequestAccount.Current;
 
     /// <summary>Whether a blocking query has waited already, in an earlier run of the handler.</summary>

@@ -131,7 +131,9 @@ internal sealed class ConsulStore(
         return hasChanged.Contains(true);
     }
 
-    /// <summary>Returns what a query waits for. It returns no result, which would keep its view during the wait.</summary>
+    /// <summary>
+    /// Returns what a query waits for. It returns no result, which would keep its view during the wait.
+    /// </summary>
     private async ValueTask<(KeyRange[] Watched, long LastSeen)> FindWatchAsync(
         ConsulCall call,
         ulong index,

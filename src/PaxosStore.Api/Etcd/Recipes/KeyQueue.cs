@@ -44,7 +44,9 @@ internal sealed class KeyQueue(CallerStore store)
             Limit = 1,
         };
 
-    /// <summary>Returns the first key of a sorted read. A long queue makes that a large read, also after a write.</summary>
+    /// <summary>
+    /// Returns the first key of a sorted read. A long queue makes that a large read, also after a write.
+    /// </summary>
     internal static async ValueTask<KeyValue?> FindAsync(KvView view, RangeOp op, CancellationToken cancellation)
     {
         var result = RequestAccount.Current is { } account

@@ -6,7 +6,9 @@ namespace PaxosStore.Api.Etcd.Watching;
 /// <summary>The budget of one read of a watcher. It charges each event together with its part of the frame.</summary>
 /// <param name="account">The account of the stream.</param>
 /// <param name="sink">The sink that will send the events.</param>
-/// <param name="yields">Whether a large read fails in a nearly full member, instead of cancelling other clients.</param>
+/// <param name="yields">
+/// Whether a large read fails in a nearly full member, instead of cancelling other clients.
+/// </param>
 internal sealed class EventBudget(RequestAccount account, FrameSink sink, bool yields) : IReadBudget
 {
     private const long SmallReadBytes = 256 << 10;

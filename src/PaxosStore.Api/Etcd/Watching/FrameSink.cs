@@ -22,7 +22,9 @@ internal sealed class FrameSink(
 
     private int _bufferedBytes;
 
-    /// <summary>Returns the memory that sending an event takes. JSON needs four times its size, for its conversions.</summary>
+    /// <summary>
+    /// Returns the memory that sending an event takes. The conversion to JSON takes four times the event's size.
+    /// </summary>
     internal long GetSendingBytes(long eventBytes) => isJson ? (4 * eventBytes) + IReadBudget.RecordBytes : eventBytes;
 
     internal async ValueTask WriteAsync(WatchFrame frame, CancellationToken cancellation)

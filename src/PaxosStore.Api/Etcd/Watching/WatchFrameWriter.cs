@@ -150,7 +150,9 @@ internal static class WatchFrameWriter
 
     private static int GetVarintSize(ulong value) => (System.Numerics.BitOperations.Log2(value | 1) / 7) + 1;
 
-    /// <summary>Asks only for small buffers, because the shared array pool would keep large ones after the reply.</summary>
+    /// <summary>
+    /// Asks only for small buffers, because the shared array pool would keep large ones after the reply.
+    /// </summary>
     private ref struct Cursor(IBufferWriter<byte> target)
     {
         private Span<byte> _span;
