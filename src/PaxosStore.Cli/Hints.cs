@@ -122,7 +122,7 @@ internal static class Hints
                 "this command needs a member of PaxosStore, so check --endpoints. For etcd, use etcdctl",
             (StoreError.InvalidRequest, StatusCode.ResourceExhausted) => SmallerValue,
             (StoreError.Unauthenticated, _) =>
-                "check the user name and password of --user. To reset the root password, see 'paxosctl offline "
+                "check the user name and password. To reset the root password, see 'paxosctl offline "
                     + "auth-off --help'",
             (StoreError.PermissionDenied, _) =>
                 "keys need a role that covers them ('paxosctl role grant-permission'), and other requests need the "

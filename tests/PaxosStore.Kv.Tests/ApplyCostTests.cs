@@ -263,6 +263,36 @@ public partial class ApplyCostTests
         Assert.Same(auth, _machine.View.Auth);
     }
 
+    /// <summary>Rules that deny take time to merge, but leave no permission that the write limit could count.</summary>
+    [Fact]
+    public void A_delete_that_merges_many_denying_rules_for_each_token_is_refused_without_effect()
+    {
+        _machine.ClockOffsetMs = 0;
+        AddTokens(_machine, 0);
+        var rules = Many(400, i => new AclRule(AclResource.Key, $"{i,1000}", IsPrefix: false, Access.None));
+        KvCommand[] setup =
+        [
+            new AclPolicyCommand(new AclPolicy("p", "p", "", "", rules), IsNew: true),
+            new AclPolicyCommand(new AclPolicy("small", "small", "", "", []), IsNew: true),
+            new AclRoleCommand(new AclRole("l", "l", "", ["small"], []), IsNew: true),
+            .. Many(200, Token),
+        ];
+        var applied = _machine.RunAll([.. setup.Select(command => command with { Caller = Caller.Member })]);
+        Assert.All(applied, command => Assert.IsType<DoneResult>(command.Result));
+        var auth = _machine.View.Auth;
+
+        AclCommand[] deletes = [new AclDeleteCommand(IsToken: false, "small"), new AclRoleDeleteCommand("l")];
+        foreach (var delete in deletes)
+        {
+            var before = _machine.View.Work;
+            var result = _machine.Run(delete with { Caller = Caller.Member });
+
+            Assert.Equal(KvErrorCode.TooCostly, Assert.IsType<RefusedResult>(result).Code);
+            Assert.InRange(_machine.View.Work - before, 1, 2 * WorkBudget.MaxUnits);
+            Assert.Same(auth, _machine.View.Auth);
+        }
+    }
+
     [Fact]
     public void A_corrected_clock_jump_does_not_delete_tokens()
     {

@@ -19,7 +19,7 @@ public class ArchitectureTests
         $"{Root}.Watch",
         $"{Root}.Users",
         $"{Root}.Keys",
-        $"{Root}.Catalog",
+        $"{Root}.Consul",
         $"{Root}.Znodes",
         $"{Root}.History",
         Root,

@@ -90,7 +90,7 @@ internal sealed class AclEdit
             )
         )
         {
-            if (!MayContinue(isDelete: policy is null))
+            if (!_edit.TryContinue())
             {
                 return;
             }
@@ -115,7 +115,7 @@ internal sealed class AclEdit
         var defaults = Defaults;
         foreach (var token in Tokens.Where(token => token.RoleIds().Contains(id)))
         {
-            if (!MayContinue(isDelete: role is null))
+            if (!_edit.TryContinue())
             {
                 return;
             }
@@ -199,9 +199,6 @@ internal sealed class AclEdit
         _edit.Mark(CatalogTopic.Acl);
         _edit.State.Auth = _edit.State.Auth.Changed(_users, _roles, _signedIn);
     }
-
-    /// <summary>A delete needs no work budget. The write limit still bounds the growth of the roles.</summary>
-    private bool MayContinue(bool isDelete) => isDelete || _edit.TryContinue();
 
     private IEnumerable<AclRole> RolesOf(AclToken token) => token.RoleIds().Select(Role).OfType<AclRole>();
 

@@ -75,7 +75,10 @@ internal static class AkkaConfig
     internal static Config For(MemberSettings settings, bool throttler)
     {
         var tickMs = Math.Clamp((int)(settings.ElectionTimeout / 3).TotalMilliseconds, 10, 500);
+        var checksMessages = settings.AkkaOverrides.GetBoolean("akka.actor.serialize-messages");
         var derived = $$"""
+            # Only serialize-messages needs the JSON fallback, for Akka's own messages.
+            akka.actor.serialization-settings.allow-unregistered-types = {{(checksMessages ? "on" : "off")}}
             # The scheduler wakes for each of its ticks. The roles have their own timers, so it can be coarse.
             akka.scheduler.tick-duration = {{tickMs}}ms
             # A connection that a proxy has reset must return within the election timeout.

@@ -1,5 +1,7 @@
 using System.Buffers;
 using System.Collections.Immutable;
+using Akka.Actor;
+using Akka.Util;
 using Google.Protobuf;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Primitives;
@@ -8,7 +10,16 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.Journal;
 
 /// <summary>One event of the acceptor's journal: the records of one group commit, in order.</summary>
-internal sealed record JournalBatch(ImmutableArray<JournalRecord> Records);
+internal sealed record JournalBatch(ImmutableArray<JournalRecord> Records) : ISurrogated
+{
+    /// <summary>With <c>serialize-messages</c>, Akka.Persistence sends the result of each write through JSON.</summary>
+    public ISurrogate ToSurrogate(ActorSystem system) => new Surrogate(Convert.ToBase64String(JournalCodec.Encode(this)));
+
+    private sealed record Surrogate(string Base64) : ISurrogate
+    {
+        public ISurrogated FromSurrogate(ActorSystem system) => JournalCodec.Decode(Convert.FromBase64String(Base64));
+    }
+}
 
 /// <summary>
 /// The owner of a journal. It is the journal's first record and is written again whenever the journal is truncated. A

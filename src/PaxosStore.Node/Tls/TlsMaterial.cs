@@ -65,7 +65,17 @@ public sealed class TlsMaterial
             settings.CrlFile.Length > 0
                 ? RevocationList.Parse(settings.Flag("crl-file"), settings.CrlFile, contents.Revoked)
                 : RevocationList.Empty;
-        return new TlsMaterial(certificate, chain, authorities, revoked);
+        try
+        {
+            return new TlsMaterial(certificate, chain, authorities, revoked);
+        }
+        catch (Exception e) when (e is CryptographicException or NotSupportedException)
+        {
+            throw new MemberStartupException(
+                $"{settings.Flag("cert-file")}: TLS can't use the certificate in {settings.CertFile} ({e.Message}): "
+                    + "issue one with an RSA or ECDSA key"
+            );
+        }
     }
 
     private static X509Certificate2Collection LoadCertificates(string flag, string path, byte[] content)

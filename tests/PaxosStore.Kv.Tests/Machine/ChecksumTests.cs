@@ -212,9 +212,9 @@ public class ChecksumTests
         ];
         Assert.Equal(
             [
-                "FB4205FF4EBB1DBCBA919D4394C51C8B",
+                "176740842816DD4A178A2C85D00DD640",
                 "F377DA3C",
-                "61ACA4673FE529AD6F7D2968B53CB17C",
+                "5E0EE9127F1F066F236ACB29CFB22C4B",
                 "2178B0A864E463C3214E959B856ED86D",
                 "88AFA114F91D9517E55B435B400DEC75",
             ],

@@ -417,6 +417,7 @@ public class SnapshotRefusalTests
         writer.Unsigned(users);
         writer.Unsigned(roles);
         writer.Unsigned(tokens);
+        ApiSettings.Default.Write(writer);
     }
 
     private static void User(ByteWriter writer, string[] roles)

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging.Testing;
 using Microsoft.Extensions.Time.Testing;
 using PaxosStore.Node.Tls;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Server.Tests;
 
@@ -239,6 +240,25 @@ public sealed class CertificateTests : IDisposable
         }
 
         Assert.InRange(refused, 50, 399);
+    }
+
+    /// <summary>A shared secret reaches all members at once, so a replacement must never stop one.</summary>
+    [SkippableFact]
+    public async Task A_replacement_that_loads_but_is_of_no_use_to_tls_leaves_the_last_certificate()
+    {
+        Programs.Require("openssl");
+        var files = Open();
+        var last = files.Current;
+        string[] outputs = ["-keyout", At("server.key"), "-out", At("server.crt")];
+        (await Programs.RunAsync("openssl", ["dsaparam", "-out", At("dsa.pem"), "1024"])).EnsureSuccess();
+        string[] request = ["req", "-x509", "-newkey", $"dsa:{At("dsa.pem")}", "-nodes", "-subj", "/CN=x", .. outputs];
+        (await Programs.RunAsync("openssl", request)).EnsureSuccess();
+
+        _clock.Advance(TimeSpan.FromMinutes(1));
+
+        Assert.Same(last, files.Current);
+        var refusal = Assert.Throws<MemberStartupException>(() => TlsFiles.Open(files.Settings, _log, _clock));
+        Assert.Contains(At("server.crt"), refusal.Message, StringComparison.Ordinal);
     }
 
     private static byte[] Altered(byte[] bytes, Random random)
