@@ -136,7 +136,8 @@ public sealed class Effects
         Stop = StopReason.None;
     }
 
-    internal void Send(MemberId to, Role role, Message message) => ImmediateMessages.Add(new Outgoing(to, role, message));
+    internal void Send(MemberId to, Role role, Message message) =>
+        ImmediateMessages.Add(new Outgoing(to, role, message));
 
     internal void SendTo(ImmutableArray<MemberId> members, Role role, Message message)
     {

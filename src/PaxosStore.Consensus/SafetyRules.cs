@@ -126,8 +126,9 @@ internal class SafetyRules
     public virtual Slot GovernsFrom(Slot slot, Configuration next) => slot + next.Alpha;
 
     /// <summary>Phase 1 needs a quorum of every configuration that governs any slot of the suffix.</summary>
-    public virtual ImmutableArray<EffectiveConfiguration> ToPrepare(ImmutableArray<EffectiveConfiguration> configurations) =>
-        configurations;
+    public virtual ImmutableArray<EffectiveConfiguration> ToPrepare(
+        ImmutableArray<EffectiveConfiguration> configurations
+    ) => configurations;
 
     /// <summary>
     /// A leader must be a voter in every configuration that governs the suffix. It could otherwise be removed while it

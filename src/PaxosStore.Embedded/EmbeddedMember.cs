@@ -13,7 +13,12 @@ public sealed class EmbeddedMember : IAsyncDisposable, IDisposable
     private readonly ApiApplication _api;
     private readonly Lazy<Task> _stop;
 
-    internal EmbeddedMember(EmbeddedOptions options, ILoggerFactory loggers, IMeterFactory? meters, JournalDatabaseFactory? databases)
+    internal EmbeddedMember(
+        EmbeddedOptions options,
+        ILoggerFactory loggers,
+        IMeterFactory? meters,
+        JournalDatabaseFactory? databases
+    )
     {
         var settings = EmbeddedSettings.From(options, databases);
         _member = PaxosMember.Start(settings.Member, loggers.CreateLogger("PaxosStore.Node"), meters);

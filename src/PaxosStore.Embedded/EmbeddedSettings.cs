@@ -57,7 +57,11 @@ internal sealed record EmbeddedSettings(MemberSettings Member, ApiOptions Apis)
         }
     }
 
-    private static MemberSettings ReadMemberSettings(OptionValues values, EmbeddedOptions options, JournalDatabaseFactory? databases)
+    private static MemberSettings ReadMemberSettings(
+        OptionValues values,
+        EmbeddedOptions options,
+        JournalDatabaseFactory? databases
+    )
     {
         var settings = MemberSettings.From(values, databases) with
         {

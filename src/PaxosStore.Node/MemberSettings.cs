@@ -211,7 +211,8 @@ public sealed record MemberSettings
                 ? ReadMembers(values.Get(OptionKeys.InitialCluster))
                 : ReadMembers([(name, advertisePeer)]),
             ClusterToken = values.Get(OptionKeys.ClusterToken),
-            ClusterState = values.Get<string>("initial-cluster-state") == "new" ? ClusterState.New : ClusterState.Existing,
+            ClusterState =
+                values.Get<string>("initial-cluster-state") == "new" ? ClusterState.New : ClusterState.Existing,
             JoinUrls = values.Get(OptionKeys.Join),
             AutoJoin = values.Get<bool>("auto-join"),
             MembersMoved = values.Get<bool>("members-moved"),

@@ -107,7 +107,12 @@ public sealed class PaxosMember : IAsyncDisposable
     public static bool HasMember(string dataDirectory) =>
         File.Exists(Path.Combine(dataDirectory, DataDirectory.IdentityName));
 
-    internal static PaxosMember Start(MemberSettings settings, ILogger log, bool throttler, IMeterFactory? meters = null)
+    internal static PaxosMember Start(
+        MemberSettings settings,
+        ILogger log,
+        bool throttler,
+        IMeterFactory? meters = null
+    )
     {
         ArgumentNullException.ThrowIfNull(settings);
         var directory = DataDirectory.Open(settings.DataDirectory);

@@ -51,7 +51,7 @@ public sealed class EmbeddedTests : IDisposable
         await RemoveAsync("d");
         await CanceledAsync(d.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
         var reason = await Member(d).Failed;
-        Assert.Matches("was removed.*with Join and the peer URL", reason);
+        Assert.Matches("was removed.*with --join and the peer URL", reason);
         Assert.Contains(_log.Lines(), line => line.Contains(reason, Ordinal));
         Assert.DoesNotContain(_log.Lines(), line => line.Contains(nameof(ObjectDisposedException), Ordinal));
 

@@ -147,7 +147,10 @@ public partial class ApplyCostTests
         AddTokens(_machine, 1);
         var catalog = KeyRange.Prefix(default) with { Space = AclRule.KeyOf(AclResource.Service, "").Space };
         _machine.Run(
-            new RoleGrantCommand("r", new Permission(Access: Access.ReadWrite, Range: catalog)) { Caller = Caller.Member }
+            new RoleGrantCommand("r", new Permission(Access: Access.ReadWrite, Range: catalog))
+            {
+                Caller = Caller.Member,
+            }
         );
         var checks = Many(256, i => Check($"c{i}", $"s{i % 8}"));
         var user = new Caller(Token(0).Token.User, _machine.View.Auth.Revision);
@@ -269,7 +272,7 @@ public partial class ApplyCostTests
     {
         _machine.ClockOffsetMs = 0;
         AddTokens(_machine, 0);
-        var rules = Many(400, i => new AclRule(AclResource.Key, $"{i,1000}", IsPrefix: false, Access.None));
+        var rules = Many(400, i => new AclRule(AclResource.Key, $"{i, 1000}", IsPrefix: false, Access.None));
         KvCommand[] setup =
         [
             new AclPolicyCommand(new AclPolicy("p", "p", "", "", rules), IsNew: true),

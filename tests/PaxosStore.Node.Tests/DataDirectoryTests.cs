@@ -47,7 +47,9 @@ public sealed class DataDirectoryTests : IDisposable
         File.WriteAllBytes(file, content);
         File.Copy(file, Path.Combine(DataDirectory.GetJournalPath(_path), "0000000000000009.log"));
         var settings = TestMember.Settings($"data-dir = \"{_path}\"");
-        var reason = Assert.Throws<MemberStartupException>(() => PaxosMember.Start(settings, NullLogger.Instance)).Message;
+        var reason = Assert
+            .Throws<MemberStartupException>(() => PaxosMember.Start(settings, NullLogger.Instance))
+            .Message;
         Assert.Contains("'identity' is missing", reason, StringComparison.Ordinal);
         Assert.Contains("it replaces itself", reason, StringComparison.Ordinal);
         Assert.Equal(content, File.ReadAllBytes(file));
@@ -94,7 +96,9 @@ public sealed class DataDirectoryTests : IDisposable
     {
         var file = Path.Combine(_path, "file");
         File.WriteAllText(file, "");
-        var refused = Assert.Throws<MemberStartupException>(() => DataDirectory.Open(Path.Combine(file, "data")).Claim());
+        var refused = Assert.Throws<MemberStartupException>(() =>
+            DataDirectory.Open(Path.Combine(file, "data")).Claim()
+        );
         Assert.Contains(file, refused.Message, StringComparison.Ordinal);
     }
 }

@@ -49,7 +49,10 @@ internal sealed record MemberProbe(
             ?? throw CreateNoneAvailable(context, probes.ConvertAll(probe => probe.Failure!));
     }
 
-    internal static CtlException CreateNoneAvailable(CommandContext context, IReadOnlyList<PaxosStoreException> failures)
+    internal static CtlException CreateNoneAvailable(
+        CommandContext context,
+        IReadOnlyList<PaxosStoreException> failures
+    )
     {
         var reasons = failures
             .SkipLast(1)

@@ -13,7 +13,8 @@ using PaxosStore.Kv.Snapshot;
 namespace PaxosStore.Cli.Migration;
 
 /// <summary>The etcd cluster that a migration freezes, copies and waits for.</summary>
-internal sealed class EtcdSource(CommandContext context, ClusterAccess access, IReadOnlyList<Uri> addresses) : IDisposable
+internal sealed class EtcdSource(CommandContext context, ClusterAccess access, IReadOnlyList<Uri> addresses)
+    : IDisposable
 {
     internal static readonly Argument<string> Addresses = Symbols.Operand(
         "ETCD",

@@ -123,5 +123,6 @@ internal static class TlsCommands
         };
     }
 
-    private static string GetDirectory(CommandContext context) => Path.GetFullPath(context.Get(Folder) ?? HostFolder.TlsName);
+    private static string GetDirectory(CommandContext context) =>
+        Path.GetFullPath(context.Get(Folder) ?? HostFolder.TlsName);
 }

@@ -222,7 +222,8 @@ public sealed partial class Acceptor
     {
         // Reject a proposer that is too far behind to be sent all missing votes. Send the watermark so that it
         // catches up, because its member may not know a leader to ask.
-        var tooFarBehind = _log.Chosen - m.ChosenThrough > _options.LearnerWindow || !_rules.ReportsAll(m.ChosenThrough, _log.Evicted);
+        var tooFarBehind =
+            _log.Chosen - m.ChosenThrough > _options.LearnerWindow || !_rules.ReportsAll(m.ChosenThrough, _log.Evicted);
         if (tooFarBehind || !_rules.MayPromise(m.Ballot, _promisedBallot))
         {
             _effects.Send(from, Role.Proposer, new PrepareRejected(m.Ballot, _promisedBallot));

@@ -7,7 +7,11 @@ namespace PaxosStore.Consensus;
 /// that is, all slots after the local chosen watermark. This includes slots that another acceptor reports as chosen,
 /// because that acceptor may fail before this member can fetch them.
 /// </summary>
-internal sealed class Preparation(MemberId self, ImmutableArray<EffectiveConfiguration> configurations, SafetyRules rules)
+internal sealed class Preparation(
+    MemberId self,
+    ImmutableArray<EffectiveConfiguration> configurations,
+    SafetyRules rules
+)
 {
     private readonly HashSet<MemberId> _promised = [];
     private readonly HashSet<MemberId> _confirmed = [];

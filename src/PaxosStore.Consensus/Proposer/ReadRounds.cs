@@ -48,7 +48,12 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
     }
 
     /// <summary>Records a reply and returns the highest number that a quorum has acknowledged.</summary>
-    public long Confirm(MemberId from, long number, ImmutableArray<EffectiveConfiguration> configurations, Effects effects)
+    public long Confirm(
+        MemberId from,
+        long number,
+        ImmutableArray<EffectiveConfiguration> configurations,
+        Effects effects
+    )
     {
         _confirmed[from] = Math.Max(_confirmed.GetValueOrDefault(from), number);
         CompleteConfirmed(configurations, effects);

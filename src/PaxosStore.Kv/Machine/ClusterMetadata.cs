@@ -8,7 +8,12 @@ namespace PaxosStore.Kv.Machine;
 /// <param name="StoredLevel">The level that its data directory requires. Older programs reject the directory.</param>
 /// <param name="QuotaBytes">The quota; 0 for none.</param>
 /// <param name="Retention">The retention.</param>
-public readonly record struct PublishedSettings(int SupportedLevel, int StoredLevel, long QuotaBytes, Retention Retention)
+public readonly record struct PublishedSettings(
+    int SupportedLevel,
+    int StoredLevel,
+    long QuotaBytes,
+    Retention Retention
+)
 {
     internal static PublishedSettings Read(ref ByteReader reader) =>
         new(reader.Int(), reader.Int(), reader.Signed(), Retention.Read(ref reader));

@@ -9,9 +9,7 @@ public sealed record MemberAttributes(string Name, ImmutableArray<string> Client
 {
     /// <summary>Compares by content.</summary>
     public bool Equals(MemberAttributes? other) =>
-        other is not null
-        && Name == other.Name
-        && ClientUrls.AsSpan().SequenceEqual(other.ClientUrls.AsSpan());
+        other is not null && Name == other.Name && ClientUrls.AsSpan().SequenceEqual(other.ClientUrls.AsSpan());
 
     /// <summary>Returns a hash code that is stable across processes.</summary>
     public override int GetHashCode() => (Name.Length * 31) + (ClientUrls.IsDefault ? 0 : ClientUrls.Length);

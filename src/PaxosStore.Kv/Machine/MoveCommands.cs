@@ -60,7 +60,9 @@ public sealed record SwitchCommand(ulong RestoreId) : KvCommand
     internal override KvResult Apply(KvState state)
     {
         var hasCopy =
-            state.Cluster.Move == MigrationPhase.None ? state.Store.DataBytes > 0 : state.Cluster.Move != MigrationPhase.Waiting;
+            state.Cluster.Move == MigrationPhase.None
+                ? state.Store.DataBytes > 0
+                : state.Cluster.Move != MigrationPhase.Waiting;
         if (state.Cluster.RestoreId != RestoreId || !hasCopy)
         {
             return new RefusedResult(KvErrorCode.RestoreNotFound);

@@ -7,11 +7,7 @@ namespace PaxosStore.Kv.Machine;
 /// <param name="MemberId">The member.</param>
 /// <param name="Name">The human-readable name.</param>
 /// <param name="ClientUrls">The client URLs.</param>
-public sealed record PublishMemberCommand(
-    ulong MemberId,
-    string Name,
-    ImmutableArray<string> ClientUrls
-) : KvCommand
+public sealed record PublishMemberCommand(ulong MemberId, string Name, ImmutableArray<string> ClientUrls) : KvCommand
 {
     internal const byte Tag = 6;
 
@@ -20,8 +16,7 @@ public sealed record PublishMemberCommand(
     internal static PublishMemberCommand Read(ref ByteReader reader) =>
         new(reader.Fixed64(), reader.Text(), reader.Texts());
 
-    internal override void Write(ByteWriter writer) =>
-        writer.Byte(Tag).Fixed64(MemberId).Text(Name).Texts(ClientUrls);
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Fixed64(MemberId).Text(Name).Texts(ClientUrls);
 
     internal override KvResult Apply(KvState state)
     {

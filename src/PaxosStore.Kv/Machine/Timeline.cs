@@ -87,7 +87,11 @@ internal readonly struct TimelineRecorder(KvState state)
 
         if (cluster.Move != _cluster.Move && cluster.Move is MigrationPhase.Switched or MigrationPhase.Retired)
         {
-            Add(cluster.Move == MigrationPhase.Retired ? ClusterEventKind.Retired : ClusterEventKind.Switched, "", author);
+            Add(
+                cluster.Move == MigrationPhase.Retired ? ClusterEventKind.Retired : ClusterEventKind.Switched,
+                "",
+                author
+            );
         }
     }
 

@@ -10,7 +10,8 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.Actors;
 
 /// <summary>The state machine has applied a batch of the log.</summary>
-internal sealed record AppliedBatch(KvView View, IReadOnlyList<AppliedCommand> Commands) : INoSerializationVerificationNeeded;
+internal sealed record AppliedBatch(KvView View, IReadOnlyList<AppliedCommand> Commands)
+    : INoSerializationVerificationNeeded;
 
 /// <summary>A snapshot has replaced the state. The commands that it covers are not reported individually.</summary>
 internal sealed record StateInstalled(KvView View) : INoSerializationVerificationNeeded;
@@ -19,7 +20,8 @@ internal sealed record StateInstalled(KvView View) : INoSerializationVerificatio
 /// The learner has applied a membership change. The change has no effect if an earlier change has the same
 /// configuration version.
 /// </summary>
-internal sealed record ConfigurationDecided(Configuration Configuration, bool IsSuperseded) : INoSerializationVerificationNeeded;
+internal sealed record ConfigurationDecided(Configuration Configuration, bool IsSuperseded)
+    : INoSerializationVerificationNeeded;
 
 /// <summary>
 /// Drives <see cref="Roles.Learner"/>, applies the chosen values to the key-value state, and requests

@@ -46,7 +46,8 @@ internal sealed class MemberContext
     public ulong ClusterId => Identity.ClusterId;
 
     /// <summary>The configurations that govern the slots after the applied ones.</summary>
-    public ImmutableArray<EffectiveConfiguration> ActiveConfigurations => ImmutableCollectionsMarshal.AsImmutableArray(_configurations);
+    public ImmutableArray<EffectiveConfiguration> ActiveConfigurations =>
+        ImmutableCollectionsMarshal.AsImmutableArray(_configurations);
 
     /// <summary>The newest applied configuration.</summary>
     public Configuration Newest => ActiveConfigurations[^1].Configuration;

@@ -28,7 +28,8 @@ internal sealed record ReceiveSnapshotPiece(SnapshotPiece Piece) : INoSerializat
 internal sealed record SnapshotPieceStored : INoSerializationVerificationNeeded;
 
 /// <summary>All pieces are stored; the snapshot is verified and durable.</summary>
-internal sealed record SnapshotReceived(LogBase Base, KvStateMachine State, long Bytes) : INoSerializationVerificationNeeded;
+internal sealed record SnapshotReceived(LogBase Base, KvStateMachine State, long Bytes)
+    : INoSerializationVerificationNeeded;
 
 /// <summary>
 /// The member has applied the slot of the snapshot that it was receiving, so it needs no more pieces.
@@ -187,7 +188,9 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         Add(manifest);
         if (_manifests.Count >= Generations)
         {
-            _context.Routes.Send(new Outgoing(_context.Self, Role.Acceptor, new Truncate(_manifests[Generations - 1].Base)));
+            _context.Routes.Send(
+                new Outgoing(_context.Self, Role.Acceptor, new Truncate(_manifests[Generations - 1].Base))
+            );
         }
     }
 
@@ -346,9 +349,11 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         }
     }
 
-    private sealed record Damaged(MemberId Peer, SnapshotManifest Manifest, string Error) : INoSerializationVerificationNeeded;
+    private sealed record Damaged(MemberId Peer, SnapshotManifest Manifest, string Error)
+        : INoSerializationVerificationNeeded;
 
-    private sealed record Written(IActorRef Requester, long Slot, SnapshotManifest? Manifest, string Error) : INoSerializationVerificationNeeded;
+    private sealed record Written(IActorRef Requester, long Slot, SnapshotManifest? Manifest, string Error)
+        : INoSerializationVerificationNeeded;
 
     private sealed record PieceProcessed(
         IActorRef Learner,

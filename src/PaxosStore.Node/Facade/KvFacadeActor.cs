@@ -85,7 +85,8 @@ internal sealed class KvFacadeActor : UntypedActor
             case PeerMessage { Message: ReconfigureRejected rejected } m when _context.Routes.Accepts(m):
                 _changes.Step(rejected);
                 break;
-            case PeerMessage { Message: MemberStatus status } m when _context.Routes.Accepts(m) && _context.IsMember(m.From):
+            case PeerMessage { Message: MemberStatus status } m
+                when _context.Routes.Accepts(m) && _context.IsMember(m.From):
                 _context.Health.SetDiskFull(m.From, status.IsDiskFull);
                 _context.Health.SetReport(m.From, status.Report, now);
                 break;

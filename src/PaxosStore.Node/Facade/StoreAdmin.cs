@@ -251,7 +251,8 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, Memb
                 case ChangeOutcome.Applied:
                     await WaitUntilDoneAsync(next.Version, deadline, cancellationToken).ConfigureAwait(false);
                     return;
-                case ChangeOutcome.TooFewCaughtUp when context.Elapsed >= removalDeadline || context.Elapsed >= deadline:
+                case ChangeOutcome.TooFewCaughtUp
+                    when context.Elapsed >= removalDeadline || context.Elapsed >= deadline:
                     throw new KvException(KvErrorCode.VotersNotCaughtUp);
                 case ChangeOutcome.NotCaughtUp when context.Elapsed >= catchUpDeadline || context.Elapsed >= deadline:
                     throw new KvException(KvErrorCode.NonVotingNotReady);

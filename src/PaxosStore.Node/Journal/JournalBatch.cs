@@ -13,7 +13,8 @@ namespace PaxosStore.Node.Journal;
 internal sealed record JournalBatch(ImmutableArray<JournalRecord> Records) : ISurrogated
 {
     /// <summary>With <c>serialize-messages</c>, Akka.Persistence sends the result of each write through JSON.</summary>
-    public ISurrogate ToSurrogate(ActorSystem system) => new Surrogate(Convert.ToBase64String(JournalCodec.Encode(this)));
+    public ISurrogate ToSurrogate(ActorSystem system) =>
+        new Surrogate(Convert.ToBase64String(JournalCodec.Encode(this)));
 
     private sealed record Surrogate(string Base64) : ISurrogate
     {

@@ -120,9 +120,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             return new JournalContents();
         }
 
-        if (
-            settings.Sql.FindErrorAsync().GetAwaiter().GetResult() is { } error
-        )
+        if (settings.Sql.FindErrorAsync().GetAwaiter().GetResult() is { } error)
         {
             throw new MemberStartupException(
                 $"the journal's database can't be used ({error}): check the database and --storage-connection, then "

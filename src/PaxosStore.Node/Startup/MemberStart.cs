@@ -14,7 +14,8 @@ namespace PaxosStore.Node.Startup;
 /// <param name="Roles">The roles, built from the journal and the snapshot.</param>
 /// <param name="State">The initial state machine, or null if there is no snapshot.</param>
 /// <param name="Snapshots">Snapshots on disk, newest first.</param>
-internal sealed record StartupState(Roles Roles, KvStateMachine? State, IReadOnlyList<SnapshotManifest> Snapshots) : INoSerializationVerificationNeeded;
+internal sealed record StartupState(Roles Roles, KvStateMachine? State, IReadOnlyList<SnapshotManifest> Snapshots)
+    : INoSerializationVerificationNeeded;
 
 /// <summary>
 /// Executes a <see cref="StartPlan"/>. Writing the identity file commits the plan. If the member crashes before that

@@ -50,13 +50,17 @@ public sealed class OfflineLog
             );
         if (identity.Storage != JournalKind.Files)
         {
-            throw new MemberStartupException("this command can't read a journal in a database: restore a backup instead");
+            throw new MemberStartupException(
+                "this command can't read a journal in a database: restore a backup instead"
+            );
         }
 
         var journal = JournalContents.ReadFiles(DataDirectory.GetJournalPath(path));
         if (journal.Owners.Any(owner => owner.DirectoryId != identity.Owner.DirectoryId))
         {
-            throw new MemberStartupException($"{path} lacks its own journal: use another member's directory or a backup");
+            throw new MemberStartupException(
+                $"{path} lacks its own journal: use another member's directory or a backup"
+            );
         }
 
         var files = new SnapshotFiles(directory.SnapshotPath, NullLogger.Instance);

@@ -10,7 +10,12 @@ internal static class DatabaseMonitor
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(500);
 
     /// <summary>Keeps <see cref="MemberHealth.IsDatabaseDown"/> current until the member stops.</summary>
-    public static async Task RunAsync(IJournalDatabase sql, MemberHealth health, ILogger log, CancellationToken stopping)
+    public static async Task RunAsync(
+        IJournalDatabase sql,
+        MemberHealth health,
+        ILogger log,
+        CancellationToken stopping
+    )
     {
         while (!stopping.IsCancellationRequested)
         {

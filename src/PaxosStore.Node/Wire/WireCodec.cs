@@ -216,7 +216,10 @@ internal static class WireCodec
     private static Message Body(WirePeerMessage w) =>
         w.BodyCase switch
         {
-            WirePeerMessage.BodyOneofCase.Prepare => new Prepare(FromWire(w.Prepare.Ballot), new Slot(w.Prepare.ChosenThrough)),
+            WirePeerMessage.BodyOneofCase.Prepare => new Prepare(
+                FromWire(w.Prepare.Ballot),
+                new Slot(w.Prepare.ChosenThrough)
+            ),
             WirePeerMessage.BodyOneofCase.Promise => FromWire(w.Promise),
             WirePeerMessage.BodyOneofCase.PrepareRejected => new PrepareRejected(
                 FromWire(w.PrepareRejected.Ballot),
@@ -352,7 +355,8 @@ internal static class WireCodec
 
     public static WireBallot ToWire(Ballot b) => new() { Round = b.Round, Member = b.Member.Value };
 
-    public static Ballot FromWire(WireBallot? b) => b is null ? Ballot.None : new Ballot(b.Round, new MemberId(b.Member));
+    public static Ballot FromWire(WireBallot? b) =>
+        b is null ? Ballot.None : new Ballot(b.Round, new MemberId(b.Member));
 
     public static WireVote ToWire(AcceptedEntry e) =>
         new()

@@ -24,7 +24,9 @@ internal static class AgentFlags
         var servers = values.Get<Uri[]>("servers");
         if (servers.Length == 0)
         {
-            throw new MemberStartupException("--servers is required, such as http://10.0.0.1:8500,http://10.0.0.2:8500");
+            throw new MemberStartupException(
+                "--servers is required, such as http://10.0.0.1:8500,http://10.0.0.2:8500"
+            );
         }
 
         var name = values.Get<string?>("node")

@@ -54,7 +54,8 @@ internal static class DashboardHosting
     private static Task RedirectAsync(HttpContext http, Uri url)
     {
         // Keep the browser's name for this machine if the client port listens on the address that it has reached.
-        var isSameHost = OptionValue.IsWildcard(url) || DualStack.GetListenAddress(url).Equals(http.Connection.LocalIpAddress);
+        var isSameHost =
+            OptionValue.IsWildcard(url) || DualStack.GetListenAddress(url).Equals(http.Connection.LocalIpAddress);
         http.Response.Redirect(
             Address(url, isSameHost && http.Request.Host.HasValue ? http.Request.Host.Host : url.Host)
         );

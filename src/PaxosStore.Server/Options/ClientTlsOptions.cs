@@ -36,7 +36,10 @@ internal sealed record ClientTlsOptions(
             AllowedHosts = values.Get<string[]>("client-cert-allowed-hostname"),
             SelfSignedYears = values.Get<int>("self-signed-cert-validity"),
         };
-        var protocols = GetProtocolsBetween(values.Get<string>("tls-min-version"), values.Get<string?>("tls-max-version"));
+        var protocols = GetProtocolsBetween(
+            values.Get<string>("tls-min-version"),
+            values.Get<string?>("tls-max-version")
+        );
         return new ClientTlsOptions(settings, protocols, ParseSuites(values.Get<string[]>("cipher-suites"), protocols));
     }
 

@@ -12,7 +12,11 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
     internal static CommandLine Parse(IReadOnlyList<string> arguments) => Parse(arguments, [], FindServerOption);
 
     /// <summary>Parses the flags of another mode. <paramref name="findOption"/> throws for an unknown name.</summary>
-    internal static CommandLine Parse(IReadOnlyList<string> arguments, OptionValues values, Func<string, ConfigOption> findOption)
+    internal static CommandLine Parse(
+        IReadOnlyList<string> arguments,
+        OptionValues values,
+        Func<string, ConfigOption> findOption
+    )
     {
         var help = false;
         var version = false;

@@ -123,7 +123,13 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
     public async Task A_long_running_call_survives_a_password_change_but_not_a_revoked_role()
     {
         var credentials = new Credentials(Login: new Login("ann", "secret"));
-        var connection = Authenticator.For(ChangeSource.Etcd, () => credentials, isLong: true, connection: null, default);
+        var connection = Authenticator.For(
+            ChangeSource.Etcd,
+            () => credentials,
+            isLong: true,
+            connection: null,
+            default
+        );
         await connection.AdmitAsync(AccessRule.ByContent);
         await AsNodeAsync(new UserPasswordCommand("ann", await HashAsync("changed")));
 

@@ -188,7 +188,11 @@ public class TlsTests
     /// <summary>
     /// Checks that a peer closes a connection with a wrong certificate, or none, before it sends anything.
     /// </summary>
-    private static async Task AssertPeersRefuseAsync(TestCertificates certificates, MemberProcess node, string? identity)
+    private static async Task AssertPeersRefuseAsync(
+        TestCertificates certificates,
+        MemberProcess node,
+        string? identity
+    )
     {
         using var tcp = new TcpClient("127.0.0.1", node.Ports.Peer);
         await using var tls = new SslStream(tcp.GetStream());

@@ -192,7 +192,9 @@ public class FullDiskTests(ITestOutputHelper output)
         };
         await Poll.UntilAsync($"{cluster.Nodes[index]} is at revision {goal}", async () =>
         {
-            var reply = await cluster.Clients[index].Kv.RangeAsync(request, deadline: MemberClient.Within(WriteTimeout));
+            var reply = await cluster
+                .Clients[index]
+                .Kv.RangeAsync(request, deadline: MemberClient.Within(WriteTimeout));
             return reply.Header.Revision >= goal;
         });
     }

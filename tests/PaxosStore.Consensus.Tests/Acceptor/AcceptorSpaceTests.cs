@@ -8,7 +8,12 @@ namespace PaxosStore.Consensus.Tests;
 /// </summary>
 public class AcceptorSpaceTests
 {
-    private static readonly Ballot[] Ballots = [new(1, new MemberId(1)), new(1, new MemberId(2)), new(2, new MemberId(1))];
+    private static readonly Ballot[] Ballots =
+    [
+        new(1, new MemberId(1)),
+        new(1, new MemberId(2)),
+        new(2, new MemberId(1)),
+    ];
     private static readonly MemberId Self = new(3);
 
     private static readonly Message[] Alphabet =

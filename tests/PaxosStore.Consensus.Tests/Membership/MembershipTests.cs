@@ -101,7 +101,11 @@ public class MembershipTests
     [Fact]
     public void A_change_can_not_move_a_vote_to_another_directory()
     {
-        var before = new Configuration(0, 1, [new Member(new MemberId(1), MemberKind.Voter, Directory: 7), Added(null)]);
+        var before = new Configuration(
+            0,
+            1,
+            [new Member(new MemberId(1), MemberKind.Voter, Directory: 7), Added(null)]
+        );
         var claimed = before.With([before.Members[0], Added(8)], change: 1);
 
         Assert.True(SafetyRules.Paxos.IsSafeChange(before, claimed));

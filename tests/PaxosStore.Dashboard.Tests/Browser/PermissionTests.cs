@@ -19,7 +19,12 @@ public class PermissionTests(Chromium chromium)
     private readonly string _origin = $"https://127.0.0.1:{FreePorts.One()}";
 
     private string[] Flags =>
-        ["--bcrypt-cost=4", "--zookeeper-max-session-timeout=10m", "--auto-tls", $"--listen-client-http-urls={_origin}"];
+        [
+            "--bcrypt-cost=4",
+            "--zookeeper-max-session-timeout=10m",
+            "--auto-tls",
+            $"--listen-client-http-urls={_origin}",
+        ];
 
     [SkippableFact]
     public Task A_restricted_user_sees_and_changes_only_what_they_may() =>

@@ -78,5 +78,7 @@ public class ApiSettingsTests
         );
 
     private void Run(params KvCommand[] commands) =>
-        Assert.All(commands, command => Assert.IsType<DoneResult>(_machine.Run(command with { Caller = Caller.Member })));
+        Assert.All(commands, command =>
+            Assert.IsType<DoneResult>(_machine.Run(command with { Caller = Caller.Member }))
+        );
 }

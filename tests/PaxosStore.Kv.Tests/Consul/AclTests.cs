@@ -182,5 +182,7 @@ public class AclTests
         );
 
     private void Run(params KvCommand[] commands) =>
-        Assert.All(commands, command => Assert.IsType<DoneResult>(_machine.Run(command with { Caller = Caller.Member })));
+        Assert.All(commands, command =>
+            Assert.IsType<DoneResult>(_machine.Run(command with { Caller = Caller.Member }))
+        );
 }

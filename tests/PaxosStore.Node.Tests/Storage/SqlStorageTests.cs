@@ -205,7 +205,9 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
     public void An_unusable_database_is_named_without_revealing_the_password(string connection, string cause)
     {
         var settings = Settings(new SqlStorage("PostgreSQL.15", connection));
-        var reason = Assert.Throws<MemberStartupException>(() => PaxosMember.Start(settings, NullLogger.Instance)).Message;
+        var reason = Assert
+            .Throws<MemberStartupException>(() => PaxosMember.Start(settings, NullLogger.Instance))
+            .Message;
         Assert.Contains(cause, reason, StringComparison.Ordinal);
         Assert.DoesNotContain("canary", reason + settings, StringComparison.Ordinal);
     }

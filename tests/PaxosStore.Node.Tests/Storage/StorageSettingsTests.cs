@@ -21,10 +21,7 @@ public sealed class StorageSettingsTests
 
     [Theory]
     [InlineData("storage-provider = SQLite.MS", "set --storage-connection")]
-    [InlineData(
-        "storage-connection = x\nstorage-provider = SqlServer.2019",
-        "expected PostgreSQL.15 or SQLite.MS"
-    )]
+    [InlineData("storage-connection = x\nstorage-provider = SqlServer.2019", "expected PostgreSQL.15 or SQLite.MS")]
     [InlineData("storage-connection = x\nstorage-provider = \"\"", "PostgreSQL.15 or SQLite.MS")]
     public void Conflicting_options_give_a_descriptive_error(string lines, string step) =>
         Assert.Contains(

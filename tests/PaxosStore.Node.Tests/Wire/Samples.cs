@@ -119,7 +119,10 @@ internal static class Samples
 
     private static IEnumerable<(string Name, Message Message)> LaterMessages =>
         [
-            ("Promise+ActiveConfigurations", new Promise(Ballot, new Slot(8), new Slot(9), Slot.End, [], Base.Configurations)),
+            (
+                "Promise+ActiveConfigurations",
+                new Promise(Ballot, new Slot(8), new Slot(9), Slot.End, [], Base.Configurations)
+            ),
             ("Entries+Leader", new Entries(new Slot(9), [Value with { Ballot = Ballot }], new Slot(9))),
             (
                 "SnapshotPiece+Run",
@@ -147,7 +150,10 @@ internal static class Samples
             ("JournalReceipt", new JournalReceipt(new MemberId(0x33), 4, 9)),
             (
                 "Reconfigure+Directory+Author",
-                new Reconfigure(6, Configuration.With([new Member(Ballot.Member, MemberKind.Voter, "a", 0xEF)], 1, "me"))
+                new Reconfigure(
+                    6,
+                    Configuration.With([new Member(Ballot.Member, MemberKind.Voter, "a", 0xEF)], 1, "me")
+                )
             ),
             ("MemberStatus+AuthOff", new MemberStatus(false, new MemberReport(5, 6, null) { RequestsAuthOff = true })),
             ("NotMember", new NotMember(4)),

@@ -88,7 +88,9 @@ public sealed class HelpTests
     public void The_sample_for_a_database_is_usable_with_its_connection()
     {
         var path = Path.Combine(Repository.Root, "config/postgresql.conf");
-        var member = TestOptions.From("--config-file", path, "--storage-connection", "Host=db;Password='a\"b\\;c'").Member;
+        var member = TestOptions
+            .From("--config-file", path, "--storage-connection", "Host=db;Password='a\"b\\;c'")
+            .Member;
         Assert.Equal(new SqlStorage("PostgreSQL.15", "Host=db;Password='a\"b\\;c'"), member.Sql);
         Assert.Contains(
             "storage-connection",
@@ -107,7 +109,9 @@ public sealed class HelpTests
 
         Assert.Equal(
             TestOptions.From().Member.ElectionTimeout,
-            TestOptions.From("--config-file", file.Path, "--backup-dir=b", "--storage-connection=Host=db").Member.ElectionTimeout
+            TestOptions
+                .From("--config-file", file.Path, "--backup-dir=b", "--storage-connection=Host=db")
+                .Member.ElectionTimeout
         );
     }
 }

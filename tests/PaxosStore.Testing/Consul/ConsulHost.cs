@@ -32,7 +32,9 @@ public sealed class ConsulHost : IAsyncDisposable
 
         var builder = TestApis.CreateBuilder(apis with { Consul = options }, Store, _log);
         builder.Logging.SetMinimumLevel(LogLevel.None).AddFilter("PaxosStore", LogLevel.Warning);
-        builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, Address.Port, SharedPort.UseHttp1));
+        builder.WebHost.ConfigureKestrel(kestrel =>
+            kestrel.Listen(IPAddress.Loopback, Address.Port, SharedPort.UseHttp1)
+        );
         _app = builder.Build();
         _app.Use(
             (http, next) =>

@@ -14,7 +14,13 @@ internal sealed class MemberProcess : IDisposable
     private BackgroundProcess? _process;
     private long _logStart;
 
-    public MemberProcess(ClusterPlan plan, string name, string directory, MemberPorts ports, IEnumerable<string> extraFlags)
+    public MemberProcess(
+        ClusterPlan plan,
+        string name,
+        string directory,
+        MemberPorts ports,
+        IEnumerable<string> extraFlags
+    )
     {
         _target = plan.UsesSql ? Target.Managed : plan.Target;
         _clientScheme = plan.ClientScheme;

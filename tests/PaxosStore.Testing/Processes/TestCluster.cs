@@ -260,7 +260,10 @@ internal sealed class TestCluster : IAsyncDisposable
             return (
                 index,
                 await Clients[index]
-                    .Maintenance.StatusAsync(new StatusRequest(), deadline: MemberClient.Within(TimeSpan.FromSeconds(1)))
+                    .Maintenance.StatusAsync(
+                        new StatusRequest(),
+                        deadline: MemberClient.Within(TimeSpan.FromSeconds(1))
+                    )
             );
         }
         catch (RpcException)

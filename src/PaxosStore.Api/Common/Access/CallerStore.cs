@@ -110,7 +110,9 @@ internal sealed class CallerStore(
             rule == AccessRule.User ? ReadConsistency.Serializable : ReadConsistency.Linearizable,
             disconnected
         );
-        Authenticator.ThrowIfError(rule == AccessRule.User ? view.Auth.CheckUser(caller) : view.Auth.CheckAdmin(caller));
+        Authenticator.ThrowIfError(
+            rule == AccessRule.User ? view.Auth.CheckUser(caller) : view.Auth.CheckAdmin(caller)
+        );
     }
 
     /// <summary>Executes a command on behalf of the caller.</summary>

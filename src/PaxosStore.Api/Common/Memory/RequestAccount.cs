@@ -124,7 +124,10 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
         Scheduler.CountWork(bytes);
         if (!TryCharge(bytes))
         {
-            throw new KvException(KvErrorCode.Overloaded, Scheduler.HasWritten ? KvOutcome.Unknown : KvOutcome.DidNotHappen);
+            throw new KvException(
+                KvErrorCode.Overloaded,
+                Scheduler.HasWritten ? KvOutcome.Unknown : KvOutcome.DidNotHappen
+            );
         }
     }
 

@@ -51,7 +51,13 @@ internal sealed class AgentAuthenticator(Authenticator authenticator)
         };
         try
         {
-            var store = authenticator.For(ChangeSource.Consul, () => credentials, isLong: false, call.Features, call.Aborted);
+            var store = authenticator.For(
+                ChangeSource.Consul,
+                () => credentials,
+                isLong: false,
+                call.Features,
+                call.Aborted
+            );
             var state = await store.ReadAsync(ReadConsistency.Serializable, call.Aborted);
             var key = AclRule.KeyOf(AclResource.Node, node);
             Authenticator.ThrowIfError(state.View.Auth.Check(state.Caller, Access.Write, key));

@@ -14,8 +14,12 @@ using WirePermission = Authpb.Permission;
 namespace PaxosStore.Api.Etcd.Services;
 
 /// <summary>Implements etcd's Auth service: users, roles and tokens.</summary>
-internal sealed class AuthService(Authenticator authenticator, Passwords passwords, ReplyHeaders headers, IKvStore store)
-    : Auth.AuthBase
+internal sealed class AuthService(
+    Authenticator authenticator,
+    Passwords passwords,
+    ReplyHeaders headers,
+    IKvStore store
+) : Auth.AuthBase
 {
     /// <inheritdoc/>
     public override async Task<AuthEnableResponse> AuthEnable(AuthEnableRequest request, ServerCallContext context) =>
