@@ -4,7 +4,8 @@ set -euo pipefail
 
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 parts=$repo/scripts/kubernetes
-work=$repo/artifacts/kubernetes
+# Outside the checkout, because tools that walk the tree would follow the links of the Debian root.
+work=/var/cache/paxosstore-kubernetes
 mapfile -t known < <(sed -n 's/^scenario_\(\w*\)() {$/\1/p' "$parts/scenarios.sh" | tr _ -)
 
 usage() {
@@ -24,7 +25,8 @@ outside. The script needs root on Debian 12, micromamba and these packages:
 
   buildah containerd containernetworking-plugins debootstrap iproute2 iptables jq python3 runc
 
-It skips on a kernel that can't run the node, such as one without cgroup v1. Logs stay in artifacts/kubernetes/run/log.
+It skips on a kernel that can't run the node, such as one without cgroup v1.
+Logs stay in $work/run/log.
 TEXT
 }
 

@@ -56,7 +56,7 @@ public sealed class EmbeddedTests : IDisposable
         Assert.DoesNotContain(_log.Lines(), line => line.Contains(nameof(ObjectDisposedException), Ordinal));
 
         // Nobody has added this member, so it needs advice.
-        Assert.Matches("with Join http.*PaxosStoreClient.Members", await Member(stranger).Failed.WaitAsync(Limit));
+        Assert.Matches("with --join http", await Member(stranger).Failed.WaitAsync(Limit));
 
         async Task RemoveAsync(string name)
         {

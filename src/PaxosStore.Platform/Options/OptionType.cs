@@ -41,7 +41,9 @@ public sealed record OptionType(string Placeholder, string Expected, Func<string
             // TimeSpan
             ["duration"] => Duration(allowsZero: false),
             ["duration-or-zero"] => Duration(allowsZero: true),
-            ["period"] => new("TIME", "a duration from 1s to 720h with its unit, such as 15m or 24h", ReadPeriod),
+            ["period"] => new("TIME", "a duration from 1s to 720h with its unit, such as 15m or 24h", text =>
+                ReadPeriod(text)
+            ),
 
             // string
             ["text"] => new("TEXT", "some text", text => text) { IsVerbatim = true },
@@ -172,7 +174,7 @@ public sealed record OptionType(string Placeholder, string Expected, Func<string
             };
     }
 
-    private static object? ReadPeriod(string text) =>
+    private static TimeSpan? ReadPeriod(string text) =>
         text is [.., not (>= '0' and <= '9')]
         && OptionValue.ParseDuration(text) is { TotalSeconds: >= 1, TotalHours: <= 720 } time
             ? time

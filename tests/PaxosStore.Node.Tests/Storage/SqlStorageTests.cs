@@ -104,8 +104,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
     [Trait("Suite", "Long")]
     public async Task An_idle_node_reports_a_crash_of_the_database_and_continues_after_it()
     {
-        // Until its peer founds the cluster too, the member writes only its first record, so the crash
-        // interrupts no write.
+        // Without its peer and without a leader, the member writes nothing, so the crash interrupts no write.
         var sql = await DatabaseAsync("PostgreSQL.15");
         var (first, second) = (Settings(sql), Settings(sql));
         var members = new Dictionary<string, Uri> { ["a"] = first.ListenPeerUrl, ["b"] = second.ListenPeerUrl };
@@ -121,6 +120,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
             );
         }
 
+        await UntilAsync(() => node.Store.Status.LeaderId == 0);
         await server.CrashAsync();
         try
         {
@@ -135,8 +135,12 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
         }
 
         await UntilAsync(() => node.Store.Status.DiskProblem is null);
-        await using var peer = PaxosMember.Start(Member(second, "b"), NullLogger.Instance);
-        await node.Ready.WaitAsync(MaxWait);
+        await using var peer = PaxosMember.Start(Member(second, "b"), log.CreateLogger("b"));
+        await Poll.UntilAsync(
+            "the member is ready",
+            () => node.Ready.IsCompletedSuccessfully,
+            details: () => string.Join('\n', log.Lines())
+        );
         await node.Store.ExecuteAsync(Commands.Put("after", "1"), CancellationToken.None);
 
         MemberSettings Member(MemberSettings settings, string name) =>
