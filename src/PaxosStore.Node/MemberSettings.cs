@@ -120,8 +120,8 @@ public sealed record MemberSettings
     /// <summary>User-supplied HOCON whose <c>akka</c> section overrides the member's Akka settings.</summary>
     public Config AkkaOverrides { get; init; } = Config.Empty;
 
-    /// <summary>Id of this member if it is a founder: a digest of token and peer URL.</summary>
-    public ulong MemberId => MemberIdOf(AdvertisePeerUrl);
+    /// <summary>The ID that this member has if it is a founder: a digest of token and peer URL.</summary>
+    public ulong FounderId => MemberIdOf(AdvertisePeerUrl);
 
     /// <summary>Whether a caller of the peer port needs a certificate.</summary>
     public bool AuthenticatesPeers => IsTls(ListenPeerUrl) && PeerTls.IsMutual;
@@ -235,7 +235,7 @@ public sealed record MemberSettings
     }
 
     /// <summary>Returns the member's name and IDs, without any secrets.</summary>
-    public override string ToString() => $"{Name} ({MemberId:x})";
+    public override string ToString() => $"{Name} ({FounderId:x})";
 
     private static IJournalDatabase? ReadStorage(OptionValues values, JournalDatabaseFactory? databases)
     {

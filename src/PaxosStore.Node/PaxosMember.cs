@@ -9,7 +9,6 @@ using PaxosStore.Node.Actors;
 using PaxosStore.Node.Facade;
 using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Maintenance;
-using PaxosStore.Node.Messages;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Tls;

@@ -1,7 +1,6 @@
 using PaxosStore.Consensus;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Hosting;
-using PaxosStore.Node.Messages;
 
 namespace PaxosStore.Node.Tests;
 

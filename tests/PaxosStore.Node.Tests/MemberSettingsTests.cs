@@ -23,10 +23,10 @@ public sealed class MemberSettingsTests
         var a = Read(Member("a", 1));
         var b = Read(Member("b", 2));
         Assert.Equal(a.Founding, b.Founding);
-        Assert.NotEqual(a.MemberId, b.MemberId);
-        Assert.Equal(b.MemberId, a.MemberIdOf(b.AdvertisePeerUrl));
+        Assert.NotEqual(a.FounderId, b.FounderId);
+        Assert.Equal(b.FounderId, a.MemberIdOf(b.AdvertisePeerUrl));
         Assert.NotEqual(a.Founding, Read(Member("a", 1) + "\ninitial-cluster-token = other").Founding);
-        Assert.InRange(a.MemberId, 1UL, (ulong)long.MaxValue);
+        Assert.InRange(a.FounderId, 1UL, (ulong)long.MaxValue);
     }
 
     [Theory]

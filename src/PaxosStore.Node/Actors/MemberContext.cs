@@ -24,7 +24,7 @@ internal sealed class MemberContext
         Settings = settings;
         _time = time;
         _start = time.GetTimestamp();
-        _identity = new MemberIdentity(ClusterId: 0, new MemberId(settings.MemberId), MemberIdentity.CreateRandomId());
+        _identity = new MemberIdentity(ClusterId: 0, new MemberId(settings.FounderId), MemberIdentity.CreateRandomId());
         _configurations = [new EffectiveConfiguration(Slot.Zero.Next, MemberIdentity.FirstConfiguration(settings))];
         Routes = new Routes(this);
     }

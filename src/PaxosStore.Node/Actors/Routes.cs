@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using Akka.Actor;
 using PaxosStore.Consensus;
-using PaxosStore.Node.Messages;
+using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Transport;
 using PaxosStore.Node.Wire;

@@ -6,7 +6,6 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Node.Diagnostics;
 using PaxosStore.Node.Journal;
-using PaxosStore.Node.Messages;
 using PaxosStore.Node.Tls;
 using PaxosStore.Node.Transport;
 using PaxosStore.Node.Wire;

@@ -10,10 +10,10 @@ internal readonly record struct BackupFile(string Path, DateTimeOffset Time);
 
 /// <summary>Writes, verifies and deletes one member's files in a directory that others may share.</summary>
 /// <remarks>
-/// File names contain the incarnation, which is random for each data directory. A member that starts again without its
+/// File names contain the random ID of the data directory. A member that starts again without its
 /// data therefore never replaces the backups of that data with empty ones.
 /// </remarks>
-internal sealed class BackupDirectory(string path, string memberName, ulong incarnation, Func<long> availableBytes)
+internal sealed class BackupDirectory(string path, string memberName, ulong directoryId, Func<long> availableBytes)
 {
     private const string TimeFormat = "yyyyMMdd'T'HHmmss'Z'";
     private const string Partial = ".part";
@@ -23,7 +23,7 @@ internal sealed class BackupDirectory(string path, string memberName, ulong inca
     private const long FlushBytes = 4 << 20;
 
     private readonly string _prefix = $"{Uri.EscapeDataString(memberName)}-";
-    private readonly string _suffix = $"-{incarnation:x16}.snapshot";
+    private readonly string _suffix = $"-{directoryId:x16}.snapshot";
 
     /// <summary>Lists this member's backups, newest first.</summary>
     public List<BackupFile> List() => Find(_suffix);

@@ -61,7 +61,7 @@ internal sealed class MemberStart
         _pending = (plan, survey);
         Identity = plan.Identity.Owner;
         Settings = Override(settings, plan);
-        Files = new SnapshotFiles(directory.SnapshotPath, log) { Owner = Identity.DirectoryId };
+        Files = new SnapshotFiles(directory.SnapshotPath, log) { DirectoryId = Identity.DirectoryId };
     }
 
     /// <summary>The member's identity. A joiner receives its cluster ID and member ID later.</summary>
@@ -193,9 +193,9 @@ internal sealed class MemberStart
         // journal in a database.
         var owner = new MemberIdentity(
             ClusterId: 0,
-            new MemberId(settings.MemberId),
+            new MemberId(settings.FounderId),
             MemberIdentity.CreateRandomId(),
-            JournalId: settings.MemberId
+            JournalId: settings.FounderId
         );
         var founder = new DirectoryIdentity(
             owner,

@@ -30,7 +30,7 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
         KvStateMachine? state = null;
         foreach (var manifest in manifests)
         {
-            if (manifest.Owner != owner)
+            if (manifest.DirectoryId != owner)
             {
                 log.SnapshotDamaged($"slot {manifest.Slot}: it comes from another directory");
                 continue;

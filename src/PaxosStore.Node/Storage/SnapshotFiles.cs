@@ -24,8 +24,8 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
     private const string Suffix = ".snapshot";
     private const string Part = ".part";
 
-    /// <summary>The <see cref="SnapshotManifest.Owner"/> of new snapshots.</summary>
-    public ulong Owner { get; init; }
+    /// <summary>The <see cref="SnapshotManifest.DirectoryId"/> of new snapshots.</summary>
+    public ulong DirectoryId { get; init; }
 
     /// <summary>Returns the snapshots with a valid manifest, newest first. Modifies no file.</summary>
     /// <exception cref="FormatException">
@@ -48,7 +48,7 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
     }
 
     /// <summary>Begins a snapshot.</summary>
-    public SnapshotWriter Create(long slot) => new(GetFileName(slot) + Part, GetFileName(slot)) { Owner = Owner };
+    public SnapshotWriter Create(long slot) => new(GetFileName(slot) + Part, GetFileName(slot)) { DirectoryId = DirectoryId };
 
     /// <exception cref="SnapshotCorruptException">The piece is missing or damaged.</exception>
     public byte[] ReadPiece(SnapshotManifest manifest, int index)
@@ -188,8 +188,8 @@ internal sealed class SnapshotWriter : IDisposable
         _file = Durable.OpenPrivate(part, FileMode.Create, FileShare.Read);
     }
 
-    /// <inheritdoc cref="SnapshotManifest.Owner"/>
-    public ulong Owner { get; init; }
+    /// <inheritdoc cref="SnapshotManifest.DirectoryId"/>
+    public ulong DirectoryId { get; init; }
 
     /// <summary>Bytes written so far.</summary>
     public long Bytes { get; private set; }
@@ -237,7 +237,7 @@ internal sealed class SnapshotWriter : IDisposable
             EndPiece();
         }
 
-        var manifest = new SnapshotManifest(covers, Bytes, sha256, [.. _checksums]) { Owner = Owner };
+        var manifest = new SnapshotManifest(covers, Bytes, sha256, [.. _checksums]) { DirectoryId = DirectoryId };
         var encoded = manifest.Encode();
         _file.Write(encoded);
         _file.Write(SnapshotFiles.Footer(encoded));

@@ -24,7 +24,7 @@ internal sealed record SnapshotManifest(
     public long Slot => Base.Through.Number;
 
     /// <summary>The ID of the directory that the file was written in.</summary>
-    public ulong Owner { get; init; }
+    public ulong DirectoryId { get; init; }
 
     /// <summary>Number of pieces.</summary>
     public int Pieces => Checksums.Length;
@@ -36,7 +36,7 @@ internal sealed record SnapshotManifest(
             Base = WireCodec.ToWire(Base),
             Bytes = Bytes,
             Sha256 = UnsafeByteOperations.UnsafeWrap(Sha256),
-            Owner = Owner,
+            Owner = DirectoryId,
         };
         wire.Checksums.AddRange(Checksums);
         return wire.ToByteArray();
@@ -53,7 +53,7 @@ internal sealed record SnapshotManifest(
             ImmutableCollectionsMarshal.AsImmutableArray(wire.Checksums.ToArray())
         )
         {
-            Owner = wire.Owner,
+            DirectoryId = wire.Owner,
         };
     }
 }

@@ -6,7 +6,6 @@ using PaxosStore.Node.Diagnostics;
 using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Joining;
 using PaxosStore.Node.Journal;
-using PaxosStore.Node.Messages;
 
 namespace PaxosStore.Node.Wire;
 

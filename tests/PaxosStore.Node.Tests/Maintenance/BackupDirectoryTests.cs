@@ -43,7 +43,7 @@ public sealed class BackupDirectoryTests : IDisposable
         string[] foreign =
         [
             Open("n2").Write(_backup, Noon, default).Path,
-            Open(incarnation: 2).Write(_backup, Noon, default).Path,
+            Open(directoryId: 2).Write(_backup, Noon, default).Path,
             Copy(oldest, oldest.Path + ".keep"),
             Copy(oldest, oldest.Path.Replace("n1-", "n1-before-upgrade-", StringComparison.Ordinal)),
         ];
@@ -100,8 +100,8 @@ public sealed class BackupDirectoryTests : IDisposable
 
     private static string Copy(BackupFile file, string target) => new FileInfo(file.Path).CopyTo(target).FullName;
 
-    private BackupDirectory Open(string name = "n1", ulong incarnation = 1) =>
-        new(Folder, name, incarnation, () => _availableBytes);
+    private BackupDirectory Open(string name = "n1", ulong directoryId = 1) =>
+        new(Folder, name, directoryId, () => _availableBytes);
 
     private sealed class FixedBackup(byte[] bytes) : IStoreBackup
     {

@@ -1,6 +1,6 @@
 using Akka.Actor;
 using Akka.Remote;
-using PaxosStore.Node.Messages;
+using PaxosStore.Node.Hosting;
 
 namespace PaxosStore.Node.Tests.MultiNode;
 

@@ -6,7 +6,6 @@ using Akka.Configuration;
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Hosting;
-using PaxosStore.Node.Messages;
 using PaxosStore.Node.Wire;
 using PaxosStore.Testing.Processes;
 

@@ -317,7 +317,7 @@ internal sealed class EndChecks(
         if (FindStrayNode() is { } stray)
         {
             throw new ViolationException(
-                "removed node goes on",
+                "removed member goes on",
                 $"n{stray.Index + 1} in {stray.Learner.ActiveConfigurations[^1].Configuration}"
             );
         }

@@ -1,4 +1,4 @@
-namespace PaxosStore.Node.Messages;
+namespace PaxosStore.Node.Hosting;
 
 /// <summary>Names that all members share.</summary>
 internal static class AkkaNames
