@@ -1,5 +1,7 @@
 using System.Buffers.Binary;
 using System.Numerics;
+using System.Runtime.InteropServices;
+using System.Runtime.Intrinsics.X86;
 
 namespace PaxosStore.Kv.Primitives;
 
@@ -21,7 +23,7 @@ public static class Crc32C
     public static uint Compute(ReadOnlySpan<byte> bytes, uint previous = 0)
     {
         var crc = ~previous;
-        for (; bytes.Length >= 3 * LaneBytes; bytes = bytes[(3 * LaneBytes)..])
+        for (; Sse42.X64.IsSupported && bytes.Length >= 3 * LaneBytes; bytes = bytes[(3 * LaneBytes)..])
         {
             crc = UpdateThreeLanes(crc, bytes);
         }
@@ -45,24 +47,22 @@ public static class Crc32C
     }
 
     /// <summary>
-    /// A processor overlaps three independent CRC instructions. The CRC is linear, so the lanes add up.
+    /// A processor overlaps three independent CRC instructions. The CRC is linear, so the lanes add up. A portable
+    /// native build would test the processor at each call of <see cref="BitOperations"/>.
     /// </summary>
     private static uint UpdateThreeLanes(uint crc, ReadOnlySpan<byte> bytes)
     {
-        var lanes = bytes[..(3 * LaneBytes)];
-        var second = 0u;
-        var third = 0u;
-        for (var at = 0; at < LaneBytes; at += sizeof(ulong))
+        const int LaneWords = LaneBytes / sizeof(ulong);
+        var words = MemoryMarshal.Cast<byte, ulong>(bytes[..(3 * LaneBytes)]);
+        (ulong first, ulong second, ulong third) = (crc, 0, 0);
+        for (var at = 0; at < LaneWords; at++)
         {
-            crc = BitOperations.Crc32C(crc, Read(lanes, at));
-            second = BitOperations.Crc32C(second, Read(lanes, at + LaneBytes));
-            third = BitOperations.Crc32C(third, Read(lanes, at + (2 * LaneBytes)));
+            first = Sse42.X64.Crc32(first, words[at]);
+            second = Sse42.X64.Crc32(second, words[at + LaneWords]);
+            third = Sse42.X64.Crc32(third, words[at + (2 * LaneWords)]);
         }
 
-        return SkipLane(SkipLane(crc) ^ second) ^ third;
-
-        static ulong Read(ReadOnlySpan<byte> bytes, int at) =>
-            BinaryPrimitives.ReadUInt64LittleEndian(bytes.Slice(at, sizeof(ulong)));
+        return SkipLane(SkipLane((uint)first) ^ (uint)second) ^ (uint)third;
     }
 
     /// <summary>Multiplies by <see cref="LaneFactor"/>, modulo the polynomial.</summary>

@@ -289,7 +289,8 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         }
 
         _isReceiverBusy = true;
-        Task.Run(() => receiver.Add(piece))
+        receiver
+            .AddAsync(piece)
             .PipeTo(
                 Self,
                 ActorRefs.NoSender,
@@ -374,13 +375,10 @@ internal sealed class SnapshotReceiver(SnapshotFiles files, SnapshotPiece first)
     private readonly KvSnapshotReader _reader = new();
     private readonly SnapshotWriter _writer = files.Create(first.Base.Through.Number);
 
-    /// <summary>Stores a piece.</summary>
+    /// <summary>Stores a piece on one thread, and decodes it on another.</summary>
     /// <exception cref="FormatException">The pieces are not a snapshot.</exception>
-    public void Add(SnapshotPiece piece)
-    {
-        _writer.Add(piece.Data.Span);
-        _reader.Add(piece.Data.Span);
-    }
+    public Task AddAsync(SnapshotPiece piece) =>
+        Task.WhenAll(Task.Run(() => _writer.Add(piece.Data.Span)), Task.Run(() => _reader.Add(piece.Data.Span)));
 
     /// <summary>Verifies the snapshot after its last piece and makes it durable.</summary>
     /// <exception cref="FormatException">The pieces are not the whole snapshot.</exception>

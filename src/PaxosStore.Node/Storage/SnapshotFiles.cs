@@ -48,7 +48,8 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
     }
 
     /// <summary>Begins a snapshot.</summary>
-    public SnapshotWriter Create(long slot) => new(GetFileName(slot) + Part, GetFileName(slot)) { DirectoryId = DirectoryId };
+    public SnapshotWriter Create(long slot) =>
+        new(GetFileName(slot) + Part, GetFileName(slot)) { DirectoryId = DirectoryId };
 
     /// <exception cref="SnapshotCorruptException">The piece is missing or damaged.</exception>
     public byte[] ReadPiece(SnapshotManifest manifest, int index)
