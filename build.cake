@@ -89,15 +89,7 @@ Task("Ci")
     .Does(() =>
     {
         CleanDirectory(testResults);
-        Parallel.Invoke(
-            () =>
-            {
-                RunDotNet("csharpier check .");
-                BuildDocs();
-                RunSimulator();
-            },
-            RunAllTests);
-
+        RunAllChecks();
         System.IO.File.WriteAllText(tallyFile, tally.Report() + "\n");
         Information(tally.ToString());
         tally.RequireGreen();
@@ -108,7 +100,7 @@ RunTarget(target);
 FilePath[] TestProjects(params string[] names) =>
     [.. names.Select(name => MakeAbsolute(File($"./tests/PaxosStore.{name}.Tests/PaxosStore.{name}.Tests.csproj")))];
 
-void RunAllTests()
+void RunAllChecks()
 {
     Parallel.Invoke(
         () => RunDotNet($"cake --target=Publish --configuration={configuration}", niceness: 5),
@@ -122,7 +114,13 @@ void RunAllTests()
         () => RunTests(programTests),
         () => RunProject(clusterTests, string.Join('&', exclusive.Select(name => $"FullyQualifiedName!~.{name}."))));
     Parallel.Invoke(
-        () => RunTests(computingTests, atATime: 2, niceness: 15),
+        () =>
+        {
+            RunTests(computingTests, atATime: 2, niceness: 15);
+            RunSimulator();
+            RunDotNet("csharpier check .");
+            BuildDocs();
+        },
         () => RunProject(clusterTests, string.Join('|', exclusive.Select(name => $"FullyQualifiedName~.{name}.")), ".Exclusive"));
 }
 
