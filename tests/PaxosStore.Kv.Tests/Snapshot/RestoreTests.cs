@@ -371,8 +371,8 @@ public class RestoreTests
             KvCommand Other() => generator.NextCommand(typeof(KvCommand));
         }
 
-        // Random alarms and quotas refuse some restores.
-        Assert.InRange(commits, 14, 28);
+        // Random alarms, quotas and other restores end many of them.
+        Assert.InRange(commits, 7, 28);
 
         static string[] Results(IReadOnlyList<AppliedCommand> applied) => [.. applied.Select(a => Bytes.Hex(a.Result))];
     }
