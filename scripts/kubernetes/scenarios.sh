@@ -59,7 +59,8 @@ kill_member() {
 # lose_volumes ORDINAL...
 lose_volumes() {
   kubectl delete pvc "${@/#/data-paxosstore-}" --wait=false
-  kubectl delete pod "${@/#/paxosstore-}"
+  # One kubectl can wait forever for several pods of a StatefulSet (kubernetes/kubernetes#135562).
+  printf 'paxosstore-%s\n' "$@" | xargs --max-args 1 --max-procs 0 kubectl delete pod
 }
 
 # start_writer [MAX-GAP-SECONDS]
