@@ -347,7 +347,7 @@ public class RestoreTests
     public void Members_that_restart_at_any_step_agree_with_one_that_never_does()
     {
         var commits = 0;
-        for (var seed = 0; seed < 28; seed++)
+        for (var seed = 0; seed < 48; seed++)
         {
             var image = ImageOf(ReadBackPropertyTests.RunHistory(seed, accepted: []));
             var steady = ReadBackPropertyTests.RunHistory(seed + 100, accepted: []);
@@ -372,7 +372,7 @@ public class RestoreTests
         }
 
         // Random alarms, quotas and other restores end many of them.
-        Assert.InRange(commits, 7, 28);
+        Assert.InRange(commits, 14, 48);
 
         static string[] Results(IReadOnlyList<AppliedCommand> applied) => [.. applied.Select(a => Bytes.Hex(a.Result))];
     }
