@@ -297,6 +297,63 @@ public partial class ApplyCostTests
     }
 
     [Fact]
+    public void A_policy_change_decodes_each_role_once_however_many_tokens_have_it()
+    {
+        _machine.ClockOffsetMs = 0;
+        AddTokens(_machine, 0);
+        var roles = Many(4, i => new AclRole($"l{i}", $"l{i}", new string('d', 500_000), [], []));
+        var grants = Many(4, i => new AclGrant(AclGrantKind.Role, $"l{i}"));
+        KvCommand[] setup =
+        [
+            .. roles.Select(role => new AclRoleCommand(role, IsNew: true)),
+            .. Many(60, Token).Select(command => command with { Token = command.Token with { Grants = grants } }),
+        ];
+        var applied = _machine.RunAll([.. setup.Select(command => command with { Caller = Caller.Member })]);
+        Assert.All(applied, command => Assert.IsType<DoneResult>(command.Result));
+        var before = _machine.View.Work;
+
+        var unrelated = new AclPolicyCommand(new AclPolicy("other", "other", "", "", []), IsNew: true);
+
+        Assert.IsType<DoneResult>(_machine.Run(unrelated with { Caller = Caller.Member }));
+        Assert.InRange(_machine.View.Work - before, 1, WorkBudget.MaxUnits / 8);
+    }
+
+    /// <summary>The four records exceed the edit's cache, so each entry of the list decodes one.</summary>
+    [Fact]
+    public void A_session_that_lists_large_checks_again_and_again_is_refused()
+    {
+        var checks = Many(4, i => Check($"c{i}", "s") with { Notes = new string('n', 500_000) });
+        Assert.IsType<DoneResult>(_machine.Run(Registration("s") with { Checks = checks }));
+        var session = BoundSession(0).Session with { ServiceChecks = Many(2_000, i => $"c{i % 4}") };
+        var before = _machine.View.Work;
+
+        var result = _machine.Run(new SessionCreateCommand(session));
+
+        Assert.Equal(KvErrorCode.TooCostly, Assert.IsType<RefusedResult>(result).Code);
+        Assert.InRange(_machine.View.Work - before, 1, 2 * WorkBudget.MaxUnits);
+    }
+
+    [Fact]
+    public void The_end_of_a_session_measures_the_acl_of_a_parent_once()
+    {
+        var multi = Ephemerals(_machine, 0);
+        var acl = Many(400, i => new AclEntry(ZnodeRights.All, new AclId("ip", $"10.0.{i / 256}.{i % 256}")));
+        ZnodeOp[] ops =
+        [
+            new ZnodeCreate("/p", null, ZnodeAcl.Open, CreateMode.Persistent),
+            new ZnodeCreate(ZnodePaths.Quotas + "/p", null, acl, CreateMode.Persistent),
+            .. Many(1_000, i => new ZnodeCreate($"/p/e{i}", null, ZnodeAcl.Open, CreateMode.Ephemeral)),
+        ];
+        Assert.Equal(ZnodeError.None, ((ZnodeWriteResult)_machine.Run(multi with { Ops = [.. ops] })).Error);
+        var before = _machine.View.Work;
+
+        Assert.IsNotType<RefusedResult>(_machine.Run(new ZnodeCloseCommand(multi.Session)));
+
+        // Each measurement of the ACL is more than 100 units, and each deletion writes about 30.
+        Assert.InRange(_machine.View.Work - before, 1, 1_000 * 100);
+    }
+
+    [Fact]
     public void A_corrected_clock_jump_does_not_delete_tokens()
     {
         _machine.ClockOffsetMs += 1_000_000;

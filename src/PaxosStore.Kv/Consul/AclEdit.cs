@@ -84,11 +84,12 @@ internal sealed class AclEdit
         }
 
         var defaults = Defaults;
-        foreach (
-            var token in Tokens.Where(token =>
-                HasRole(token.User) && (affectsAllTokens || PoliciesOf(token).Contains(id))
-            )
-        )
+
+        // Decode each role once, not once for each of its tokens.
+        var roles = Roles.Where(role => role.Policies.Contains(id)).Select(role => role.Id).ToHashSet();
+        bool IsAffected(AclToken token) =>
+            affectsAllTokens || token.Policies.Contains(id) || token.RoleIds().Any(roles.Contains);
+        foreach (var token in Tokens.Where(token => HasRole(token.User) && IsAffected(token)))
         {
             if (!_edit.TryContinue())
             {

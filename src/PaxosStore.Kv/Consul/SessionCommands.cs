@@ -26,6 +26,11 @@ public sealed record SessionCreateCommand(CatalogSession Session) : CatalogComma
 
         foreach (var id in Session.NodeChecks.Concat(Session.ServiceChecks))
         {
+            if (!edit.TryContinue())
+            {
+                return new RefusedResult(KvErrorCode.TooCostly);
+            }
+
             var check = edit.Check(Session.Node, id);
             if (check is null && id != CatalogCheck.NodeAlive)
             {

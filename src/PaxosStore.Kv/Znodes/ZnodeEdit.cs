@@ -110,11 +110,9 @@ internal sealed class ZnodeEdit
         {
             _seen[path] = node = Stored.Find(path);
             _stored.ChargeRecords(2 + (node?.Acl.Length ?? 0));
-        }
 
-        if (node is not null)
-        {
-            _budget.ChargeBytes(ZnodeAcl.Size(node.Acl));
+            // Only the first lookup decodes the ACL. The end of a session repeats lookups, and has no budget.
+            _budget.ChargeBytes(node is null ? 0 : ZnodeAcl.Size(node.Acl));
         }
 
         return node;
@@ -235,7 +233,9 @@ internal sealed class ZnodeEdit
     /// <summary>Counts what a staged znode keeps in memory. Its data is shared until the commit copies it.</summary>
     private void Stage(string path, Znode node)
     {
-        var bytes = KeyVersion.Overhead + path.Length + ZnodeAcl.Size(node.Acl);
+        var aclBytes = ZnodeAcl.Size(node.Acl);
+        var bytes = KeyVersion.Overhead + path.Length + aclBytes;
+        _budget.ChargeBytes(aclBytes);
         _budget.Stage(bytes);
         _stored.Budget?.Charge(bytes, 0);
     }
