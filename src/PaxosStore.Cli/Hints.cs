@@ -57,7 +57,7 @@ internal static class Hints
             KvErrorCode.MemberAlreadyVoting => "the member is already a voting member; see 'paxosctl member list'",
             KvErrorCode.TooManyNonVoting =>
                 "promote or remove an existing non-voting member ('paxosctl member list'), or start the members "
-                    + "with a higher --max-learners",
+                    + "with a higher --max-learners; a cluster has at most 63 members",
             KvErrorCode.PeerUrlExists => "'paxosctl member list' shows which member uses the URL",
             KvErrorCode.MemberNotFound => "'paxosctl member list' shows the members",
             KvErrorCode.InvalidPeerUrl => "one address of the form http://host:port or https://host:port is expected",

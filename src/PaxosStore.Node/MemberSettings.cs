@@ -146,11 +146,11 @@ public sealed record MemberSettings
         return url.Scheme is "https" or "unixs";
     }
 
-    /// <summary>Formats a URL in canonical form: scheme and authority.</summary>
+    /// <summary>Formats a URL in canonical form: scheme, host and port, also a default port.</summary>
     public static string FormatUrl(Uri url)
     {
         ArgumentNullException.ThrowIfNull(url);
-        return OptionValue.IsUnix(url) ? url.OriginalString : $"{url.Scheme}://{url.Authority}";
+        return OptionValue.IsUnix(url) ? url.OriginalString : $"{url.Scheme}://{url.Host}:{url.Port}";
     }
 
     /// <summary>

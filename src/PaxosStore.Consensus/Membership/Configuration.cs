@@ -40,6 +40,9 @@ public sealed class Configuration : IEquatable<Configuration>
     /// <summary>The default number of slots after which a chosen configuration takes effect.</summary>
     public const int DefaultAlpha = 64;
 
+    /// <summary>The limit of voters. A host adds no member beyond it either, so a promotion always has room.</summary>
+    public const int MaxMembers = 63;
+
     /// <summary>Creates an initial configuration whose members have no addresses.</summary>
     public Configuration(IEnumerable<MemberId> voters, IEnumerable<MemberId>? nonVoting = null)
         : this(
@@ -69,9 +72,12 @@ public sealed class Configuration : IEquatable<Configuration>
         Members = [.. members.OrderBy(m => m.Kind != MemberKind.Voter).ThenBy(m => m.Id)];
         Voters = [.. Members.Where(m => m.Kind == MemberKind.Voter).Select(m => m.Id)];
         MemberIds = [.. Members.Select(m => m.Id)];
-        if (Voters.Length is 0 or > 63)
+        if (Voters.Length is 0 or > MaxMembers)
         {
-            throw new ArgumentException($"A configuration needs 1 to 63 voters, not {Voters.Length}.", nameof(members));
+            throw new ArgumentException(
+                $"A configuration needs 1 to {MaxMembers} voters, not {Voters.Length}.",
+                nameof(members)
+            );
         }
 
         if (MemberIds.Distinct().Count() != MemberIds.Length)

@@ -52,7 +52,7 @@ public enum KvErrorCode
     /// <summary>Another member has that peer URL.</summary>
     PeerUrlExists = 31,
 
-    /// <summary>The cluster has the maximum number of non-voting members.</summary>
+    /// <summary>The cluster has the maximum number of non-voting members, or of all members.</summary>
     TooManyNonVoting = 32,
 
     /// <summary>The member is already a voting member.</summary>

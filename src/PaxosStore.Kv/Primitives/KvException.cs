@@ -47,7 +47,8 @@ public sealed class KvException : Exception
             KvErrorCode.RequestForgotten => "The request is no longer remembered. Register the client again.",
             KvErrorCode.MemberNotFound => "The member does not exist.",
             KvErrorCode.PeerUrlExists => "Another member uses the peer URL.",
-            KvErrorCode.TooManyNonVoting => "The cluster has the maximum number of non-voting members.",
+            KvErrorCode.TooManyNonVoting =>
+                "The cluster has the maximum number of non-voting members, or of all members.",
             KvErrorCode.MemberAlreadyVoting => "The member is already a voter.",
             KvErrorCode.MemberIsReplica => "A read replica cannot be promoted.",
             KvErrorCode.NonVotingNotReady => "The non-voting member has not caught up with the leader.",

@@ -51,9 +51,10 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, Memb
                     }
 
                     RequireFree(current, address, except: default);
+                    var nonVoting = current.Members.Count(m => m.Kind == MemberKind.NonVoting);
                     if (
-                        kind == MemberKind.NonVoting
-                        && current.Members.Count(m => m.Kind == MemberKind.NonVoting) >= context.Settings.MaxNonVoting
+                        current.Members.Length >= Configuration.MaxMembers
+                        || (kind == MemberKind.NonVoting && nonVoting >= context.Settings.MaxNonVoting)
                     )
                     {
                         throw new KvException(KvErrorCode.TooManyNonVoting);

@@ -56,8 +56,10 @@ internal sealed record JoinPolicy
     private Configuration Newest => ActiveConfigurations[^1].Configuration;
 
     /// <summary>Returns the member that names a joiner's directory, or null.</summary>
-    public static Member? FindNamed(Configuration members, JoinRequest id) =>
-        members.Members.FirstOrDefault(member => member.Address == id.PeerUrl && member.Directory == id.Directory);
+    public static Member? FindNamed(Configuration members, JoinRequest request) =>
+        members.Members.FirstOrDefault(member =>
+            member.Address == request.PeerUrl && member.Directory == request.Directory
+        );
 
     public JoinAnswer Answer(JoinRequest request)
     {
@@ -168,6 +170,11 @@ internal sealed record JoinPolicy
         if (DistrustsPeers)
         {
             return "users are enabled and the peer port requires no certificate, so";
+        }
+
+        if (Newest.Members.Length >= Configuration.MaxMembers)
+        {
+            return $"a cluster has at most {Configuration.MaxMembers} members, so remove one, then";
         }
 
         return Newest.Members.Count(member => member.Kind == MemberKind.NonVoting) >= MaxNonVoting

@@ -166,8 +166,9 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         {
             return (null, true);
         }
-        catch (OperationCanceledException)
+        catch (Exception e) when (e is OperationCanceledException or NotSupportedException)
         {
+            // A machine without IPv6 can't ask at such an address.
             return (null, false);
         }
     }

@@ -81,7 +81,8 @@ public static partial class OptionValue
     [GeneratedRegex(@"\s+(?=\p{L})")]
     private static partial Regex BlankBeforeUnitPattern();
 
-    // The port is mandatory, because HTTP's default, 80, is hardly ever meant.
-    [GeneratedRegex(@"^https?://([^/\s@:?#\[\]]+|\[[0-9a-fA-F:.]+\]):\d{1,5}$", RegexOptions.IgnoreCase)]
+    // The port is mandatory, because HTTP's default, 80, is hardly ever meant. A host has the limit of a DNS name,
+    // because each promise carries the URLs of all members.
+    [GeneratedRegex(@"^https?://([^/\s@:?#\[\]]{1,254}|\[[0-9a-fA-F:.]{2,45}\]):\d{1,5}$", RegexOptions.IgnoreCase)]
     private static partial Regex UrlPattern();
 }

@@ -209,15 +209,15 @@ internal static class Lifecycle
         ILogger logger
     )
     {
-        var id = app.Services.GetRequiredService<PaxosMember>();
+        var member = app.Services.GetRequiredService<PaxosMember>();
         var watch = Stopwatch.StartNew();
         var maxWait = FirstReportDelay;
         while (true)
         {
             using var waited = new CancellationTokenSource();
-            var first = await Task.WhenAny(id.Ready, id.Failed, stopping, Task.Delay(maxWait, waited.Token));
+            var first = await Task.WhenAny(member.Ready, member.Failed, stopping, Task.Delay(maxWait, waited.Token));
             await waited.CancelAsync();
-            if (first == id.Ready || first == id.Failed || first == stopping)
+            if (first == member.Ready || first == member.Failed || first == stopping)
             {
                 return;
             }
@@ -234,7 +234,7 @@ internal static class Lifecycle
             var members = string.Join(
                 ',',
                 options
-                    .Member.InitialCluster.Select(member => $"{member.Key}@{member.Value.Authority}")
+                    .Member.InitialCluster.Select(peer => $"{peer.Key}@{peer.Value.Authority}")
                     .Concat(joinUrls.Select(url => url.Authority))
             );
             logger.Waiting(members, (long)watch.Elapsed.TotalSeconds);

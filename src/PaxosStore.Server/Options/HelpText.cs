@@ -31,7 +31,7 @@ internal static class HelpText
 
             Run a local test cluster of three members (repeat with n2.conf and n3.conf):
 
-              paxosstore --config-file config/three-ids/n1.conf
+              paxosstore --config-file config/three-nodes/n1.conf
 
             Run a Consul agent on an application's host: paxosstore agent --help
 

@@ -1,8 +1,10 @@
+using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Users;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Node.Tests.MultiNode;
 
@@ -287,6 +289,36 @@ public sealed class MemberScenarios
         await cluster.ReadyAsync("b");
         await cluster.EventuallyAsync("b has the write", () => cluster.Local("b", "after") == "1");
     }
+
+    /// <summary>A 64th voter would stop each leader that promotes it, and huge URLs would outgrow a promise.</summary>
+    [Fact]
+    public async Task The_member_list_has_a_bounded_size()
+    {
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        var admin = cluster["a"].Admin;
+        var longUrl = $"http://{string.Join('.', Enumerable.Repeat('a', 500))}:2380";
+        Assert.Equal(
+            KvErrorCode.InvalidPeerUrl,
+            await CodeAsync(async () => await admin.AddReplicaAsync(longUrl, cluster.End))
+        );
+
+        for (var port = 1; port < Configuration.MaxMembers; port++)
+        {
+            await admin.AddReplicaAsync($"http://127.0.0.9:{port}", cluster.End);
+        }
+
+        Assert.Equal(
+            KvErrorCode.TooManyNonVoting,
+            await CodeAsync(async () => await admin.AddMemberAsync("http://127.0.0.1:1", false, cluster.End))
+        );
+    }
+
+    [Theory]
+    [InlineData("http://n1:80")]
+    [InlineData("https://n1:443")]
+    [InlineData("https://[::1]:443")]
+    public void A_peer_url_keeps_a_default_port_so_that_other_members_can_parse_it(string url) =>
+        Assert.Equal(url, MemberSettings.FormatUrl(OptionValue.ParseUrl(url)!));
 
     [Fact]
     public async Task A_non_voting_member_votes_only_after_promotion()
