@@ -123,6 +123,23 @@ internal static class KeyTree
         return isComplete;
     }
 
+    /// <summary>
+    /// Returns the revisions from <paramref name="from"/> on that changed a key of the range, in ascending order, or
+    /// null if that takes more than <paramref name="maxVisits"/> visits. It skips unchanged subtrees. The list is
+    /// complete only if <paramref name="from"/> is above the trim mark.
+    /// </summary>
+    public static List<long>? FindRevisions(KeyNode? root, in KeyRange range, long from, long maxVisits)
+    {
+        var finder = new RevisionFinder(from, maxVisits);
+        if (!Traverse(root, range, ref finder))
+        {
+            return null;
+        }
+
+        finder.Revisions.Sort();
+        return finder.Revisions;
+    }
+
     /// <summary>Enumerates the newest version of every key, tombstones too, in key order.</summary>
     public static IEnumerable<KeyVersion> Heads(KeyNode? root)
     {
@@ -225,6 +242,30 @@ internal static class KeyTree
         {
             Revision = Math.Max(Revision, entry.MaxModRevision);
             return true;
+        }
+    }
+
+    private struct RevisionFinder(long from, long maxVisits) : IEntryVisitor
+    {
+        private long _visits;
+
+        public List<long> Revisions { get; } = [];
+
+        public readonly bool TryTake(KeyNode node) => node.MaxModRevision < from;
+
+        public bool Visit(KeyVersion head)
+        {
+            for (var version = head; ++_visits <= maxVisits; version = version.Previous)
+            {
+                if (version is null || version.ModRevision < from)
+                {
+                    return true;
+                }
+
+                Revisions.Add(version.ModRevision);
+            }
+
+            return false;
         }
     }
 

@@ -211,25 +211,18 @@ internal sealed class KvWatcher : IKvWatcher
     /// </summary>
     private long Scan(KvView view, long from, int maxBytes, List<KvEvent> events, IReadBudget? budget)
     {
-        var history = view.History;
+        var history = new RangeHistory(view, _spec.Range, from, budget);
         var bytes = 0L;
         var revision = from - 1;
-        for (var position = history.Seek(from); position < history.End; position++)
+        while (history.Next() is { } version)
         {
-            // A null entry was trimmed concurrently. The caller detects this with the trim mark.
-            if (history[position] is not { } version)
-            {
-                continue;
-            }
-
             if (version.ModRevision != revision && bytes >= maxBytes && events.Count > 0)
             {
                 return revision;
             }
 
             revision = version.ModRevision;
-            budget?.Charge(0, IReadBudget.VisitBytes);
-            if (!_spec.Range.Contains(version.Key) || !MatchesFilter(version))
+            if (!MatchesFilter(version))
             {
                 continue;
             }
