@@ -3,14 +3,14 @@ using Microsoft.Extensions.Hosting;
 namespace PaxosStore.Server.Hosting;
 
 /// <summary>
-/// Returns memory to the system after a busy period. The runtime collects old objects only when the heap grows, so a
-/// member that becomes idle would keep its peak size. A member that stays idle never collects here.
+/// Returns memory to the system after the start and after each busy period. The runtime collects only when the heap
+/// grows, so an idle member would keep its peak size, and its heartbeats would fill a young generation meant for load.
 /// </summary>
 internal sealed class MemoryReleaser(TimeProvider time) : BackgroundService
 {
     private const long MaxIdleBytesPerPeriod = 6 << 20;
     private const long MinBusyBytes = 64 << 20;
-    private const long MinReleasedBytes = 32 << 20;
+    private const long MinReleasedBytes = 8 << 20;
 
     // Only a compaction returns memory, and it stops all threads. Its pause must stay far below the election timeout.
     private const long MaxCompactedBytes = 96 << 20;
@@ -18,13 +18,16 @@ internal sealed class MemoryReleaser(TimeProvider time) : BackgroundService
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(3);
 
     private long _allocated;
-    private long _busyBytes;
+    private long _busyBytes = MinBusyBytes;
     private Collection _last;
 
-    /// <summary>The kinds of full garbage collection.</summary>
+    /// <summary>The kinds of garbage collection.</summary>
     internal enum Collection
     {
         None,
+
+        /// <summary>Frees the little garbage of an idle period, so that the next period reuses its memory.</summary>
+        Young,
 
         /// <summary>Runs while the member serves, and leaves only live objects in the heap's size.</summary>
         Background,
@@ -42,15 +45,19 @@ internal sealed class MemoryReleaser(TimeProvider time) : BackgroundService
         var isIdle = allocated - _allocated <= MaxIdleBytesPerPeriod;
         _busyBytes += isIdle ? 0 : allocated - _allocated;
         _allocated = allocated;
-        if (isIdle && _busyBytes >= MinBusyBytes)
+        if (!isIdle)
+        {
+            return _last = Collection.None;
+        }
+
+        if (_busyBytes >= MinBusyBytes)
         {
             _busyBytes = 0;
             return _last = Collection.Background;
         }
 
         var isWorthCompacting = used <= MaxCompactedBytes && committed - used >= MinReleasedBytes;
-        return _last =
-            isIdle && _last == Collection.Background && isWorthCompacting ? Collection.Compacting : Collection.None;
+        return _last = _last == Collection.Background && isWorthCompacting ? Collection.Compacting : Collection.Young;
     }
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
@@ -62,6 +69,9 @@ internal sealed class MemoryReleaser(TimeProvider time) : BackgroundService
             var committed = GC.GetGCMemoryInfo().TotalCommittedBytes;
             switch (Sample(GC.GetTotalAllocatedBytes(), GC.GetTotalMemory(forceFullCollection: false), committed))
             {
+                case Collection.Young:
+                    GC.Collect(0);
+                    break;
                 case Collection.Background:
                     GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
                     break;

@@ -11,7 +11,7 @@ public sealed class MemoryReleaserTests : IDisposable
     public void Dispose() => _releaser.Dispose();
 
     [Fact]
-    public void An_idle_node_releases_its_memory_once_after_a_busy_period()
+    public void An_idle_member_releases_its_memory_once_after_a_busy_period()
     {
         Collection[] steps =
         [
@@ -21,26 +21,27 @@ public sealed class MemoryReleaserTests : IDisposable
             Sample(allocates: 1, used: 40),
         ];
 
-        Assert.Equal([Collection.None, Collection.Background, Collection.Compacting, Collection.None], steps);
+        Assert.Equal([Collection.None, Collection.Background, Collection.Compacting, Collection.Young], steps);
     }
 
     [Fact]
-    public void A_node_that_stays_idle_never_collects()
+    public void A_member_that_stays_idle_releases_the_memory_of_its_start_and_then_only_young_objects()
     {
-        var steps = Enumerable.Range(0, 100).Select(_ => Sample(allocates: 5, used: 40));
+        var steps = Enumerable.Range(0, 100).Select(_ => Sample(allocates: 5, used: 40)).ToArray();
 
-        Assert.All(steps, step => Assert.Equal(Collection.None, step));
+        Assert.Equal([Collection.Background, Collection.Compacting], steps[..2]);
+        Assert.All(steps[2..], step => Assert.Equal(Collection.Young, step));
     }
 
     [Theory]
     [InlineData(50, 40)]
     [InlineData(1, 150)]
-    public void A_busy_node_or_a_large_state_is_never_paused(long allocates, long used)
+    public void A_busy_member_or_a_large_state_is_never_compacted(long allocates, long used)
     {
         Sample(allocates: 500, used: 200);
         Assert.Equal(Collection.Background, Sample(allocates: 1, used: 200));
 
-        Assert.Equal(Collection.None, Sample(allocates, used));
+        Assert.NotEqual(Collection.Compacting, Sample(allocates, used));
     }
 
     // The sizes are megabytes.
