@@ -28,9 +28,6 @@ public static class CommandCodec
     // This reserved tag introduces the origin, which precedes the caller.
     private const byte From = 255;
 
-    // Room for the numbers and the origin of a usual command.
-    private const int EnvelopeBytes = 128;
-
     /// <summary>Encodes a command for the log.</summary>
     /// <param name="clientId">Client session.</param>
     /// <param name="requestNumber">The unique request number within the session, starting at 1.</param>
@@ -39,14 +36,17 @@ public static class CommandCodec
     /// <exception cref="ArgumentException">The nesting is too deep, or a string is not valid Unicode.</exception>
     public static byte[] Encode(ulong clientId, long requestNumber, long acknowledgedBelow, KvCommand command)
     {
-        // Measuring first keeps a large value from being copied each time the buffer grows.
-        var counter = new ByteWriter(16, onlyCounts: true);
-        Write(counter, command);
-        var writer = ByteCodec.Start(EnvelopeBytes + counter.Count);
-        writer.Fixed64(clientId).Signed(requestNumber).Signed(acknowledgedBelow);
-        command.Origin?.Write(writer.Byte(From));
-        Write(writer, command);
-        return writer.ToArray();
+        // Measuring first gives the buffer its exact size, so that the command is copied only once.
+        var counter = WriteEnvelope(new ByteWriter(16, onlyCounts: true));
+        return WriteEnvelope(new ByteWriter(checked((int)counter.Count))).ToArray();
+
+        ByteWriter WriteEnvelope(ByteWriter writer)
+        {
+            writer.Byte(ByteCodec.FormatVersion).Fixed64(clientId).Signed(requestNumber).Signed(acknowledgedBelow);
+            command.Origin?.Write(writer.Byte(From));
+            Write(writer, command);
+            return writer;
+        }
     }
 
     /// <summary>Decodes a command from the log.</summary>

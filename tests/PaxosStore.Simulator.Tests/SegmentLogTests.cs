@@ -115,7 +115,7 @@ public class SegmentLogTests
             var salts = new List<ulong> { 0, 1 };
             for (var number = 1; number <= 12; number++)
             {
-                using var log = SegmentLog.Open(disk, (_, _) => { }, FileBytes);
+                using var log = SegmentLog.Open(disk, FileBytes);
                 Assert.Equal(number - 1, log.Last);
                 Assert.False(log.HasUnreadableTail);
 
@@ -166,7 +166,7 @@ public class SegmentLogTests
         for (var at = 0; at < size; at++)
         {
             var disk = new SimulatedDisk();
-            using (var log = SegmentLog.Open(disk, (_, _) => { }, FileBytes))
+            using (var log = SegmentLog.Open(disk, FileBytes))
             {
                 log.Append(1, new byte[Content]);
                 log.Append(2, new byte[Content]);
@@ -176,7 +176,7 @@ public class SegmentLogTests
             last[at] ^= 1;
             last[size..].Clear();
 
-            using var damaged = SegmentLog.Open(disk, (_, _) => { }, FileBytes);
+            using var damaged = SegmentLog.Open(disk, FileBytes);
             Assert.Equal(1, damaged.Last);
             Assert.True(damaged.HasUnreadableTail);
         }
@@ -186,7 +186,7 @@ public class SegmentLogTests
     private sealed class Run(SimulatedDisk disk)
     {
         private readonly Dictionary<long, byte[]> _expected = [];
-        private SegmentLog _log = SegmentLog.Open(disk, (_, _) => { }, FileBytes);
+        private SegmentLog _log = SegmentLog.Open(disk, FileBytes);
         private long _truncated;
 
         public long Written { get; private set; }
@@ -239,7 +239,8 @@ public class SegmentLogTests
         {
             _log.Dispose();
             Found = [];
-            _log = SegmentLog.Open(disk, (number, bytes) => Found.Add(number, bytes.ToArray()), FileBytes);
+            SegmentLog.Read(disk, (number, bytes) => Found.Add(number, bytes.ToArray()));
+            _log = SegmentLog.Open(disk, FileBytes);
             Assert.True(
                 _log.Last >= Written && _log.Last <= Written + 1,
                 $"seed {seed}: {Written} records were written, {_log.Last} are there"

@@ -9,13 +9,12 @@ internal static class ByteCodec
     /// <summary>The maximum nesting depth of transactions.</summary>
     public const int MaxNesting = 200;
 
-    private const int MinCapacity = 64;
-    private const int MaxCapacity = 8 << 20;
+    private const int InitialCapacity = 64;
 
     /// <summary>Encodes a message whose body is produced by <paramref name="write"/>.</summary>
     public static byte[] Encode(Action<ByteWriter> write)
     {
-        var writer = Start(0);
+        var writer = new ByteWriter(InitialCapacity).Byte(FormatVersion);
         write(writer);
         return writer.ToArray();
     }
@@ -34,8 +33,4 @@ internal static class ByteCodec
         reader.End();
         return value;
     }
-
-    /// <summary>Creates a writer for a message of about <paramref name="expected"/> bytes.</summary>
-    public static ByteWriter Start(long expected) =>
-        new ByteWriter((int)Math.Clamp(expected, MinCapacity, MaxCapacity)).Byte(FormatVersion);
 }

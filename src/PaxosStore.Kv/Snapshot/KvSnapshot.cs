@@ -15,6 +15,9 @@ public static class KvSnapshot
     /// <summary>Default size of a chunk in bytes.</summary>
     public const int DefaultChunkBytes = 1 << 20;
 
+    /// <summary>The size of the end record, which its own SHA-256 does not cover.</summary>
+    public const int EndRecordBytes = LengthBytes + 1 + SHA256.HashSizeInBytes;
+
     internal const int LengthBytes = 4;
 
     /// <summary>

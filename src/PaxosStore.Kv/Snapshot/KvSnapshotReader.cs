@@ -29,6 +29,12 @@ public sealed class KvSnapshotReader : IDisposable
     /// <summary>Gets whether the entire snapshot has been read and verified.</summary>
     public bool IsComplete { get; private set; }
 
+    /// <summary>
+    /// Returns the SHA-256 of all bytes before the end record, for a caller that computes it on another thread. If
+    /// null, the reader computes it.
+    /// </summary>
+    public Func<byte[]>? GetDigest { get; init; }
+
     /// <summary>Set for a restore, which comes from outside and may hold nothing that belongs to a cluster.</summary>
     internal RestoreOffer? Offer { get; init; }
 
@@ -146,7 +152,7 @@ public sealed class KvSnapshotReader : IDisposable
 
             Header = KvSnapshotHeader.Parse(_buffer);
             _builder = new StateBuilder(Header, _verifier, Offer);
-            _hash.AppendData(_buffer, 0, KvSnapshotHeader.Length);
+            Hash(_buffer.AsSpan(0, KvSnapshotHeader.Length));
             position = KvSnapshotHeader.Length;
             _offset = position;
         }
@@ -193,12 +199,12 @@ public sealed class KvSnapshotReader : IDisposable
         var record = framed[KvSnapshot.LengthBytes..];
         if (record.Span[0] != (byte)SnapshotTag.End)
         {
-            _hash.AppendData(framed.Span);
+            Hash(framed.Span);
             _builder!.Take(record);
             return;
         }
 
-        if (!record.Span[1..].SequenceEqual(_hash.GetHashAndReset()))
+        if (!record.Span[1..].SequenceEqual(GetDigest?.Invoke() ?? _hash.GetHashAndReset()))
         {
             throw new FormatException("the SHA-256 does not match the content");
         }
@@ -206,5 +212,13 @@ public sealed class KvSnapshotReader : IDisposable
         _state = _builder!.Finish();
         _builder = null;
         IsComplete = true;
+    }
+
+    private void Hash(ReadOnlySpan<byte> bytes)
+    {
+        if (GetDigest is null)
+        {
+            _hash.AppendData(bytes);
+        }
     }
 }

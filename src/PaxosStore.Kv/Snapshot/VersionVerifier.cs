@@ -23,7 +23,7 @@ internal sealed class VersionVerifier(KvView source)
     public void Take(KeyVersion version, KeyLeases leases)
     {
         var hash = StateHash.Of(version);
-        if (!_written.MoveNext() || hash != StateHash.Of(_written.Current))
+        if (!_written.MoveNext() || hash != HashOf(_written.Current))
         {
             throw new FormatException($"a version of revision {version.ModRevision} differs from the original");
         }
@@ -41,4 +41,6 @@ internal sealed class VersionVerifier(KvView source)
 
         Totals = new LiveTotals(Totals.Keys + 1, Totals.Bytes + version.LiveBytes, Totals.Sum + hash);
     }
+
+    private static UInt128 HashOf(KeyVersion original) => original.IsTombstone ? StateHash.Of(original) : original.Hash;
 }

@@ -14,6 +14,7 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
 {
     private long _slotsSinceSnapshot = (long)(headStart * maxSlots);
     private long _logBytes = (long)(headStart * minLogBytes);
+    private long _maxStateBytes;
     private bool _isBeingFetched;
 
     /// <summary>Gets whether a snapshot is being written.</summary>
@@ -40,14 +41,19 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
     /// </summary>
     public void OnPieceRequested(SnapshotRequest request) => _isBeingFetched |= request.Index > 0;
 
+    /// <summary>
+    /// Returns whether to start a snapshot. The largest state since the last one counts. Otherwise a compaction would
+    /// lower the threshold below the log, and the next small write would cause a whole snapshot.
+    /// </summary>
     public bool IsDue(long stateBytes)
     {
+        _maxStateBytes = Math.Max(_maxStateBytes, stateBytes);
         if (_isBeingFetched && _logBytes < bytes)
         {
             return false;
         }
 
-        var weight = Math.Max(stateBytes, bytes);
+        var weight = Math.Max(_maxStateBytes, bytes);
         return !IsRunning
             && (
                 _logBytes >= Math.Max(minLogBytes, weight / 2)
@@ -62,6 +68,7 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
         _isBeingFetched = false;
         _slotsSinceSnapshot = 0;
         _logBytes = 0;
+        _maxStateBytes = 0;
     }
 
     /// <summary>

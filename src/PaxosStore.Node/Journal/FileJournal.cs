@@ -36,11 +36,7 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         CancellationToken cancellationToken
     )
     {
-        _log ??= SegmentLog.Open(
-            new SegmentDirectory(DataDirectory.GetJournalPath(_directory.Path)),
-            (_, _) => { },
-            _fileBytes
-        );
+        _log ??= SegmentLog.Open(new SegmentDirectory(DataDirectory.GetJournalPath(_directory.Path)), _fileBytes);
         _idleTimer!.Change(MarkDelay, Timeout.InfiniteTimeSpan);
         return Task.FromResult(_log.Last);
     }

@@ -1,4 +1,4 @@
-using System.Buffers;
+using System.Buffers.Binary;
 using System.Collections.Immutable;
 using Akka.Actor;
 using Akka.Util;
@@ -42,68 +42,63 @@ internal sealed record IdentityRecord(
 /// <summary>A journal record fails its checksum or can't be decoded: the storage is damaged.</summary>
 internal sealed class JournalCorruptException(string message) : Exception(message);
 
-/// <summary>Encodes journal batches. Every record has a CRC-32C, which decoding verifies.</summary>
+/// <summary>
+/// Encodes journal batches. Each record is a <c>WireJournalEntry</c> behind its length and its CRC-32C, both 32-bit
+/// little-endian. Decoding verifies the checksum.
+/// </summary>
 internal static class JournalCodec
 {
-    private static readonly MessageParser<WireJournalBatch> Batches = WireJournalBatch.Parser.WithDiscardUnknownFields(
-        true
-    );
+    private const int HeaderBytes = 2 * sizeof(uint);
 
     public static byte[] Encode(JournalBatch batch)
     {
-        var wire = new WireJournalBatch();
         WireJournalEntry[] entries = [.. batch.Records.Select(ToWire)];
-        var buffer = ArrayPool<byte>.Shared.Rent(entries.Sum(e => e.CalculateSize()));
-        try
+        var bytes = new byte[entries.Sum(entry => HeaderBytes + entry.CalculateSize())];
+        var rest = bytes.AsSpan();
+        foreach (var entry in entries)
         {
-            var rest = buffer.AsMemory();
-            foreach (var entry in entries)
-            {
-                var bytes = rest[..entry.CalculateSize()];
-                entry.WriteTo(bytes.Span);
-                wire.Records.Add(
-                    new WireJournalRecord
-                    {
-                        Entry = UnsafeByteOperations.UnsafeWrap(bytes),
-                        Checksum = Crc32C.Compute(bytes.Span),
-                    }
-                );
-                rest = rest[bytes.Length..];
-            }
+            var content = rest.Slice(HeaderBytes, entry.CalculateSize());
+            entry.WriteTo(content);
+            BinaryPrimitives.WriteInt32LittleEndian(rest, content.Length);
+            BinaryPrimitives.WriteUInt32LittleEndian(rest[sizeof(uint)..], Crc32C.Compute(content));
+            rest = rest[(HeaderBytes + content.Length)..];
+        }
 
-            return wire.ToByteArray();
-        }
-        finally
-        {
-            ArrayPool<byte>.Shared.Return(buffer);
-        }
+        return bytes;
     }
 
     /// <exception cref="JournalCorruptException">A checksum or the structure is wrong.</exception>
     public static JournalBatch Decode(ReadOnlySpan<byte> bytes)
     {
+        var records = ImmutableArray.CreateBuilder<JournalRecord>();
+        while (!bytes.IsEmpty)
+        {
+            if (
+                !BinaryPrimitives.TryReadUInt32LittleEndian(bytes, out var length)
+                || length > bytes.Length - HeaderBytes
+            )
+            {
+                throw new JournalCorruptException("a journal record is longer than its event");
+            }
+
+            var content = bytes.Slice(HeaderBytes, (int)length);
+            if (Crc32C.Compute(content) != BinaryPrimitives.ReadUInt32LittleEndian(bytes[sizeof(uint)..]))
+            {
+                throw new JournalCorruptException("a journal record fails its checksum");
+            }
+
+            records.Add(Parse(content));
+            bytes = bytes[(HeaderBytes + content.Length)..];
+        }
+
+        return new JournalBatch(records.DrainToImmutable());
+    }
+
+    private static JournalRecord Parse(ReadOnlySpan<byte> content)
+    {
         try
         {
-            // A damaged tag could turn a whole record into an unknown field, so reject unknown fields outside the
-            // checksummed entries.
-            var wire = Batches.ParseFrom(bytes);
-            if (wire.CalculateSize() != bytes.Length)
-            {
-                throw new JournalCorruptException("a journal event contains unknown fields");
-            }
-
-            var records = ImmutableArray.CreateBuilder<JournalRecord>(wire.Records.Count);
-            foreach (var record in wire.Records)
-            {
-                if (Crc32C.Compute(record.Entry.Span) != record.Checksum)
-                {
-                    throw new JournalCorruptException("a journal record fails its checksum");
-                }
-
-                records.Add(FromWire(WireJournalEntry.Parser.ParseFrom(record.Entry)));
-            }
-
-            return new JournalBatch(records.MoveToImmutable());
+            return FromWire(WireJournalEntry.Parser.ParseFrom(content));
         }
         catch (Exception e) when (e is InvalidProtocolBufferException or InvalidDataException)
         {

@@ -43,7 +43,10 @@ internal sealed class SegmentDirectory : ISegmentDisk
 
     private sealed class Segment : ISegment
     {
-        private static readonly byte[] Zeros = new byte[256 << 10];
+        private const int ZeroedAheadBytes = 256 << 10;
+
+        // Linux caches a large write as one unit, and each later record would mark all of that unit as dirty.
+        private static readonly byte[] Zeros = new byte[16 << 10];
 
         // Errors name the directory, because the file may be renamed while it is open.
         private readonly string _directory;
@@ -89,9 +92,11 @@ internal sealed class SegmentDirectory : ISegmentDisk
             // The first write to a block makes the flush write file system metadata too. Zeros after a small record
             // pay that cost once for many records.
             var isSmall = bytes.Length is > SegmentFormat.BlockBytes and < 16 << 10;
-            var zeros = Zeros.AsSpan(0, isSmall ? (int)Math.Min(Zeros.Length, Length - end) : 0);
-            RandomAccess.Write(_file, zeros, end);
-            _unwrittenFrom = end + zeros.Length;
+            _unwrittenFrom = isSmall ? Math.Min(end + ZeroedAheadBytes, Length) : end;
+            for (var at = end; at < _unwrittenFrom; at += Zeros.Length)
+            {
+                RandomAccess.Write(_file, Zeros.AsSpan(0, (int)Math.Min(Zeros.Length, _unwrittenFrom - at)), at);
+            }
         }
 
         public void Flush() => Durable.FlushContent(_file, _directory);

@@ -50,21 +50,17 @@ internal sealed class SegmentLog : IDisposable
     /// <summary>Number of the first record of that file.</summary>
     public long TailFirst => _segments.Count > 0 ? _segments[^1] : 0;
 
-    /// <summary>Opens the log and replays its records, oldest first.</summary>
+    /// <summary>Opens the log for writing. It reads only the end, so <see cref="Read"/> must check the rest.</summary>
     /// <param name="disk">The disk that holds the log files.</param>
-    /// <param name="onRecord">Gets each record's number and content. The content is valid only during the call.</param>
     /// <param name="fileBytes">Length of new files, unless one record needs more.</param>
-    /// <exception cref="JournalCorruptException">A record that was durable is missing or damaged.</exception>
-    public static SegmentLog Open(
-        ISegmentDisk disk,
-        Action<long, ReadOnlyMemory<byte>> onRecord,
-        int fileBytes = DefaultFileBytes
-    )
+    /// <exception cref="JournalCorruptException">A record at the end that was durable is missing or damaged.</exception>
+    public static SegmentLog Open(ISegmentDisk disk, int fileBytes = DefaultFileBytes)
     {
         var log = new SegmentLog(disk, fileBytes);
         try
         {
-            var lastAt = log.Replay(onRecord);
+            // The last file may have no record yet.
+            var lastAt = log.Replay([.. log._segments.TakeLast(2)], (_, _) => { });
             if (log._tail is not null)
             {
                 log.RewriteLastRecord(lastAt);
@@ -80,13 +76,15 @@ internal sealed class SegmentLog : IDisposable
         }
     }
 
-    /// <summary>Replays the records as <see cref="Open"/> does, but writes nothing.</summary>
+    /// <summary>Reads and checks all records, oldest first. Writes nothing.</summary>
+    /// <param name="disk">The disk that holds the log files.</param>
+    /// <param name="onRecord">Gets each record's number and content. The content is valid only during the call.</param>
     /// <returns>The value of <see cref="HasUnreadableTail"/>.</returns>
     /// <exception cref="JournalCorruptException">A record that was durable is missing or damaged.</exception>
     public static bool Read(ISegmentDisk disk, Action<long, ReadOnlyMemory<byte>> onRecord)
     {
         using var log = new SegmentLog(disk);
-        log.Replay(onRecord);
+        log.Replay(log._segments, onRecord);
         return log.HasUnreadableTail;
     }
 
@@ -239,17 +237,17 @@ internal sealed class SegmentLog : IDisposable
 
     private bool NeedsNewFile(int bytes) => _end + SegmentFormat.GetSize(bytes) + BlockBytes > TailBytes;
 
-    /// <summary>Reads all records and returns the offset of the last one in the last file.</summary>
-    private long Replay(Action<long, ReadOnlyMemory<byte>> onRecord)
+    /// <summary>Reads the records of some files, and returns the offset of the last one in the last file.</summary>
+    private long Replay(List<long> segments, Action<long, ReadOnlyMemory<byte>> onRecord)
     {
-        if (_segments.Count == 0)
+        if (segments.Count == 0)
         {
             return 0;
         }
 
-        Last = _segments[0] - 1;
+        Last = segments[0] - 1;
         var lastAt = 0L;
-        foreach (var first in _segments)
+        foreach (var first in segments)
         {
             if (first != Last + 1)
             {

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Kv;
-using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Startup;
@@ -53,13 +52,7 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
     private static KvStateMachine Load(SnapshotFiles files, SnapshotManifest manifest, ILogger log)
     {
         var began = Stopwatch.GetTimestamp();
-        using var reader = new KvSnapshotReader();
-        foreach (var piece in files.ReadPieces(manifest))
-        {
-            reader.Add(piece.Span);
-        }
-
-        var state = reader.Complete();
+        var state = files.Load(manifest);
         log.SnapshotLoaded(manifest.Slot, manifest.Bytes, (long)Stopwatch.GetElapsedTime(began).TotalMilliseconds);
         return state;
     }

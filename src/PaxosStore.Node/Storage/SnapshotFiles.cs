@@ -3,6 +3,7 @@ using System.Globalization;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
+using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
@@ -60,14 +61,48 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
         return piece;
     }
 
-    /// <summary>Reads all pieces in order. Each is valid only until the enumerator advances.</summary>
+    /// <summary>Decodes a snapshot, while another thread reads, checks and hashes its next piece.</summary>
     /// <exception cref="SnapshotCorruptException">A piece is missing or damaged.</exception>
-    public IEnumerable<ReadOnlyMemory<byte>> ReadPieces(SnapshotManifest manifest)
+    /// <exception cref="FormatException">The pieces have valid checksums but an unsupported format.</exception>
+    public KvStateMachine Load(SnapshotManifest manifest)
     {
-        var buffer = new byte[PieceBytes];
-        return Enumerable
-            .Range(0, manifest.Pieces)
-            .Select(index => ReadPiece(GetFileName(manifest.Slot), manifest, index, buffer));
+        byte[][] buffers = [new byte[PieceBytes], new byte[PieceBytes]];
+        var unhashedBytes = Math.Max(0, manifest.Bytes - KvSnapshot.EndRecordBytes);
+        using var hash = KvSnapshot.NewHash();
+        var next = Task.Run(() => Read(0));
+        using var reader = new KvSnapshotReader { GetDigest = GetDigest };
+        try
+        {
+            for (var index = 1; index <= manifest.Pieces; index++)
+            {
+                var piece = next.GetAwaiter().GetResult();
+                var following = index;
+                next = following < manifest.Pieces ? Task.Run(() => Read(following)) : next;
+                reader.Add(piece.Span);
+            }
+        }
+        finally
+        {
+            // No read may outlive the hash. WaitAny does not throw the task's exception.
+            Task.WaitAny(next);
+        }
+
+        return reader.Complete();
+
+        ReadOnlyMemory<byte> Read(int index)
+        {
+            var piece = ReadPiece(GetFileName(manifest.Slot), manifest, index, buffers[index % 2]);
+            var length = (int)Math.Min(piece.Length, unhashedBytes);
+            hash.AppendData(piece.Span[..length]);
+            unhashedBytes -= length;
+            return piece;
+        }
+
+        byte[] GetDigest()
+        {
+            Task.WaitAny(next);
+            return hash.GetHashAndReset();
+        }
     }
 
     /// <summary>Deletes a snapshot.</summary>

@@ -42,6 +42,8 @@ internal sealed class HttpAccessControl(ServerOptions options)
     private static bool IsGrpc(HttpContext http) =>
         http.GetEndpoint()?.Metadata.GetMetadata<GrpcMethodMetadata>() is not null;
 
+    private static bool IsMetricsPage(PathString path) => MetricsPages.Any(page => path.StartsWithSegments(page));
+
     private static string HostRejectedMessage(string host) =>
         $"Host \"{host}\" is not in --host-whitelist. The request was rejected to prevent DNS rebinding "
         + "(CVE-2018-5702). Add the host name if it belongs to this member, or use https.\n";
@@ -49,10 +51,7 @@ internal sealed class HttpAccessControl(ServerOptions options)
     private Task CheckPortAndHostAsync(HttpContext http, RequestDelegate next)
     {
         var request = http.Request;
-        if (
-            _metricsPorts.Contains(http.Connection.LocalPort)
-            && !MetricsPages.Any(page => request.Path.StartsWithSegments(page))
-        )
+        if (_metricsPorts.Contains(http.Connection.LocalPort) && !IsMetricsPage(request.Path))
         {
             http.Response.StatusCode = StatusCodes.Status404NotFound;
             return Task.CompletedTask;

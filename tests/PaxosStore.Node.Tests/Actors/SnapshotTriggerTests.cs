@@ -45,6 +45,21 @@ public sealed class SnapshotTriggerTests
     }
 
     [Fact]
+    public void A_small_write_after_a_compaction_causes_no_snapshot()
+    {
+        var trigger = new SnapshotTrigger(maxSlots: 1_000_000, bytes: 0);
+        trigger.OnApplied(45 * MiB);
+        Assert.False(trigger.IsDue(100 * MiB));
+        trigger.OnApplied(100);
+        Assert.False(trigger.IsDue(60 * MiB));
+
+        trigger.OnSnapshotStarted();
+        trigger.OnSnapshotFinished(60 * MiB);
+        trigger.OnApplied(30 * MiB);
+        Assert.True(trigger.IsDue(60 * MiB));
+    }
+
+    [Fact]
     public void The_slot_limit_lowers_the_threshold_to_an_eighth_of_the_state()
     {
         var trigger = new SnapshotTrigger(maxSlots: 10, bytes: 0);

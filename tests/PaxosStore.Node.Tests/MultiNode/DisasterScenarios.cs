@@ -317,13 +317,13 @@ public sealed class DisasterScenarios
     {
         var disk = new SegmentDirectory(cluster.JournalOf(name));
         var events = new List<JournalBatch>();
-        SegmentLog.Open(disk, (_, bytes) => events.Add(JournalCodec.Decode(bytes.Span))).Dispose();
+        SegmentLog.Read(disk, (_, bytes) => events.Add(JournalCodec.Decode(bytes.Span)));
         foreach (var file in disk.List())
         {
             disk.Delete(file);
         }
 
-        using var log = SegmentLog.Open(disk, (_, _) => { });
+        using var log = SegmentLog.Open(disk);
         foreach (var batch in events)
         {
             log.Append(

@@ -58,9 +58,9 @@ public sealed class JournalCodecTests
     [Fact]
     public void A_checksum_mismatch_is_reported()
     {
-        var wire = WireJournalBatch.Parser.ParseFrom(Batch);
-        wire.Records[1].Checksum ^= 1;
-        var error = Assert.Throws<JournalCorruptException>(() => JournalCodec.Decode(wire.ToByteArray()));
+        var damaged = (byte[])Batch.Clone();
+        damaged[sizeof(int)] ^= 1;
+        var error = Assert.Throws<JournalCorruptException>(() => JournalCodec.Decode(damaged));
         Assert.Contains("checksum", error.Message, StringComparison.Ordinal);
     }
 
@@ -99,14 +99,8 @@ public sealed class JournalCodecTests
         Assert.Equal(inParts, Crc32C.Compute(bytes, 7));
     }
 
-    private static byte[] Wrap(byte[] entry)
-    {
-        var wire = new WireJournalBatch();
-        wire.Records.Add(
-            new WireJournalRecord { Entry = ByteString.CopyFrom(entry), Checksum = Crc32C.Compute(entry) }
-        );
-        return wire.ToByteArray();
-    }
+    private static byte[] Wrap(byte[] entry) =>
+        [.. BitConverter.GetBytes(entry.Length), .. BitConverter.GetBytes(Crc32C.Compute(entry)), .. entry];
 
     private static void AssertDetectedOrHarmless(byte[] damaged, string what)
     {

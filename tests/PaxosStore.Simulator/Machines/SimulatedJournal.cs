@@ -259,11 +259,8 @@ internal sealed class SimulatedJournal
         var found = new List<JournalWrite>();
         _disk.IgnoresFlush |= _defect == JournalDefect.TrustsMemory;
         _log?.Dispose();
-        _log = SegmentLog.Open(
-            _disk,
-            (number, bytes) => found.Add(new JournalWrite(number, Records(bytes))),
-            FileBytes
-        );
+        SegmentLog.Read(_disk, (number, bytes) => found.Add(new JournalWrite(number, Records(bytes))));
+        _log = SegmentLog.Open(_disk, FileBytes);
         _disk.IgnoresFlush = _defect == JournalDefect.NeverFlushes;
         if (_defect == JournalDefect.LeavesOutLast && found.Count > 1)
         {
