@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Compares PaxosStore with etcd, Consul or ZooKeeper on this machine; prints a Markdown table. See --help.
+# Compares PaxosStore with etcd, Consul or ZooKeeper on this machine; prints Markdown tables. See --help.
 set -euo pipefail
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 

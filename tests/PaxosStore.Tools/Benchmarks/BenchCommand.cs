@@ -8,21 +8,32 @@ namespace PaxosStore.Tools.Benchmarks;
 internal static class BenchCommand
 {
     private const string Description = """
-        Compares PaxosStore with etcd 3.5, Consul or ZooKeeper on this Linux machine. Prints a Markdown table.
+        Compares PaxosStore with etcd 3.5, Consul or ZooKeeper on this Linux machine. Prints Markdown tables.
 
         scripts/bench.sh builds the server of this working tree, as a native executable if there is a linker, and runs
         this command. PAXOSTEST_SERVER names another build.
 
-        Operations, all with values of 256 bytes:
+        Examples:
+          scripts/bench.sh --profile kubernetes                             a large Kubernetes cluster
+          scripts/bench.sh --profile kubernetes --objects 5000 --rounds 1   the same steps in a minute
+          scripts/bench.sh --profile growth                                 100,000 keys beside a million
+          scripts/bench.sh --against consul                                 small requests
+          scripts/bench.sh --loads put:100 --before old/paxosstore          the effect of a change
+
+        A failed request or a wrong reply appears in the report, and the exit code is then 1.
+
+        Operations of the profiles local and zones, all with values of 256 bytes:
           etcd       put, range (linearizable), range-serializable, txn (compare and put), mixed (80% range, 20% put),
                      watch (put with 100 watchers), lease (grant and revoke). Ten clients share a connection.
           consul     put, get-consistent, get-stale. Each client has its own connection and key.
           zookeeper  getData, setData, multi (a check and two setData), create (sequential). Each client has its own
                      session and znode.
 
-        Each client waits for a reply before it sends its next request. The everyday rows come first: the start, an
-        idle cluster, 20 writes per second, and the first seconds at full speed. The load generator shares the machine
-        with the servers, so trust the ratios and the CPU time per request.
+        In these two profiles the everyday rows come first: the start, an idle cluster, 20 writes per second, and the
+        first seconds at full speed.
+
+        Each client waits for a reply before it sends its next request. The load generator shares the machine with the
+        servers, so trust the ratios and the CPU time.
         """;
 
     public static Command Create()
@@ -37,18 +48,22 @@ internal static class BenchCommand
         var profile = Flags.Choice(
             "--profile",
             """
-            local: three members on the loopback interface.
-            zones: three members with a round trip of about 1 ms between them. Beside etcd only.
-            million: one member loads keys of 1 KB, overwrites them, and restarts after kill -9. Beside etcd only.
+            local: small requests to three members on the loopback interface.
+            zones: the same with a round trip of about 1 ms between the members. Beside etcd only.
+            kubernetes: three members load, list, count and update objects of 4 KB, serve watchers that resume,
+              compact, renew leases and send a backup. Then a follower restarts after kill -9. Beside etcd only.
+            growth: one member loads keys of 1 KB, overwrites them, and restarts after kill -9: first with a tenth of
+              the keys, then with all. Beside etcd only.
             """,
             "local",
             "zones",
-            "million"
+            "kubernetes",
+            "growth"
         );
         var rounds = Flags.Count("--rounds", "Runs of each system. They take turns, and start with empty data.", 3);
         var seconds = new Option<double?>("--seconds")
         {
-            Description = "Duration of each row (2; ZooKeeper 1.5; million 10).",
+            Description = "Duration of each row (2; ZooKeeper 1.5; growth 10).",
         };
         var warmUp = new Option<double?>("--warm-up")
         {
@@ -62,9 +77,13 @@ internal static class BenchCommand
             OPERATION:leader or OPERATION:follower for one client of that member.
             """
         );
-        var keys = Flags.Count("--keys", "Number of keys of the profile million (1000000).");
+        var keys = Flags.Count("--keys", "Final number of keys of the profile growth (1000000).");
+        var objects = Flags.Count(
+            "--objects",
+            "Number of objects of the profile kubernetes (100000). Updates, watchers and leases grow with it."
+        );
         var before = Flags.Text("--before", "FILE", "Also measures this other build: an executable or an assembly.");
-        var charts = Flags.Text("--charts", "DIR", "Writes the throughput ratios to an SVG file in this directory.");
+        var charts = Flags.Text("--charts", "DIR", "Writes the ratios of speed to an SVG file in this directory.");
         var command = new Command("bench", Description)
         {
             against,
@@ -74,6 +93,7 @@ internal static class BenchCommand
             warmUp,
             loads,
             keys,
+            objects,
             before,
             charts,
         };
@@ -88,6 +108,7 @@ internal static class BenchCommand
                     WarmUp = ToDuration(parsed.GetValue(warmUp)),
                     Loads = parsed.GetValue(loads),
                     Keys = parsed.GetValue(keys),
+                    Objects = parsed.GetValue(objects),
                     Before = parsed.GetValue(before),
                     Charts = parsed.GetValue(charts),
                 }
@@ -157,17 +178,23 @@ internal static class BenchCommand
     private static IProfile SelectProfile(Options options) =>
         (options.Profile, options.Against) switch
         {
-            ("million", _) when options.Loads is not null || options.WarmUp is not null => throw new FormatException(
-                "the profile million takes neither --loads nor --warm-up"
+            ("kubernetes" or "growth", _) when options.Loads is not null || options.WarmUp is not null =>
+                throw new FormatException($"the profile {options.Profile} takes neither --loads nor --warm-up"),
+            ("kubernetes", _) when options.Duration is not null => throw new FormatException(
+                "the profile kubernetes takes no --seconds; shorten it with --objects"
             ),
-            (not "million", _) when options.Keys is not null => throw new FormatException(
-                "--keys needs --profile million"
+            (not "growth", _) when options.Keys is not null => throw new FormatException(
+                "--keys needs --profile growth"
+            ),
+            (not "kubernetes", _) when options.Objects is not null => throw new FormatException(
+                "--objects needs --profile kubernetes"
             ),
             ("local", "etcd") => ThreeNodeProfile.Etcd(options),
             ("local", "consul") => ThreeNodeProfile.Consul(options),
             ("local", "zookeeper") => ThreeNodeProfile.ZooKeeper(options),
             ("zones", "etcd") => ThreeNodeProfile.Zones(options),
-            ("million", "etcd") => new MillionKeysProfile(options),
+            ("kubernetes", "etcd") => new KubernetesProfile(options),
+            ("growth", "etcd") => new GrowthProfile(options),
             _ => throw new FormatException(
                 $"there is no comparison with '{options.Against}' in the profile '{options.Profile}'"
             ),

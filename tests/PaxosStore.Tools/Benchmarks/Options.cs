@@ -19,6 +19,8 @@ internal sealed record Options
 
     public int? Keys { get; init; }
 
+    public int? Objects { get; init; }
+
     public string? Before { get; init; }
 
     public string? Charts { get; init; }

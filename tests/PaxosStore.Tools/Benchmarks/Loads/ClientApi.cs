@@ -39,7 +39,7 @@ internal abstract class ClientApi
     public abstract IClients CreateClients(Load load, int[] ports);
 
     /// <summary>Returns bytes that do not compress and are the same in every run.</summary>
-    protected static byte[] CreateValue(int length)
+    public static byte[] CreateValue(int length)
     {
         var value = new byte[length];
         new Random(1).NextBytes(value);

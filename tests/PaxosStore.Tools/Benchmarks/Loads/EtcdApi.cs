@@ -2,7 +2,6 @@ using System.Diagnostics;
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
-using Grpc.Net.Client;
 
 namespace PaxosStore.Tools.Benchmarks;
 
@@ -24,23 +23,25 @@ internal sealed class EtcdApi(int keys = 10_000, int valueBytes = ClientApi.Valu
 
     public override async Task ProbeAsync(MemberPlan node)
     {
-        using var connection = new Connection(node.ClientPort);
-        await connection.ProbeAsync();
+        using var connection = new EtcdConnection(node.ClientPort);
+        await ProbeAsync(connection);
     }
 
     public override async Task<bool> IsLeaderAsync(MemberPlan node)
     {
-        using var connection = new Connection(node.ClientPort);
+        using var connection = new EtcdConnection(node.ClientPort);
         var status = await connection.Maintenance.StatusAsync(new StatusRequest(), deadline: Deadline);
         return status.Leader == status.Header.MemberId;
     }
 
-    /// <summary>Writes all keys, with four writers and in transactions of 100 puts.</summary>
-    public override async Task FillAsync(int port)
+    public override Task FillAsync(int port) => FillAsync(port, first: 0);
+
+    /// <summary>Writes the keys from an index on, with four writers and in transactions of 100 puts.</summary>
+    public async Task FillAsync(int port, int first)
     {
-        using var connection = new Connection(port);
+        using var connection = new EtcdConnection(port);
         await Parallel.ForEachAsync(
-            Enumerable.Range(0, keys).Chunk(100),
+            Enumerable.Range(first, keys - first).Chunk(100),
             new ParallelOptions { MaxDegreeOfParallelism = 4 },
             async (chunk, cancellation) =>
             {
@@ -53,7 +54,7 @@ internal sealed class EtcdApi(int keys = 10_000, int valueBytes = ClientApi.Valu
     /// <summary>Throws unless the store holds all keys.</summary>
     public async Task VerifyKeysAsync(int port)
     {
-        using var connection = new Connection(port);
+        using var connection = new EtcdConnection(port);
         var request = new RangeRequest
         {
             Key = Prefix,
@@ -68,6 +69,9 @@ internal sealed class EtcdApi(int keys = 10_000, int valueBytes = ClientApi.Valu
     }
 
     public override IClients CreateClients(Load load, int[] ports) => new Clients(this, load, ports);
+
+    private static async Task ProbeAsync(EtcdConnection connection) =>
+        await connection.Kv.RangeAsync(new RangeRequest { Key = Prefix }, deadline: Deadline);
 
     private static ByteString Key(int index) => ByteString.CopyFromUtf8($"load/{index:x16}");
 
@@ -97,18 +101,18 @@ internal sealed class EtcdApi(int keys = 10_000, int valueBytes = ClientApi.Valu
         private const int ClientsPerConnection = 10;
         private const int Watchers = 100;
 
-        private readonly Connection[] _connections =
+        private readonly EtcdConnection[] _connections =
         [
             .. Enumerable
                 .Range(0, (load.Clients + ClientsPerConnection - 1) / ClientsPerConnection)
-                .Select(i => new Connection(ports[i % ports.Length])),
+                .Select(i => new EtcdConnection(ports[i % ports.Length])),
         ];
         private readonly List<Task> _watchers = [];
         private long _missingEvents;
 
         public async Task ConnectAsync()
         {
-            await Task.WhenAll(_connections.Select(connection => connection.ProbeAsync()));
+            await Task.WhenAll(_connections.Select(ProbeAsync));
             for (var i = 0; load.Operation == "watch" && i < Watchers; i++)
             {
                 var call = _connections[i % _connections.Length].Watch.Watch();
@@ -174,36 +178,5 @@ internal sealed class EtcdApi(int keys = 10_000, int valueBytes = ClientApi.Valu
                 Interlocked.Add(ref _missingEvents, -responses.Current.Events.Count);
             }
         }
-    }
-
-    private sealed class Connection : IDisposable
-    {
-        private readonly GrpcChannel _channel;
-
-        public Connection(int port)
-        {
-            _channel = GrpcChannel.ForAddress(
-                $"http://127.0.0.1:{port}",
-                new GrpcChannelOptions
-                {
-                    HttpHandler = new SocketsHttpHandler { UseProxy = false },
-                    DisposeHttpClient = true,
-                    MaxReceiveMessageSize = null,
-                }
-            );
-            Kv = new KV.KVClient(_channel);
-        }
-
-        public KV.KVClient Kv { get; }
-
-        public Lease.LeaseClient Lease => new(_channel);
-
-        public Watch.WatchClient Watch => new(_channel);
-
-        public Maintenance.MaintenanceClient Maintenance => new(_channel);
-
-        public async Task ProbeAsync() => await Kv.RangeAsync(new RangeRequest { Key = Prefix }, deadline: Deadline);
-
-        public void Dispose() => _channel.Dispose();
     }
 }

@@ -13,11 +13,13 @@ internal sealed class LoadGenerator(BenchmarkCluster cluster, ClientApi api, Act
         await WaitAsync(clients.ConnectAsync(), TimeSpan.Zero, $"{load}: the clients could not connect");
         await RunClientsAsync(load, clients, rampUp);
 
-        var before = await cluster.ReadUsageAsync();
+        var allocatedBefore = await cluster.ReadAllocatedBytesAsync();
+        var before = cluster.ReadUsage();
         var stopwatch = Stopwatch.StartNew();
         var latencies = await RunClientsAsync(load, clients, duration);
         var elapsed = stopwatch.Elapsed;
-        var after = await cluster.ReadUsageAsync();
+        var after = cluster.ReadUsage();
+        var allocated = await cluster.ReadAllocatedBytesAsync() - allocatedBefore;
 
         await WaitAsync(clients.CloseAsync(), TimeSpan.Zero, $"{load}: the clients could not close their sessions");
         if ((await cluster.FindPortsAsync())[0] != ports[0])
@@ -35,7 +37,7 @@ internal sealed class LoadGenerator(BenchmarkCluster cluster, ClientApi api, Act
             Percentile(0.999),
             after.ResidentBytes,
             (after.CpuSeconds - before.CpuSeconds) * 1e6 / latencies.Length,
-            (after.AllocatedBytes - before.AllocatedBytes) / latencies.Length
+            allocated / latencies.Length
         );
     }
 

@@ -28,11 +28,11 @@ internal static class EverydayRows
         Results results
     )
     {
-        var started = await cluster.ReadUsageAsync();
+        var started = cluster.ReadUsage();
         await Task.Delay(Settling);
-        var settled = await cluster.ReadUsageAsync();
+        var settled = cluster.ReadUsage();
         await Task.Delay(Duration);
-        var idle = await cluster.ReadUsageAsync();
+        var idle = cluster.ReadUsage();
         var load = new Load(write, Clients: 1, Placement.Follower) { Pause = TimeSpan.FromMilliseconds(50) };
         var light = await generator.RunAsync(load, Duration);
         var idleShare = (idle.CpuSeconds - settled.CpuSeconds) / Duration.TotalSeconds;

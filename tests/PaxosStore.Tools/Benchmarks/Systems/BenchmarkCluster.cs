@@ -41,14 +41,33 @@ internal sealed class BenchmarkCluster : IDisposable
         _resources.Add(PosixSignalRegistration.Create(PosixSignal.SIGTERM, OnSignal));
     }
 
-    /// <summary>Starts all nodes on their present data, and waits until each has answered a read.</summary>
-    public async Task StartAsync()
+    /// <summary>Starts all nodes, and waits until they serve.</summary>
+    public Task StartAsync()
     {
         foreach (var node in _nodes)
         {
-            _processes.Add(new BackgroundProcess(node.LogFile, _system.Prepare(node, _nodes)));
+            _processes.Add(Launch(node));
         }
 
+        return WaitUntilServingAsync();
+    }
+
+    /// <summary>Kills the node of a client port with SIGKILL, and launches it on its data without waiting.</summary>
+    public void KillAndLaunch(int port)
+    {
+        lock (_gate)
+        {
+            ThrowIfExited();
+            var index = _nodes.FindIndex(node => node.ClientPort == port);
+            using var killed = _processes[index];
+            killed.Kill();
+            _processes[index] = Launch(_nodes[index]);
+        }
+    }
+
+    /// <summary>Waits until each node has answered a read that needs a quorum.</summary>
+    public async Task WaitUntilServingAsync()
+    {
         foreach (var node in _nodes)
         {
             await RetryAsync(async () =>
@@ -57,19 +76,6 @@ internal sealed class BenchmarkCluster : IDisposable
                 return node;
             });
         }
-    }
-
-    /// <summary>Kills all nodes with SIGKILL.</summary>
-    public void Kill()
-    {
-        // All signals go out first, so that no node sees another one die.
-        foreach (var process in _processes.Where(process => !process.HasExited))
-        {
-            Signals.SendUnlessExited(process.Id, Signals.Kill);
-        }
-
-        _processes.ForEach(process => process.Dispose());
-        _processes.Clear();
     }
 
     /// <summary>Returns the client ports, with that of the leader first.</summary>
@@ -83,15 +89,15 @@ internal sealed class BenchmarkCluster : IDisposable
         });
 
     /// <summary>Returns the resources that all nodes together use. Throws if a node has exited.</summary>
-    public async Task<Usage> ReadUsageAsync()
-    {
-        return new Usage(
-            ReadCpuSeconds(),
-            _processes.Sum(process => ReadStatusBytes(process, "VmRSS:")),
-            _processes.Sum(process => ReadStatusBytes(process, "RssAnon:")),
-            (await Task.WhenAll(_nodes.Select(_system.ReadAllocatedBytesAsync))).Sum()
-        );
-    }
+    public Usage ReadUsage() =>
+        new(ReadCpuSeconds(), Sum("status", "VmRSS:") * 1024, ReadPrivateBytes(), Sum("io", "write_bytes:"));
+
+    /// <summary>Returns the private memory of all nodes together. Throws if a node has exited.</summary>
+    public double ReadPrivateBytes() => Sum("status", "RssAnon:") * 1024;
+
+    /// <summary>Returns the bytes that all nodes have allocated since their start, or NaN if unknown.</summary>
+    public async Task<double> ReadAllocatedBytesAsync() =>
+        (await Task.WhenAll(_nodes.Select(_system.ReadAllocatedBytesAsync))).Sum();
 
     /// <summary>Waits until all nodes together use less than 40% of a core, but no longer than the limit.</summary>
     public async Task WaitUntilQuietAsync(TimeSpan limit)
@@ -116,6 +122,20 @@ internal sealed class BenchmarkCluster : IDisposable
             Directory.Delete(_directory, recursive: true);
             _resources.ForEach(resource => resource.Dispose());
         }
+    }
+
+    private BackgroundProcess Launch(MemberPlan node) => new(node.LogFile, _system.Prepare(node, _nodes));
+
+    private void Kill()
+    {
+        // All signals go out first, so that no node sees another one die.
+        foreach (var process in _processes.Where(process => !process.HasExited))
+        {
+            Signals.SendUnlessExited(process.Id, Signals.Kill);
+        }
+
+        _processes.ForEach(process => process.Dispose());
+        _processes.Clear();
     }
 
     private void OnSignal(PosixSignalContext context)
@@ -153,21 +173,34 @@ internal sealed class BenchmarkCluster : IDisposable
         }
     }
 
-    private static long ReadStatusBytes(BackgroundProcess process, string field)
+    /// <summary>Adds up a field of a file in /proc over all nodes.</summary>
+    private double Sum(string file, string field)
     {
-        var line = File.ReadLines($"/proc/{process.Id}/status")
-            .First(line => line.StartsWith(field, StringComparison.Ordinal));
-        return long.Parse(line[field.Length..^"kB".Length]) * 1024;
+        ThrowIfExited();
+        return _processes.Sum(process =>
+        {
+            var path = $"/proc/{process.Id}/{file}";
+            var line = File.ReadLines(path).FirstOrDefault(line => line.StartsWith(field, StringComparison.Ordinal));
+            if (line is null)
+            {
+                // A process loses its memory fields just before it exits.
+                process.WaitForExitAsync().Wait(ClientApi.Timeout);
+                ThrowIfExited();
+                throw new InvalidOperationException($"{path} has no field {field}");
+            }
+
+            return double.Parse(line[field.Length..].Replace("kB", "", StringComparison.Ordinal));
+        });
     }
 }
 
 /// <summary>
-/// The resources of a cluster. CPU time and allocated bytes count from the start. Private memory is resident memory
-/// without mapped files.
+/// The resources of a cluster. CPU time and bytes written to disk count from the start of each process. Private memory
+/// is resident memory without mapped files.
 /// </summary>
 internal readonly record struct Usage(
     double CpuSeconds,
     double ResidentBytes,
     double PrivateBytes,
-    double AllocatedBytes
+    double WrittenBytes
 );
