@@ -66,6 +66,7 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
             [Fault("restart-cluster", "all")],
             new(["n1", "n2", "n4", "n5", "n6"], new Problem("no member answers", "Start the members"))
         ),
+        ([new(At: 0, "resize", "follower", Amount: 4), new(At: 0, "restore", "all")], Healthy),
     ];
 
     [Fact]
@@ -178,8 +179,8 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
         var injected = Task.WhenAll(faults.Select(fault => InjectAsync(context, fault, heal.Token)));
         try
         {
-            // A replacement ends by itself, and must leave no problem behind.
-            if (faults is [{ Kind: "members" }])
+            // These procedures end by themselves, and must leave no problem behind.
+            if (faults[0].Kind is "members" or "resize")
             {
                 await injected;
             }

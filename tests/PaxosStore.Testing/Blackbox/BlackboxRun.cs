@@ -120,7 +120,8 @@ public sealed class BlackboxRun
             {
                 if (await LoadAsync(context))
                 {
-                    recording.Dumps = await new FinalStateChecker(context, _logRecorder, watchers, _findings).RunAsync(
+                    var checker = new FinalStateChecker(context, _logRecorder, recording.FindRestore, watchers, _findings);
+ recording.Dumps = await checker.RunAsync(
                         includeNodeLogs: _plan.CompactEvery == 0
                     );
                 }
@@ -274,7 +275,8 @@ public sealed class BlackboxRun
             _logRecorder.Compact(revision);
             try
             {
-                var client = cluster.Clients[random.Next(cluster.Clients.Length)];
+                var clients = cluster.Clients;
+                var client = clients[random.Next(clients.Length)];
                 var request = new Etcdserverpb.CompactionRequest { Revision = revision };
                 await client.Kv.CompactAsync(
                     request,

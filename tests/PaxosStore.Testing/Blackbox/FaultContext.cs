@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using PaxosStore.Testing.Blackbox.Faults;
 using PaxosStore.Testing.History;
 using PaxosStore.Testing.Processes;
 
@@ -34,6 +35,9 @@ internal sealed class FaultContext(
     /// <summary>Gets the clients' token while authentication is enabled.</summary>
     public Credentials Credentials { get; init; } = new();
 
+    /// <summary>Gets or sets the restore that may have taken effect. A run has at most one.</summary>
+    public RestoreCall? Restore { get; set; }
+
     /// <summary>Gets the faults so far.</summary>
     public IReadOnlyCollection<FaultMark> Marks => _marks;
 
@@ -60,16 +64,32 @@ internal sealed class FaultContext(
     public void Mark(string what, string nodes, long from) =>
         _marks.Enqueue(new FaultMark(what, nodes, from, HistoryRecorder.Now));
 
-    /// <summary>Resolves a fault's target to the current nodes.</summary>
+    /// <summary>Returns the current nodes in random order.</summary>
+    public MemberProcess[] Shuffle()
+    {
+        var nodes = cluster.Nodes.ToArray();
+        lock (_random)
+        {
+            _random.Shuffle(nodes);
+        }
+
+        return nodes;
+    }
+
+    /// <summary>Returns true or false at random.</summary>
+    public bool Toss()
+    {
+        lock (_random)
+        {
+            return _random.Next(2) == 0;
+        }
+    }
+
+    /// <summary>Resolves a fault's target to the current nodes. A single member also counts as a follower.</summary>
     public IReadOnlyList<MemberProcess> Find(string target)
     {
         var nodes = cluster.Nodes;
-        var shuffled = nodes.ToArray();
-        lock (_random)
-        {
-            _random.Shuffle(shuffled);
-        }
-
+        var shuffled = Shuffle();
         var leader = nodes.FirstOrDefault(n => n.Name == leaders.Current) ?? shuffled[0];
         return target switch
         {
@@ -77,7 +97,7 @@ internal sealed class FaultContext(
             "majority" => [.. shuffled.Take(nodes.Length / 2 + 1)],
             "minority" => [.. shuffled.OrderBy(n => n != leader).Take((nodes.Length - 1) / 2)],
             "leader" => [leader],
-            "follower" => [.. shuffled.Where(n => n != leader).Take(1)],
+            "follower" => [shuffled.FirstOrDefault(n => n != leader, leader)],
             _ => [nodes.FirstOrDefault(n => n.Name == target) ?? shuffled[0]],
         };
     }

@@ -16,6 +16,8 @@ internal static class FaultTable
         ["rolling"] = (MemberFaults.RollAsync, Always),
         ["clock"] = (MemberFaults.ShiftClockAsync, () => FaultTools.FakeTime is not null),
         ["members"] = (AdminFaults.ReplaceMemberAsync, Always),
+        ["resize"] = (AdminFaults.ResizeAsync, Always),
+        ["restore"] = (RestoreFaults.RestoreAsync, Always),
         ["wipe"] = (MemberFaults.WipeAsync, Always),
         ["auth"] = (AdminFaults.ToggleAuthAsync, Always),
         ["move-leader"] = (AdminFaults.MoveLeaderAsync, Always),

@@ -14,6 +14,7 @@ namespace PaxosStore.Testing.Blackbox;
 internal sealed class FinalStateChecker(
     FaultContext context,
     LogRecorder logRecorder,
+    Func<Restore?> findRestore,
     Watchers watchers,
     List<string> findings
 )
@@ -24,7 +25,7 @@ internal sealed class FinalStateChecker(
 
     /// <summary>
     /// Runs the checks and returns the log that the watchers recorded. If <paramref name="includeNodeLogs"/> is true,
-    /// also returns each node's log, which requires uncompacted history.
+    /// also returns each node's log since the start or the restore, which requires uncompacted history.
     /// </summary>
     public async Task<IReadOnlyList<(string Node, LogDump Log)>> RunAsync(bool includeNodeLogs)
     {
@@ -62,23 +63,25 @@ internal sealed class FinalStateChecker(
         }
 
         findings.AddRange(logRecorder.Conflicts.Select(c => $"watch: {c}"));
-        await CompareNodesAsync(revision);
+        var restore = findRestore();
+        await CompareNodesAsync(revision, restore);
 
         // Sessions without locks may still expire. That uses revisions, but changes no key.
         await watchers.StopAsync();
-        var log = logRecorder.Dump() with { LastRevision = await client.ReadRevisionAsync(CallTimeout) };
+        var log = logRecorder.Dump() with { LastRevision = await client.ReadRevisionAsync(CallTimeout), Restore = restore };
+        var first = restore?.Revision ?? logRecorder.First;
         var dumps = new List<(string, LogDump)> { ("the log recorder", log) };
         foreach (var node in includeNodeLogs ? context.Cluster.Clients : [])
         {
-            dumps.Add((node.Name, await node.DumpAsync(Timeout, logRecorder.LastChange, logRecorder.First)));
+            dumps.Add((node.Name, await node.DumpAsync(Timeout, logRecorder.LastChange, first)));
         }
 
         return dumps;
     }
 
-    private async Task CompareNodesAsync(long revision)
+    private async Task CompareNodesAsync(long revision, Restore? restore)
     {
-        var state = new Replay(logRecorder.Dump()).State;
+        var state = new Replay(logRecorder.Dump() with { Restore = restore }).State;
         var caughtUp = new List<MemberClient>();
         foreach (var node in context.Cluster.Clients)
         {

@@ -15,6 +15,7 @@ internal sealed class LogRecorder
     private readonly List<Compaction> _compactions = [];
     private long _contiguous = 1;
     private long _lastChange;
+    private WatchReply? _jump;
 
     /// <summary>Gets the first revision of the run.</summary>
     public long First { get; private set; } = 2;
@@ -33,6 +34,9 @@ internal sealed class LogRecorder
             }
         }
     }
+
+    /// <summary>Gets the first reply that reported a compaction which nobody requested. A restore causes one.</summary>
+    public WatchReply? Jump => Volatile.Read(ref _jump);
 
     /// <summary>Gets the revisions that two watchers saw differently.</summary>
     public IReadOnlyList<string> Conflicts
@@ -77,6 +81,11 @@ internal sealed class LogRecorder
             if (reply.Kind == WatchReplyKind.Progress)
             {
                 _contiguous = Math.Max(_contiguous, reply.Revision);
+            }
+
+            if (reply.CompactRevision > 0 && !_compactions.Exists(c => c.Revision == reply.CompactRevision))
+            {
+                _jump ??= reply;
             }
         }
     }

@@ -26,6 +26,8 @@ internal static class PlanGenerator
         ("full-disk", 1),
         ("clock", 2),
         ("members", 2),
+        ("resize", 4),
+        ("restore", 6),
         ("wipe", 3),
         ("rolling", 1),
         ("auth", 2),
@@ -39,7 +41,10 @@ internal static class PlanGenerator
         var nodes = random.Next(4) == 0 ? 5 : 3;
         var faulty = 4 + random.NextDouble() * 8;
         var count = random.Next(1, 5);
-        var faults = Enumerable.Range(0, count).Select(_ => DrawFault(random, faulty)).OrderBy(f => f.At).ToArray();
+        var drawn = Enumerable.Range(0, count).Select(_ => DrawFault(random, nodes, faulty)).ToArray();
+
+        // The checkers allow one restore, and a second resize would only prolong the run.
+        var faults = drawn.Where((f, i) => f.Kind is not ("restore" or "resize") || !drawn[..i].Any(e => e.Kind == f.Kind)).OrderBy(f => f.At).ToArray();
         return new RunPlan
         {
             Seed = seed,
@@ -64,11 +69,12 @@ internal static class PlanGenerator
     private static bool IsDiskFault(PlannedFault fault) =>
         fault.Kind == "kill-at-sync" || fault.Kind.Contains("disk", StringComparison.Ordinal);
 
-    private static PlannedFault DrawFault(Random random, double faulty)
+    private static PlannedFault DrawFault(Random random, int nodes, double faulty)
     {
         var at = Math.Round(random.NextDouble() * faulty * 0.6, 1);
         double Duration(double min, double max) => Math.Round(min + random.NextDouble() * (max - min), 1);
         string Any() => SingleNodeTargets[random.Next(SingleNodeTargets.Length)];
+        string AnyOrAll() => random.Next(4) == 0 ? "all" : Any();
         return Pick(random) switch
         {
             "kill" => new(
@@ -98,7 +104,20 @@ internal static class PlanGenerator
             "full-disk" => new(at, "full-disk", Any(), Duration(2, 6)),
             "clock" => new(at, "clock", Any(), Duration(2, 6), (random.Next(2) == 0 ? 1 : -1) * random.Next(5, 7_200)),
             "members" => new(at, "members", Any()),
-            "wipe" => new(at, "wipe", random.Next(4) == 0 ? "all" : Any(), Duration(0.1, 2)),
+            "resize" => new(at, "resize", AnyOrAll(), Duration(0.1, 1), nodes - (random.Next(4) == 0 ? 1 : 2)),
+            "restore" => new(
+                at,
+                "restore",
+                AnyOrAll(),
+                Duration(0.2, 3),
+                random.Next(4) switch
+                {
+                    0 => 0,
+                    1 => -1,
+                    _ => random.Next(1, 40),
+                }
+            ),
+            "wipe" => new(at, "wipe", AnyOrAll(), Duration(0.1, 2)),
             "rolling" => new(Math.Min(at, 1), "rolling", "all"),
             "auth" => new(at, "auth", "all", Duration(2, 6), random.Next(300, 1_500)),
             _ => new(at, "move-leader", "leader"),

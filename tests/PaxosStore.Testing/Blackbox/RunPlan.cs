@@ -96,6 +96,8 @@ public sealed record RunPlan
             );
         }
 
-        return plan;
+        return plan.Faults.Count(f => f.Kind == "restore") <= 1
+            ? plan
+            : throw new FormatException("the plan has several restores; the checkers allow one");
     }
 }

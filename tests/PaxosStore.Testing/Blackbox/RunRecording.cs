@@ -1,3 +1,4 @@
+using PaxosStore.Testing.Blackbox.Faults;
 using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
 using PaxosStore.Testing.Processes;
@@ -25,35 +26,55 @@ internal sealed class RunRecording(
         var seen = File.ReadLines(At("seen.txt"))
             .Select(l => l.Split(' '))
             .ToDictionary(p => long.Parse(p[0]), p => long.Parse(p[1]));
-        return Check(
-                HistoryFile.Load(At("history.jsonl")),
-                WatchFile.LoadLog(At("log.jsonl")),
-                WatchFile.Load(At("watches.jsonl")),
-                seen
-            )
-            .Concat(
-                Named("session", SessionChecker.Check(SessionOperation.Load(At("sessions.jsonl")), allEnded: true))
-            );
+        var log = WatchFile.LoadLog(At("log.jsonl"));
+        var sessions = SessionChecker.Check(SessionOperation.Load(At("sessions.jsonl")), allEnded: true, log.Restore);
+        return Check(HistoryFile.Load(At("history.jsonl")), log, WatchFile.Load(At("watches.jsonl")), seen)
+            .Concat(Named("session", sessions));
     }
+
+    /// <summary>
+    /// Returns the restore if it took effect. Whatever its command reported, it did so if and only if the watchers
+    /// were told; all checkers then expect the whole effect.
+    /// </summary>
+    public Restore? FindRestore() =>
+        context.Restore is { } call && logRecorder.Jump is { } jump
+            ? new Restore(
+                call.Call,
+                call.HasSucceeded ? Math.Min(call.Return, jump.Time) : jump.Time,
+                jump.CompactRevision,
+                call.Backup
+            )
+            : null;
 
     /// <summary>Returns the findings of all checkers. An aborted run has no log to check.</summary>
     public IEnumerable<string> Check()
     {
         var operations = recorder.Snapshot();
-        var sessions = Named("session", SessionChecker.Check(recorder.SessionSnapshot(), allEnded: Dumps.Count > 0));
+        var restore = FindRestore();
+        var sessions = Named("session", SessionChecker.Check(recorder.SessionSnapshot(), allEnded: Dumps.Count > 0, restore));
         if (Dumps.Count == 0)
         {
-            return Named("search", LinearizabilityChecker.Check(operations)).Concat(sessions);
+            return Named("search", LinearizabilityChecker.Check(Interpret(operations, restore), restore)).Concat(sessions);
         }
 
         var log = Dumps[0].Log;
         return Dumps
             .Skip(1)
             .Select(d => FindDifference(d.Node, d.Log, log))
+            .Append(CheckOutcome(context.Restore, restore))
             .OfType<string>()
             .Concat(Check(operations, log, Subscriptions, logRecorder.SeenAt()))
             .Concat(sessions);
     }
+
+    /// <summary>Returns a finding if the watchers contradict the report of the restore's command.</summary>
+    public static string? CheckOutcome(RestoreCall? call, Restore? restore) =>
+        (call, restore) switch
+        {
+            ({ HasSucceeded: true }, null) => "restore: the command succeeded, but no watcher was told of it",
+            (_, { } early) when early.Return < early.Call => "restore: an attempt without effect replaced the data",
+            _ => null,
+        };
 
     /// <summary>Writes everything into a new directory. Returns its path.</summary>
     public async Task<string> SaveAsync(RunOutcome outcome, TestCluster cluster, string parent)
@@ -67,7 +88,7 @@ internal sealed class RunRecording(
         recorder.Save(At("history.jsonl"));
         SessionOperation.Save(At("sessions.jsonl"), recorder.SessionSnapshot());
         WatchFile.Save(At("watches.jsonl"), Subscriptions);
-        WatchFile.SaveLog(At("log.jsonl"), Dumps.Count > 0 ? Dumps[0].Log : logRecorder.Dump());
+        WatchFile.SaveLog(At("log.jsonl"), Dumps.Count > 0 ? Dumps[0].Log : logRecorder.Dump() with { Restore = FindRestore() });
         await File.WriteAllLinesAsync(
             At("seen.txt"),
             logRecorder.SeenAt().OrderBy(p => p.Key).Select(p => $"{p.Key} {p.Value}")
@@ -97,21 +118,30 @@ internal sealed class RunRecording(
     )
     {
         // The keys of locks have no unique values. The session checker covers them.
+        static bool IsRegister(string key) => !key.StartsWith(LockWorkload.KeyPrefix, StringComparison.Ordinal);
         var registers = log with
         {
-            Changes = [.. log.Changes.Where(c => !c.Key.StartsWith(LockWorkload.KeyPrefix, StringComparison.Ordinal))],
+            Changes = [.. log.Changes.Where(c => IsRegister(c.Key))],
+            Restore = log.Restore is { Backup: var backup } restore
+                ? restore with { Backup = backup with { Keys = [.. backup.Keys.Where(e => IsRegister(e.Key))] } }
+                : null,
         };
+        operations = Interpret(operations, log.Restore);
         return Named("witness", RevisionChecker.Check(operations, registers))
-            .Concat(Named("search", LinearizabilityChecker.Check(operations)))
+            .Concat(Named("search", LinearizabilityChecker.Check(operations, log.Restore)))
             .Concat(Named("watch", WatchChecker.Check(subscriptions, log)))
             .Concat(Named("lease", LeaseChecker.Check(operations, registers, seenAt, allEnded: true)));
     }
 
+    private static IReadOnlyList<Operation> Interpret(IReadOnlyList<Operation> operations, Restore? restore) =>
+        restore is null ? operations : [.. operations.Select(restore.Interpret)];
+
     private static IEnumerable<string> Named(string checker, Verdict verdict) =>
         verdict.Violations.Select(v => $"{checker}: {v}");
 
-    private static string? FindDifference(string node, LogDump log, LogDump other)
+    private static string? FindDifference(string node, LogDump log, LogDump recorded)
     {
+        var other = recorded with { Changes = [.. recorded.Changes.Where(c => c.Revision >= log.FirstRevision)] };
         var difference = log.Changes.Zip(other.Changes).FirstOrDefault(p => p.First != p.Second);
         return difference == default && log.Changes.Count == other.Changes.Count
             ? null

@@ -4,7 +4,7 @@ namespace PaxosStore.Testing.Checkers;
 
 /// <summary>
 /// Checks lease expiry in the log. A lease must last at least its last acknowledged TTL, delete all its keys in one
-/// revision, and get no new keys afterwards. No lease may remain at the end of a run.
+/// revision, and get no new keys afterwards. No lease may outlast a restore, or remain at the end of a run.
 /// </summary>
 public sealed class LeaseChecker
 {
@@ -39,9 +39,12 @@ public sealed class LeaseChecker
     )
     {
         var checker = new LeaseChecker(operations, seenAt);
-        foreach (var revision in log.Changes.GroupBy(c => c.Revision))
+        var restoredAt = log.Restore?.Revision ?? long.MaxValue;
+        checker.Apply(log.Changes.Where(c => c.Revision < restoredAt));
+        if (log.Restore is not null)
         {
-            checker.Apply(revision.Key, [.. revision]);
+            checker.EndAll(operations, restoredAt);
+            checker.Apply(log.Changes.Where(c => c.Revision >= restoredAt));
         }
 
         checker.CheckRevocations(log);
@@ -54,6 +57,29 @@ public sealed class LeaseChecker
         }
 
         return new Verdict(checker._violations);
+    }
+
+    private void Apply(IEnumerable<KeyChange> changes)
+    {
+        foreach (var revision in changes.GroupBy(c => c.Revision))
+        {
+            Apply(revision.Key, [.. revision]);
+        }
+    }
+
+    /// <summary>Ends the leases that were granted before a restore, and checks that none is used afterwards.</summary>
+    private void EndAll(IReadOnlyList<Operation> operations, long restoredAt)
+    {
+        _leaseOf.Clear();
+        _keysOf.Clear();
+        var uses = operations.Where(o =>
+            o is { Outcome: Outcome.Ok, Lease: not 0 } && (o.Succeeded || o.Kind == OperationKind.Put)
+        );
+        var ended = uses.Where(o => o.Revision < restoredAt).Select(o => o.Lease).ToHashSet();
+        foreach (var use in uses.Where(o => o.Revision >= restoredAt && ended.Contains(o.Lease)))
+        {
+            _violations.Add($"lease {use.Lease} outlasted the restore: {use.Kind} found it at revision {use.Revision}");
+        }
     }
 
     private void Apply(long revision, KeyChange[] changes)

@@ -8,14 +8,14 @@ internal static class Registers
     /// <summary>
     /// Returns all operations that happened or may have happened, each on one key. A range becomes a read of each of
     /// its keys. A key with a lease gets one possible delete, from the earliest end of the lease on. Serializable reads
-    /// are omitted.
+    /// are omitted. A restore becomes a write to each key.
     /// </summary>
-    public static IEnumerable<Operation> Of(IReadOnlyList<Operation> operations)
+    public static IEnumerable<Operation> Of(IReadOnlyList<Operation> operations, Restore? restore)
     {
         var happened = operations.Where(o => o.Outcome != Outcome.Fail && !o.Serializable).ToArray();
         var keys = happened.Where(o => o.Value is not null).Select(o => o.Key).Distinct().ToArray();
         var ends = LeaseTimes.EarliestEnds(happened);
-        return happened
+        var registers = happened
             .Where(o =>
                 o.Kind is OperationKind.Get or OperationKind.Put or OperationKind.CompareAndSet or OperationKind.Delete
             )
@@ -25,7 +25,11 @@ internal static class Registers
                     .Where(o => o is { Kind: OperationKind.Put, Lease: not 0 })
                     .DistinctBy(o => (o.Key, o.Lease))
                     .Select(o => End(o, ends))
-            );
+            )
+            .ToArray();
+        return restore is null
+            ? registers
+            : registers.Concat(registers.Select(o => o.Key).Distinct().Select(restore.WriteTo));
     }
 
     private static IEnumerable<Operation> Reads(Operation range, string[] keys)

@@ -5,19 +5,17 @@ namespace PaxosStore.Testing.Checkers;
 /// <summary>Converts a log to events with previous values, create revisions and versions.</summary>
 public sealed class Replay
 {
-    private readonly SeenEvent[] _events;
+    private readonly List<SeenEvent> _events = [];
 
     /// <summary>Replays a log that begins with the store's first revision.</summary>
     public Replay(LogDump log)
     {
         LastRevision = log.LastRevision;
         var live = new Dictionary<string, SeenEvent>();
-        _events = new SeenEvent[log.Changes.Count];
-        for (var i = 0; i < _events.Length; i++)
-        {
-            _events[i] = Next(live, log.Changes[i]);
-        }
-
+        var before = log.Changes.TakeWhile(c => c.Revision < (log.Restore?.Revision ?? long.MaxValue)).Count();
+        _events.AddRange(log.Changes.Take(before).Select(change => Next(live, change)));
+        live = log.Restore?.Backup.Keys.ToDictionary(e => e.Key) ?? live;
+        _events.AddRange(log.Changes.Skip(before).Select(change => Next(live, change)));
         State = live;
     }
 

@@ -7,11 +7,13 @@ namespace PaxosStore.Testing.Checkers;
 /// and only needs to be verified. The log must have no gaps or duplicates, every acknowledged operation must have the
 /// effect that its reply reported, every change must come from an operation, and revisions must follow real time.
 /// Znodes and Consul's sessions use revisions that no watch shows, so the log of a history with them may have gaps.
+/// A restore counts as a write at the revision to which it jumps, and its backup must match the history.
 /// </summary>
-public sealed class RevisionChecker
+public sealed partial class RevisionChecker
 {
     private readonly IReadOnlyList<Operation> _operations;
     private readonly LogDump _log;
+    private readonly RevisionGap _discarded;
     private readonly bool _allowsGaps;
     private readonly List<string> _violations = [];
     private readonly Dictionary<long, List<KeyChange>> _byRevision = [];
@@ -21,8 +23,10 @@ public sealed class RevisionChecker
     private RevisionChecker(IReadOnlyList<Operation> operations, LogDump log)
     {
         _log = log;
+        _discarded = log.FindDiscarded();
         _allowsGaps = operations.Any(o => o.Api is ClientKind.Consul or ClientKind.ZooKeeper);
         IndexLog();
+        IndexRestore();
         _operations = [.. operations.Select(WithRevision)];
     }
 
@@ -37,6 +41,7 @@ public sealed class RevisionChecker
 
         checker.CheckRealTime();
         checker.CheckAuthors();
+        checker.CheckBackup();
         return new Verdict(checker._violations);
     }
 
@@ -45,6 +50,11 @@ public sealed class RevisionChecker
         var previous = _log.FirstRevision - 1;
         foreach (var change in _log.Changes)
         {
+            if (change.Revision > _discarded.Before)
+            {
+                previous = Math.Max(previous, _discarded.Before);
+            }
+
             if (change.Revision < previous || (change.Revision > previous + 1 && !_allowsGaps))
             {
                 _violations.Add($"log: revision {change.Revision} ({change.Key}) follows {previous}");
@@ -61,6 +71,7 @@ public sealed class RevisionChecker
             }
         }
 
+        previous = Math.Max(previous, _discarded.Before);
         if (previous > _log.LastRevision || (previous < _log.LastRevision && !_allowsGaps))
         {
             _violations.Add($"log: ends at revision {previous}, the store says {_log.LastRevision}");
@@ -82,7 +93,7 @@ public sealed class RevisionChecker
         if (operation is { Api: ClientKind.Consul, Revision: 0 })
         {
             // A read of a missing key has no revision. The search for a linearization checks it.
-            if (operation.Mutates)
+            if (operation.Mutates && !MayPrecedeRestoreUnseen(operation))
             {
                 AddViolation(operation, "lost acknowledged write: it is not in the log");
             }
@@ -97,6 +108,17 @@ public sealed class RevisionChecker
                 $"replied with revision {operation.Revision}, outside of the log "
                     + $"{_log.FirstRevision}..{_log.LastRevision}"
             );
+            return;
+        }
+
+        if (_discarded.Contains(operation.Revision))
+        {
+            // The search for a linearization checks the reply.
+            if (operation.Value is { } value && _byValue.TryGetValue(value, out var change))
+            {
+                AddViolation(operation, $"replied with revision {operation.Revision}, but the log holds {change}");
+            }
+
             return;
         }
 
@@ -219,11 +241,12 @@ public sealed class RevisionChecker
     /// </summary>
     private void CheckRealTime()
     {
-        var byReturn = _operations.Where(o => o.Outcome == Outcome.Ok).OrderBy(o => o.Return).ToArray();
+        var operations = _log.Restore is { } restore ? [.. _operations, restore.WriteTo("(restore)")] : _operations;
+        var byReturn = operations.Where(o => o.Outcome == Outcome.Ok).OrderBy(o => o.Return).ToArray();
         var next = 0;
         Operation? highest = null;
         foreach (
-            var operation in _operations.Where(o => o.Outcome != Outcome.Fail && !o.Serializable).OrderBy(o => o.Call)
+            var operation in operations.Where(o => o.Outcome != Outcome.Fail && !o.Serializable).OrderBy(o => o.Call)
         )
         {
             while (next < byReturn.Length && byReturn[next].Return < operation.Call)
@@ -264,11 +287,15 @@ public sealed class RevisionChecker
         };
 
     /// <summary>Returns the last revision at which the key still had the value that a read returned.</summary>
-    private long LastRevisionOfValue(Operation read) =>
-        (_byKey.GetValueOrDefault(read.Key) ?? [])
-            .Where(c => c.Revision > read.Revision)
+    private long LastRevisionOfValue(Operation read)
+    {
+        var isRestored = read.Revision < _discarded.Before && _log.Restore!.Backup.ValueOf(read.Key) == read.Seen;
+        var since = isRestored ? _discarded.Before : read.Revision;
+        return (_byKey.GetValueOrDefault(read.Key) ?? [])
+            .Where(c => c.Revision > since)
             .Select(c => c.Revision - 1)
             .FirstOrDefault(_log.LastRevision);
+    }
 
     /// <summary>
     /// Checks that every change in the log belongs to an operation that was acknowledged there or has an unknown

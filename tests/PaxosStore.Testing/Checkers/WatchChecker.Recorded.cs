@@ -73,19 +73,32 @@ public sealed partial class WatchChecker
             Begin(created.Revision + 1);
         }
 
+        var discarded = log.FindDiscarded();
         foreach (var reply in stream.Replies)
         {
+            var isProgress = reply.Kind is WatchReplyKind.Events or WatchReplyKind.Progress;
+            if (isProgress && _start < discarded.Before && reply.Revision >= discarded.Before)
+            {
+                report("resumable", $"a watch from {_start} went on to {reply.Revision}, and was not told of the restore");
+            }
+
             var requested = log.Compactions.Where(c => c.Call <= reply.Time).Select(c => c.Revision);
             switch (reply.Kind)
             {
                 case WatchReplyKind.Events:
-                    CheckEvents(reply, requested.DefaultIfEmpty().Max());
+                    SeenEvent[] known = [.. reply.Events.Where(e => !discarded.Contains(e.Revision))];
+                    if (known.Length > 0)
+                    {
+                        CheckEvents(reply with { Events = known }, requested.DefaultIfEmpty().Max());
+                    }
+
                     break;
                 case WatchReplyKind.Progress:
                     CheckProgress(reply.Revision, log.LastRevision);
                     break;
                 case WatchReplyKind.Canceled when reply.CompactRevision > 0:
-                    CheckCompaction(reply.CompactRevision, requested.Contains(reply.CompactRevision));
+                    var isRestore = reply.CompactRevision == discarded.Before && reply.Time >= log.Restore!.Call;
+                    CheckCompaction(reply.CompactRevision, isRestore || requested.Contains(reply.CompactRevision));
                     break;
             }
         }

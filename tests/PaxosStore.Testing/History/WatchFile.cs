@@ -47,13 +47,13 @@ public static class WatchFile
         ];
 
     /// <summary>
-    /// Writes one change per line, after a line with the first and last revision and the compactions.
+    /// Writes one change per line, after a line with the first and last revision, the compactions and the restore.
     /// </summary>
     public static void SaveLog(string path, LogDump log) =>
         File.WriteAllLines(
             path,
             [
-                JsonSerializer.Serialize(new Bounds(log.FirstRevision, log.LastRevision, [.. log.Compactions])),
+                JsonSerializer.Serialize(new Bounds(log.FirstRevision, log.LastRevision, [.. log.Compactions], log.Restore)),
                 .. log.Changes.Select(c => JsonSerializer.Serialize(c, Json)),
             ]
         );
@@ -70,10 +70,11 @@ public static class WatchFile
         )
         {
             Compactions = bounds.Compactions,
+            Restore = bounds.Restore,
         };
     }
 
-    private sealed record Bounds(long First, long Last, Compaction[] Compactions);
+    private sealed record Bounds(long First, long Last, Compaction[] Compactions, Restore? Restore);
 
     private sealed record Line(
         int Watcher,

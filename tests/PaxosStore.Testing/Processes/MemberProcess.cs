@@ -11,6 +11,7 @@ internal sealed class MemberProcess : IDisposable
     private readonly string _peerScheme;
     private readonly int _securePort;
     private readonly List<BackgroundProcess> _processes = [];
+    private string[] _join = [];
     private BackgroundProcess? _process;
     private long _logStart;
 
@@ -94,6 +95,13 @@ internal sealed class MemberProcess : IDisposable
                 .Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries)[1]
         ) / 1024.0;
 
+    /// <summary>Sets <c>--join</c> if the flags name none of the other members, as an operator must.</summary>
+    public void Introduce(IReadOnlyList<MemberProcess> others)
+    {
+        var knowsOne = others.Any(other => _flags.Any(flag => flag.Contains(other.PeerUrl, StringComparison.Ordinal)));
+        _join = knowsOne ? [] : ["--join", string.Join(',', others.Select(other => other.PeerUrl))];
+    }
+
     /// <summary>Starts the process.</summary>
     public void Start()
     {
@@ -105,7 +113,7 @@ internal sealed class MemberProcess : IDisposable
         _logStart = File.Exists(LogFile) ? new FileInfo(LogFile).Length : 0;
 
         // Keep the previous process until Dispose, because another thread may still use it.
-        _processes.Add(_process = new BackgroundProcess(LogFile, [.. Wrapper, .. _target.Command, .. _flags]));
+        _processes.Add(_process = new BackgroundProcess(LogFile, [.. Wrapper, .. _target.Command, .. _flags, .. _join]));
     }
 
     /// <summary>Waits until the node logs that it serves clients.</summary>

@@ -12,10 +12,11 @@ internal sealed record ClusterAccess(TestCluster Cluster, ApiPorts Ports, Creden
     /// <summary>Gets the time limit of one request.</summary>
     public static TimeSpan Timeout { get; } = TimeSpan.FromSeconds(3);
 
-    /// <summary>Returns a random member other than the one named <paramref name="except"/>.</summary>
+    /// <summary>Returns a random member, other than <paramref name="except"/> if possible.</summary>
     public MemberProcess AnyNode(Random random, string except)
     {
-        var others = Cluster.Nodes.Where(n => n.Name != except).ToArray();
-        return others[random.Next(others.Length)];
+        var nodes = Cluster.Nodes;
+        var others = nodes.Where(n => n.Name != except).ToArray();
+        return others.Length == 0 ? nodes[0] : others[random.Next(others.Length)];
     }
 }

@@ -42,6 +42,42 @@ internal static class AdminFaults
     }
 
     /// <summary>
+    /// Removes members until the fault's amount is left, and adds as many new ones. Straight after each change, the
+    /// target is killed, or loses its directory if the others are a majority. This may outlast the fault phase.
+    /// </summary>
+    public static Task ResizeAsync(FaultContext context, PlannedFault fault, CancellationToken heal) =>
+        context.ChangeMembersAsync(async () =>
+        {
+            var from = HistoryRecorder.Now;
+            var membership = new Membership(context.Cluster);
+            var size = context.Cluster.Nodes.Length;
+            while (context.Cluster.Nodes.Length > fault.Amount)
+            {
+                MemberProcess? old = null;
+                await Poll.UntilAsync("a member is free to be removed", () =>
+                    (old = context.Shuffle().FirstOrDefault(context.TryReserve)) is not null
+                );
+                await membership.RemoveAsync(old!);
+                context.Release([old!]);
+                await StrikeAsync();
+            }
+
+            while (context.Cluster.Nodes.Length < size)
+            {
+                await membership.AddAsync();
+                await StrikeAsync();
+            }
+
+            context.Counts.Add($"shrunk from {size} to {fault.Amount} and grown again", 1);
+            context.Mark($"resize to {fault.Amount}", "", from);
+
+            Task StrikeAsync() =>
+                context.Cluster.Nodes.Length >= 3 && context.Toss()
+                    ? MemberFaults.WipeAsync(context, context.Find(fault.Target)[0], fault, heal)
+                    : MemberFaults.KillAsync(context, fault, heal);
+        });
+
+    /// <summary>
     /// Toggles authentication repeatedly, ending with a request to disable it. The fault's amount is the interval in
     /// milliseconds.
     /// </summary>

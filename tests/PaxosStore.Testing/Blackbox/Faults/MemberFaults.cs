@@ -63,25 +63,37 @@ internal static class MemberFaults
     public static Task WipeAsync(FaultContext context, PlannedFault fault, CancellationToken heal) =>
         context.ChangeMembersAsync(async () =>
         {
-            var membership = new Membership(context.Cluster);
-            foreach (var node in context.Find(fault.Target))
+            foreach (var node in context.Find(fault.Target).TakeWhile(_ => !heal.IsCancellationRequested))
             {
-                var old = await membership.MemberAsync(node);
-                if (heal.IsCancellationRequested || !context.TryReserve(node))
-                {
-                    continue;
-                }
-
-                var from = HistoryRecorder.Now;
-                node.Kill();
-                Empty(node.DataDirectory);
-                await FaultContext.WaitAsync(fault, heal);
-                context.Release([node]);
-                await membership.WaitReplacedAsync(node, old.ID);
-                context.Counts.Add("wiped and replaced", 1);
-                context.Mark("wipe", node.Name, from);
+                await WipeAsync(context, node, fault, heal);
             }
         });
+
+    /// <summary>Wipes one node, unless another fault has reserved it. No change of the members may run.</summary>
+    public static async Task WipeAsync(
+        FaultContext context,
+        MemberProcess node,
+        PlannedFault fault,
+        CancellationToken heal
+    )
+    {
+        var membership = new Membership(context.Cluster);
+        var old = await membership.MemberAsync(node);
+        if (!context.TryReserve(node))
+        {
+            return;
+        }
+
+        var from = HistoryRecorder.Now;
+        node.Kill();
+        Empty(node.DataDirectory);
+        node.Introduce(context.Cluster.Nodes.Remove(node));
+        await FaultContext.WaitAsync(fault, heal);
+        context.Release([node]);
+        await membership.WaitReplacedAsync(node, old.ID);
+        context.Counts.Add("wiped and replaced", 1);
+        context.Mark("wipe", node.Name, from);
+    }
 
     /// <summary>Pauses nodes (SIGSTOP) and resumes them after the fault.</summary>
     public static async Task PauseAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
