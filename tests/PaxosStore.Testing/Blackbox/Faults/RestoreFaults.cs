@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using System.Text;
 using CliWrap;
 using PaxosStore.Formats.Etcd;
@@ -62,10 +63,12 @@ internal static class RestoreFaults
             var call = HistoryRecorder.Now;
             var result = await Programs
                 .Wrap(Target.ControlProgram(), arguments)
+                .WithStandardOutputPipe(PipeTarget.ToStream(Stream.Null))
                 .WithStandardErrorPipe(PipeTarget.ToDelegate(ReadLine))
                 .ExecuteAsync(limit.Token);
             if (!result.IsSuccess && !output.Contains(UnknownOutcome, StringComparison.Ordinal))
             {
+                output += $"exit {result.ExitCode}";
                 context.Counts.Add("restores without effect", 1);
                 return false;
             }
@@ -104,7 +107,7 @@ internal static class RestoreFaults
     {
         var reader = new KvBackupReader(
             (offset, into) => file.AsSpan((int)offset, into.Length).CopyTo(into),
-            file.Length - System.Security.Cryptography.SHA256.HashSizeInBytes
+            file.Length - SHA256.HashSizeInBytes
         );
         var view = reader.CreateImage(isMove: false).View;
         var keys = view.Range(new RangeOp(KeyRange.Prefix(default)))
