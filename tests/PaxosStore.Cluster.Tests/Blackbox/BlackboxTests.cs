@@ -66,13 +66,22 @@ public class BlackboxTests(ITestOutputHelper output)
 
             // The phase ends with its faults. The first replacement is cut off for a while.
             Faulty = 180,
-            Faults = [new PlannedFault(0.2, "wipe", "all", 0.1), new PlannedFault(3, "isolate", "n1", 2), new PlannedFault(6, "restore", "all", 1)],
+            Faults =
+            [
+                new PlannedFault(0.2, "wipe", "all", 0.1),
+                new PlannedFault(3, "isolate", "n1", 2),
+                new PlannedFault(6, "restore", "all", 1),
+            ],
         };
 
         var outcome = await RunAsync(plan, "wipes");
 
         Assert.Equal(3, outcome.Faults["wiped and replaced"]);
-        Assert.Equal(1, outcome.Faults.GetValueOrDefault("backup restored") + outcome.Faults.GetValueOrDefault("restores of unknown outcome"));
+        Assert.Equal(
+            1,
+            outcome.Faults.GetValueOrDefault("backup restored")
+                + outcome.Faults.GetValueOrDefault("restores of unknown outcome")
+        );
     }
 
     /// <summary><c>scripts/campaign.sh broken</c> builds servers with these deliberate bugs.</summary>

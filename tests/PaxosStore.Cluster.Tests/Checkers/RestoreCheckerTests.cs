@@ -62,15 +62,26 @@ public class RestoreCheckerTests
 
         Assert.Equal("witness", Rejecting(With(Backup with { Keys = [] })));
         Assert.Equal("witness", Rejecting(With(Backup with { Keys = [Saved with { Version = 2 }] })));
-        Assert.Contains("backup: /z", RevisionChecker.Check([.. Writes, znode], Recorded).ToString(), StringComparison.Ordinal);
+        Assert.Contains(
+            "backup: /z",
+            RevisionChecker.Check([.. Writes, znode], Recorded).ToString(),
+            StringComparison.Ordinal
+        );
     }
 
     [Theory]
     [InlineData(ClientKind.DotNet, 25, OperationKind.Get)]
     [InlineData(ClientKind.DotNet, 40, OperationKind.CompareAndSet)]
     [InlineData(ClientKind.Etcd, 25, OperationKind.CompareAndSet)]
-    public void Only_a_restore_explains_the_expected_value_after_a_refusal(ClientKind api, long call, OperationKind kind) =>
-        Assert.Equal(kind, Restore.Interpret(CasRefused(call, call + 1, "a", "v1", "v7", "v1") with { Api = api }).Kind);
+    public void Only_a_restore_explains_the_expected_value_after_a_refusal(
+        ClientKind api,
+        long call,
+        OperationKind kind
+    ) =>
+        Assert.Equal(
+            kind,
+            Restore.Interpret(CasRefused(call, call + 1, "a", "v1", "v7", "v1") with { Api = api }).Kind
+        );
 
     [Fact]
     public void The_watchers_must_confirm_the_report_of_the_command()
@@ -89,7 +100,8 @@ public class RestoreCheckerTests
         WatchReply unseen = new(14, WatchReplyKind.Events, 5, [new(5, "b", "v4", null, 4, 2)]);
         WatchReply canceled = new(30, WatchReplyKind.Canceled, 100, [], CompactRevision: 100);
         WatchReply next = new(52, WatchReplyKind.Events, 101, [new(101, "c", "v5", null, 101, 1)]);
-        static WatchStream From(long start, params WatchReply[] replies) => new("n1", start, 0) { Replies = [.. replies] };
+        static WatchStream From(long start, params WatchReply[] replies) =>
+            new("n1", start, 0) { Replies = [.. replies] };
         static bool IsClean(params WatchStream[] streams) =>
             WatchChecker.Check([new Subscription(0, "") { Streams = [.. streams] }], Recorded).IsClean;
 
@@ -106,7 +118,10 @@ public class RestoreCheckerTests
         var grant = Get(10, 11, "", null, 4) with { Kind = OperationKind.LeaseGrant, Lease = 7, Succeeded = true };
         var renewal = grant with { Kind = OperationKind.LeaseKeepAlive, Revision = renewedAt };
 
-        Assert.Equal(isClean, LeaseChecker.Check([grant, renewal], Recorded, new Dictionary<long, long>(), allEnded: true).IsClean);
+        Assert.Equal(
+            isClean,
+            LeaseChecker.Check([grant, renewal], Recorded, new Dictionary<long, long>(), allEnded: true).IsClean
+        );
     }
 
     [Theory]
@@ -130,7 +145,18 @@ public class RestoreCheckerTests
         SessionOperation[] history =
         [
             new(ClientKind.Etcd, "a", "lock", SessionStep.Open, opened, opened + 1, reply),
-            new(ClientKind.Etcd, "a", "lock", SessionStep.Acquire, opened + 2, opened + 3, reply with { Token = token }),
+            new(
+                ClientKind.Etcd,
+                "a",
+                "lock",
+                SessionStep.Acquire,
+                opened + 2,
+                opened + 3,
+                reply with
+                {
+                    Token = token,
+                }
+            ),
             new(ClientKind.Etcd, session, "lock", step, call, call + 1, reply),
         ];
 

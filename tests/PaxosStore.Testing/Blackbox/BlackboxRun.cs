@@ -120,10 +120,14 @@ public sealed class BlackboxRun
             {
                 if (await LoadAsync(context))
                 {
-                    var checker = new FinalStateChecker(context, _logRecorder, recording.FindRestore, watchers, _findings);
- recording.Dumps = await checker.RunAsync(
-                        includeNodeLogs: _plan.CompactEvery == 0
+                    var checker = new FinalStateChecker(
+                        context,
+                        _logRecorder,
+                        recording.FindRestore,
+                        watchers,
+                        _findings
                     );
+                    recording.Dumps = await checker.RunAsync(includeNodeLogs: _plan.CompactEvery == 0);
                 }
             }
             finally

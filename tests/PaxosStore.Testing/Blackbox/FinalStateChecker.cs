@@ -68,7 +68,11 @@ internal sealed class FinalStateChecker(
 
         // Sessions without locks may still expire. That uses revisions, but changes no key.
         await watchers.StopAsync();
-        var log = logRecorder.Dump() with { LastRevision = await client.ReadRevisionAsync(CallTimeout), Restore = restore };
+        var log = logRecorder.Dump() with
+        {
+            LastRevision = await client.ReadRevisionAsync(CallTimeout),
+            Restore = restore,
+        };
         var first = restore?.Revision ?? logRecorder.First;
         var dumps = new List<(string, LogDump)> { ("the log recorder", log) };
         foreach (var node in includeNodeLogs ? context.Cluster.Clients : [])

@@ -44,7 +44,10 @@ internal static class PlanGenerator
         var drawn = Enumerable.Range(0, count).Select(_ => DrawFault(random, nodes, faulty)).ToArray();
 
         // The checkers allow one restore, and a second resize would only prolong the run.
-        var faults = drawn.Where((f, i) => f.Kind is not ("restore" or "resize") || !drawn[..i].Any(e => e.Kind == f.Kind)).OrderBy(f => f.At).ToArray();
+        var faults = drawn
+            .Where((f, i) => f.Kind is not ("restore" or "resize") || !drawn[..i].Any(e => e.Kind == f.Kind))
+            .OrderBy(f => f.At)
+            .ToArray();
         return new RunPlan
         {
             Seed = seed,

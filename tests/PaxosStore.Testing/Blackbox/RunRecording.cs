@@ -51,10 +51,14 @@ internal sealed class RunRecording(
     {
         var operations = recorder.Snapshot();
         var restore = FindRestore();
-        var sessions = Named("session", SessionChecker.Check(recorder.SessionSnapshot(), allEnded: Dumps.Count > 0, restore));
+        var sessions = Named(
+            "session",
+            SessionChecker.Check(recorder.SessionSnapshot(), allEnded: Dumps.Count > 0, restore)
+        );
         if (Dumps.Count == 0)
         {
-            return Named("search", LinearizabilityChecker.Check(Interpret(operations, restore), restore)).Concat(sessions);
+            return Named("search", LinearizabilityChecker.Check(Interpret(operations, restore), restore))
+                .Concat(sessions);
         }
 
         var log = Dumps[0].Log;
@@ -88,7 +92,10 @@ internal sealed class RunRecording(
         recorder.Save(At("history.jsonl"));
         SessionOperation.Save(At("sessions.jsonl"), recorder.SessionSnapshot());
         WatchFile.Save(At("watches.jsonl"), Subscriptions);
-        WatchFile.SaveLog(At("log.jsonl"), Dumps.Count > 0 ? Dumps[0].Log : logRecorder.Dump() with { Restore = FindRestore() });
+        WatchFile.SaveLog(
+            At("log.jsonl"),
+            Dumps.Count > 0 ? Dumps[0].Log : logRecorder.Dump() with { Restore = FindRestore() }
+        );
         await File.WriteAllLinesAsync(
             At("seen.txt"),
             logRecorder.SeenAt().OrderBy(p => p.Key).Select(p => $"{p.Key} {p.Value}")
@@ -123,7 +130,10 @@ internal sealed class RunRecording(
         {
             Changes = [.. log.Changes.Where(c => IsRegister(c.Key))],
             Restore = log.Restore is { Backup: var backup } restore
-                ? restore with { Backup = backup with { Keys = [.. backup.Keys.Where(e => IsRegister(e.Key))] } }
+                ? restore with
+                {
+                    Backup = backup with { Keys = [.. backup.Keys.Where(e => IsRegister(e.Key))] },
+                }
                 : null,
         };
         operations = Interpret(operations, log.Restore);

@@ -10,7 +10,11 @@ namespace PaxosStore.Testing.Checkers;
 public static class LinearizabilityChecker
 {
     /// <summary>Checks all keys; <paramref name="stepsPerKey"/> bounds the search.</summary>
-    public static Verdict Check(IReadOnlyList<Operation> operations, Restore? restore = null, int stepsPerKey = 10_000_000)
+    public static Verdict Check(
+        IReadOnlyList<Operation> operations,
+        Restore? restore = null,
+        int stepsPerKey = 10_000_000
+    )
     {
         var violations = new List<string>();
         foreach (var group in Registers.Of(operations, restore).GroupBy(o => o.Key))

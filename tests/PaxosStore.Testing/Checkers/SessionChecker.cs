@@ -121,7 +121,9 @@ public static class SessionChecker
                 .Select(o => o.Call + (long)o.Reply!.Timeout.TotalNanoseconds)
                 .DefaultIfEmpty(0)
                 .Max();
-            _mayEndInRestore = operations[0].Call <= restore?.Return && !operations.Any(o => o.IsGrant && o.Reply!.Token > restore.Revision);
+            _mayEndInRestore =
+                operations[0].Call <= restore?.Return
+                && !operations.Any(o => o.IsGrant && o.Reply!.Token > restore.Revision);
             EarliestEnd = Math.Min(expiry, FirstCall(SessionStep.Close));
             EarliestEnd = _mayEndInRestore ? Math.Min(EarliestEnd, restore!.Call) : EarliestEnd;
             KnownEnd = operations

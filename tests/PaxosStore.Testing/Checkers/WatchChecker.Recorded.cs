@@ -79,7 +79,10 @@ public sealed partial class WatchChecker
             var isProgress = reply.Kind is WatchReplyKind.Events or WatchReplyKind.Progress;
             if (isProgress && _start < discarded.Before && reply.Revision >= discarded.Before)
             {
-                report("resumable", $"a watch from {_start} went on to {reply.Revision}, and was not told of the restore");
+                report(
+                    "resumable",
+                    $"a watch from {_start} went on to {reply.Revision}, and was not told of the restore"
+                );
             }
 
             var requested = log.Compactions.Where(c => c.Call <= reply.Time).Select(c => c.Revision);

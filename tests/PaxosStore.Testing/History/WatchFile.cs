@@ -53,7 +53,9 @@ public static class WatchFile
         File.WriteAllLines(
             path,
             [
-                JsonSerializer.Serialize(new Bounds(log.FirstRevision, log.LastRevision, [.. log.Compactions], log.Restore)),
+                JsonSerializer.Serialize(
+                    new Bounds(log.FirstRevision, log.LastRevision, [.. log.Compactions], log.Restore)
+                ),
                 .. log.Changes.Select(c => JsonSerializer.Serialize(c, Json)),
             ]
         );

@@ -113,7 +113,9 @@ internal sealed class MemberProcess : IDisposable
         _logStart = File.Exists(LogFile) ? new FileInfo(LogFile).Length : 0;
 
         // Keep the previous process until Dispose, because another thread may still use it.
-        _processes.Add(_process = new BackgroundProcess(LogFile, [.. Wrapper, .. _target.Command, .. _flags, .. _join]));
+        _processes.Add(
+            _process = new BackgroundProcess(LogFile, [.. Wrapper, .. _target.Command, .. _flags, .. _join])
+        );
     }
 
     /// <summary>Waits until the node logs that it serves clients.</summary>
