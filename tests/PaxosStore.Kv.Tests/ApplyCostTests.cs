@@ -354,6 +354,18 @@ public partial class ApplyCostTests
     }
 
     [Fact]
+    public void Each_check_of_a_long_acl_entry_is_charged()
+    {
+        var multi = Ephemerals(_machine, 0) with { Ids = [new AclId("ip", "10.0.0.1")] };
+        var entry = new AclEntry(ZnodeRights.All, new AclId("ip", new string('0', 8_000) + ".0.0.0/0"));
+        var create = new ZnodeCreate("/p", null, [entry], CreateMode.Persistent);
+        var ops = Many<ZnodeOp>(20_000, _ => new ZnodeCheck("/p", -1)).Insert(0, create);
+
+        Assert.Equal(ZnodeError.None, ((ZnodeWriteResult)_machine.Run(multi with { Ops = ops[..100] })).Error);
+        Assert.Equal(ZnodeError.BadArguments, ((ZnodeWriteResult)_machine.Run(multi with { Ops = ops[1..] })).Error);
+    }
+
+    [Fact]
     public void A_corrected_clock_jump_does_not_delete_tokens()
     {
         _machine.ClockOffsetMs += 1_000_000;

@@ -27,6 +27,17 @@ public class CodecTests
     );
 
     [Fact]
+    public void Encoding_a_put_allocates_its_value_once()
+    {
+        var command = new WriteCommand(new PutOp(Bytes.Of("k"), new byte[1 << 20]));
+        var before = GC.GetAllocatedBytesForCurrentThread();
+
+        var encoded = CommandCodec.Encode(1, 1, 1, command);
+
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, encoded.Length, encoded.Length * 3 / 2);
+    }
+
+    [Fact]
     public void Commands_survive_the_round_trip() =>
         Gen.Select(Gen.ULong, Gen.Long, Gen.Long, AnyCommand)
             .Sample(

@@ -65,7 +65,7 @@ internal sealed class ByteWriter(int capacity, bool onlyCounts = false)
     /// <summary>Writes a minimal-length, little-endian base-128 varint.</summary>
     public ByteWriter Unsigned(ulong value)
     {
-        Reserve(10);
+        Reserve((int)(ulong.Log2(value) / 7) + 1);
         while (value >= 0x80)
         {
             _buffer[_length++] = (byte)(value | 0x80);

@@ -118,11 +118,14 @@ internal sealed class ZnodeEdit
         return node;
     }
 
-    /// <summary>Checks a znode's ACL, and charges the comparison of each further entry with each identity.</summary>
+    /// <summary>
+    /// Checks a znode's ACL. Charges its bytes, and the comparison of each further entry with each identity.
+    /// </summary>
     public bool Allows(Znode node, ImmutableArray<AclId> ids, ZnodeRights rights)
     {
         var units = (node.Acl.Length - 1L) * (1 + (ids.Length / 8));
         _budget.Charge(units);
+        _budget.ChargeBytes(ZnodeAcl.Size(node.Acl));
         _stored.ChargeVisits(units);
         return node.Acl.Allows(ids, rights);
     }

@@ -15,7 +15,9 @@ internal sealed class RaftServer(MemberInfo member, StoreStatus status)
     public bool Voter => !member.IsNonVoting;
 
     internal static string AddressOf(MemberInfo member) =>
-        Uri.TryCreate(member.PeerUrls[0], UriKind.Absolute, out var url) ? url.Authority : member.PeerUrls[0];
+        Uri.TryCreate(member.PeerUrls[0], UriKind.Absolute, out var url)
+            ? $"{url.Host}:{url.Port}"
+            : member.PeerUrls[0];
 
     /// <summary>Returns an empty string if there is no leader.</summary>
     internal static string LeaderAddress(StoreStatus status) =>

@@ -107,7 +107,8 @@ internal sealed class Reports(
     {
         var voters = store
             .Status.Members.Where(member => !member.IsNonVoting)
-            .ToDictionary(member => member.Id, member => new Uri(member.PeerUrls[0]).Authority);
+            .Select(member => (member.Id, Url: new Uri(member.PeerUrls[0])))
+            .ToDictionary(member => member.Id, member => $"{member.Url.Host}:{member.Url.Port}");
         var shown = voters.ToDictionary(voter => voter.Key, voter => new VoterReport([voter.Value], "participant"));
         return new(
             FormatLines(voters, voter => $"server.{voter.Key}={voter.Value}:participant"),

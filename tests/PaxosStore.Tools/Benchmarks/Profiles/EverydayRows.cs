@@ -5,7 +5,8 @@ internal static class EverydayRows
 {
     private const string Name = "everyday";
 
-    private static readonly TimeSpan Settling = TimeSpan.FromSeconds(1);
+    // A server takes some seconds to finish the work of its start, and to return that memory.
+    private static readonly TimeSpan Settling = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan Duration = TimeSpan.FromSeconds(3);
 
     private static readonly Row[] Rows =
