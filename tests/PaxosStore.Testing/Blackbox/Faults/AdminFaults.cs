@@ -151,6 +151,28 @@ internal static class AdminFaults
         }
     }
 
+    /// <summary>Gets a new token, retrying until a member issues one or says that none is needed.</summary>
+    public static Task RenewTokenAsync(FaultContext context, TimeSpan timeout)
+    {
+        return Poll.UntilAsync("root has signed in again", TryRenewAsync, timeout);
+
+        async Task<bool> TryRenewAsync()
+        {
+            try
+            {
+                using var client = context.Cluster.Connect(context.Shuffle()[0]);
+                var request = new AuthenticateRequest { Name = "root", Password = Password };
+                var reply = await client.Auth.AuthenticateAsync(request, deadline: MemberClient.Within(CallTimeout));
+                context.Credentials.Token = reply.Token;
+                return true;
+            }
+            catch (RpcException e)
+            {
+                return e.Status.Detail == "etcdserver: authentication is not enabled";
+            }
+        }
+    }
+
     /// <summary>Transfers leadership to another node.</summary>
     public static async Task MoveLeaderAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {

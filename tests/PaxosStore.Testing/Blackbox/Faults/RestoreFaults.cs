@@ -46,6 +46,9 @@ internal static class RestoreFaults
 
         context.Mark("restore", "", from);
 
+        // A restore ends all tokens, and its backup may enable authentication.
+        await AdminFaults.RenewTokenAsync(context, Timeout);
+
         async Task<bool> TrySaveAsync()
         {
             string[] arguments = ["snapshot", "save", file, .. Connection(context)];
