@@ -33,8 +33,8 @@ internal sealed class RunRecording(
     }
 
     /// <summary>
-    /// Returns the restore if it took effect. Whatever its command reported, it did so if and only if the watchers
-    /// were told; all checkers then expect the whole effect.
+    /// Returns the restore if the watchers saw its revision jump, or null. The command's exit code does not decide
+    /// this. All checkers then expect the whole effect.
     /// </summary>
     public Restore? FindRestore() =>
         context.Restore is { } call && logRecorder.Jump is { } jump
