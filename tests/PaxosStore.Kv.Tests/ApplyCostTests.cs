@@ -318,19 +318,37 @@ public partial class ApplyCostTests
         Assert.InRange(_machine.View.Work - before, 1, WorkBudget.MaxUnits / 8);
     }
 
-    /// <summary>The four records exceed the edit's cache, so each entry of the list decodes one.</summary>
+    /// <summary>The four records exceed the edit's cache, so a read for each entry would exceed the budget.</summary>
     [Fact]
-    public void A_session_that_lists_large_checks_again_and_again_is_refused()
+    public void A_session_reads_each_check_once_in_whatever_case_it_repeats_it()
     {
-        var checks = Many(4, i => Check($"c{i}", "s") with { Notes = new string('n', 500_000) });
+        const string Name = "abcdefghijk";
+        var checks = Many(4, i => Check($"{Name}{i}", "s") with { Notes = new string('n', 500_000) });
         Assert.IsType<DoneResult>(_machine.Run(Registration("s") with { Checks = checks }));
-        var session = BoundSession(0).Session with { ServiceChecks = Many(2_000, i => $"c{i % 4}") };
-        var before = _machine.View.Work;
+        var session = BoundSession(0).Session with { ServiceChecks = Many(2_000, i => $"{Spell(i)}{i % 4}") };
 
-        var result = _machine.Run(new SessionCreateCommand(session));
+        Assert.IsType<SessionResult>(_machine.Run(new SessionCreateCommand(session)));
+
+        static string Spell(int capitals) =>
+            string.Concat(
+                Name.Select((letter, i) => ((capitals >> i) & 1) == 0 ? letter : char.ToUpperInvariant(letter))
+            );
+    }
+
+    [Fact]
+    public void A_session_whose_checks_exceed_the_budget_is_refused()
+    {
+        const int Checks = 150;
+        var notes = new string('n', 500_000);
+        foreach (var id in BoundSession(Checks).Session.ServiceChecks)
+        {
+            var check = Check(id, id) with { Notes = notes };
+            Assert.IsType<DoneResult>(_machine.Run(Registration(id) with { Checks = [check] }));
+        }
+
+        var result = _machine.Run(BoundSession(Checks));
 
         Assert.Equal(KvErrorCode.TooCostly, Assert.IsType<RefusedResult>(result).Code);
-        Assert.InRange(_machine.View.Work - before, 1, 2 * WorkBudget.MaxUnits);
     }
 
     [Fact]

@@ -234,11 +234,10 @@ public sealed record CatalogSession(
 {
     /// <summary>The index keys that bind the session to its node and to each of its checks.</summary>
     internal IEnumerable<byte[]> Bindings =>
-        NodeChecks
-            .Concat(ServiceChecks)
-            .Append("")
-            .DistinctBy(CatalogKeys.Fold)
-            .Select(check => CatalogKeys.Binding(Node, check, Id));
+        DistinctChecks().Union([""]).Select(check => CatalogKeys.Binding(Node, check, Id));
+
+    /// <summary>Returns the ID of each node check and service check once. IDs are case-insensitive.</summary>
+    public IEnumerable<string> DistinctChecks() => NodeChecks.Concat(ServiceChecks).DistinctBy(CatalogKeys.Fold);
 
     internal static CatalogSession Read(ref ByteReader reader) =>
         new(

@@ -24,7 +24,7 @@ public sealed record SessionCreateCommand(CatalogSession Session) : CatalogComma
             return new RefusedResult(KvErrorCode.NodeNotFound);
         }
 
-        foreach (var id in Session.NodeChecks.Concat(Session.ServiceChecks))
+        foreach (var id in Session.DistinctChecks())
         {
             if (!edit.TryContinue())
             {

@@ -117,7 +117,7 @@ internal sealed class SessionEndpoint(ConsulStore store, ClientNodes nodes) : IC
     private string? FindCheck(CatalogSession session, CheckStatus? status)
     {
         var records = new CatalogView(store.View);
-        var checks = session.NodeChecks.Concat(session.ServiceChecks).Where(id => id != CatalogCheck.NodeAlive);
+        var checks = session.DistinctChecks().Where(id => id != CatalogCheck.NodeAlive);
         return checks.FirstOrDefault(id => records.Check(session.Node, id)?.Record.Status == status);
     }
 
