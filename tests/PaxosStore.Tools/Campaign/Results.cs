@@ -97,7 +97,7 @@ internal sealed record BrokenResult(RunStamp Stamp, string Name, string What, st
 internal static class Results
 {
     // This is above the seeds of tests, of manual runs, and of campaigns that the file no longer lists.
-    private const long FirstSeed = 1_502_000_000;
+    private const long FirstSeed = 1_503_000_000;
 
     // A campaign tests the build that it started with, even if the working tree moves on.
     private static readonly string Commit =
