@@ -66,7 +66,7 @@ public sealed record PaxosOptions
 
     /// <summary>
     /// Number of bytes waiting for the disk at which the member starts to drop messages that would add more. This
-    /// limits memory use when the disk is full or stalled.
+    /// limits memory use when the disk is full or stalled. Catch-up pauses only when fetched values alone reach it.
     /// </summary>
     public int BacklogBytes { get; init; } = 64 << 20;
 

@@ -58,6 +58,7 @@ public sealed class Roles
 
     // Written by one role, read by others.
     private volatile bool _isDiskBehind;
+    private volatile bool _isCatchUpPaused;
     private volatile bool _isStopped;
 
     /// <summary>
@@ -291,13 +292,14 @@ public sealed class Roles
         output.RecordsToWrite = _journal.Next();
         _journal.Release(released);
         _isDiskBehind = _journal.Bytes >= _options.BacklogBytes;
+        _isCatchUpPaused = _journal.FetchedBytes >= _options.BacklogBytes;
         return output;
     }
 
     private RoleOutput Learn(RoleOutput output, Effects effects)
     {
         output.PieceToStore = effects.PieceToStore;
-        if (_isDiskBehind)
+        if (_isCatchUpPaused)
         {
             effects.ImmediateMessages.RemoveAll(o => ShouldDropCatchUp(o.To, o.Message));
         }
@@ -306,9 +308,9 @@ public sealed class Roles
     }
 
     /// <summary>
-    /// Returns whether to drop a catch-up message because the disk is behind. Fetched entries would add to the backlog.
-    /// The learner retries later.
+    /// Returns whether to drop a catch-up message because too many fetched values wait for the disk. The learner
+    /// retries later. Votes do not count, because a leader that needs them can keep a slow disk busy forever.
     /// </summary>
     private bool ShouldDropCatchUp(MemberId peer, Message message) =>
-        _isDiskBehind && peer != _self && message is Fetch or Entries;
+        _isCatchUpPaused && peer != _self && message is Fetch or Entries;
 }

@@ -27,29 +27,45 @@ public class RolesTests
         Assert.Equal([2L, 3L, 4L], Votes(_roles.OnWritten()));
     }
 
+    /// <summary>A leader that needs this member's votes can keep a slow disk behind forever.</summary>
     [Fact]
-    public void A_backlogged_disk_blocks_new_writes_and_catch_up()
+    public void A_backlog_of_votes_blocks_new_votes_but_not_catch_up()
     {
         var large = new byte[1 << 20];
-        for (var slot = 1; !_roles.IsDiskBehind; slot++)
+        for (var slot = 3; !_roles.IsDiskBehind; slot++)
         {
             Accept(slot, large);
         }
 
         Assert.Empty(Accept(1_000).MessagesToSend);
-        var entries = new Entries(new Slot(1), [Value(large)], new Slot(1));
-        Assert.Empty(Step(Role.Learner, entries).ValuesToApply);
+        Step(Role.Learner, new ChosenUpTo(Ballot, new Slot(2)));
+        Assert.Contains(_roles.Tick(Role.Learner, At(1)).MessagesToSend, o => o.Message is Fetch && o.To == Leader);
+        Assert.Single(Step(Role.Learner, Fetched(1, large)).ValuesToApply);
 
         // Heartbeats still get an answer.
         Assert.Contains(Step(Role.Acceptor, new Confirm(Ballot, 1, Slot.Zero)).MessagesToSend, o =>
             o.Message is Confirmed
         );
+    }
+
+    [Fact]
+    public void A_backlog_of_fetched_values_blocks_catch_up_until_it_is_written()
+    {
+        var large = new byte[1 << 20];
+        var next = 1;
+        for (; next <= new PaxosOptions().BacklogBytes / large.Length; next++)
+        {
+            var learned = Step(Role.Learner, Fetched(next, large)).MessagesToSend.Single(o => o.Message is Learned);
+            _roles.Step(Role.Acceptor, Self, learned.Message, At(0));
+        }
+
+        Assert.Empty(Step(Role.Learner, Fetched(next, large)).ValuesToApply);
         while (_roles.IsDiskBehind)
         {
             _roles.OnWritten();
         }
 
-        Assert.Single(Step(Role.Learner, entries).ValuesToApply);
+        Assert.Single(Step(Role.Learner, Fetched(next, large)).ValuesToApply);
     }
 
     /// <summary>
@@ -176,6 +192,8 @@ public class RolesTests
         Step(Role.Acceptor, new Accept(Ballot, new Slot(slot), [Value(command ?? [1])], Slot.Zero));
 
     private RoleOutput Step(Role role, Message message) => _roles.Step(role, Leader, message, At(0));
+
+    private static Entries Fetched(int slot, byte[] command) => new(new Slot(slot), [Value(command)], new Slot(slot));
 
     private static Value Value(byte[] command) => new(new Ballot(1, default), TimeSpan.Zero, 0, [command]);
 

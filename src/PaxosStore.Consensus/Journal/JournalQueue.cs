@@ -24,6 +24,9 @@ internal sealed class JournalQueue(SafetyRules rules)
     /// </summary>
     public long Bytes { get; private set; }
 
+    /// <summary>The part of <see cref="Bytes"/> that consists of values fetched from peers.</summary>
+    public long FetchedBytes { get; private set; }
+
     /// <summary>Queues the records of a step and the messages that wait for them.</summary>
     public void Add(List<JournalRecord> records, List<Outgoing> messages)
     {
@@ -31,6 +34,7 @@ internal sealed class JournalQueue(SafetyRules rules)
         {
             _records.Enqueue(record);
             Bytes += record.Size;
+            FetchedBytes += record is LearnRecord ? record.Size : 0;
         }
 
         _added += records.Count;
@@ -67,6 +71,7 @@ internal sealed class JournalQueue(SafetyRules rules)
         foreach (var record in written)
         {
             Bytes -= record.Size;
+            FetchedBytes -= record is LearnRecord ? record.Size : 0;
         }
 
         return written;
