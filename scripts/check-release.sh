@@ -19,6 +19,9 @@ if [ $$ != 1 ]; then
   for program in "${programs[@]}"; do
     command -v "$program" >/dev/null || die "$program is not on the PATH; install it"
   done
+  if [[ " $* " == *" compose "* && $(docker-compose version --short) == 1.* ]]; then
+    die "docker-compose 1 cannot print JSON; put version 2 or later on the PATH, for example conda-forge's"
+  fi
   exec unshare --net --mount --pid --fork --kill-child --mount-proc bash "$0" "$@"
 fi
 

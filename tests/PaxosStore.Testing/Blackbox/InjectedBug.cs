@@ -40,7 +40,7 @@ internal sealed record InjectedBug(
             Faults: "pause leader, isolate, partition, one-way",
             Project: "PaxosStore.Consensus",
             Find: "var min = long.MaxValue;",
-            Replace: "$0 if (governing.Length > 0) return _number;"
+            Replace: "$0 if (configurations.Length > 0) return _number;"
         ),
         new(
             "lease-by-wall-clock",
