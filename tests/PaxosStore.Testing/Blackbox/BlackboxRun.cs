@@ -102,7 +102,7 @@ public sealed class BlackboxRun
             await cluster.Clients[0].ShareAllKeysAsync();
             if (_plan.IsOld)
             {
-                await BeginOldLogAsync(cluster.Clients[0]);
+                await BeginOldLogAsync(cluster);
             }
 
             if (_plan.Has("auth"))
@@ -157,15 +157,18 @@ public sealed class BlackboxRun
         return recording;
     }
 
-    private async Task BeginOldLogAsync(MemberClient client)
+    private async Task BeginOldLogAsync(TestCluster cluster)
     {
-        var status = await client.Maintenance.StatusAsync(new Etcdserverpb.StatusRequest());
+        var status = await cluster.Clients[0].Maintenance.StatusAsync(new Etcdserverpb.StatusRequest());
         if (status.RaftAppliedIndex < OldBackup.Age || status.Header.Revision < OldBackup.Age)
         {
             throw new InvalidOperationException($"the restored cluster is not old: {status}");
         }
 
         _logRecorder.BeginAfter(status.Header.Revision);
+
+        // A member that lags would answer a serializable read with a revision from before the recorded log.
+        await Task.WhenAll(cluster.Clients.Select(client => client.ReadRevisionAsync(TimeSpan.FromSeconds(30))));
     }
 
     /// <summary>
