@@ -346,9 +346,14 @@ public partial class ApplyCostTests
             Assert.IsType<DoneResult>(_machine.Run(Registration(id) with { Checks = [check] }));
         }
 
+        var before = _machine.View.Work;
+
         var result = _machine.Run(BoundSession(Checks));
 
         Assert.Equal(KvErrorCode.TooCostly, Assert.IsType<RefusedResult>(result).Code);
+
+        // The command stops at the first check beyond the budget.
+        Assert.InRange(_machine.View.Work - before, 1, WorkBudget.MaxUnits + (WorkBudget.MaxUnits / 32));
     }
 
     [Fact]
