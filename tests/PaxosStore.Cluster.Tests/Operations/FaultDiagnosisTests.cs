@@ -50,7 +50,8 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
             new(["n2", "n3"], CutOff("n2"), new("the disk of n3 is full", "Free space"), new("flushes on n4 ", "SSD"))
         ),
         (
-            [Fault("partition", "n2"), Fault("partition", "n3"), Fault("reset", "n4", 10)],
+            // On a fast link, votes pass between two resets. With the delay, each reset interrupts the handshake.
+            [Fault("partition", "n2"), Fault("partition", "n3"), Fault("delay", "n4", 50), Fault("reset", "n4", 10)],
             new(
                 ["n1", "n2", "n3", "n4", "n5"],
                 new("the cluster has no quorum", "check the network"),
