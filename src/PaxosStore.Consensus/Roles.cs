@@ -49,6 +49,7 @@ public sealed class Roles
 {
     private readonly MemberId _self;
     private readonly PaxosOptions _options;
+    private readonly SafetyRules _rules;
     private readonly JournalQueue _journal;
     private readonly JournalTruncation _truncation;
     private readonly JournalIndex _index;
@@ -73,6 +74,7 @@ public sealed class Roles
     {
         _self = start.Self;
         _options = options;
+        _rules = rules;
         _journal = new JournalQueue(rules);
         _truncation = new JournalTruncation(rules);
         foreach (var write in start.Journal)
@@ -91,7 +93,7 @@ public sealed class Roles
             _index.Add(write);
         }
 
-        QueueStartupRecords(start, logBase, rules);
+        QueueStartupRecords(start, logBase);
 
         var snapshotSlot = start.Snapshot?.Through ?? Slot.Zero;
         InvariantViolationException.ThrowUnless(
@@ -158,6 +160,12 @@ public sealed class Roles
             return output;
         }
 
+        if (message is not (JournalReport or JournalReceipt) && Introduce(from) is { } report)
+        {
+            output.MessagesToSend = [report];
+            return output;
+        }
+
         switch (role)
         {
             case Role.Proposer:
@@ -174,9 +182,22 @@ public sealed class Roles
                     ? output
                     : Learn(output, Learner.Step(from, message, now.Elapsed));
             default:
-                throw new ArgumentOutOfRangeException(nameof(role), role, "A roles does not have this role.");
+                throw new ArgumentOutOfRangeException(
+                    nameof(role),
+                    role,
+                    "The host handles the messages of this role."
+                );
         }
     }
+
+    /// <summary>
+    /// Returns the report to send in place of an answer, or null if the sender has confirmed that this member's journal
+    /// is not outdated. Until then the member ignores the sender, which repeats its message. Thread-safe.
+    /// </summary>
+    public Outgoing? Introduce(MemberId sender) =>
+        sender == _self || _rules.MayHeed(Acceptor.Positions.IsConfirmedBy(sender))
+            ? null
+            : new Outgoing(sender, Role.Acceptor, Acceptor.Positions.FirstReport);
 
     /// <summary>Advances the timers of one role.</summary>
     /// <exception cref="InvariantViolationException">The member must stop.</exception>
@@ -191,7 +212,7 @@ public sealed class Roles
         return role switch
         {
             Role.Proposer => Dispatch(output, Proposer.Tick(now)),
-            Role.Acceptor => Persist(output, Acceptor.Tick(now.Elapsed)),
+            Role.Acceptor => Persist(output, Acceptor.Tick(now.Elapsed, _isDiskBehind)),
             _ => Learn(output, Learner.Tick(now.Elapsed)),
         };
     }
@@ -228,7 +249,7 @@ public sealed class Roles
     public void AbandonSnapshotTransfer() => Learner.AbandonSnapshotTransfer();
 
     /// <summary>Queues the records that the journal lacks at startup, and updates the acceptor to match.</summary>
-    private void QueueStartupRecords(RolesStart start, LogBase logBase, SafetyRules rules)
+    private void QueueStartupRecords(RolesStart start, LogBase logBase)
     {
         if (start.Journal.Count == 0)
         {
@@ -236,7 +257,7 @@ public sealed class Roles
         }
 
         // The member crashed after it saved the snapshot but before the journal recorded it.
-        if (start.Snapshot is { } snapshot && rules.IsNewToJournal(snapshot.Through, Acceptor.Chosen))
+        if (start.Snapshot is { } snapshot && _rules.IsNewToJournal(snapshot.Through, Acceptor.Chosen))
         {
             var effects = Acceptor.Step(_self, new Installed(snapshot), TimeSpan.Zero);
             _journal.Add(effects.Records, messages: []);

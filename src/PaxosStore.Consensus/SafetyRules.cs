@@ -214,6 +214,12 @@ internal class SafetyRules
     /// <summary>A member has lost records if a peer remembers a later position of its journal.</summary>
     public virtual bool HasGoneBack(bool peerRemembersMore) => peerRemembersMore;
 
+    /// <summary>
+    /// A process heeds only senders that have confirmed its position, listed or not. An old copy of a journal therefore
+    /// never votes for a member that can tell it from the present.
+    /// </summary>
+    public virtual bool MayHeed(bool isConfirmed) => isConfirmed;
+
     // Journal.
 
     /// <summary>

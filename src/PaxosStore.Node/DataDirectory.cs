@@ -16,6 +16,9 @@ internal sealed class DataDirectory : IDisposable
     /// <summary>The file that holds the directory's ID until a cluster names it.</summary>
     public const string JoiningName = "joining";
 
+    /// <summary>The file that keeps a member stopped after it has met another cluster. It holds the reason.</summary>
+    public const string DisplacedName = "displaced";
+
     /// <summary>The copy of a backup written by <c>paxosctl offline restore</c>.</summary>
     public const string BackupName = "restore.snapshot";
 
@@ -114,6 +117,19 @@ internal sealed class DataDirectory : IDisposable
         {
             ObjectDisposedException.ThrowIf(_lock is null, this);
             Durable.WriteFile(PathOf(JoiningName), IdentityFile.Encode(joining));
+        }
+    }
+
+    /// <summary>Reads the file <see cref="DisplacedName"/>. Returns null if it is missing.</summary>
+    public string? ReadDisplacement() => Has(DisplacedName) ? File.ReadAllText(PathOf(DisplacedName)).Trim() : null;
+
+    /// <summary>Writes the file <see cref="DisplacedName"/> durably.</summary>
+    public void WriteDisplacement(string reason)
+    {
+        lock (_gate)
+        {
+            ObjectDisposedException.ThrowIf(_lock is null, this);
+            Durable.WriteFile(PathOf(DisplacedName), reason + "\n");
         }
     }
 

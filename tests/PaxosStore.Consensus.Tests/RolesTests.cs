@@ -86,6 +86,39 @@ public class RolesTests
     }
 
     [Fact]
+    public void A_process_votes_for_an_unlisted_sender_only_after_that_one_has_confirmed_its_position()
+    {
+        var stranger = new MemberId(9);
+        var accept = new Accept(new Ballot(6, stranger), new Slot(1), [Value([1])], Slot.Zero);
+
+        var ignored = _roles.Step(Role.Acceptor, stranger, accept, At(0));
+        Assert.Empty(ignored.RecordsToWrite);
+        Assert.Equal(
+            new Outgoing(stranger, Role.Acceptor, new JournalReport(Run: 0, Start: 1, Current: 1)),
+            Assert.Single(ignored.MessagesToSend)
+        );
+
+        _roles.Step(Role.Acceptor, stranger, new JournalReceipt(Self, Run: 0, Position: 1), At(0));
+        Assert.Single(_roles.Step(Role.Acceptor, stranger, accept, At(0)).RecordsToWrite.OfType<AcceptRecord>());
+    }
+
+    /// <summary>A leader whose disk has stopped needs the votes of a member that has just restarted.</summary>
+    [Fact]
+    public void A_member_whose_disk_is_behind_still_confirms_positions()
+    {
+        var large = new byte[1 << 20];
+        for (var slot = 1; slot <= new PaxosOptions().BacklogBytes / large.Length; slot++)
+        {
+            Accept(slot, large);
+        }
+
+        Assert.True(_roles.IsDiskBehind);
+        Assert.Contains(Step(Role.Acceptor, new JournalReport(7, 3, 3)).MessagesToSend, o =>
+            o.Message == new JournalReceipt(Leader, 7, 3)
+        );
+    }
+
+    [Fact]
     public void A_replica_refuses_to_start_without_the_state_before_its_log()
     {
         var later = Beginning with { Through = new Slot(9) };
@@ -178,6 +211,7 @@ public class RolesTests
         var second = new Roles(start with { Journal = journal, Snapshot = snapshot }, new PaxosOptions());
         foreach (var voter in before.Voters)
         {
+            second.Step(Role.Acceptor, voter, new JournalReceipt(four, Run: 0, Position: 2), At(1));
             Assert.Equal(StopReason.None, second.Step(Role.Learner, voter, new NotMember(before.Version), At(1)).Stop);
         }
     }
@@ -185,7 +219,9 @@ public class RolesTests
     private static Roles Start(params JournalRecord[] records)
     {
         var journal = new JournalWrite(1, [.. records]);
-        return new Roles(new RolesStart(Self, Beginning) { Journal = [journal] }, new PaxosOptions());
+        var roles = new Roles(new RolesStart(Self, Beginning) { Journal = [journal] }, new PaxosOptions());
+        roles.Step(Role.Acceptor, Leader, new JournalReceipt(Self, Run: 0, Position: 1), At(0));
+        return roles;
     }
 
     private RoleOutput Accept(int slot, byte[]? command = null) =>

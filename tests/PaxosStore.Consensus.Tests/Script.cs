@@ -312,6 +312,12 @@ internal sealed partial class Script
                 },
                 options
             );
+
+            // The scripts omit the exchange of journal positions, so all peers have confirmed them already.
+            for (var peer = 1UL; peer <= Configuration.MaxMembers; peer++)
+            {
+                Roles.Step(Role.Acceptor, new MemberId(peer), new JournalReceipt(Id, _run, Position: 0), default);
+            }
         }
 
         public void Crash() => Up = false;

@@ -42,6 +42,17 @@ public class SimulatorTests
     }
 
     [Fact]
+    public void Of_two_clusters_that_meet_one_stops()
+    {
+        var batch = new Batch(MeetingPlans.First, 200, 2);
+        batch.Run();
+
+        Assert.True(batch.Failures.Count == 0, batch.Failures.Count == 0 ? "" : Runner.Report(batch.Failures[0]));
+        var totals = batch.Totals();
+        Assert.True(totals.Displaced > totals.Seeds / 4 && totals.Outdated > 0, $"too tame a run:\n{totals}");
+    }
+
+    [Fact]
     public void Equal_seeds_give_equal_traces_in_another_process()
     {
         var seeds = Enumerable.Range(500, 40).Select(i => (ulong)i).ToArray();

@@ -22,8 +22,8 @@ internal static class RecoverCommand
             RunAsync,
             [.. MemberDirectory.Options, AcceptDataLoss],
             "Use this only if you cannot restart a majority of the members. Writes that did not reach the surviving "
-                + "member are lost. Stop all members first, and choose the member with the highest applied slot. Never "
-                + "restart the other members with their old data directories."
+                + "member are lost. Stop all members first, and choose the member with the highest applied slot. A "
+                + "member that returns with its old data stops when it reaches the survivor at its old peer URL."
         );
 
     private static async Task<int> RunAsync(CommandContext context)
@@ -58,8 +58,8 @@ internal static class RecoverCommand
               * Acknowledged writes that did not reach this member ARE LOST.
               * Writes that were reported as failed may take effect.
               * All leases and sessions end, and their keys and locks are released.
-              * Stop the other members and move their data directories away. If they restart with their old data,
-                the old cluster will run alongside the new one.
+              * The old members stop for good when they reach this one at its peer URL. Until then, an old majority
+                that returns serves as a second cluster: stop those members where you can.
               * If a majority of the members or their disks can be restored, do that instead.
               * Copy {directory} to a safe place first.
 

@@ -100,6 +100,7 @@ internal static class RestoreCommand
 
             The new cluster has the members in initial-cluster{members}.
             Stop every member of the old cluster, restore the same file for each new one, and {directory.HowToStart}.
+            An old cluster that finds the new one at the peer URL of one of its members stops for good.
             """,
             new JsonObject
             {

@@ -150,17 +150,25 @@ public sealed partial class Acceptor
     internal bool ShouldDropWhileDiskIsBehind(MemberId from, Message message) =>
         message switch
         {
-            Prepare or Accept or JournalReport or Confirm { Number: 0 } or Ping { ReplyTo: Role.Proposer } => true,
+            Prepare or Accept or Confirm { Number: 0 } or Ping { ReplyTo: Role.Proposer } => true,
             Fetch m => from != _self && m.From > _log.Base && HasLeft(from, m),
             _ => false,
         };
 
-    /// <summary>Advances the timers, and reports the journal's position to the voters.</summary>
-    public Effects Tick(TimeSpan now)
+    /// <summary>Advances the timers, and exchanges the positions of the journals with the other members.</summary>
+    /// <param name="now">The elapsed time.</param>
+    /// <param name="isDiskBehind">Whether the positions of the peers must wait in memory.</param>
+    public Effects Tick(TimeSpan now, bool isDiskBehind = false)
     {
         _effects.Clear();
-        Positions.Tick(_effects);
-        Positions.Report(Configurations.Voters(), now, _options.HeartbeatInterval / 2, _effects);
+        if (!isDiskBehind)
+        {
+            Positions.Tick(_effects);
+        }
+
+        var configurations = Configurations;
+        Positions.Report(configurations.Voters(), now, _options.HeartbeatInterval / 2, _effects);
+        Positions.Remind(configurations.MemberIds(), now, _options.ElectionTimeout, _effects);
         return _effects;
     }
 
@@ -233,12 +241,6 @@ public sealed partial class Acceptor
             }
 
             return;
-        }
-
-        // A member whose journal went back in time learns of it before this election can count its promise.
-        foreach (var peer in from == _self ? Configurations.Voters() : [from])
-        {
-            Positions.SendReceipt(peer, _effects);
         }
 
         Promise(m.Ballot);

@@ -8,7 +8,8 @@ namespace PaxosStore.Consensus;
 /// reported has lost records.
 /// <para>
 /// A member reports only durable writes, so no report of an earlier process is ahead of an intact journal, however late
-/// it arrives. The member makes the comparison itself, because only it knows which process is the current one.
+/// it arrives. The member makes the comparison itself, because only it knows which process is the current one. An old
+/// copy has an old member list too, so it also reports to every other sender; see <see cref="Roles.Introduce"/>.
 /// </para>
 /// </summary>
 /// <param name="self">This member.</param>
@@ -19,13 +20,20 @@ internal sealed class JournalPositions(MemberId self, ulong run)
     private readonly SortedDictionary<MemberId, PeerPositionRecord> _peers = [];
     private readonly SortedSet<MemberId> _unrecorded = [];
 
-    // The highest position of this process that each peer has confirmed.
-    private readonly Dictionary<MemberId, long> _receipts = [];
+    // The highest position of this process that each peer has confirmed. All roles read it.
+    private volatile ImmutableDictionary<MemberId, long> _receipts = ImmutableDictionary<MemberId, long>.Empty;
 
     private long _start;
     private long _lastWrite;
     private bool _isRecordDue;
     private TimeSpan _nextReportAt = TimeSpan.MinValue;
+    private TimeSpan _nextReminderAt = TimeSpan.MinValue;
+
+    /// <summary>Gets the report of the position at which this process started. Thread-safe.</summary>
+    public JournalReport FirstReport => new(run, _start, _start);
+
+    /// <summary>Returns whether a peer has compared the position of this process with its own record. Thread-safe.</summary>
+    public bool IsConfirmedBy(MemberId peer) => _receipts.ContainsKey(peer);
 
     public void Recover(PeerPositionRecord record) => _peers[record.Member] = record;
 
@@ -81,12 +89,21 @@ internal sealed class JournalPositions(MemberId self, ulong run)
         SendReceipt(from, effects);
     }
 
-    /// <summary>Tells a peer the position that this member has stored for it, if any.</summary>
-    public void SendReceipt(MemberId peer, Effects effects)
+    /// <summary>
+    /// Tells the members their stored positions, once per interval. A virtual machine that is reverted with its memory
+    /// has no new process, so it does not ask.
+    /// </summary>
+    public void Remind(ImmutableArray<MemberId> members, TimeSpan now, TimeSpan interval, Effects effects)
     {
-        if (_peers.TryGetValue(peer, out var known))
+        if (now < _nextReminderAt)
         {
-            effects.Send(peer, Role.Acceptor, new JournalReceipt(peer, known.Run, known.Position));
+            return;
+        }
+
+        _nextReminderAt = now + interval;
+        foreach (var member in members)
+        {
+            SendReceipt(member, effects);
         }
     }
 
@@ -101,11 +118,11 @@ internal sealed class JournalPositions(MemberId self, ulong run)
         if (m.Run != run)
         {
             // A peer that has confirmed this process can know a later position only from a copy that runs elsewhere.
-            return m.Position > _start && !_receipts.ContainsKey(from);
+            return m.Position > _start && !IsConfirmedBy(from);
         }
 
         // A virtual machine that is reverted with its memory continues the same run.
-        _receipts[from] = m.Position;
+        _receipts = _receipts.SetItem(from, m.Position);
         return m.Position > _lastWrite;
     }
 
@@ -141,5 +158,13 @@ internal sealed class JournalPositions(MemberId self, ulong run)
 
         _unrecorded.Clear();
         effects.Records.AddRange(_peers.Values);
+    }
+
+    private void SendReceipt(MemberId peer, Effects effects)
+    {
+        if (_peers.TryGetValue(peer, out var known))
+        {
+            effects.Send(peer, Role.Acceptor, new JournalReceipt(peer, known.Run, known.Position));
+        }
     }
 }

@@ -37,6 +37,10 @@ internal static class EtcdBuckets
     public const string ScheduledCompaction = "scheduledCompactRev";
     public const string FinishedCompaction = "finishedCompactRev";
 
+    /// <summary>PaxosStore-specific meta keys for the <see cref="Lineage"/> of the cluster (64 bits each).</summary>
+    public const string LineageRoot = "paxosstoreLineageRoot";
+    public const string LineageOrder = "paxosstoreLineageOrder";
+
     public const string AuthEnabled = "authEnabled";
     public const string AuthRevision = "authRevision";
 

@@ -44,8 +44,9 @@ public sealed class KvBackup : IStoreBackup
 
     /// <summary>Creates a backup, and scans all entries once to compute its length. Values are not copied.</summary>
     /// <param name="pin">Keeps the history until the backup is disposed.</param>
+    /// <param name="lineage">That of the cluster, or null for a state that belongs to none.</param>
     /// <exception cref="KvException">The member has no memory for the backup. The pin is disposed.</exception>
-    public KvBackup(KvPin pin)
+    public KvBackup(KvPin pin, Lineage? lineage = null)
     {
         ArgumentNullException.ThrowIfNull(pin);
         _pin = pin;
@@ -67,7 +68,7 @@ public sealed class KvBackup : IStoreBackup
             new BoltBucket(EtcdBuckets.Keys, Versions(view, older, userKeys: true)),
             .. others.Entries.Any() ? [others] : Array.Empty<BoltBucket>(),
             .. view.Authors.IsEmpty ? Array.Empty<BoltBucket>() : [new BoltBucket(EtcdBuckets.Authors, Authors(view))],
-            Small(EtcdBuckets.Meta, Meta(view)),
+            Small(EtcdBuckets.Meta, Meta(view, lineage)),
             Small(EtcdBuckets.Leases, view.Leases.Values.Select(Entry)),
             Small(EtcdBuckets.Auth, Auth(view.Auth, view.Cluster.LastIncarnation)),
             Small(EtcdBuckets.Users, view.Auth.Users.Values.Select(Entry)),
@@ -160,10 +161,16 @@ public sealed class KvBackup : IStoreBackup
         }
     }
 
-    private static IEnumerable<BoltEntry> Meta(KvView view)
+    private static IEnumerable<BoltEntry> Meta(KvView view, Lineage? lineage)
     {
         yield return new BoltEntry(Name(EtcdBuckets.LogIndex), EtcdBuckets.Number(view.AppliedSlot));
         yield return new BoltEntry(Name(EtcdBuckets.Term), EtcdBuckets.Number((long)view.Term));
+        if (lineage is var (root, order))
+        {
+            yield return new BoltEntry(Name(EtcdBuckets.LineageRoot), EtcdBuckets.Number((long)root));
+            yield return new BoltEntry(Name(EtcdBuckets.LineageOrder), EtcdBuckets.Number(order));
+        }
+
         if (view.CompactRevision < 0)
         {
             yield break;

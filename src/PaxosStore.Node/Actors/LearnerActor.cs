@@ -89,7 +89,7 @@ internal sealed class LearnerActor : UntypedActor
             Dispatch(output);
         }
 
-        _checksums.Tick(context.Elapsed, context.Newest);
+        _checksums.Tick(context.Elapsed, context.ActiveConfigurations[^1]);
         CompareChecksums();
     }
 
@@ -112,7 +112,7 @@ internal sealed class LearnerActor : UntypedActor
                 break;
             case Tick:
                 Dispatch(_roles.Tick(Role.Learner, _context.Now));
-                _checksums.Tick(_context.Elapsed, _context.Newest);
+                _checksums.Tick(_context.Elapsed, _context.ActiveConfigurations[^1]);
                 TrimHistory();
                 if (_needsSnapshot && !_snapshotTrigger.IsRunning)
                 {
@@ -153,7 +153,12 @@ internal sealed class LearnerActor : UntypedActor
         {
             Dispatch(_roles.Step(Role.Learner, m.From, m.Message, _context.Now));
         }
-        else if (_context.IsMember(m.From))
+        else if (_roles.Introduce(m.From) is { } report)
+        {
+            // An outdated member replaces itself. A comparison would raise an alarm, which waits for an operator.
+            _context.Routes.Send(report);
+        }
+        else
         {
             _checksums.OnReport(m.From, checksum);
         }

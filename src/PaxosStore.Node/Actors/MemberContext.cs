@@ -3,6 +3,7 @@ using System.Diagnostics.Metrics;
 using System.Runtime.InteropServices;
 using Akka.Actor;
 using PaxosStore.Consensus;
+using PaxosStore.Formats;
 using PaxosStore.Node.Diagnostics;
 
 namespace PaxosStore.Node.Actors;
@@ -44,6 +45,9 @@ internal sealed class MemberContext
     public MemberId Self => Identity.Self;
 
     public ulong ClusterId => Identity.ClusterId;
+
+    /// <summary>Relates the cluster to its predecessors. Startup sets it before any role runs.</summary>
+    public Lineage Lineage { get; set; }
 
     /// <summary>The configurations that govern the slots after the applied ones.</summary>
     public ImmutableArray<EffectiveConfiguration> ActiveConfigurations =>

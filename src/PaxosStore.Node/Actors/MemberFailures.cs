@@ -1,3 +1,5 @@
+using PaxosStore.Node.Meeting;
+
 namespace PaxosStore.Node.Actors;
 
 /// <summary>Creates the messages for permanent member failures. Each includes the remedy.</summary>
@@ -15,6 +17,26 @@ internal static class MemberFailures
             $"member {context.Self} ('{context.Settings.Name}') was removed from the cluster. To rejoin, move away "
                 + $"{context.Settings.DataDirectory}, and start the member with --join and the peer URL of a member"
         );
+
+    public static MemberFailure Displaced(MemberContext context, Displaced verdict)
+    {
+        var directory = context.Settings.DataDirectory;
+        var marker = Path.Combine(directory, DataDirectory.DisplacedName);
+        var url = MemberSettings.FormatUrl(context.Settings.AdvertisePeerUrl);
+        var other = $"cluster {verdict.ClusterId:x} at {verdict.PeerUrl}";
+        return new(
+            verdict.Cause == Displacement.Superseded
+                ? $"{other} has replaced this member's cluster {context.ClusterId:x} by a recovery or an offline "
+                    + $"restore, so '{context.Settings.Name}' stops and keeps its data. To rejoin, run 'paxosctl member "
+                    + $"add {url}' in that cluster unless it lists this address, move {directory} away, and start the "
+                    + $"member with --join {verdict.PeerUrl}. To take the recovery back instead, stop all members of "
+                    + $"that cluster and move their directories away, then delete {marker} on each old member"
+                : $"'{context.Settings.Name}' has founded cluster {context.ClusterId:x}, but {other} has a voter with "
+                    + "the same name and address, so this member stops and keeps its data. To return to that cluster, "
+                    + $"move {directory} away, and start the member with --join {verdict.PeerUrl}. If that cluster "
+                    + $"is obsolete, stop its members or remove this one from it, then delete {marker}"
+        );
+    }
 
     public static MemberFailure Corrupt(MemberContext context, long slot) =>
         new(

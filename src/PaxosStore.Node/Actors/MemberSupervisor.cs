@@ -8,6 +8,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Facade;
 using PaxosStore.Node.Joining;
+using PaxosStore.Node.Meeting;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 
@@ -102,6 +103,10 @@ internal sealed class MemberSupervisor : UntypedActor
             case JournalOutdated:
                 Task.Run(MarkOutdated).PipeTo(Self, failure: StartFailed);
                 break;
+            case Displaced m:
+                StopServing();
+                Task.Run(() => MarkDisplaced(m)).PipeTo(Self, failure: StartFailed);
+                break;
             case JoinRequest m when _responder is not null:
                 _responder.Answer(m, Sender);
                 break;
@@ -123,6 +128,36 @@ internal sealed class MemberSupervisor : UntypedActor
         _services.Directory.WriteJoining(new JoiningDirectory(MemberIdentity.CreateRandomId(), IsOutdated: true));
         _context.Status.IsOutdated = true;
         return MemberFailures.Outdated(_context);
+    }
+
+    /// <summary>Stops the roles before the slow work of a stop, so that they neither vote nor serve meanwhile.</summary>
+    private void StopServing()
+    {
+        _responder = null;
+        Context.Unwatch(_acceptor);
+        foreach (var role in (Role[])[Role.Proposer, Role.Acceptor, Role.Learner])
+        {
+            Context.Stop(Context.Child(Routes.GetActorName(role)));
+        }
+
+        _services.Progress.Leader = 0;
+        _facade.Tell(new LeaderChange(null), ActorRefs.NoSender);
+    }
+
+    private MemberFailure MarkDisplaced(Displaced verdict)
+    {
+        var failure = MemberFailures.Displaced(_context, verdict);
+        try
+        {
+            _services.Directory.WriteDisplacement(failure.Reason);
+            return failure;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return new MemberFailure(
+                $"{failure.Reason}. That file can't be written ({e.Message}), so keep the member stopped yourself"
+            );
+        }
     }
 
     private static MemberFailure StartFailed(Exception error) =>
@@ -199,6 +234,11 @@ internal sealed class MemberSupervisor : UntypedActor
                     log
                 )
             )
+        );
+        var identity = _services.Directory.Identity;
+        Context.ActorOf(
+            Props.Create(() => new MeetingActor(_context, identity, _services.Progress)),
+            MeetingActor.Name
         );
         _responder = new JoinResponder(_context, _services.Progress, log);
         _context.Status.HasStarted = true;

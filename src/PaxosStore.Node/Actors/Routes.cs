@@ -69,8 +69,10 @@ internal sealed class Routes(MemberContext context)
     public IActorRef RootAt(Uri url) => _provider!.ResolveActorRef(Root(url).ToString());
 
     /// <summary>The actor of a role of the member at a peer URL.</summary>
-    public IActorRef RoleAt(Uri url, Role role) =>
-        _provider!.ResolveActorRef((Root(url) / GetActorName(role)).ToString());
+    public IActorRef RoleAt(Uri url, Role role) => ActorAt(url, GetActorName(role));
+
+    /// <summary>A child of the root actor of the member at a peer URL.</summary>
+    public IActorRef ActorAt(Uri url, string name) => _provider!.ResolveActorRef((Root(url) / name).ToString());
 
     public void Register(Role role, IActorRef actor) => _local[(int)role] = actor;
 

@@ -214,7 +214,7 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, Memb
         }
     }
 
-    public IStoreBackup OpenBackup() => new KvBackup(store.Pin());
+    public IStoreBackup OpenBackup() => new KvBackup(store.Pin(), context.Lineage);
 
     /// <summary>Applies a membership change and waits until it is done. Retries if another comes first.</summary>
     /// <param name="change">

@@ -6,7 +6,8 @@ namespace PaxosStore.Node.Integrity;
 /// <summary>
 /// Compares this member's log and state with those of the other members. Each member reports the checksum of its last
 /// applied slot, and the receiver compares it with its own at that slot. A checksum includes the running hash of the
-/// log, so one match covers all earlier slots. Single-threaded, without side effects.
+/// log, so one match covers all earlier slots. It compares with every sender, because the member list of a member that
+/// differs may be wrong too. Single-threaded, without side effects.
 /// </summary>
 /// <param name="self">This member.</param>
 /// <param name="interval">The time between two reports.</param>
@@ -29,13 +30,19 @@ internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
     private (Slot Slot, TimeSpan At)? _lastReport;
     private bool _hasMatched;
 
+    // The newest membership change. Only voters report it, so that no other member can stop one.
+    private (long Version, Slot Slot) _change;
+
     /// <summary>
     /// Whether this member may serve linearizable reads and writes: since its start it has matched a quorum of the
     /// voters or the leader, and it is not corrupt.
     /// </summary>
     public bool MayServe => _hasMatched && CorruptSlot is null;
 
-    /// <summary>A slot at which this member differs from so many voters that no quorum can match it, or null.</summary>
+    /// <summary>
+    /// A slot at which this member differs from so many voters that no quorum can match it, or at which it lacks a
+    /// membership change that a voter has found there. Null if there is none.
+    /// </summary>
     public Slot? CorruptSlot { get; private set; }
 
     /// <summary>The reports to send. The caller clears the list.</summary>
@@ -70,6 +77,11 @@ internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
             _peers[from] = peer = new Peer();
         }
 
+        if (report.Version > peer.Change.Version)
+        {
+            peer.Change = (report.Version, report.VersionSlot);
+        }
+
         if (report.Slot <= _last)
         {
             Compare(from, peer, report);
@@ -87,8 +99,10 @@ internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
     }
 
     /// <summary>Sends the reports that are due. Call it first when the member has replayed its journal.</summary>
-    public void Tick(TimeSpan now, Configuration members)
+    public void Tick(TimeSpan now, EffectiveConfiguration newest)
     {
+        var members = newest.Configuration;
+        _change = members.IsVoter(self) ? (members.Version, newest.From + -members.Alpha) : default;
         _recovered ??= _last;
         var isIdle = _hasMatched && _lastReport?.Slot == _last;
         if (now - _lastReport?.At < interval * (isIdle ? IdleIntervals : 1))
@@ -117,6 +131,12 @@ internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
         var differing = 0;
         foreach (var (id, peer) in _peers)
         {
+            // Its own voters may all agree with a member whose log has left the cluster's before they changed.
+            if (peer.Change.Version > members.Version && peer.Change.Slot <= _last)
+            {
+                CorruptSlot ??= peer.Change.Slot;
+            }
+
             if (peer.DiffersAt is not { } slot)
             {
                 continue;
@@ -170,7 +190,11 @@ internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
 
     private void Send(MemberId to, Slot slot, bool wantsReply = false)
     {
-        var report = new StateChecksum(slot, _checksums[slot.Number % Window], wantsReply);
+        var report = new StateChecksum(slot, _checksums[slot.Number % Window], wantsReply)
+        {
+            Version = _change.Version,
+            VersionSlot = _change.Slot,
+        };
         Outbox.Add(new Outgoing(to, Role.Learner, report));
     }
 
@@ -178,6 +202,9 @@ internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
     {
         /// <summary>A report for a slot that this member has not applied yet.</summary>
         public StateChecksum? Ahead { get; set; }
+
+        /// <summary>The newest membership change that the peer has reported.</summary>
+        public (long Version, Slot Slot) Change { get; set; }
 
         public Slot? MatchedAt { get; private set; }
 

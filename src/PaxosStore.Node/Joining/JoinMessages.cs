@@ -1,4 +1,5 @@
 using PaxosStore.Consensus;
+using PaxosStore.Formats;
 
 namespace PaxosStore.Node.Joining;
 
@@ -75,5 +76,8 @@ internal sealed record JoinAnswer(ulong Run, TimeSpan SentAt, string PeerUrl, Jo
 /// <param name="Start">The chosen configurations that govern now, as the beginning of a new member's log.</param>
 internal sealed record ClusterOutline(ulong Id, MemberId Sender, LogBase Start)
 {
+    /// <summary>Relates the cluster to its predecessors.</summary>
+    public Lineage Lineage { get; init; }
+
     public Configuration Newest => Start.Configurations[^1].Configuration;
 }

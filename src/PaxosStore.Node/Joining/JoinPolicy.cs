@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
+using PaxosStore.Formats;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Node.Joining;
@@ -20,6 +21,8 @@ internal sealed record JoinChange(Configuration Next, Member? Previous);
 internal sealed record JoinPolicy
 {
     public required ulong ClusterId { get; init; }
+
+    public Lineage Lineage { get; init; }
 
     public required MemberId Self { get; init; }
 
@@ -66,7 +69,10 @@ internal sealed record JoinPolicy
         var (verdict, reason) = Judge(request);
         return new JoinAnswer(request.Run, request.SentAt, PeerUrl, verdict, reason)
         {
-            Cluster = new ClusterOutline(ClusterId, Self, new LogBase(Slot.Zero, default, ActiveConfigurations)),
+            Cluster = new ClusterOutline(ClusterId, Self, new LogBase(Slot.Zero, default, ActiveConfigurations))
+            {
+                Lineage = Lineage,
+            },
         };
     }
 

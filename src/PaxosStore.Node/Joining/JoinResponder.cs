@@ -45,6 +45,7 @@ internal sealed class JoinResponder(MemberContext context, MemberProgress progre
         new()
         {
             ClusterId = context.ClusterId,
+            Lineage = context.Lineage,
             Self = context.Self,
             Name = context.Settings.Name,
             PeerUrl = MemberSettings.FormatUrl(context.Settings.AdvertisePeerUrl),

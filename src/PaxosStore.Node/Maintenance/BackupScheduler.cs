@@ -142,7 +142,7 @@ internal sealed partial class BackupScheduler
     {
         using var pin = _store.Pin();
         var revision = pin.View.Revision;
-        var backup = new KvBackup(pin);
+        var backup = new KvBackup(pin, _context.Lineage);
         var file = Files.Write(backup, time, stopping);
         _progress.LastBackupAt = startedAt;
         LogWritten(_log, file.Path, revision, backup.Length);

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
+using PaxosStore.Formats;
 
 namespace PaxosStore.Node.Startup;
 
@@ -33,6 +34,9 @@ internal sealed record DirectoryIdentity(MemberIdentity Owner, string Name, LogB
 
     /// <summary>The minimum extent of the journal.</summary>
     public JournalExtent Extent { get; init; }
+
+    /// <summary>Relates the cluster to its predecessors.</summary>
+    public Lineage Lineage { get; init; }
 
     /// <summary>The cluster token of the first start.</summary>
     public string Token { get; init; } = "";

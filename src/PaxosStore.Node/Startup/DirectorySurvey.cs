@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
+using PaxosStore.Formats;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
@@ -26,6 +27,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             Foreign = FindForeignStore(directory.Path),
             NestedStore = FindNestedStore(directory.Path),
             HasSnapshotFiles = files.PathsExcept([]).Count > 0,
+            Displacement = directory.ReadDisplacement(),
             RecoverRequested = directory.Has(DataDirectory.RecoverName),
         };
         var snapshots = SnapshotSurvey.None;
@@ -133,7 +135,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         return JournalReader.ReadAsync(system, identity.Owner).GetAwaiter().GetResult();
     }
 
-    private static KvStateMachine ReadBackup(DataDirectory directory)
+    private static (KvStateMachine State, Lineage? Lineage) ReadBackup(DataDirectory directory)
     {
         using var request = JsonDocument.Parse(File.ReadAllBytes(directory.PathOf(DataDirectory.RestoreName)));
         var options = new RestoreOptions(request.RootElement.GetProperty("revisionBump").GetInt64());
@@ -144,7 +146,8 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
 
         using var stream = File.OpenRead(directory.PathOf(DataDirectory.BackupName));
         KvBackupReader.CheckHash(ReadAt, stream.Length);
-        return new KvBackupReader(ReadAt, stream.Length).Restore(options);
+        var reader = new KvBackupReader(ReadAt, stream.Length);
+        return (reader.Restore(options), reader.Lineage);
 
         void ReadAt(long offset, Span<byte> into)
         {
@@ -162,9 +165,12 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
 
         try
         {
-            var backup = ReadBackup(directory);
+            var (backup, lineage) = ReadBackup(directory);
             var view = backup.View;
-            var position = new BackupPosition(new Slot(view.AppliedSlot), view.LogTime, view.Revision, view.Term);
+            var position = new BackupPosition(new Slot(view.AppliedSlot), view.LogTime, view.Revision, view.Term)
+            {
+                Lineage = lineage,
+            };
             return this with { Facts = Facts with { Backup = position }, Backup = backup };
         }
         catch (Exception e)

@@ -1,4 +1,5 @@
 using PaxosStore.Consensus;
+using PaxosStore.Formats;
 using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Node.Startup;
@@ -13,7 +14,11 @@ internal enum ForeignStore
 }
 
 /// <summary>The position of the state in a backup. It is equal on all members that restore that backup.</summary>
-internal sealed record BackupPosition(Slot Slot, TimeSpan LogTime, long Revision, ulong Term);
+internal sealed record BackupPosition(Slot Slot, TimeSpan LogTime, long Revision, ulong Term)
+{
+    /// <summary>The lineage of the cluster that wrote the backup, or null for the data of etcd.</summary>
+    public Lineage? Lineage { get; init; }
+}
 
 /// <summary>The state of the data directory and the journal at startup.</summary>
 internal sealed record DiskFacts
@@ -52,6 +57,9 @@ internal sealed record DiskFacts
 
     /// <summary>Why the files that <c>paxosctl offline restore</c> left are unusable.</summary>
     public string? BackupError { get; init; }
+
+    /// <summary>Why the member stopped for good when it met another cluster, or null.</summary>
+    public string? Displacement { get; init; }
 
     /// <summary>Whether <c>paxosctl offline recover</c> asks for a new cluster.</summary>
     public bool RecoverRequested { get; init; }

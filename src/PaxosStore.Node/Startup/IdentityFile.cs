@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using Google.Protobuf;
 using PaxosStore.Consensus;
+using PaxosStore.Formats;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Wire;
 
@@ -28,6 +29,8 @@ internal static class IdentityFile
             format={Format}
             feature-level={identity.FeatureLevel}
             cluster={identity.Owner.ClusterId:x}
+            lineage-root={identity.Lineage.Root:x}
+            lineage-order={identity.Lineage.Order}
             member={identity.Owner.Self.Value:x}
             name={Uri.EscapeDataString(identity.Name)}
             directory={identity.Owner.DirectoryId:x}
@@ -117,6 +120,7 @@ internal static class IdentityFile
             ),
             Token = Uri.UnescapeDataString(fields["token"]),
             InitialCluster = new SortedDictionary<string, Uri>(peers, StringComparer.Ordinal),
+            Lineage = new Lineage(Id("lineage-root"), Number("lineage-order")),
             JoinedAt = Number("joined-at"),
             Recovered = bool.Parse(fields["recovered"]),
         };

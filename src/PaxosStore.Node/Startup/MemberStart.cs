@@ -126,7 +126,7 @@ internal sealed class MemberStart
         _pending = null;
         if (joined is JoinStep.Found founding)
         {
-            joined = StartDecision.Found(plan, founding, MemberIdentity.CreateRandomId());
+            joined = StartDecision.Found(plan, founding, MemberIdentity.CreateRandomId(), context.Now.WallClock);
         }
 
         if (joined is JoinStep.Enter place)
@@ -163,6 +163,7 @@ internal sealed class MemberStart
         _directory.WriteIdentity(plan.Identity);
         SetAsideUnused(plan, survey.Facts, snapshots);
         _directory.DeleteMarkerFiles(
+            DataDirectory.DisplacedName,
             DataDirectory.RestoreName,
             DataDirectory.BackupName,
             DataDirectory.RecoverName,
@@ -170,6 +171,7 @@ internal sealed class MemberStart
         );
 
         context.SetIdentity(plan.Identity.Owner);
+        context.Lineage = plan.Identity.Lineage;
         var start = plan.ToRolesStart(snapshots.LatestSnapshot?.Base) with
         {
             OmittedThrough = plan.Journal.Count > 0 ? survey.Facts.Journal.OmittedThrough : Slot.Zero,
@@ -220,6 +222,7 @@ internal sealed class MemberStart
             HasPeers = settings.InitialCluster.Count > 1 || settings.JoinUrls.Any(u => u != settings.AdvertisePeerUrl),
             MembersMoved = settings.MembersMoved,
             MaxFeatureLevel = settings.MaxFeatureLevel,
+            UnixMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds(),
             PeerUrl = MemberSettings.FormatUrl(settings.AdvertisePeerUrl),
             PeerUrlIsGiven = !settings.AdvertisePeerUrlIsDefault,
         };

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using PaxosStore.Formats;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
 using PaxosStore.Node.Actors;
@@ -11,10 +12,12 @@ namespace PaxosStore.Node.Startup;
 public sealed class OfflineLog
 {
     private readonly KvStateMachine _state;
+    private readonly Lineage _lineage;
 
-    private OfflineLog(KvStateMachine state, LogOutline log, long through, string? damage)
+    private OfflineLog(KvStateMachine state, Lineage lineage, LogOutline log, long through, string? damage)
     {
         _state = state;
+        _lineage = lineage;
         Entries = [.. log.Batches().TakeWhile(batch => batch.Slot <= through)];
         LastSlot = state.View.AppliedSlot + Entries.Count;
         ChosenSlot = Math.Max(log.Chosen.Number, state.View.AppliedSlot);
@@ -87,14 +90,20 @@ public sealed class OfflineLog
         }
 
         var loss = journal.Writes.Count == 0 ? "the journal is missing" : StartDecision.FindLoss(journal, identity);
-        return new OfflineLog(snapshots.State ?? new KvStateMachine(), log, through, journal.Damage ?? loss);
+        return new OfflineLog(
+            snapshots.State ?? new KvStateMachine(),
+            identity.Lineage,
+            log,
+            through,
+            journal.Damage ?? loss
+        );
     }
 
     /// <summary>
     /// Applies the entries and returns a backup of the state at <see cref="LastSlot"/>. Call it once.
     /// </summary>
     /// <exception cref="MemberStartupException">An entry can't be applied. The message names its slot.</exception>
-    public KvBackup Export(CancellationToken cancellation) => new(Replay(cancellation).PinView());
+    public KvBackup Export(CancellationToken cancellation) => new(Replay(cancellation).PinView(), _lineage);
 
     /// <summary>Applies the entries and returns the state at <see cref="LastSlot"/>. Call it once.</summary>
     internal KvStateMachine Replay(CancellationToken cancellation)

@@ -31,6 +31,9 @@ internal static class Refusals
                 + $"({what}): start the version that wrote it, or a newer one. No file was changed"
         );
 
+    public static StartRefusal Displaced(StartFlags flags, string reason) =>
+        new($"the file '{DataDirectory.DisplacedName}' in {flags.Directory} keeps this member stopped: {reason}");
+
     public static StartRefusal OtherStorage(StartFlags flags, DirectoryIdentity identity) =>
         new(
             $"the member in {flags.Directory} keeps its journal in another kind of storage: start it "

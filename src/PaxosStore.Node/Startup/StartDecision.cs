@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Security.Cryptography;
 using System.Text;
 using PaxosStore.Consensus;
+using PaxosStore.Formats;
 using PaxosStore.Node.Joining;
 using PaxosStore.Node.Journal;
 
@@ -26,6 +27,11 @@ internal static class StartDecision
         if (disk.UnsupportedFormat is { } what)
         {
             return Refusals.UnsupportedFormat(flags, what);
+        }
+
+        if (disk.Displacement is { } reason && !disk.RecoverRequested)
+        {
+            return Refusals.Displaced(flags, reason);
         }
 
         if (identity is null)
@@ -83,7 +89,7 @@ internal static class StartDecision
     }
 
     /// <summary>Returns the place of the first founder in the cluster that it founds.</summary>
-    public static JoinStep.Enter Found(StartPlan plan, JoinStep.Found founding, ulong clusterId)
+    public static JoinStep.Enter Found(StartPlan plan, JoinStep.Found founding, ulong clusterId, long unixMs)
     {
         var listed = plan.Identity.Start.Configurations[^1].Configuration;
         var members = listed.Members.Select(member => member with { Directory = founding.Directories[member.Address] });
@@ -92,7 +98,11 @@ internal static class StartDecision
             new Configuration(listed.Version, listed.Alpha, members)
         );
         var self = plan.Identity.Owner.Self;
-        return new JoinStep.Enter(new ClusterOutline(clusterId, self, new LogBase(Slot.Zero, default, [first])), self);
+        var cluster = new ClusterOutline(clusterId, self, new LogBase(Slot.Zero, default, [first]))
+        {
+            Lineage = plan.Backup?.Lineage?.Next(unixMs) ?? new Lineage(clusterId),
+        };
+        return new JoinStep.Enter(cluster, self);
     }
 
     /// <summary>Completes the plan of a member that has got its place in a cluster.</summary>
@@ -117,6 +127,7 @@ internal static class StartDecision
                         Clock = new LogClock(backup.LogTime),
                     }
                     : start,
+                Lineage = place.Cluster.Lineage,
                 JoinedAt = place.Cluster.Newest.Version,
             },
         };
@@ -385,11 +396,15 @@ internal static class StartDecision
         var self = new Member(id, MemberKind.Voter, flags.PeerUrl, founder.Owner.DirectoryId);
         var alone = new Configuration(log.Members.Version + RecoveredVersionJump, Configuration.DefaultAlpha, [self]);
         var clusterId = DeriveId($"cluster {flags.RandomId}");
+
+        // Without its identity file, the directory knows only its own cluster.
+        var lineage = disk.Identity?.Lineage ?? new Lineage(disk.Journal.Owners[0].ClusterId);
         var identity = founder with
         {
             Owner = founder.Owner with { ClusterId = clusterId, Self = self.Id, JournalId = flags.RandomId },
             Start = new LogBase(through, new LogClock(logTime), [new EffectiveConfiguration(through.Next, alone)]),
             FeatureLevel = (disk.Identity ?? founder).FeatureLevel,
+            Lineage = lineage.Next(flags.UnixMs),
             Recovered = true,
         };
         return new StartPlan(StartAction.Recover, identity, flags.PeerUrl);

@@ -29,6 +29,9 @@ internal sealed record StartFlags(string Directory, DirectoryIdentity Founder, u
     /// <summary>The highest feature level that the program understands.</summary>
     public int MaxFeatureLevel { get; init; } = 1;
 
+    /// <summary>The wall clock in Unix milliseconds; see <see cref="Formats.Lineage.Next"/>.</summary>
+    public long UnixMs { get; init; }
+
     /// <summary>The peer URL that follows from the flags.</summary>
     public string PeerUrl { get; init; } = "";
 

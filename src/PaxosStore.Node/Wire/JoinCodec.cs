@@ -1,4 +1,5 @@
 using PaxosStore.Consensus;
+using PaxosStore.Formats;
 using PaxosStore.Node.Joining;
 
 namespace PaxosStore.Node.Wire;
@@ -54,6 +55,8 @@ internal static class JoinCodec
             Verdict = (int)m.Verdict,
             Reason = m.Reason,
             Cluster = m.Cluster?.Id ?? 0,
+            LineageRoot = m.Cluster?.Lineage.Root ?? 0,
+            LineageOrder = m.Cluster?.Lineage.Order ?? 0,
             Sender = m.Cluster?.Sender.Value ?? 0,
             Start = m.Cluster is null ? null : WireCodec.ToWire(m.Cluster.Start),
         };
@@ -71,6 +74,9 @@ internal static class JoinCodec
             FounderDirectory = m.HasFounderDirectory ? m.FounderDirectory : null,
             Cluster = m.Start is null
                 ? null
-                : new ClusterOutline(m.Cluster, new MemberId(m.Sender), WireCodec.FromWire(m.Start)),
+                : new ClusterOutline(m.Cluster, new MemberId(m.Sender), WireCodec.FromWire(m.Start))
+                {
+                    Lineage = new Lineage(m.LineageRoot, m.LineageOrder),
+                },
         };
 }

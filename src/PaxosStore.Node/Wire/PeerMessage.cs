@@ -28,7 +28,8 @@ internal sealed record PeerMessage(ulong ClusterId, MemberId From, Message Messa
     /// Returns whether a message carries <see cref="SenderUrl"/>. A member repeats these to a peer that does not
     /// answer, so the frequent messages need none. The receiver of a report checks where it comes from.
     /// </summary>
-    public static bool NeedsSenderUrl(Message message) => message is Probe or Prepare or Fetch or Ping or JournalReport;
+    public static bool NeedsSenderUrl(Message message) =>
+        message is Probe or Prepare or Fetch or Ping or JournalReport or StateChecksum;
 }
 
 /// <summary>
@@ -37,7 +38,14 @@ internal sealed record PeerMessage(ulong ClusterId, MemberId From, Message Messa
 /// <param name="Slot">An applied slot.</param>
 /// <param name="Checksum">Combines <see cref="LogHash"/> and <see cref="KvView.Checksum"/>.</param>
 /// <param name="WantsReply">Whether the sender waits for the receiver's checksum before it serves.</param>
-internal sealed record StateChecksum(Slot Slot, UInt128 Checksum, bool WantsReply = false) : Message;
+internal sealed record StateChecksum(Slot Slot, UInt128 Checksum, bool WantsReply = false) : Message
+{
+    /// <summary>The version of the sender's newest configuration; 0 if the sender has no vote in it.</summary>
+    public long Version { get; init; }
+
+    /// <summary>The slot that holds that configuration.</summary>
+    public Slot VersionSlot { get; init; }
+}
 
 /// <summary>The sender's condition. Members send it with each ping.</summary>
 /// <param name="IsDiskFull">Whether the sender's disk is full.</param>

@@ -193,6 +193,8 @@ internal static class WireCodec
                     High = (ulong)(b.Checksum >> 64),
                     Low = (ulong)b.Checksum,
                     WantsReply = b.WantsReply,
+                    Version = b.Version,
+                    VersionSlot = b.VersionSlot.Number,
                 };
                 break;
             default:
@@ -347,7 +349,11 @@ internal static class WireCodec
                 new Slot(w.StateChecksum.Slot),
                 new UInt128(w.StateChecksum.High, w.StateChecksum.Low),
                 w.StateChecksum.WantsReply
-            ),
+            )
+            {
+                Version = w.StateChecksum.Version,
+                VersionSlot = new Slot(w.StateChecksum.VersionSlot),
+            },
             _ => throw new InvalidDataException(
                 "The peer message has an unknown type: is a newer member talking to an older one?"
             ),

@@ -76,15 +76,19 @@ public class JournalPositionsTests
     }
 
     [Fact]
-    public void An_idle_cluster_stops_reporting_and_writing()
+    public void An_idle_cluster_stops_reporting_and_writing_but_repeats_its_receipts()
     {
         _cluster.Write("only");
-        var before = (Reports.Length, _cluster[1].Journal.Count, _cluster[2].Journal.Count);
+        var before = (Count<JournalReport>(), _cluster[1].Journal.Count, _cluster[2].Journal.Count);
+        var receipts = Count<JournalReceipt>();
 
         _cluster.Run();
 
-        Assert.Equal(before, (Reports.Length, _cluster[1].Journal.Count, _cluster[2].Journal.Count));
+        Assert.Equal(before, (Count<JournalReport>(), _cluster[1].Journal.Count, _cluster[2].Journal.Count));
+        Assert.True(Count<JournalReceipt>() > receipts);
     }
+
+    private int Count<T>() => Reports.Count(sent => sent.Message.Message is T);
 
     private void Tell(JournalReceipt receipt) =>
         _cluster.Resend([(PureCluster.Id(1), new Outgoing(PureCluster.Id(2), Role.Acceptor, receipt))]);

@@ -154,6 +154,27 @@ public sealed class ChecksumLedgerTests
 
     private static MemberId Id(int member) => new((ulong)member);
 
+    [Theory]
+    [InlineData(MemberKind.Voter, "abc", 3L)]
+    [InlineData(MemberKind.Voter, "ab", null)]
+    [InlineData(MemberKind.ReadReplica, "abc", null)]
+    public void A_member_that_has_passed_a_change_without_finding_it_stops_if_a_voter_reports_that_change(
+        MemberKind sender,
+        string log,
+        long? corruptAt
+    )
+    {
+        _configuration = new Configuration([Id(1)]);
+        Start(log, "xyz");
+        var changed = _configuration.With([.. _configuration.Members, new Member(Id(2), sender)], change: 1);
+
+        this[2].Tick(_now, new EffectiveConfiguration(new Slot(3 + changed.Alpha), changed));
+        this[1].OnReport(Id(2), (StateChecksum)Assert.Single(this[2].Outbox).Message);
+        this[1].Evaluate(_configuration, _leader);
+
+        Assert.Equal(corruptAt, this[1].CorruptSlot?.Number);
+    }
+
     private void Start(params string[] logs)
     {
         foreach (var log in logs)
@@ -180,7 +201,7 @@ public sealed class ChecksumLedgerTests
         _now += Interval;
         foreach (var member in _members.Values)
         {
-            member.Tick(_now, _configuration);
+            member.Tick(_now, new EffectiveConfiguration(new Slot(1), _configuration));
         }
 
         var count = 0;

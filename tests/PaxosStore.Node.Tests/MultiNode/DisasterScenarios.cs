@@ -27,7 +27,8 @@ public sealed class DisasterScenarios
         await using (var old = await InProcessCluster.FormAsync("", "x"))
         {
             await old.FillAsync("x", "k", 50);
-            backup = Backup(old, "x", out revision);
+            backup = old.Backup("x");
+            revision = old["x"].Store.View.Revision;
         }
 
         await using var cluster = new InProcessCluster();
@@ -122,7 +123,7 @@ public sealed class DisasterScenarios
             await cluster.StopAsync(name);
         }
 
-        await File.WriteAllTextAsync(Path.Combine(cluster.DirectoryOf("c"), "recover.json"), "{}", cluster.End);
+        await cluster.RequestRecoveryAsync("c");
         cluster.Start("c", Three);
         await cluster.ReadyAsync("c");
         var status = cluster["c"].Store.Status;
@@ -358,30 +359,10 @@ public sealed class DisasterScenarios
         }
     }
 
-    /// <summary>Prepares a data directory as <c>paxosctl offline restore</c> does, and starts a member on it.</summary>
     private static async Task RestoreAsync(InProcessCluster cluster, string name, byte[] backup)
     {
-        Directory.CreateDirectory(cluster.DirectoryOf(name));
-        await File.WriteAllBytesAsync(Path.Combine(cluster.DirectoryOf(name), "restore.snapshot"), backup, cluster.End);
-        await File.WriteAllTextAsync(
-            Path.Combine(cluster.DirectoryOf(name), "restore.json"),
-            """{ "revisionBump": 1000 }""",
-            cluster.End
-        );
+        await cluster.RequestRestoreAsync(name, backup);
         cluster.Start(name, Three);
-    }
-
-    private static byte[] Backup(InProcessCluster cluster, string name, out long revision)
-    {
-        using var backup = cluster[name].Admin.OpenBackup();
-        revision = cluster[name].Store.View.Revision;
-        var bytes = new MemoryStream();
-        foreach (var piece in backup.Chunks())
-        {
-            bytes.Write(piece.Span);
-        }
-
-        return bytes.ToArray();
     }
 
     /// <summary>Flips one bit of a key in the journal, so that its record fails its checksum.</summary>

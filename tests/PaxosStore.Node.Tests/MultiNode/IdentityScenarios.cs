@@ -94,7 +94,7 @@ public sealed class IdentityScenarios
     private static async Task RecoverAsync(InProcessCluster cluster, string name)
     {
         await cluster.StopAsync(name);
-        await File.WriteAllTextAsync(Path.Combine(cluster.DirectoryOf(name), "recover.json"), "{}", cluster.End);
+        await cluster.RequestRecoveryAsync(name);
         cluster.Start(name, [name]);
         await cluster.ReadyAsync(name);
     }

@@ -157,6 +157,25 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
 
     public void Wipe(string name) => Directory.Delete(DirectoryOf(name), recursive: true);
 
+    /// <summary>Returns a backup of a running member.</summary>
+    public byte[] Backup(string name)
+    {
+        using var backup = this[name].Admin.OpenBackup();
+        return [.. backup.Chunks().SelectMany(chunk => chunk.ToArray())];
+    }
+
+    /// <summary>Marks a directory as <c>paxosctl offline recover</c> does.</summary>
+    public Task RequestRecoveryAsync(string name) =>
+        File.WriteAllTextAsync(Path.Combine(DirectoryOf(name), "recover.json"), "{}", End);
+
+    /// <summary>Prepares a directory as <c>paxosctl offline restore</c> does.</summary>
+    public async Task RequestRestoreAsync(string name, byte[] backup)
+    {
+        Directory.CreateDirectory(DirectoryOf(name));
+        await File.WriteAllBytesAsync(Path.Combine(DirectoryOf(name), "restore.snapshot"), backup, End);
+        await File.WriteAllTextAsync(Path.Combine(DirectoryOf(name), "restore.json"), """{"revisionBump":1000}""", End);
+    }
+
     /// <summary>Waits until the condition holds.</summary>
     public async Task EventuallyAsync(string what, Func<bool> holds)
     {

@@ -1,10 +1,12 @@
 using PaxosStore.Consensus;
+using PaxosStore.Formats;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Joining;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Meeting;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Tests.Wire;
@@ -165,6 +167,7 @@ internal static class Samples
                 new MemberStatus(IsDiskFull: true, new MemberReport(5, 6, new(new TimeSpan(7), TimeSpan.Zero)))
             ),
             ("StateChecksum+WantsReply", new StateChecksum(new Slot(1), 2, WantsReply: true)),
+            ("StateChecksum+Version", new StateChecksum(new Slot(1), 2) { Version = 3, VersionSlot = new Slot(4) }),
             ("SnapshotPiece+Hash", new SnapshotPiece(Base with { Hash = new LogHash(0x55) }, 1, 0, default, default)),
             ("StateChecksum", new StateChecksum(new Slot(256), new UInt128(0x1122334455667788, 0x99AABBCCDDEEFF00))),
         ];
@@ -191,6 +194,15 @@ internal static class Samples
                     Cluster = new ClusterOutline(0xAB, new MemberId(0x3344), Base),
                 }
             ),
+            (
+                "JoinAnswer+Lineage",
+                new JoinAnswer(0, default, "", JoinVerdict.Named, "")
+                {
+                    Cluster = new ClusterOutline(0xAB, new MemberId(0x3344), Base) { Lineage = new Lineage(0xCD, 5) },
+                }
+            ),
+            ("AddressClaim", new AddressClaim(0xAB, new Lineage(0xCD, 5), "t", "a", "b", "n")),
+            ("Superseded", new Superseded(0xAB, 0xCD, "a")),
             (
                 "JoinAnswer+Empty",
                 new JoinAnswer(0xEF, new TimeSpan(5), "a", JoinVerdict.Empty, "no") { FounderDirectory = 0x12 }

@@ -2,6 +2,9 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator;
 
+/// <summary>The exception that ends a run, because a documented exception has ended the guarantees.</summary>
+internal sealed class GuaranteeEndedException(string message) : Exception(message);
+
 /// <summary>
 /// Derives from docs/guarantees.md when data must survive and the cluster must serve. It knows only the directories
 /// that faults have destroyed, the member lists in the log, and which change the cluster has called done.

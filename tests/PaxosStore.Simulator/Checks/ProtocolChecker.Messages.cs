@@ -24,6 +24,9 @@ internal sealed partial class ProtocolChecker
     {
         switch (message)
         {
+            // An old image may use a ballot again and promise it to itself. DirectoryFaults checks what follows.
+            case Prepare or Promise when _nodes[node].HasOldImage:
+                break;
             case Prepare m when isRemote:
                 if (!_preparedBy.TryGetValue(m.Ballot, out var before))
                 {

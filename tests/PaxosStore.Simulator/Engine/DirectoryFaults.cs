@@ -1,3 +1,4 @@
+using System.Numerics;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Startup;
@@ -13,9 +14,6 @@ internal sealed class DirectoryFaults(
     SplitMix random
 )
 {
-    // A restarted node may write a few records on its own before a peer tells it that its journal is old.
-    private const int MinWritesUndone = 5;
-
     /// <summary>An old copy is covered only while a peer can tell, so no further directory is lost meanwhile.</summary>
     public bool MayLose(ulong directory) =>
         guarantees.Tolerate(directory) && !nodes.Any(n => n is { HasOldImage: true, Retired: false });
@@ -119,17 +117,12 @@ internal sealed class DirectoryFaults(
     }
 
     /// <summary>
-    /// Puts an old image of the journal back, if a peer can tell. Until a peer has told the node, no protocol can keep
-    /// it from breaking its promises, so the node receives nothing else; see <see cref="IsHeldBack"/>.
+    /// Puts an old image of the journal back, if some peer can tell. The stories of <see cref="MeetingPlans"/> cover
+    /// the other images.
     /// </summary>
     private void RestoreImage(SimMember node)
     {
-        var records = nodes
-            .Where(peer => !peer.Retired)
-            .SelectMany(peer => peer.Journal.Writes)
-            .SelectMany(w => w.Records);
-        var undone = node.Journal.ImagePosition + MinWritesUndone;
-        if (!records.Any(r => r is PeerPositionRecord peer && peer.Member == node.Id && peer.Position > undone))
+        if (node.Journal.ImagePosition is not { } position || FindWitnesses(node, position) == 0)
         {
             return;
         }
@@ -138,33 +131,58 @@ internal sealed class DirectoryFaults(
         OnLost(node);
         node.Journal.RestoreImage();
         node.HasOldImage = true;
+        checker[node.Index].HasOldImage = true;
     }
 
-    /// <summary>Returns whether to drop a message because its receiver has not heard of its old image.</summary>
-    public bool IsHeldBack(SimMember node, int from, Role role, Message message)
+    /// <summary>Returns the mask of the peers whose disks hold a later position of a node's journal.</summary>
+    private ulong FindWitnesses(SimMember node, long position) =>
+        nodes
+            .Where(peer =>
+                peer.Journal.Writes.SelectMany(write => write.Records)
+                    .OfType<PeerPositionRecord>()
+                    .LastOrDefault(record => record.Member == node.Id)
+                    ?.Position > position
+            )
+            .Aggregate(0UL, (mask, peer) => mask | (1UL << peer.Index));
+
+    public void OnStarted(SimMember node) =>
+        node.Witnesses = node.HasOldImage ? FindWitnesses(node, node.Journal.LastWrite) : 0;
+
+    /// <summary>
+    /// Checks what a node with an old image is about to do. It must not vote for a peer that can tell, nor lead by such
+    /// a peer's promise. With other peers it can lose writes (exception 2 of the guarantees), which ends the run.
+    /// </summary>
+    public void CheckOldImage(SimMember node, RoleOutput output)
     {
-        if (!node.HasOldImage || node.HasHeardOfOldImage || role == Role.Facade)
+        if (node.Proposer.Phase == ProposerPhase.Leading)
         {
-            return false;
+            var voters = node.Acceptor.Configurations[0].Configuration;
+            var unaware = ProtocolChecker.GetVoterMask(voters) & ~node.Witnesses;
+            End(isExcused: BitOperations.PopCount(unaware) >= voters.QuorumSize, "leads");
         }
 
-        if (message is not JournalReceipt receipt)
+        foreach (var (_, _, message) in output.MessagesToSend)
         {
-            return role == Role.Acceptor ? message is not (Learned or Installed) : message is not Configured;
+            var ballot = message switch
+            {
+                Promise m => m.Ballot,
+                Confirmed m => m.Ballot,
+                Accepted m => m.Ballot,
+                LocallyAccepted m => m.Ballot,
+                _ => Ballot.None,
+            };
+            if (ballot != Ballot.None && ballot.Member != node.Id)
+            {
+                End(isExcused: (node.Witnesses & (1UL << sim.Node(ballot.Member).Index)) == 0, $"supports {ballot}");
+            }
         }
 
-        if (!sim.HasStarted(node, role) || receipt.Member != node.Id)
+        void End(bool isExcused, string action)
         {
-            return false;
+            var what = $"n{node.Index + 1} {action} with an old image";
+            sim.Counters.OldImagesUsed++;
+            throw isExcused ? new GuaranteeEndedException(what) : new ViolationException("outdated member votes", what);
         }
-
-        if (receipt.Run == node.Run)
-        {
-            node.ConfirmedBy.Add(from);
-        }
-
-        node.HasHeardOfOldImage = !node.ConfirmedBy.Contains(from) && receipt.Position > node.StartPosition;
-        return false;
     }
 
     /// <summary>Ends a node for good, because its directory is gone.</summary>

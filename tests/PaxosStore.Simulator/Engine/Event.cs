@@ -77,6 +77,8 @@ internal sealed class Counters
     public long QuorumsLost { get; set; }
     public long TornWrites { get; set; }
     public long OldImages { get; set; }
+    public long OldImagesUsed { get; set; }
+    public long Displaced { get; set; }
     public long WatchEvents { get; set; }
 
     public void Add(Counters o)
@@ -112,6 +114,8 @@ internal sealed class Counters
         Outdated = Outdated + o.Outdated;
         TornWrites = TornWrites + o.TornWrites;
         OldImages = OldImages + o.OldImages;
+        OldImagesUsed = OldImagesUsed + o.OldImagesUsed;
+        Displaced = Displaced + o.Displaced;
         QuorumsLost = QuorumsLost + o.QuorumsLost;
         WatchEvents = WatchEvents + o.WatchEvents;
         DroppedByBacklog = DroppedByBacklog + o.DroppedByBacklog;
@@ -124,8 +128,8 @@ internal sealed class Counters
                 WatchEvents > 0 ? $", events watched {WatchEvents:N0}" : ""
             )}
             faults: crashes {Crashes:N0} (records lost {RecordsLost:N0}), pauses {Pauses:N0}, partitions {Partitions:N0}, disk {DiskFaults:N0}, clock {ClockFaults:N0}
-            snapshots: taken {Snapshots:N0}, installed {Installed:N0}, log cut {Cuts:N0}, journal reads {JournalReads:N0}; storage: damaged {Damaged:N0}, torn {TornWrites:N0}, old images {OldImages:N0} (noticed {Outdated:N0}), wiped {Wiped:N0}, quorums lost {QuorumsLost:N0}
-            members: changes {Changes:N0}, joined {Joined:N0}, removed {Removed:N0}
+            snapshots: taken {Snapshots:N0}, installed {Installed:N0}, log cut {Cuts:N0}, journal reads {JournalReads:N0}; storage: damaged {Damaged:N0}, torn {TornWrites:N0}, old images {OldImages:N0} (noticed {Outdated:N0}, voted unnoticed {OldImagesUsed:N0}), wiped {Wiped:N0}, quorums lost {QuorumsLost:N0}
+            members: changes {Changes:N0}, joined {Joined:N0}, removed {Removed:N0}, displaced {Displaced:N0}
             messages {Messages:N0}: dropped {Dropped:N0}, duplicated {Duplicated:N0}, late {Late:N0}, cut off {Cut:N0}, while a disk was behind {DroppedByBacklog:N0}
             """;
 }

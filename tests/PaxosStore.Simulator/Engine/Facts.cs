@@ -88,6 +88,9 @@ internal sealed class MemberFacts
     /// </summary>
     public bool IsLost { get; set; }
 
+    /// <summary>Gets or sets whether that fault was an old image of the journal, from which the node runs.</summary>
+    public bool HasOldImage { get; set; }
+
     /// <summary>Gets or sets the slot after which the node's durable log begins.</summary>
     public Slot Base { get; set; }
 

@@ -6,6 +6,18 @@ internal sealed record Outcome(ulong Seed, ulong Hash, Counters Counters, string
     public bool Failed => Invariant is not null;
 }
 
+/// <summary>The execution of one plan.</summary>
+internal interface IRun
+{
+    Counters Counters { get; }
+
+    /// <summary>Gets the virtual time in microseconds.</summary>
+    long Now { get; }
+
+    /// <exception cref="ViolationException">An invariant has failed.</exception>
+    void Run();
+}
+
 /// <summary>Runs seeds.</summary>
 internal static class Runner
 {
@@ -16,10 +28,19 @@ internal static class Runner
     {
         var seed = plan.Seed;
         var trace = new Trace(line);
-        var simulation = new Simulation(plan, defects ?? Defects.None, trace);
+        defects ??= Defects.None;
+        IRun simulation =
+            plan.Story == Story.None
+                ? new Simulation(plan, defects, trace)
+                : new Meetings.MeetingRun(plan, defects, trace);
         try
         {
             simulation.Run();
+            return new Outcome(seed, trace.Hash, simulation.Counters, null, null);
+        }
+        catch (GuaranteeEndedException x)
+        {
+            line?.Invoke($"{simulation.Now, 9} {x.Message}");
             return new Outcome(seed, trace.Hash, simulation.Counters, null, null);
         }
         catch (ViolationException x)

@@ -10,6 +10,11 @@ internal sealed partial class Simulation
 {
     public void Perform(SimMember node, Role role, RoleOutput ready)
     {
+        if (node.HasOldImage)
+        {
+            Directories.CheckOldImage(node, ready);
+        }
+
         if (role == Role.Proposer)
         {
             RecordLeadership(node);
@@ -209,7 +214,7 @@ internal sealed partial class Simulation
 
     // Messages.
 
-    private void Send(SimMember node, Role from, Outgoing outgoing)
+    public void Send(SimMember node, Role from, Outgoing outgoing)
     {
         var to = (int)outgoing.To.Value - 1;
         _checker.OnSent(node.Index, node.Incarnation, node.Tenure, to != node.Index, outgoing.Message, _now);

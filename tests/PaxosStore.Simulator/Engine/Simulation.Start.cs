@@ -39,6 +39,7 @@ internal sealed partial class Simulation
 
         node.Gone = StopReason.None;
         Hosts.OnStarted(node);
+        Directories.OnStarted(node);
         Counters.TornWrites += node.Journal.HasUnreadableTail ? 1 : 0;
         Trace.Note(
             _now,

@@ -8,7 +8,7 @@ namespace PaxosStore.Simulator;
 /// Runs a plan: drives the protocol core in virtual time, on one thread, event by event. Throws
 /// <see cref="ViolationException"/> when an invariant fails.
 /// </summary>
-internal sealed partial class Simulation
+internal sealed partial class Simulation : IRun
 {
     private const long TickInterval = Plan.Heartbeat;
 
@@ -271,11 +271,7 @@ internal sealed partial class Simulation
         var message = e.Message!;
 
         // The operator's last requests get lost, so that only the changes that have begun need a majority.
-        if (
-            (End.HasBegun && !HasHosts && message is Reconfigure)
-            || Directories.IsHeldBack(node, e.From, e.Role, message)
-            || !Accepts(node, e.From, message)
-        )
+        if ((End.HasBegun && !HasHosts && message is Reconfigure) || !Accepts(node, e.From, message))
         {
             return;
         }

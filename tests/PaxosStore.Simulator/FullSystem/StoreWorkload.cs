@@ -342,7 +342,7 @@ internal sealed partial class StoreWorkload : IWorkload
 
         for (var slices = 0; slices < 8 && facade.Roles.Machine.TrimHistory(); slices++) { }
 
-        facade.Checksums.Tick(node.Elapsed(_simulation.Now), node.Learner.ActiveConfigurations[^1].Configuration);
+        facade.Checksums.Tick(node.Elapsed(_simulation.Now), node.Learner.ActiveConfigurations[^1]);
         CompareChecksums(facade);
         EndDivergence(facade);
         if (!node.Up)
@@ -391,6 +391,12 @@ internal sealed partial class StoreWorkload : IWorkload
     {
         if (_facades[node.Index] is not { } facade)
         {
+            return;
+        }
+
+        if (message is StateChecksum && node.Roles.Introduce(from) is { } report)
+        {
+            _simulation.Send(node, Role.Learner, report);
             return;
         }
 

@@ -157,6 +157,14 @@ internal sealed class Hosts(
             {
                 _processes[peer.Id].HeardAt[member.Id] = sim.Now;
             }
+            else if (
+                other.Attempt is { } attempt
+                && member.Learner.ActiveConfigurations[^1].Configuration.Members.Any(m => m.Address == other.Address)
+                && sim.Network.Route(host.Index, other.Index, delays) > 0
+            )
+            {
+                attempt.AddPeer(host.Address, HostClock);
+            }
         }
     }
 
@@ -166,9 +174,12 @@ internal sealed class Hosts(
     private JoinAttempt CreateAttempt(Host host)
     {
         var isFounder = host.Index < plan.Voters;
+
+        // A sole founder is an installed one, which founds once. MeetingPlans wipe those with plain flags.
+        var mayFound = isFounder && host.FormerPeers is null && (plan.Voters > 1 || _clusterId == 0);
         var request = new JoinRequest("token", host.Name, host.Address, host.Directory, ++_runs)
         {
-            Founding = isFounder && host.FormerPeers is null ? Founding : null,
+            Founding = mayFound ? Founding : null,
             AllowsChange = true,
             WantsToBeAdded = !isFounder && JoinsByItself(host),
         };
@@ -380,14 +391,13 @@ internal sealed class Hosts(
 
     private bool HasSpareNode => UnusedNodes.Count() > _hosts.Count(host => host.Member is null);
 
-    /// <summary>A sole founder that is wiped and cut off can't know of its cluster, so its disk is spared.</summary>
     private bool MayWipe(Host host)
     {
         var isTolerated =
             _clusterId == 0
                 ? 2 * _wipedBeforeFounding.Append(host).Distinct().Count() < plan.Voters
                 : sim.Directories.MayLose(host.Directory);
-        return isTolerated && HasSpareNode && !(plan.Voters == 1 && host.Index == 0);
+        return isTolerated && HasSpareNode;
     }
 
     private void EmptyDisk(Host host, long downFor)

@@ -64,14 +64,8 @@ internal sealed class SimMember
     /// <summary>Gets or sets whether the journal went back in time.</summary>
     public bool HasOldImage { get; set; }
 
-    /// <summary>Gets or sets whether this process has received a receipt that reveals the old image.</summary>
-    public bool HasHeardOfOldImage { get; set; }
-
-    /// <summary>Gets the peers that have confirmed the position of this process, and so can't tell any more.</summary>
-    public HashSet<int> ConfirmedBy { get; } = [];
-
-    /// <summary>Gets the position of the journal when this process started.</summary>
-    public long StartPosition { get; private set; }
+    /// <summary>Gets or sets the mask of the peers that could tell the old image when this process started.</summary>
+    public ulong Witnesses { get; set; }
 
     /// <summary>Gets the number of times that the node has started.</summary>
     public int Incarnation { get; private set; }
@@ -197,9 +191,6 @@ internal sealed class SimMember
         Routes = 0;
         AddRoutes(Acceptor.Configurations);
         AddRoutes(Learner.ActiveConfigurations);
-        HasHeardOfOldImage = false;
-        ConfirmedBy.Clear();
-        StartPosition = Journal.LastWrite;
     }
 
     public void AddRoutes(ImmutableArray<EffectiveConfiguration> governing)

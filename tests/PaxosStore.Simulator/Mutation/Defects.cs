@@ -66,6 +66,9 @@ internal sealed record Defects
 
     // Membership.
 
+    /// <summary>Gets the bug injected into the meeting of two clusters or two histories.</summary>
+    public MeetingDefect Meeting { get; init; }
+
     /// <summary>A node drops the messages of members that it has not heard of.</summary>
     public bool IgnoresUnknownMembers { get; init; }
 

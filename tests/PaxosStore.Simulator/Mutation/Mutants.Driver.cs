@@ -79,11 +79,11 @@ internal sealed partial record Mutant
                 "a learner counts votes of two ballots",
                 new CountsTwoBallots()
             ),
-            CreateRuleMutant(
+            new(
                 "old-image-trusted",
                 27,
                 "a node ignores that peers remember a later journal",
-                new TrustsOldImage()
+                new Defects { Rules = new TrustsOldImage() }
             ),
         ];
 

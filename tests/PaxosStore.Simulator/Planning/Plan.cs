@@ -42,6 +42,8 @@ internal sealed record Plan
 
     public Load Load { get; init; }
 
+    public Story Story { get; init; }
+
     /// <summary>Gets the number of hosts in a run of <see cref="HealingPlans"/>, and 0 in any other.</summary>
     public int Hosts { get; init; }
 
@@ -55,6 +57,11 @@ internal sealed record Plan
 
     public static Plan FromSeed(ulong seed)
     {
+        if (MeetingPlans.Includes(seed))
+        {
+            return MeetingPlans.From(DrawUsual(seed));
+        }
+
         if (HealingPlans.Includes(seed))
         {
             return HealingPlans.From(DrawUsual(seed));
@@ -242,6 +249,11 @@ internal sealed record Plan
 
     public override string ToString()
     {
+        if (Story != Story.None)
+        {
+            return $"seed {Seed}: {Story}, delay {DelayMean} us, disk {DiskMean} us";
+        }
+
         var text = new StringBuilder();
         text.AppendLine(
             $"seed {Seed}: {Voters} voters, {NonVoting} nonVoting, {Clients} clients, faults until {FaultsEnd} us"

@@ -1,0 +1,28 @@
+using PaxosStore.Formats;
+
+namespace PaxosStore.Node.Meeting;
+
+/// <summary>
+/// Tells the process at an address that the sender's cluster has a member there. A place that no directory has taken
+/// may be a typing error, so nobody claims it.
+/// </summary>
+/// <param name="ClusterId">The sender's cluster.</param>
+/// <param name="Lineage">That cluster's lineage.</param>
+/// <param name="Token">That cluster's token.</param>
+/// <param name="SenderUrl">The sender's peer URL.</param>
+/// <param name="Address">The claimed peer URL.</param>
+/// <param name="VoterName">The name of the member there; empty if it has no vote or has published no name.</param>
+internal sealed record AddressClaim(
+    ulong ClusterId,
+    Lineage Lineage,
+    string Token,
+    string SenderUrl,
+    string Address,
+    string VoterName
+);
+
+/// <summary>Tells a member that a successor of its cluster runs at one of that cluster's addresses.</summary>
+/// <param name="ClusterId">The cluster that must stop.</param>
+/// <param name="SuccessorId">The successor.</param>
+/// <param name="Address">The peer URL at which both have a member.</param>
+internal sealed record Superseded(ulong ClusterId, ulong SuccessorId, string Address);

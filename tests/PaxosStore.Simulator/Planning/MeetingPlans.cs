@@ -1,0 +1,48 @@
+using PaxosStore.Consensus;
+
+namespace PaxosStore.Simulator;
+
+/// <summary>How a second cluster or a second history arises; see <see cref="Meetings.MeetingRun"/>.</summary>
+internal enum Story
+{
+    /// <summary>An ordinary run, with one cluster.</summary>
+    None,
+
+    /// <summary>The lost members come back after a recovery or an offline restore.</summary>
+    MajorityReturns,
+
+    /// <summary>A restored or recovered copy runs at other addresses, and somebody adds the wrong member.</summary>
+    CopyRunsElsewhere,
+
+    /// <summary>The sole founder of a grown cluster loses its disk, and its peers reach it late.</summary>
+    FounderIsWiped,
+
+    /// <summary>The disk of the sole founder goes back to when it was alone, and its peers reach it late.</summary>
+    FounderGoesBack,
+}
+
+/// <summary>Generates runs in which two clusters, or two histories of one, meet.</summary>
+internal static class MeetingPlans
+{
+    /// <summary>All seeds from here on give such runs.</summary>
+    public const ulong First = 1UL << 42;
+
+    // The lower seeds are those of the other mutants.
+    private const ulong FirstMixed = 1_000_000;
+
+    public static bool Includes(ulong seed) =>
+        seed >= First || (seed is >= FirstMixed and < RarePlans.First && Plan.Mix(seed, 90) % 32 == 0);
+
+    public static Plan From(Plan usual) =>
+        usual with
+        {
+            Story = (Story)(1 + new SplitMix(Plan.Mix(usual.Seed, 92)).Below(4)),
+            Faults = [],
+            Options = new PaxosOptions
+            {
+                HeartbeatInterval = usual.Options.HeartbeatInterval,
+                ElectionTimeout = usual.Options.ElectionTimeout,
+            },
+            Extras = RarePlans.CreateQuietExtras(Extras.MaxNodes),
+        };
+}
