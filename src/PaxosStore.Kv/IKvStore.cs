@@ -131,6 +131,12 @@ public sealed record StoreStatus(
     /// <summary>Whether the database of this member's journal refuses writes.</summary>
     public bool IsDatabaseDown { get; init; }
 
+    /// <summary>
+    /// The peer URLs of the members, including this one, with which its flags would found a cluster from an empty
+    /// directory. Empty if they found none.
+    /// </summary>
+    public IReadOnlyList<string> FounderUrls { get; init; } = [];
+
     /// <summary>Describes the storage problem that keeps this member from writing; null if there is none.</summary>
     public string? DiskProblem
     {

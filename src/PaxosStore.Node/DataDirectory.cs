@@ -28,6 +28,9 @@ internal sealed class DataDirectory : IDisposable
     /// <summary>The request file written by <c>paxosctl offline recover</c>.</summary>
     public const string RecoverName = "recover.json";
 
+    /// <summary>The request file written by <c>paxosctl offline found</c>.</summary>
+    public const string FoundName = "found.json";
+
     /// <summary>The request file written by <c>paxosctl offline auth-off</c>.</summary>
     public const string AuthOffFileName = "auth-off.json";
 

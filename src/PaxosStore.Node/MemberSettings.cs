@@ -78,6 +78,15 @@ public sealed record MemberSettings
     /// <summary>Whether members without a journal may replace or add a member by themselves.</summary>
     public bool AutoJoin { get; init; } = true;
 
+    /// <summary>Whether an empty directory may found a cluster without <c>paxosctl offline found</c>.</summary>
+    public bool AutoFound { get; init; } = true;
+
+    /// <summary>
+    /// <see cref="Kv.StoreStatus.FounderUrls"/>. Startup sets them before the directory overrides
+    /// <see cref="InitialCluster"/>.
+    /// </summary>
+    internal IReadOnlyList<string> FounderUrls { get; init; } = [];
+
     /// <inheritdoc cref="Joining.JoinAttempt.ListenTime"/>
     internal TimeSpan ListenTime { get; init; } = Joining.JoinAttempt.DefaultListenTime;
 
@@ -215,6 +224,7 @@ public sealed record MemberSettings
                 values.Get<string>("initial-cluster-state") == "new" ? ClusterState.New : ClusterState.Existing,
             JoinUrls = values.Get(OptionKeys.Join),
             AutoJoin = values.Get<bool>("auto-join"),
+            AutoFound = values.Get<bool>("auto-found"),
             MembersMoved = values.Get<bool>("members-moved"),
             MaxNonVoting = values.Get<int>("max-learners"),
             QuotaBytes = ReadQuota(values.Get<long>("quota-backend-bytes")),

@@ -39,12 +39,14 @@ public sealed class PaxosMember : IAsyncDisposable
     private readonly Task _housekeeping;
     private readonly Task _backups;
     private readonly ActorSystem _system;
+    private readonly string? _waitReason;
     private volatile bool _isTerminating;
     private int _disposed;
 
     private PaxosMember(MemberStart start, ILogger log, DataDirectory directory, bool throttler, IMeterFactory? meters)
     {
         _settings = start.Settings;
+        _waitReason = start.WaitReason;
         _log = log;
         _directory = directory;
         _hasThrottler = throttler;
@@ -80,6 +82,12 @@ public sealed class PaxosMember : IAsyncDisposable
 
     /// <summary>Completes when the member has served a first linearizable read.</summary>
     public Task Ready => _ready.Task;
+
+    /// <summary>
+    /// The cause and the remedies while the member waits with an empty directory that may found no cluster; otherwise
+    /// null.
+    /// </summary>
+    public string? WaitReason => _context.Status.HasStarted ? null : _waitReason;
 
     /// <summary>Completes, with the reason, when the member must stop.</summary>
     public Task<string> Failed => _failed.Task;

@@ -26,6 +26,36 @@ public sealed class InitTests : IDisposable
         }
     }
 
+    [Fact]
+    public async Task Only_the_first_installation_founds_a_cluster()
+    {
+        var first = (await InitAsync("n1=10.0.0.1")).AssertSuccess().Output;
+        var later = (await InitAsync("n2=10.0.0.2", "--join=10.0.0.1")).AssertSuccess().Output;
+
+        Assert.Contains("  auto-found = false", await File.ReadAllLinesAsync(_folder.At("hosts/n1/paxosstore.conf")));
+        Assert.Contains("n1/install.sh --new-cluster paxosstore-", first, StringComparison.Ordinal);
+        Assert.DoesNotContain("--new-cluster", later, StringComparison.Ordinal);
+        var found = await Run.Async("offline", "found", "--config-file", _folder.At("hosts/n2/paxosstore.conf"));
+        found.AssertFailure(Ctl.Failure, "install it without --new-cluster");
+    }
+
+    [Theory]
+    [InlineData("LOCK", true)]
+    [InlineData("joining", true)]
+    [InlineData("found.json.part", true)]
+    [InlineData("identity", false)]
+    [InlineData("journal", false)]
+    [InlineData("restore.json", false)]
+    [InlineData("member.damaged-1", false)]
+    public async Task Only_a_directory_without_data_is_marked_for_founding(string entry, bool isMarked)
+    {
+        await File.WriteAllTextAsync(_folder.At(entry), "");
+
+        var run = await Run.Async("offline", "found", "--data-dir", _folder.Path);
+
+        Assert.Equal((isMarked, isMarked), (run.Code == Ctl.Success, File.Exists(_folder.At("found.json"))));
+    }
+
     [Theory]
     [InlineData("n1=10.0.0.1,db1", "10.0.0.1", "10.0.0.1")]
     [InlineData("n1=db1,10.0.0.1", "0.0.0.0", "db1")]

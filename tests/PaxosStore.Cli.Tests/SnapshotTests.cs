@@ -237,6 +237,10 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     {
         var file = await SavedAsync();
         Directory.CreateDirectory(_folder.At("empty"));
+
+        // A member has waited here for a cluster.
+        await File.WriteAllTextAsync(_folder.At("empty/LOCK"), "");
+        await File.WriteAllTextAsync(_folder.At("empty/joining"), "");
         (await RestoreAsync(file, "--data-dir", _folder.At("empty"))).AssertSuccess();
         (await RestoreAsync(file, "--data-dir", _folder.At("empty"))).AssertFailure(
             Ctl.Failure,

@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Client.Administration;
+using Verdict = Paxosstorepb.Finding.Types.Verdict;
 
 namespace PaxosStore.Cli.Commands;
 
@@ -109,14 +110,30 @@ internal static class MemberCommands
             $"""
             added member {added.Id:x} at {url}; {DescribeRole(added)}
 
-            Start it with an empty data directory. A former member keeps its configuration. A new one needs
-            'join' with the peer URL of a member; 'paxosctl init --join' writes its folder.
+            Start it with an empty data directory. Its configuration must name a running member, in
+            'initial-cluster' or in 'join'; 'paxosctl init --join' writes the folder of a new member.
 
             {promotion}
             """,
             new JsonObject { ["id"] = $"{added.Id:x}", ["peer_url"] = url }
         );
+        await WarnOfFoundersAsync(context);
         return Ctl.Success;
+    }
+
+    /// <summary>The member has been added, so a missing report is no failure. etcd has none.</summary>
+    private static async Task WarnOfFoundersAsync(CommandContext context)
+    {
+        var (report, _) = await HealthAnswer
+            .ReadAsync(context.Client, withNames: false, context.Cancellation)
+            .TryAsync();
+        foreach (var finding in report?.Findings ?? [])
+        {
+            if (finding is { Check: "founding", Verdict: Verdict.Problem })
+            {
+                context.Output.Warn($"warning: {finding.Message}. {finding.Advice}");
+            }
+        }
     }
 
     private static Task<int> PromoteAsync(CommandContext context) =>

@@ -86,7 +86,8 @@ internal static class RecoverCommand
             as *.replaced-N; delete them once the new cluster has a backup.
 
             Then bring back the other members, one at a time. Run 'paxosctl member add PEER-URL', and start the
-            member with its usual configuration and an empty data directory.
+            member with an empty data directory. Its configuration must name a running member, in 'initial-cluster'
+            or in 'join'.
 
             To cancel the recovery before the member starts, delete {marker}.
             """;

@@ -84,7 +84,8 @@ internal static class ReplaceCommand
             $"""
             {string.Join('\n', steps)}
 
-            Start {name} with an empty data directory, and with that peer URL in its configuration.
+            Start {name} with an empty data directory, and with that peer URL in its configuration. The configuration
+            must also name a running member, in 'initial-cluster' or in 'join'.
 
             {MemberCommands.DescribePromotion(added)}
             """,

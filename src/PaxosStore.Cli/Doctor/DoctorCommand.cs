@@ -20,6 +20,7 @@ internal static class DoctorCommand
         "quorum",
         "lag",
         "versions",
+        "founding",
         "flush",
         "space",
         "alarms",

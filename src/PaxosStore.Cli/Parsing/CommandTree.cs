@@ -73,6 +73,7 @@ internal static class CommandTree
             CtlCommand.Group(
                 "offline",
                 "Work on the data directory of a stopped member.",
+                FoundCommand.Create(),
                 RestoreCommand.Create(),
                 RecoverCommand.Create(),
                 AuthOffCommand.Create(),

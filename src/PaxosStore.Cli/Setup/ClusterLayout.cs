@@ -84,6 +84,9 @@ internal sealed record ClusterLayout(
               backup-dir = "{{Installation.BackupDirectory}}"
               {{cluster}}
 
+              # An empty directory founds a cluster only after "install.sh --new-cluster" or "paxosctl offline found".
+              auto-found = false
+
               listen-peer-urls = "{{Url(listen, PeerPort)}}"
               initial-advertise-peer-urls = "{{Url(host, PeerPort)}}"
               peer-cert-file = "{{Tls}}/{{member.Name}}.crt"

@@ -149,8 +149,9 @@ internal static class InitCommand
             let folder = Format.Quote(HostFolder.GetPath(directory, member.Name))
             let target = Format.Quote($"root@{ClusterLayout.Bracket(member.Hosts[0])}:")
             select $"  scp -r {folder} {Archive} {target}";
+        var isNew = layout.Join.Count == 0;
         var installs = layout.Members.Select(member =>
-            $"  ssh root@{member.Hosts[0]} {member.Name}/install.sh {Archive}"
+            $"  ssh root@{member.Hosts[0]} {member.Name}/install.sh {(isNew ? "--new-cluster " : "")}{Archive}"
         );
         var export = $"export {Installation.ClientFileVariable}={Format.Quote(clientFile)}";
         var last = layout switch
@@ -176,11 +177,12 @@ internal static class InitCommand
                   paxosctl doctor
                 """,
         };
+        var once = isNew ? "\n\nUse --new-cluster only now. Omit it before a restore, and to replace a lost host." : "";
         return $"""
             Wrote a folder for each host. The directories tls and hosts hold keys, so keep them private.
             Copy each folder and the release archive to its host, and install them:
 
-            {string.Join('\n', copies.Concat(installs))}
+            {string.Join('\n', copies.Concat(installs))}{once}
 
             {last}
             """;

@@ -9,6 +9,12 @@ namespace PaxosStore.Cli.Setup;
 /// <param name="Config">The server's configuration, if that has named the directory.</param>
 internal sealed record MemberDirectory(string Path, ConfigFile? Config)
 {
+    /// <summary>The request file of <c>offline found</c>.</summary>
+    internal const string FoundName = "found.json";
+
+    // A member that has only waited for a cluster leaves these entries, and no data.
+    private static readonly string[] EmptyEntries = ["lost+found", "LOCK", "joining", "fixtures", FoundName];
+
     private static readonly Option<string> DataDirectory = Symbols.Text(
         "--data-dir",
         "DIR",
@@ -79,6 +85,31 @@ internal sealed record MemberDirectory(string Path, ConfigFile? Config)
         }
     }
 
+    /// <summary>
+    /// Creates the directory if it is missing, and locks it like <see cref="Lock"/>. A new directory belongs to the
+    /// owner of its parent.
+    /// </summary>
+    /// <param name="advice">What to do about a directory that holds data.</param>
+    /// <exception cref="CtlException">The directory holds data, or a member is running.</exception>
+    internal FileStream? LockEmpty(string advice)
+    {
+        if (File.Exists(Path))
+        {
+            throw new CtlException($"{Path} is a file: choose another --data-dir");
+        }
+
+        Create(Path);
+        var directoryLock = Lock();
+        var entries = new DirectoryInfo(Path).EnumerateFileSystemInfos();
+        if (entries.All(entry => EmptyEntries.Any(name => entry.Name == name || entry.Name == $"{name}.part")))
+        {
+            return directoryLock;
+        }
+
+        directoryLock?.Dispose();
+        throw new CtlException($"{Path} is not empty: {advice}");
+    }
+
     /// <summary>Writes a request for the member's next start, and returns its path.</summary>
     internal string WriteMarker(string name, string json)
     {
@@ -89,6 +120,16 @@ internal sealed record MemberDirectory(string Path, ConfigFile? Config)
     }
 
     internal string PathOf(string name) => System.IO.Path.Combine(Path, name);
+
+    private static void Create(string path)
+    {
+        if (!Directory.Exists(path))
+        {
+            Create(System.IO.Path.GetDirectoryName(path)!);
+            Durable.CreateDirectory(path);
+            Ownership.Inherit(path);
+        }
+    }
 
     private static string GetFullPath(string path) =>
         System.IO.Path.TrimEndingDirectorySeparator(System.IO.Path.GetFullPath(path));

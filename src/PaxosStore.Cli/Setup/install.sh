@@ -1,9 +1,12 @@
 #!/bin/sh
 # Installs the member of this folder as the systemd service "paxosstore", and starts it. Run it as root:
 #
-#   ./install.sh paxosstore-VERSION-RUNTIME.tar.gz
+#   ./install.sh [--new-cluster] [--no-start] paxosstore-VERSION-RUNTIME.tar.gz
 #
-# Before a restore, put --no-start first: members that start without data found a new, empty cluster.
+# --new-cluster  lets the member found a new, empty cluster, once. Use it on every host of the first installation, and
+#                never for a host that replaces a lost one. Without it, a member without data only joins a cluster.
+# --no-start     does not start the service, such as before a restore.
+#
 # Omit the archive if paxosstore and paxosctl are installed already. "paxosctl init" writes the folder.
 set -eu
 folder=$(dirname "$0")
@@ -14,14 +17,20 @@ fail() {
   exit 1
 }
 
-starts=true
-if [ "${1:-}" = --no-start ]; then
-  starts=false
-  shift
-fi
+starts=true founds=false archive=
+for argument; do
+  case $argument in
+    --new-cluster) founds=true ;;
+    --no-start) starts=false ;;
+    -*) fail "unknown option $argument; the options are --new-cluster and --no-start" ;;
+    *)
+      [ -z "$archive" ] || fail "specify one archive, not both $archive and $argument"
+      archive=$argument
+      ;;
+  esac
+done
 
 [ "$(id -u)" = 0 ] || fail "run this script as root"
-[ $# -le 1 ] || fail "specify one archive, not $#"
 [ -d /run/systemd/system ] || fail "systemd is not running; see docs/operate/install.md for other ways to run a member"
 for file in "$folder"/paxosstore.conf "$folder"/paxosctl.conf "$folder"/tls/*; do
   [ -f "$file" ] || fail "$file is missing; run the script in a complete folder of 'paxosctl init'"
@@ -30,13 +39,18 @@ for file in "$folder"/paxosstore.conf "$folder"/paxosctl.conf "$folder"/tls/*; d
     fail "$installed exists with another content, so nothing was changed; move $config away to replace it"
 done
 
-if [ $# = 1 ]; then
+# A member with data must not be stopped below.
+data=$(sed -n 's/^ *data-dir *= *"\(.*\)" *$/\1/p' "$folder/paxosstore.conf")
+[ $founds = false ] || [ ! -e "$data/identity" ] ||
+  fail "the member in $data has a cluster already, so nothing was changed; omit --new-cluster"
+
+if [ -n "$archive" ]; then
   # A directory of its own keeps a wrong archive from damaging an installed version.
   mkdir -p /opt
   unpacked=$(mktemp -d /opt/paxosstore.XXXXXX)
   trap 'rm -rf "$unpacked"' EXIT
-  tar -xzf "$1" --strip-components=1 -C "$unpacked" || fail "can't unpack $1; specify the release archive"
-  "$unpacked/paxosstore" --version >/dev/null || fail "$1 has no paxosstore that runs on this host"
+  tar -xzf "$archive" --strip-components=1 -C "$unpacked" || fail "can't unpack $archive; specify the release archive"
+  "$unpacked/paxosstore" --version >/dev/null || fail "$archive has no paxosstore that runs on this host"
   chmod 755 "$unpacked"
   rm -rf /opt/paxosstore
   mv "$unpacked" /opt/paxosstore
@@ -63,6 +77,11 @@ done
 install -m 644 "$folder/paxosstore.service" /etc/systemd/system
 systemctl daemon-reload
 systemctl enable --quiet paxosstore
+if [ $founds = true ]; then
+  # A member that was installed without the option is waiting.
+  systemctl stop paxosstore
+  paxosctl offline found --config-file $config/paxosstore.conf >/dev/null
+fi
 if [ $starts = false ]; then
   echo "paxosstore is installed; start it with 'systemctl start paxosstore'"
   exit

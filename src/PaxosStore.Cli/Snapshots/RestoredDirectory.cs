@@ -24,22 +24,9 @@ internal static class RestoredDirectory
     )
     {
         var directory = target.Path;
-        if (File.Exists(directory))
-        {
-            throw new CtlException($"{directory} is a file: choose another --data-dir");
-        }
-
-        if (
-            Directory.Exists(directory)
-            && Directory.EnumerateFileSystemEntries(directory).Any(entry => Path.GetFileName(entry) != "lost+found")
-        )
-        {
-            throw new CtlException(
-                $"{directory} is not empty: stop its member and move the directory away, or choose another --data-dir"
-            );
-        }
-
-        CreateDirectory(directory);
+        using var directoryLock = target.LockEmpty(
+            "stop its member and move the directory away, or choose another --data-dir"
+        );
         try
         {
             await CopyAsync(snapshot, target.PathOf(SnapshotName), cancellation);
@@ -56,16 +43,6 @@ internal static class RestoredDirectory
             }
 
             throw;
-        }
-    }
-
-    private static void CreateDirectory(string path)
-    {
-        if (!Directory.Exists(path))
-        {
-            CreateDirectory(Path.GetDirectoryName(path)!);
-            Durable.CreateDirectory(path);
-            Ownership.Inherit(path);
         }
     }
 

@@ -108,6 +108,7 @@ internal sealed class PaxosKvStore : IKvStore
             {
                 IsReplica = configuration.Find(_context.Self)?.Kind == MemberKind.ReadReplica,
                 IsDatabaseDown = _context.Health.IsDatabaseDown,
+                FounderUrls = _context.Settings.FounderUrls,
                 StuckSlot = _progress.Watchdog.FindStuckSlot(_context.Elapsed),
                 TimeSinceLeaderContact = isLeader ? TimeSpan.Zero : _context.Elapsed - contactAt,
             };

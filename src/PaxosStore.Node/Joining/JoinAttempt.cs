@@ -185,7 +185,7 @@ internal sealed class JoinAttempt
 
     /// <summary>
     /// Returns whether this joiner may belong to the cluster of an answer. A caller's place that no directory has
-    /// claimed may be a typing error, so it counts only for a joiner that knows no other peer.
+    /// claimed may be a typing error, so it counts only if a configured peer belongs to that cluster.
     /// </summary>
     private bool IsRelated(JoinAnswer answer, Configuration members) =>
         _configured.Contains(answer.PeerUrl)
@@ -193,7 +193,7 @@ internal sealed class JoinAttempt
             answer.Verdict != JoinVerdict.NotMember
             && members.Members.Any(member =>
                 _configured.Contains(member.Address)
-                || (member.Address == _request.PeerUrl && (member.Directory is not null || _configured.IsEmpty))
+                || (member.Address == _request.PeerUrl && member.Directory is not null)
             )
         );
 

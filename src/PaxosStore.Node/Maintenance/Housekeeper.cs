@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
+using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;
@@ -35,6 +36,7 @@ internal sealed partial class Housekeeper(
     private bool _wasNonVoting;
     private ClusterSettings _loggedSettings;
     private bool _hasLoggedFull;
+    private string? _loggedRemedy;
     private long _loggedEarlyCompaction;
     private TimeSpan _nextEarlyCompactionLog;
 
@@ -69,6 +71,7 @@ internal sealed partial class Housekeeper(
         {
             var view = progress.View;
             LogChanges(view);
+            CheckFounders();
             try
             {
                 if (GetNextCommand(view) is not null)
@@ -84,6 +87,20 @@ internal sealed partial class Housekeeper(
                 LogRetry(log, e.Code);
             }
         }
+    }
+
+    private void CheckFounders()
+    {
+        var peers = context
+            .Newest.Members.Where(member => member.Id != context.Self && member.Kind != MemberKind.ReadReplica)
+            .Select(member => member.Address);
+        var remedy = Founders.FindRemedy(context.Settings.FounderUrls, [.. peers]);
+        if (remedy is not null && remedy != _loggedRemedy)
+        {
+            LogFewFounders(log, remedy);
+        }
+
+        _loggedRemedy = remedy;
     }
 
     /// <summary>
@@ -296,4 +313,12 @@ internal sealed partial class Housekeeper(
 
     [LoggerMessage(114, LogLevel.Debug, "a housekeeping command failed ({Code}); the member retries it")]
     private static partial void LogRetry(ILogger log, KvErrorCode code);
+
+    [LoggerMessage(
+        123,
+        LogLevel.Warning,
+        "this member could found a second cluster if it loses its disk, because its flags name too few of the "
+            + "members: restart it with {Flag} once the new members vote"
+    )]
+    private static partial void LogFewFounders(ILogger log, string flag);
 }

@@ -28,6 +28,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             NestedStore = FindNestedStore(directory.Path),
             HasSnapshotFiles = files.PathsExcept([]).Count > 0,
             Displacement = directory.ReadDisplacement(),
+            FoundingRequested = directory.Has(DataDirectory.FoundName),
             RecoverRequested = directory.Has(DataDirectory.RecoverName),
         };
         var snapshots = SnapshotSurvey.None;

@@ -61,6 +61,9 @@ internal sealed record DiskFacts
     /// <summary>Why the member stopped for good when it met another cluster, or null.</summary>
     public string? Displacement { get; init; }
 
+    /// <summary>Whether <c>paxosctl offline found</c> asks for a new, empty cluster.</summary>
+    public bool FoundingRequested { get; init; }
+
     /// <summary>Whether <c>paxosctl offline recover</c> asks for a new cluster.</summary>
     public bool RecoverRequested { get; init; }
 }

@@ -23,6 +23,12 @@ internal sealed record StartupState(Roles Roles, KvStateMachine? State, IReadOnl
 /// </summary>
 internal sealed class MemberStart
 {
+    private const string EmptyDirectory =
+        "the data directory is empty and --auto-found is off, so this member waits for a running cluster. If its "
+        + "cluster runs, check the network, and name a running member in --join unless --initial-cluster does. If the "
+        + "cluster is lost, restore a backup (paxosctl offline restore). Only for a new, empty cluster, run "
+        + "'install.sh --new-cluster' on each founder's host, or stop each founder and run 'paxosctl offline found'";
+
     private readonly DataDirectory _directory;
     private readonly ILogger _log;
 
@@ -58,9 +64,15 @@ internal sealed class MemberStart
             log.LastWriteUnreadable();
         }
 
+        if (plan.LacksFoundingRequest)
+        {
+            WaitReason = EmptyDirectory;
+            log.Joining(WaitReason);
+        }
+
         _pending = (plan, survey);
         Identity = plan.Identity.Owner;
-        Settings = Override(settings, plan);
+        Settings = Override(settings, flags, plan);
         Files = new SnapshotFiles(directory.SnapshotPath, log) { DirectoryId = Identity.DirectoryId };
     }
 
@@ -69,6 +81,9 @@ internal sealed class MemberStart
 
     /// <summary>The effective settings. Values stored in the directory override the bootstrap flags.</summary>
     public MemberSettings Settings { get; }
+
+    /// <summary>Tells the operator why an empty directory founds no cluster; null for any other start.</summary>
+    public string? WaitReason { get; }
 
     /// <summary>The member's snapshots.</summary>
     public SnapshotFiles Files { get; }
@@ -167,6 +182,7 @@ internal sealed class MemberStart
             DataDirectory.RestoreName,
             DataDirectory.BackupName,
             DataDirectory.RecoverName,
+            DataDirectory.FoundName,
             DataDirectory.JoiningName
         );
 
@@ -216,6 +232,7 @@ internal sealed class MemberStart
         )
         {
             Founding = settings.Founding,
+            AutoFound = settings.AutoFound,
             JoinsByUrl = settings.JoinUrls.Any(url => url != settings.AdvertisePeerUrl),
             Joins = settings.ClusterState == ClusterState.Existing || settings.JoinUrls.Count > 0,
             IsMarkedExisting = settings.ClusterState == ClusterState.Existing,
@@ -228,14 +245,16 @@ internal sealed class MemberStart
         };
     }
 
-    private static MemberSettings Override(MemberSettings settings, StartPlan plan)
+    private static MemberSettings Override(MemberSettings settings, StartFlags flags, StartPlan plan)
     {
         var identity = plan.Identity;
         var peerUrl = new Uri(plan.PeerUrl);
         var flagsOmitPeers = settings.InitialCluster.Count == 1 && identity.InitialCluster.Count > 1;
         var listensAtPeerUrl = settings.ListenPeerUrlIsDefault && peerUrl != settings.AdvertisePeerUrl;
+        var wouldFound = flags.AutoFound && !flags.Joins;
         var overridden = settings with
         {
+            FounderUrls = wouldFound ? [.. settings.InitialCluster.Values.Select(MemberSettings.FormatUrl)] : [],
             ClusterToken = identity.Token,
             InitialCluster =
                 flagsOmitPeers && !settings.MembersMoved ? identity.InitialCluster : settings.InitialCluster,

@@ -19,6 +19,12 @@ internal static class Refusals
                 + "--initial-cluster-state. To join, empty the directory"
         );
 
+    public static StartRefusal FoundWhileJoining(StartFlags flags) =>
+        new(
+            $"'paxosctl offline found' has marked {flags.Directory}, but the flags make this member join a running "
+                + "cluster. To found one, remove --join and --initial-cluster-state. To join, delete found.json there"
+        );
+
     public static StartRefusal FeatureLevel(StartFlags flags, DirectoryIdentity identity) =>
         new(
             $"{flags.Directory} needs feature level {identity.FeatureLevel}, but this program understands only level "

@@ -182,6 +182,17 @@ internal static class StartDecision
             return Refusals.NestedStore(flags, nested);
         }
 
+        if (flags.Joins && disk.FoundingRequested)
+        {
+            return Refusals.FoundWhileJoining(flags);
+        }
+
+        // Even a member that knows no peer waits, because the members that were added to its cluster call it.
+        if (!flags.Joins && !flags.AutoFound && !disk.FoundingRequested)
+        {
+            return Join(founding: null, disk, flags) with { LacksFoundingRequest = true };
+        }
+
         // A journal in the database proves that this member's cluster has been founded.
         if (!flags.Joins && !disk.Journal.Exists)
         {

@@ -14,6 +14,9 @@ internal sealed record StartFlags(string Directory, DirectoryIdentity Founder, u
     /// <summary>Whether a member without data must not found a cluster.</summary>
     public bool Joins { get; init; }
 
+    /// <inheritdoc cref="MemberSettings.AutoFound"/>
+    public bool AutoFound { get; init; } = true;
+
     /// <summary>Whether <c>--join</c> names another member.</summary>
     public bool JoinsByUrl { get; init; }
 
@@ -73,6 +76,9 @@ internal sealed record StartPlan(StartAction Action, DirectoryIdentity Identity,
 
     /// <summary>The position of the backup from which the member founds a cluster, or null.</summary>
     public BackupPosition? Backup { get; init; }
+
+    /// <summary>Whether the member would found a cluster, had <c>paxosctl offline found</c> asked for one.</summary>
+    public bool LacksFoundingRequest { get; init; }
 
     /// <summary>Why the member sets its data aside once it has a new place, or null.</summary>
     public string? Damage { get; init; }

@@ -223,6 +223,13 @@ internal static class Lifecycle
             }
 
             maxWait = ReportInterval;
+            if (member.WaitReason is { } reason)
+            {
+                logger.WaitingEmpty(reason, (long)watch.Elapsed.TotalSeconds);
+                manager.Ready(reason);
+                continue;
+            }
+
             var joinUrls = options.Member.JoinUrls;
             if (app.Services.GetRequiredService<IKvStore>().Status.Members.Count < 2 && joinUrls.Count == 0)
             {

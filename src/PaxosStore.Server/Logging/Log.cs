@@ -45,6 +45,9 @@ internal static partial class Log
     )]
     internal static partial void Waiting(this ILogger logger, string members, long waitedSeconds);
 
+    [LoggerMessage(69, LogLevel.Warning, "not ready yet: {Reason} waited-s={WaitedSeconds}")]
+    internal static partial void WaitingEmpty(this ILogger logger, string reason, long waitedSeconds);
+
     [LoggerMessage(6, LogLevel.Error, "the member can't start: {Reason}")]
     internal static partial void CannotStart(this ILogger logger, string reason);
 

@@ -45,6 +45,29 @@ public sealed class HealthTests : IAsyncLifetime
         Assert.Contains("paxosstore_problems{check=\"quorum\"} 2", metrics, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(3, 0, false)]
+    [InlineData(2, 1, true)]
+    [InlineData(3, 1, true)]
+    [InlineData(3, 2, false)]
+    [InlineData(4, 2, true)]
+    [InlineData(5, 3, false)]
+    [InlineData(7, 3, true)]
+    public async Task Founders_that_are_no_majority_are_a_problem(int voters, int founders, bool isProblem)
+    {
+        var peers = Enumerable
+            .Range(2, voters - 1)
+            .Select(id => Peer((ulong)id, id == 2 ? Found : null) with { PeerUrls = [$"url{id}"] });
+        SetPeers([.. peers, Peer(9) with { PeerUrls = ["replica"], IsNonVoting = true, IsReplica = true }]);
+
+        var problems = Problems(await AskAsync(), "founding");
+
+        Assert.Equal(isProblem ? [2UL] : [], problems.Select(problem => problem.MemberId));
+        Assert.All(problems, problem => Assert.DoesNotMatch("url2|replica", problem.Advice));
+
+        void Found(SelfReport self) => self.FounderUrls.Add(Enumerable.Range(2, founders).Select(id => $"url{id}"));
+    }
+
     [Fact]
     public async Task A_member_without_a_vote_neither_raises_nor_lowers_the_tolerance()
     {

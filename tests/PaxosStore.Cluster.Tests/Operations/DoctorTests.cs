@@ -100,6 +100,42 @@ public sealed class DoctorTests : IDisposable
         });
     }
 
+    [SkippableFact]
+    public async Task Growing_from_a_sole_founder_warns_until_its_flags_name_its_peers()
+    {
+        Skip.If(Target.UnderTest.IsEtcd, "etcd has no health report");
+        await using var cluster = await TestCluster.StartAsync("growing", size: 1);
+        await cluster.RunAsync(async () =>
+        {
+            var founder = cluster.Nodes[0];
+            string[] options = ["--skip", "flush", "access", "backup"];
+            _environment["PAXOSCTL_ENDPOINTS"] = founder.ClientUrl;
+            await WaitForReportAsync([], allowsOthers: false, options);
+
+            var second = await new Membership(cluster).AddAsync();
+            Problem problem = new("founding", "n1 could found a second cluster", $"--join={second.PeerUrl} ");
+            await WaitForReportAsync([problem], allowsOthers: false, options);
+
+            await founder.StopAsync(Timeout);
+            founder.Introduce([second]);
+            founder.Start();
+            await WaitForReportAsync([], allowsOthers: false, options);
+        });
+    }
+
+    [SkippableFact]
+    public async Task The_first_member_add_warns_of_a_sole_founder()
+    {
+        Skip.If(Target.UnderTest.IsEtcd, "etcd has no health report");
+        await using var cluster = await TestCluster.StartAsync("adding", size: 1);
+        var url = $"http://127.0.0.1:{cluster.NewPorts().Advertised}";
+
+        var run = await RunAsync(["member", "add", url, "--endpoints", cluster.Nodes[0].ClientUrl]);
+
+        Assert.Equal(0, run.ExitCode);
+        Assert.Contains($"Restart it with --join={url} ", run.Error, StringComparison.Ordinal);
+    }
+
     private async Task<TestCluster> PrepareSecureClusterAsync(PeerNetwork network)
     {
         await CtlAsync("init", "n1=127.0.0.1", "n2=127.0.0.2", "n3=127.0.0.3", "--dir", _folder);

@@ -59,6 +59,7 @@ public partial class OperationsDocumentTests
         await RestoreAsync(runner, patroni);
         await RestoreWithoutMajorityAsync(runner, patroni);
         await LoseMajorityAsync(runner);
+        await ForgetNewClusterAsync(runner);
     }
 
     private static async Task InstallAsync(DocumentRunner runner)
@@ -77,6 +78,9 @@ public partial class OperationsDocumentTests
             [ "$(runuser -u paxosstore -- find /etc/paxosstore -name '*.key' -readable)" = /etc/paxosstore/tls/n1.key ]
             [ -z "$(runuser -u nobody -- find /etc/paxosstore -name '*.key' -readable)" ]
             ls /var/backups/paxosstore/n1-*.snapshot
+
+            (n1/install.sh --new-cluster 2>&1 || true) | grep 'has a cluster already'
+            systemctl is-active paxosstore
 
             echo '# edited' >>/etc/paxosstore/paxosstore.conf
             (n1/install.sh 2>&1 || true) | grep 'paxosstore.conf exists with another content'
@@ -196,6 +200,27 @@ public partial class OperationsDocumentTests
         await runner.FollowAsync("rejoin");
         await AssertVotersAsync(runner, "n1", "n3");
         Assert.Equal("3", await runner.ShellAsync($"paxosctl --endpoints {N1}:2379 get last", N1));
+    }
+
+    /// <summary>A sole member is installed as a replacement would be.</summary>
+    private static async Task ForgetNewClusterAsync(DocumentRunner runner)
+    {
+        await runner.ShellAsync(
+            $"""
+            boot {N2}
+            paxosctl init solo={N2} --dir solo
+            scp -r solo/hosts/solo paxosstore-*.tar.gz root@{N2}:
+            """
+        );
+        await runner.ShellAsync(
+            """
+            solo/install.sh paxosstore-*.tar.gz | grep 'directory is empty.*install.sh --new-cluster'
+            [ ! -e /var/lib/paxosstore/data/identity ]
+            solo/install.sh --new-cluster
+            until paxosctl put first 1; do sleep 1; done
+            """,
+            N2
+        );
     }
 
     /// <summary>Checks that a member has the data of the backup, nothing later, and none of the old history.</summary>

@@ -268,6 +268,21 @@ public sealed class JoinTests
         Assert.IsType<JoinStep.Found>(Run(attempt));
     }
 
+    [Theory]
+    [InlineData(null, typeof(JoinStep.Ask))]
+    [InlineData(5UL, typeof(JoinStep.Found))]
+    public void A_member_that_knows_no_peer_claims_no_place_that_a_caller_has_added(ulong? founding, Type step)
+    {
+        var two = Voters("a", "b");
+        RunMembers(two.With([.. two.Members, new Member(NewId, MemberKind.Candidate, "url-c")], 1), "ab");
+        var attempt = new JoinAttempt(Founder with { Founding = founding }, [], Options);
+        attempt.AddPeer("url-a", _now);
+        attempt.AddPeer("url-b", _now);
+
+        Assert.IsType(step, Run(attempt));
+        Assert.Empty(_changes);
+    }
+
     [Fact]
     public void A_sole_founder_that_is_removed_while_it_waits_founds_no_cluster()
     {

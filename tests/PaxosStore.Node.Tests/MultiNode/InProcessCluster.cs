@@ -155,6 +155,13 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
         }
     }
 
+    /// <summary>Marks a member's directory as <c>paxosctl offline found</c> does.</summary>
+    public void RequestFounding(string name)
+    {
+        Directory.CreateDirectory(DirectoryOf(name));
+        File.WriteAllText(Path.Combine(DirectoryOf(name), DataDirectory.FoundName), "{}");
+    }
+
     public void Wipe(string name) => Directory.Delete(DirectoryOf(name), recursive: true);
 
     /// <summary>Returns a backup of a running member.</summary>

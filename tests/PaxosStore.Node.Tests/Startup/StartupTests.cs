@@ -127,6 +127,61 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         await RefusedAsync("a cluster of its own", settings => settings with { ClusterState = ClusterState.Existing });
     }
 
+    [Theory]
+    [InlineData(true, false, true)]
+    [InlineData(false, true, true)]
+    [InlineData(false, false, false)]
+    public void An_empty_directory_founds_by_its_flags_or_on_request(bool autoFound, bool isRequested, bool founds)
+    {
+        var member = new MemberIdentity(ClusterId: 0, new(1), DirectoryId: 1);
+        var founder = new DirectoryIdentity(member, "a", Consensus.LogBase.Initial(new([member.Self])));
+        var flags = new StartFlags("data", founder, 1) { Founding = 5, AutoFound = autoFound };
+
+        // An earlier start may have waited as a founder, before its request was withdrawn.
+        var disk = new DiskFacts { FoundingRequested = isRequested, Joining = new JoiningDirectory(2, Founding: 5) };
+
+        Assert.All([flags, flags with { HasPeers = true }], given =>
+        {
+            var plan = Assert.IsType<StartPlan>(StartDecision.Decide(disk, given));
+            Assert.Equal((founds, !founds), (plan.Joining!.Founding is not null, plan.LacksFoundingRequest));
+        });
+    }
+
+    [Fact]
+    public async Task A_request_to_found_is_used_once()
+    {
+        RequestFounding();
+        await StartAsync(Installed);
+        await _cluster.StopAsync("a");
+        Assert.False(File.Exists(Path.Combine(Home, "found.json")));
+
+        // A crash may leave the request beside the identity.
+        RequestFounding();
+        _cluster.Start("a", ["a"], adjust: Installed);
+        await _cluster.ReadyAsync("a");
+        Assert.Equal("1", _cluster.Local("a", "started"));
+        Assert.False(File.Exists(Path.Combine(Home, "found.json")));
+    }
+
+    [Fact]
+    public async Task A_restore_and_a_recovery_need_no_request_to_found()
+    {
+        var first = await StartAsync();
+        await RestoreAsync();
+        var restored = await StartAsync(Installed);
+        await RequestRecoveryAsync();
+        var recovered = await StartAsync(Installed);
+
+        Assert.Distinct([first.ClusterId, restored.ClusterId, recovered.ClusterId]);
+    }
+
+    [Fact]
+    public async Task A_member_that_joins_refuses_a_request_to_found()
+    {
+        RequestFounding();
+        await RefusedAsync("delete found.json", settings => settings with { ClusterState = ClusterState.Existing });
+    }
+
     [Fact]
     public async Task A_lost_and_found_directory_does_not_count_as_data()
     {
@@ -326,6 +381,10 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
             Assert.Equal((path, Directory.Exists(path) ? "700" : "600"), (path, mode));
         }
     }
+
+    private static MemberSettings Installed(MemberSettings settings) => settings with { AutoFound = false };
+
+    private void RequestFounding() => _cluster.RequestFounding("a");
 
     private async Task<StoreStatus> StartAsync(Func<MemberSettings, MemberSettings>? adjust = null)
     {

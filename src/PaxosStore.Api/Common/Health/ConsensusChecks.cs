@@ -1,3 +1,4 @@
+using PaxosStore.Kv;
 using Paxosstorepb;
 using static PaxosStore.Api.Common.Diagnosis;
 using Role = Paxosstorepb.MemberCondition.Types.Role;
@@ -57,6 +58,28 @@ internal static class ConsensusChecks
         }
 
         return findings.DefaultIfEmpty(Ok($"every member runs {versions[0].Key}"));
+    }
+
+    public static IEnumerable<Finding> CheckFounding(Diagnosis cluster) =>
+        cluster
+            .Reporting.Select(member => CheckFounders(member, cluster.Report))
+            .OfType<Finding>()
+            .Concat(cluster.NotChecked())
+            .DefaultIfEmpty(Ok("no minority of the members would found a second cluster"));
+
+    private static Finding? CheckFounders(MemberCondition member, HealthReport report)
+    {
+        var peers = report
+            .Members.Where(peer => peer.Id != member.Id && peer.Role != Role.Replica)
+            .SelectMany(peer => peer.PeerUrls);
+        return Founders.FindRemedy(member.Self.FounderUrls, [.. peers]) is { } flag
+            ? Problem(
+                $"member {member.Name} could found a second cluster if it loses its disk, because its flags name too "
+                    + "few of the members",
+                $"Restart it with {flag} once the new members vote.",
+                member
+            )
+            : null;
     }
 
     private static bool CanVote(MemberCondition member) =>

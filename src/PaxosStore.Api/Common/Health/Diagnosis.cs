@@ -23,6 +23,7 @@ internal sealed record Diagnosis(
         ("quorum", ConsensusChecks.CheckQuorum),
         ("lag", ConsensusChecks.CheckLag),
         ("versions", ConsensusChecks.CheckVersions),
+        ("founding", ConsensusChecks.CheckFounding),
         ("flush", StorageChecks.CheckFlushes),
         ("space", StorageChecks.CheckSpace),
         ("alarms", StorageChecks.CheckAlarms),

@@ -110,6 +110,7 @@ internal sealed class SelfObserver : IDisposable
             ServedApis = { _options.ServedApis.Select(api => (ApiName)api) },
             TakeOverUrls = { _options.TakeOverUrls.Select(url => url.OriginalString) },
             BlockedPorts = { _blocked.All },
+            FounderUrls = { status.FounderUrls },
         };
         if (status.StuckSlot is { } slot)
         {
