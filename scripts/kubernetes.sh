@@ -16,7 +16,7 @@ Runs the commands of docs/operate/containers.md on a real one-node Kubernetes, w
 
   --archive FILE  build the image from this release archive; the default is to run "dotnet cake --target=Release"
 
-The default is all scenarios, which take about 15 minutes on two cores:
+The default is all scenarios, which take about 20 minutes on two cores:
 
 $(printf '  %s\n' "${known[@]}")
 

@@ -63,6 +63,17 @@ lose_volumes() {
   printf 'paxosstore-%s\n' "$@" | xargs --max-args 1 --max-procs 0 kubectl delete pod
 }
 
+# waits_empty ORDINAL...
+# A member reports this after five seconds, and would have founded a cluster after one.
+waits_empty() {
+  local ordinal
+  for ordinal; do
+    eventually logs_contain "paxosstore-$ordinal" 'not ready yet'
+    is_unready "$ordinal"
+    [ ! -e "$(volume_of "data-paxosstore-$ordinal")/data/identity" ] || fail "pod $ordinal has a cluster"
+  done
+}
+
 # start_writer [MAX-GAP-SECONDS]
 start_writer() {
   page credentials
@@ -193,6 +204,35 @@ scenario_template() {
   expect "the Secrets" "$(kubectl get secrets --output json | jq '.items[].data')" "$secrets"
 }
 
+scenario_found_once() {
+  install members=1,backups.enabled=false
+  lose_volumes 0
+  waits_empty 0
+  helm upgrade paxosstore $chart --reuse-values --set ui.enabled=true --no-hooks
+  helm rollback paxosstore 1 --no-hooks
+  kubectl delete pod paxosstore-0
+  waits_empty 0
+  ok "a sole pod without its volume founds nothing, also after an upgrade and a rollback"
+
+  page found-again
+  eventually ctl 0 put /key value
+  page scale s/members=5/members=3/
+  page replace-volume 's/paxosstore-2/paxosstore-0/'
+  eventually has_size 3
+  expect "the key" "$(ctl 0 get /key)" value
+  ok "it founds again on request, grows, and replaces itself"
+
+  lose_volumes 0 1 2
+  waits_empty 0 1 2
+  helm uninstall paxosstore --wait
+  kubectl wait pod/paxosstore-{0,1,2} --for delete --timeout 2m
+  render backups.enabled=false | kubectl apply --filename -
+  waits_empty 0 1 2
+  page found-again
+  eventually has_size 3
+  ok "three pods without their volumes found nothing, also in a new installation"
+}
+
 scenario_lost_majority() {
   install
   refused 'has a quorum' kubectl exec paxosstore-2 -- /chart/member recover
@@ -242,7 +282,7 @@ scenario_restore() {
   ok "a restore into the running cluster at $percent % of the quota"
 
   lose_volumes 0 1 2
-  for ordinal in 0 1 2; do eventually logs_contain paxosstore-$ordinal 'founds none'; done
+  waits_empty 0 1 2
   refused 'backup' kubectl exec -i paxosstore-0 -- /chart/member restore <<<'no backup'
   page found
   expect "the keys" "$(ctl 1 $count)" 58
@@ -253,7 +293,7 @@ scenario_restore() {
   enter restore-new
   kubectl create secret generic paxosstore-root --from-file password
   page install-from-backup 's/^helm install.*/& --set size=64Mi/'
-  for ordinal in 0 1 2; do eventually logs_contain paxosstore-$ordinal 'founds none'; done
+  waits_empty 0 1 2
   page found
   expect "the keys" "$(ctl 1 $count)" 58
   ok "a new installation from the backup"

@@ -4,9 +4,9 @@
 
 volume=/var/lib/paxosstore
 data=$volume/data
-backups=/var/backups/paxosstore
 pod=${CHART_POD:-}
 ordinal=${pod##*-}
+record=$CHART_NAME-founded
 
 peer_url() { echo "https://$CHART_NAME-$1.$CHART_DOMAIN:2380"; }
 
@@ -87,8 +87,35 @@ has_quorum() {
   return 1
 }
 
+# Creates the ConfigMap that says that the release has had its cluster. Helm does not own it, and so never deletes it.
+record_founding() {
+  local object="{apiVersion: v1, kind: ConfigMap, metadata: {name: $record}, data: {founded: 'true'}}"
+  [[ $(kubernetes api/v1 "configmaps/$record?fieldManager=paxosstore" --request PATCH --data "$object" \
+    --header 'Content-Type: application/apply-patch+yaml') == 20[01] ]] ||
+    fail "can't create the ConfigMap $record: check the chart's Role, and that pods may reach the API server"
+}
+
+# No cluster is founded without pod 0, so only that pod needs the record. It marks its directory, then creates the
+# record, and then starts: after a crash it has either the mark or no record.
+prepare_founding() {
+  local founded=''
+  if [ ! -e $data/restore.json ] && ! $CHART_WAIT_FOR_BACKUP; then
+    [ "$ordinal" != 0 ] || founded=$(read_string api/v1 "configmaps/$record" founded)
+
+    # The command refuses a damaged directory, whose member replaces itself.
+    [ -n "$founded" ] || paxosctl offline found >/dev/null || true
+  fi
+
+  if [[ -e $data/restore.json || ($ordinal == 0 && -e $data/found.json) ]]; then
+    record_founding
+  elif [ ! -e $data/found.json ]; then
+    say "this pod has no data, and founds no cluster, because the ConfigMap $record exists or waitForBackup is set." \
+      "It waits for the other members. If all volumes are lost, see 'Disasters' in docs/operate/containers.md"
+  fi
+}
+
 start() {
-  local id other peers='' is_reset=false may_found=true
+  local id other peers='' is_reset=false
   [ "$ordinal" -lt "$CHART_MEMBERS" ] ||
     fail "the release has $CHART_MEMBERS members, and $pod is not one of them: scale the StatefulSet back to" \
       "$CHART_MEMBERS, and change the value 'members' instead"
@@ -108,31 +135,21 @@ start() {
   elif take_request recover; then
     cp -a $data "$volume/before-recovery-$(date --utc +%Y%m%dT%H%M%SZ)"
     paxosctl offline recover --i-accept-data-loss >/dev/null 2>/tmp/recover.log || fail "$(cat /tmp/recover.log)"
-  elif [ ! -e $data/restore.json ] && id=$(find_id "$ordinal" 2>/dev/null); then
-    may_found=false
-    if [ -z "$id" ]; then
-      say "the cluster has no member for this pod: adding one"
-      set_aside removed
-      retry 60 add_self
-    fi
+  elif [ ! -e $data/restore.json ] && id=$(find_id "$ordinal" 2>/dev/null) && [ -z "$id" ]; then
+    say "the cluster has no member for this pod: adding one"
+    set_aside removed
+    retry 60 add_self
   fi
   if take_request reset-password; then
     paxosctl offline auth-off >/dev/null
     is_reset=true
   fi
 
-  # A backup of this pod proves that there was a cluster, whose clients must not find an empty store.
-  if [ ! -e $data/identity ] && [ ! -e $data/restore.json ]; then
-    if $may_found && { $CHART_WAIT_FOR_BACKUP || compgen -G "$backups/$pod-*.snapshot" >/dev/null; }; then
-      say "this pod has no data, and founds no empty cluster because it has backups or waitForBackup is set. It waits" \
-        "for the other members, or for a backup: see 'Found a cluster from a backup' in docs/operate/containers.md"
-      may_found=false
-      if [ "$CHART_MEMBERS" = 1 ]; then
-        trap exit TERM
-        while sleep 1; do :; done
-      fi
-    fi
-    $may_found || set -- --initial-cluster-state=existing "$@"
+  if [ -e $data/identity ]; then
+    # The record may have been deleted. A member with data must start without the API server too.
+    record_founding &
+  else
+    prepare_founding
   fi
 
   # Founding needs all of these pods to be empty. So new pods can't found a second cluster beside an old pod.
@@ -171,7 +188,8 @@ is_complete() {
 verify() {
   retry 240 is_complete ||
     fail "the release is applied, but the cluster does not have $CHART_MEMBERS voters, or root can't sign in with the" \
-      "Secret's password: run 'kubectl get pods', and 'paxosctl doctor' in a pod"
+      "Secret's password: run 'kubectl get pods', and 'paxosctl doctor' in a pod. If an earlier release of this name" \
+      "had other volumes, see 'Found a new, empty cluster' in docs/operate/containers.md"
   say "the cluster has $CHART_MEMBERS voters"
 }
 

@@ -1,6 +1,8 @@
 {{- $name := include "paxosstore.fullname" . }}
-{{- $rule := printf "{ apiGroups: [''], resources: [configmaps], resourceNames: [%s], verbs: [get] }" $name }}
-{{- include "paxosstore.account" (dict "root" . "name" $name "rules" (list $rule) "annotations" dict) }}
+{{- /* A server-side apply names its object, so the pods can create no other ConfigMap. */}}
+{{- $rule := "{ apiGroups: [''], resources: [configmaps], resourceNames: [%s], verbs: [%s] }" }}
+{{- $rules := list (printf $rule $name "get") (printf $rule (print $name "-founded") "get, create, patch") }}
+{{- include "paxosstore.account" (dict "root" . "name" $name "rules" $rules "annotations" dict) }}
 ---
 apiVersion: v1
 kind: ConfigMap
