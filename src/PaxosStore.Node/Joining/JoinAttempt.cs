@@ -93,6 +93,8 @@ internal sealed class JoinAttempt
     /// </summary>
     private bool MayFound => _request.Founding is not null && Answers.All(a => a.Cluster is null);
 
+    private bool IsSoleFounder => _request.Founding is not null && _configured.IsEmpty;
+
     private bool IsFirstFounder => _configured.All(peer => string.CompareOrdinal(_request.PeerUrl, peer) < 0);
 
     /// <summary>
@@ -185,7 +187,8 @@ internal sealed class JoinAttempt
 
     /// <summary>
     /// Returns whether this joiner may belong to the cluster of an answer. A caller's place that no directory has
-    /// claimed may be a typing error, so it counts only if a configured peer belongs to that cluster.
+    /// claimed may be a typing error, so it counts only if a configured peer belongs to that cluster, or for a sole
+    /// founder: that one may have been added again, and would otherwise found a second cluster.
     /// </summary>
     private bool IsRelated(JoinAnswer answer, Configuration members) =>
         _configured.Contains(answer.PeerUrl)
@@ -193,7 +196,7 @@ internal sealed class JoinAttempt
             answer.Verdict != JoinVerdict.NotMember
             && members.Members.Any(member =>
                 _configured.Contains(member.Address)
-                || (member.Address == _request.PeerUrl && member.Directory is not null)
+                || (member.Address == _request.PeerUrl && (member.Directory is not null || IsSoleFounder))
             )
         );
 

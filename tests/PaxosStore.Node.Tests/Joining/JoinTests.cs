@@ -269,9 +269,12 @@ public sealed class JoinTests
     }
 
     [Theory]
-    [InlineData(null, typeof(JoinStep.Ask))]
-    [InlineData(5UL, typeof(JoinStep.Found))]
-    public void A_member_that_knows_no_peer_claims_no_place_that_a_caller_has_added(ulong? founding, Type step)
+    [InlineData(null, false)]
+    [InlineData(5UL, true)]
+    public void A_member_that_knows_no_peer_claims_a_place_that_a_caller_has_added_only_instead_of_founding(
+        ulong? founding,
+        bool claims
+    )
     {
         var two = Voters("a", "b");
         RunMembers(two.With([.. two.Members, new Member(NewId, MemberKind.Candidate, "url-c")], 1), "ab");
@@ -279,8 +282,8 @@ public sealed class JoinTests
         attempt.AddPeer("url-a", _now);
         attempt.AddPeer("url-b", _now);
 
-        Assert.IsType(step, Run(attempt));
-        Assert.Empty(_changes);
+        Assert.IsNotType<JoinStep.Found>(Run(attempt));
+        Assert.Equal(claims, _changes.Count > 0);
     }
 
     [Fact]

@@ -36,6 +36,9 @@ internal sealed class Machine(Site site, int index)
     /// <summary>Gets or sets the member in <c>join</c>, or null.</summary>
     public Machine? JoinsAt { get; set; }
 
+    /// <summary>Gets or sets whether <c>auto-found</c> is off.</summary>
+    public bool IsInstalled { get; set; }
+
     /// <summary>Gets or sets the content of the directory. It is immutable, so a copy is an image.</summary>
     public DiskFacts Disk { get; set; } = new();
 
@@ -145,6 +148,7 @@ internal sealed class Machine(Site site, int index)
         return new StartFlags(Name, identity, site.CreateId())
         {
             Founding = founders.Aggregate(0UL, (mask, founder) => mask | (1UL << founder.Index)),
+            AutoFound = !IsInstalled || site.Defects.Meeting == MeetingDefect.FoundsAgain,
             Joins = JoinsAt is not null,
             JoinsByUrl = JoinsAt is not null,
             HasPeers = founders.Length > 1 || JoinsAt is not null,

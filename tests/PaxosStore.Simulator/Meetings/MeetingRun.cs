@@ -117,14 +117,19 @@ internal sealed class MeetingRun(Plan plan, Defects defects, Trace trace) : IRun
 
     private void FounderIsWiped()
     {
-        var (founder, others) = FormFromOne();
+        var founder = Machines[0];
+        founder.IsInstalled = Random.Below(2) == 0;
+        founder.Disk = new DiskFacts { FoundingRequested = founder.IsInstalled };
+        var others = Machines[1..3];
+        Grow(Form(1)[0], others);
         founder.ReplaceDisk(new DiskFacts());
         founder.ClockOffset -= Random.Below(2) * DayMs;
         _site.Cut([founder], others);
         founder.Start();
         Pause(6);
         _site.Heal();
-        ExpectOnly(others, [founder]);
+        Check(!founder.IsInstalled || founder.Foundings == 1, "founded twice", founder.Name);
+        ExpectOnly(founder.IsInstalled ? [.. others, founder] : others, [founder]);
         ExpectToStayStopped(others, [founder]);
     }
 
@@ -175,13 +180,6 @@ internal sealed class MeetingRun(Plan plan, Defects defects, Trace trace) : IRun
         Grow(members[0], members[founders.Length..]);
         Pause(3);
         return members;
-    }
-
-    private (Machine Founder, Machine[] Others) FormFromOne()
-    {
-        var founder = Form(1)[0];
-        Grow(founder, Machines[1..3]);
-        return (founder, Machines[1..3]);
     }
 
     /// <summary>Adds machines with empty disks, one at a time.</summary>

@@ -11,6 +11,7 @@ internal enum MeetingDefect
     StartsAgain,
     ClaimsEmptyPlaces,
     FounderStays,
+    FoundsAgain,
     TrustsOwnList,
     CountsOwnVoters,
 }
@@ -40,6 +41,11 @@ internal sealed partial record Mutant
                 "second-founder-stays",
                 "a wiped founder keeps its new cluster after the old one has called",
                 MeetingDefect.FounderStays
+            ),
+            CreateMeetingMutant(
+                "installed-founds-again",
+                "an installed member founds a cluster from any empty directory",
+                MeetingDefect.FoundsAgain
             ),
             CreateMeetingMutant(
                 "trusts-own-list",

@@ -4,6 +4,7 @@
 
 volume=/var/lib/paxosstore
 data=$volume/data
+backups=/var/backups/paxosstore
 pod=${CHART_POD:-}
 ordinal=${pod##*-}
 record=$CHART_NAME-founded
@@ -99,7 +100,9 @@ record_founding() {
 # record, and then starts: after a crash it has either the mark or no record.
 prepare_founding() {
   local founded=''
-  if [ ! -e $data/restore.json ] && ! $CHART_WAIT_FOR_BACKUP; then
+
+  # A backup of this pod proves that there was a cluster, also if the record was lost with its namespace.
+  if [ ! -e $data/restore.json ] && ! $CHART_WAIT_FOR_BACKUP && ! compgen -G "$backups/$pod-*.snapshot" >/dev/null; then
     [ "$ordinal" != 0 ] || founded=$(read_string api/v1 "configmaps/$record" founded)
 
     # The command refuses a damaged directory, whose member replaces itself.
@@ -109,7 +112,7 @@ prepare_founding() {
   if [[ -e $data/restore.json || ($ordinal == 0 && -e $data/found.json) ]]; then
     record_founding
   elif [ ! -e $data/found.json ]; then
-    say "this pod has no data, and founds no cluster, because the ConfigMap $record exists or waitForBackup is set." \
+    say "this pod has no data, and founds no cluster, because of the ConfigMap $record, its backups or waitForBackup." \
       "It waits for the other members. If all volumes are lost, see 'Disasters' in docs/operate/containers.md"
   fi
 }
