@@ -2,6 +2,7 @@ using System.Collections;
 using PaxosStore.Server.Agent;
 using PaxosStore.Server.Hosting;
 
+OpenFiles.RaiseLimit();
 HomeDirectory.EnsureSet();
 MissingCodeReporter.Start(Console.Error);
 if (args is ["agent", .. var agentArguments])

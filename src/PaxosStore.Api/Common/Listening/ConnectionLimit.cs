@@ -18,7 +18,7 @@ internal sealed class ConnectionLimit(ILogger<ConnectionLimit> logger)
     private bool _hasWarned;
 
     /// <summary>Gets the process's limit of open files, or null if the system does not report one.</summary>
-    public static int? MaxOpenFiles { get; } = ReadMaxOpenFiles();
+    public static int? MaxOpenFiles { get; } = OpenFiles.GetLimit();
 
     public static int MaxConnections { get; } =
         MaxOpenFiles is { } files
@@ -54,20 +54,6 @@ internal sealed class ConnectionLimit(ILogger<ConnectionLimit> logger)
         {
             _hasWarned = false;
         }
-    }
-
-    private static int? ReadMaxOpenFiles()
-    {
-        const string Limits = "/proc/self/limits";
-        const string Label = "Max open files";
-        if (!File.Exists(Limits))
-        {
-            return null;
-        }
-
-        var line = File.ReadLines(Limits).FirstOrDefault(line => line.StartsWith(Label, StringComparison.Ordinal));
-        var softLimit = line?[Label.Length..].TrimStart().Split(' ')[0];
-        return int.TryParse(softLimit, out var limit) ? limit : null;
     }
 
     private sealed class LimitedListener(IConnectionListener listener, ConnectionLimit limit) : IConnectionListener
