@@ -5,9 +5,13 @@ namespace PaxosStore.Server.Tests;
 /// <summary>Enforces the borders between projects.</summary>
 public class SolutionLayoutTests
 {
+    /// <summary>The client ships without any assembly of the server, and must dial as the server does.</summary>
     [Fact]
-    public void No_project_compiles_files_of_another_project() =>
-        Assert.DoesNotContain(Items("Compile"), item => item.Include.Contains("..", StringComparison.Ordinal));
+    public void No_project_compiles_files_of_another_project_but_the_dialer() =>
+        Assert.Equal(
+            [("PaxosStore.Client", "../PaxosStore.Platform/Dialer.cs")],
+            Items("Compile").Where(item => item.Include.Contains("..", StringComparison.Ordinal))
+        );
 
     [Fact]
     public void No_project_references_a_test_project() =>

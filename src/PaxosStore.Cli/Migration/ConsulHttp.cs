@@ -21,7 +21,12 @@ internal sealed class ConsulHttp : IDisposable
     /// <param name="cancellation">Cancels all requests.</param>
     internal ConsulHttp(Uri address, ClusterAccess access, string? token, CancellationToken cancellation)
     {
-        var handler = new SocketsHttpHandler { AllowAutoRedirect = false, UseProxy = false };
+        var handler = new SocketsHttpHandler
+        {
+            AllowAutoRedirect = false,
+            UseProxy = false,
+            ConnectCallback = Dialer.OpenStreamAsync,
+        };
         if (address.Scheme == Uri.UriSchemeHttps)
         {
             handler.SslOptions = access.Tls;

@@ -128,7 +128,7 @@ internal sealed class EtcdHandover(CommandContext context, EtcdSource etcd)
     private async Task<X509Certificate2?> CallAsync(Uri url, bool withCertificate)
     {
         X509Certificate2? presented = null;
-        using var handler = new SocketsHttpHandler { UseProxy = false };
+        using var handler = new SocketsHttpHandler { UseProxy = false, ConnectCallback = Dialer.OpenStreamAsync };
 
         // The request holds no secret, and the caller judges the certificate.
         handler.SslOptions.RemoteCertificateValidationCallback = (_, certificate, _, _) =>

@@ -45,12 +45,11 @@ internal sealed class EtcdSource(CommandContext context, ClusterAccess access, I
     /// <summary>Tries to connect to an address.</summary>
     internal static async Task<PortState> ProbeAsync(Uri address, CancellationToken cancellation)
     {
-        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         timeout.CancelAfter(ProbeTimeout);
         try
         {
-            await socket.ConnectAsync(address.DnsSafeHost, address.Port, timeout.Token);
+            using var socket = await Dialer.ConnectAsync(address.DnsSafeHost, address.Port, timeout.Token);
             return PortState.Open;
         }
         catch (Exception e) when (e is SocketException or OperationCanceledException)

@@ -20,7 +20,6 @@ internal sealed class ZooKeeperClient(CommandContext context, Uri server) : IDis
 {
     private const int MaxReplyBytes = 256 << 20;
 
-    private readonly TcpClient _socket = new() { NoDelay = true };
     private readonly JuteWriter _output = new();
     private Stream _stream = Stream.Null;
     private int _xid;
@@ -30,8 +29,9 @@ internal sealed class ZooKeeperClient(CommandContext context, Uri server) : IDis
     internal Task ConnectAsync(string? digest, bool useSasl) =>
         WithTimeoutAsync(async limit =>
         {
-            await _socket.ConnectAsync(server.DnsSafeHost, server.Port, limit.Token);
-            _stream = server.Scheme == Uri.UriSchemeHttps ? new SslStream(_socket.GetStream()) : _socket.GetStream();
+            var socket = await Dialer.ConnectAsync(server.DnsSafeHost, server.Port, limit.Token);
+            var network = new NetworkStream(socket, ownsSocket: true);
+            _stream = server.Scheme == Uri.UriSchemeHttps ? new SslStream(network) : network;
             if (_stream is SslStream tls)
             {
                 context.Cluster.Tls.TargetHost = server.DnsSafeHost;
@@ -66,11 +66,7 @@ internal sealed class ZooKeeperClient(CommandContext context, Uri server) : IDis
             return Array.ConvertAll(await ExchangeAsync(limit), ReadReply);
         });
 
-    public void Dispose()
-    {
-        _stream.Dispose();
-        _socket.Dispose();
-    }
+    public void Dispose() => _stream.Dispose();
 
     private async Task AuthenticateAsync(string[] credentials, CancellationTokenSource limit)
     {

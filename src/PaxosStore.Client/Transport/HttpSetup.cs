@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
+using PaxosStore.Platform;
 
 namespace PaxosStore.Client.Transport;
 
@@ -30,6 +31,7 @@ internal static class HttpSetup
             AllowAutoRedirect = false,
             EnableMultipleHttp2Connections = true,
             ConnectTimeout = TimeSpan.FromSeconds(5),
+            ConnectCallback = Dialer.OpenStreamAsync,
             SslOptions = CreateSslOptions(options),
 
             // Pings detect an unresponsive member during a watch. Send them sparingly, because etcd disconnects clients
@@ -80,26 +82,17 @@ internal static class HttpSetup
         CancellationToken cancellation
     )
     {
-        var addresses = IPAddress.TryParse(host.Host, out var address)
-            ? [address]
-            : await Dns.GetHostAddressesAsync(host.Host, cancellation).ConfigureAwait(false);
+        var addresses = await Dialer.ResolveAsync(host.Host, cancellation).ConfigureAwait(false);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(timeout);
-        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try
         {
-            await socket.ConnectAsync(addresses, host.Port, limit.Token).ConfigureAwait(false);
+            var socket = await Dialer.ConnectAsync(addresses, host.Port, limit.Token).ConfigureAwait(false);
             return new NetworkStream(socket, ownsSocket: true);
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
-            socket.Dispose();
             throw new SocketException((int)SocketError.TimedOut);
-        }
-        catch
-        {
-            socket.Dispose();
-            throw;
         }
     }
 

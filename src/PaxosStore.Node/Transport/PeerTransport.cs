@@ -52,14 +52,8 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
     // Akka.Remote handles a failed task, but hangs at startup if this method throws.
     public override async Task<(Address, TaskCompletionSource<IAssociationEventListener>)> Listen()
     {
-        var address = DualStack.Widen(Resolve(Config.GetString("hostname")));
-        _listener = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-        if (address.Equals(IPAddress.IPv6Any))
-        {
-            _listener.DualMode = true;
-        }
-
-        _listener.Bind(new IPEndPoint(address, Config.GetInt("port")));
+        var addresses = await Dialer.ResolveAsync(Config.GetString("hostname"), _closing.Token).ConfigureAwait(false);
+        _listener = Bind(addresses, Config.GetInt("port"));
         _listener.Listen();
         var listening = new TaskCompletionSource<IAssociationEventListener>(
             TaskCreationOptions.RunContinuationsAsynchronously
@@ -70,12 +64,15 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
 
     public override async Task<AssociationHandle> Associate(Address remoteAddress)
     {
-        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        Socket? socket = null;
         try
         {
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
             limit.CancelAfter(MaxWait);
-            var stream = await ConnectAsync(socket, remoteAddress, limit.Token).ConfigureAwait(false);
+            socket = await Dialer
+                .ConnectAsync(remoteAddress.Host, remoteAddress.Port!.Value, limit.Token)
+                .ConfigureAwait(false);
+            var stream = await SecureAsync(socket, remoteAddress, limit.Token).ConfigureAwait(false);
             await PeerPreface.WriteAsync(stream, _process, limit.Token).ConfigureAwait(false);
             var connection = Open(socket, stream, remoteAddress, OnOutboundClosed);
             connection.AcceptsFirstMessage = handshake => TryAttach(connection, handshake);
@@ -83,7 +80,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         }
         catch (Exception e)
         {
-            socket.Dispose();
+            socket?.Dispose();
             throw new InvalidAssociationException(Describe(e));
         }
     }
@@ -109,8 +106,36 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
     private Address Local =>
         new(SchemeIdentifier, System.Name, Config.GetString("public-hostname"), Config.GetInt("public-port"));
 
-    private static IPAddress Resolve(string host) =>
-        IPAddress.TryParse(host.Trim('[', ']'), out var address) ? address : Dns.GetHostAddresses(host)[0];
+    /// <summary>Binds the first of a name's addresses that this machine has. As in Go, IPv4 comes first.</summary>
+    private static Socket Bind(IPAddress[] addresses, int port)
+    {
+        foreach (
+            var address in addresses.OrderBy(a => a.AddressFamily != AddressFamily.InterNetwork).Select(DualStack.Widen)
+        )
+        {
+            var socket = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+            try
+            {
+                if (address.Equals(IPAddress.IPv6Any))
+                {
+                    socket.DualMode = true;
+                }
+
+                socket.Bind(new IPEndPoint(address, port));
+                return socket;
+            }
+            catch (SocketException e)
+            {
+                socket.Dispose();
+                if (e.SocketErrorCode != SocketError.AddressNotAvailable)
+                {
+                    throw;
+                }
+            }
+        }
+
+        throw new SocketException((int)SocketError.AddressNotAvailable);
+    }
 
     private static string Describe(Exception connectError) =>
         connectError switch
@@ -123,10 +148,9 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             _ => connectError.GetBaseException().Message,
         };
 
-    private async Task<Stream> ConnectAsync(Socket socket, Address peer, CancellationToken cancellationToken)
+    private async Task<Stream> SecureAsync(Socket socket, Address peer, CancellationToken cancellationToken)
     {
         var host = peer.Host.Trim('[', ']');
-        await socket.ConnectAsync(host, peer.Port!.Value, cancellationToken).ConfigureAwait(false);
         var stream = new NetworkStream(socket, ownsSocket: true);
         return _tls is null
             ? stream
@@ -158,17 +182,18 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         limit.CancelAfter(maxWait);
         try
         {
-            using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
-            await using var stream = await ConnectAsync(socket, peer, limit.Token).ConfigureAwait(false);
+            using var socket = await Dialer
+                .ConnectAsync(peer.Host, peer.Port!.Value, limit.Token)
+                .ConfigureAwait(false);
+            await using var stream = await SecureAsync(socket, peer, limit.Token).ConfigureAwait(false);
             return (await PeerPreface.CheckLivenessAsync(stream, limit.Token).ConfigureAwait(false), false);
         }
         catch (Exception e) when (e is SocketException or IOException or AuthenticationException)
         {
             return (null, true);
         }
-        catch (Exception e) when (e is OperationCanceledException or NotSupportedException)
+        catch (OperationCanceledException)
         {
-            // A machine without IPv6 can't ask at such an address.
             return (null, false);
         }
     }

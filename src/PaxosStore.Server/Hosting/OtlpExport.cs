@@ -1,6 +1,9 @@
+using System.Net.Security;
+using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
+using OpenTelemetry.Exporter;
 using OpenTelemetry.Logs;
 using OpenTelemetry.Metrics;
 using OpenTelemetry.Resources;
@@ -28,18 +31,55 @@ internal static class OtlpExport
             );
         if (IsExported(builder.Configuration, "TRACES"))
         {
-            telemetry.WithTracing(traces => traces.AddSource("PaxosStore.*").AddOtlpExporter());
+            telemetry.WithTracing(traces => traces.AddSource("PaxosStore.*").AddOtlpExporter(Configure));
         }
 
         if (IsExported(builder.Configuration, "METRICS"))
         {
-            telemetry.WithMetrics(metrics => metrics.AddOtlpExporter());
+            telemetry.WithMetrics(metrics => metrics.AddOtlpExporter(Configure));
         }
 
         if (IsExported(builder.Configuration, "LOGS"))
         {
-            telemetry.WithLogging(logs => logs.AddOtlpExporter(), logs => logs.IncludeFormattedMessage = true);
+            telemetry.WithLogging(logs => logs.AddOtlpExporter(Configure), logs => logs.IncludeFormattedMessage = true);
         }
+
+        void Configure(OtlpExporterOptions exporter) =>
+            exporter.HttpClientFactory = () =>
+                new HttpClient(CreateHandler(builder.Configuration))
+                {
+                    Timeout = TimeSpan.FromMilliseconds(exporter.TimeoutMilliseconds),
+                };
+    }
+
+    /// <summary>Replaces the exporter's handler, which dials addresses in turn. It reads the same variables.</summary>
+    private static SocketsHttpHandler CreateHandler(ConfigurationManager variables)
+    {
+        var handler = new SocketsHttpHandler { ConnectCallback = Dialer.OpenStreamAsync };
+        if (variables["OTEL_EXPORTER_OTLP_CERTIFICATE"] is { Length: > 0 } authorities)
+        {
+            var policy = new X509ChainPolicy
+            {
+                TrustMode = X509ChainTrustMode.CustomRootTrust,
+                RevocationMode = X509RevocationMode.NoCheck,
+            };
+            policy.CustomTrustStore.ImportFromPemFile(authorities);
+            handler.SslOptions.CertificateChainPolicy = policy;
+        }
+
+        if (variables["OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE"] is { Length: > 0 } certificate)
+        {
+            var key = variables["OTEL_EXPORTER_OTLP_CLIENT_KEY"] is { Length: > 0 } file ? file : null;
+            var chain = new X509Certificate2Collection();
+            chain.ImportFromPemFile(certificate);
+            handler.SslOptions.ClientCertificateContext = SslStreamCertificateContext.Create(
+                X509Certificate2.CreateFromPemFile(certificate, key),
+                chain,
+                offline: true
+            );
+        }
+
+        return handler;
     }
 
     private static bool IsExported(ConfigurationManager variables, string signal) =>

@@ -1,8 +1,11 @@
 using System.Collections.Concurrent;
+using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Testing;
 
@@ -77,12 +80,48 @@ public sealed class TelemetryTests : IDisposable
         Assert.Contains("ready to serve", received["/v1/logs"], StringComparison.Ordinal);
     }
 
-    private static async Task<WebApplication> StartCollectorAsync(ConcurrentDictionary<string, string> received)
+    [Fact]
+    public async Task The_exporter_speaks_grpc_with_the_certificates_of_its_variables()
+    {
+        using var authority = new TestAuthority("collectors");
+        await File.WriteAllTextAsync($"{_directory}/ca.crt", authority.Pem);
+        authority.Issue("member").Write(_directory.FullName, "member");
+        using var certificate = authority.Issue("collector").Load();
+        var received = new ConcurrentDictionary<string, string>();
+        await using var collector = await StartCollectorAsync(received, certificate);
+        await using var server = Start(
+            new()
+            {
+                ["OTEL_EXPORTER_OTLP_ENDPOINT"] = collector.Urls.Single(),
+                ["OTEL_EXPORTER_OTLP_CERTIFICATE"] = $"{_directory}/ca.crt",
+                ["OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE"] = $"{_directory}/member.crt",
+                ["OTEL_EXPORTER_OTLP_CLIENT_KEY"] = $"{_directory}/member.key",
+            }
+        );
+        await server.ReadyAsync();
+        await server.StopAsync();
+
+        Assert.Contains("/opentelemetry.proto.collector.logs.v1.LogsService/Export", received.Keys);
+    }
+
+    private static async Task<WebApplication> StartCollectorAsync(
+        ConcurrentDictionary<string, string> received,
+        X509Certificate2? certificate = null
+    )
     {
         var builder = WebApplication.CreateSlimBuilder();
+        builder.WebHost.UseKestrelHttpsConfiguration();
+        builder.WebHost.ConfigureKestrel(kestrel =>
+            kestrel.ConfigureHttpsDefaults(https =>
+            {
+                https.ServerCertificate = certificate;
+                https.ClientCertificateMode = ClientCertificateMode.RequireCertificate;
+                https.ClientCertificateValidation = (client, _, _) => client.Subject == "CN=member";
+            })
+        );
         builder.Logging.ClearProviders();
         var collector = builder.Build();
-        collector.Urls.Add("http://127.0.0.1:0");
+        collector.Urls.Add(certificate is null ? "http://127.0.0.1:0" : "https://127.0.0.1:0");
         collector.Run(async http =>
         {
             using var reader = new StreamReader(http.Request.Body, Encoding.Latin1);

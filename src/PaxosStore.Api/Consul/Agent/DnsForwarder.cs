@@ -47,20 +47,25 @@ internal sealed class DnsForwarder(AgentOptions options, ServerSelector servers)
     {
         try
         {
-            var addresses = await System.Net.Dns.GetHostAddressesAsync(server.DnsSafeHost);
-
-            // The server sizes its answer by the transport, so the agent uses the client's.
-            IClientTransport transport =
-                protocol == TransportProtocol.Udp
-                    ? new UdpClientTransport(options.ServerDnsPort)
-                    : new TcpClientTransport(options.ServerDnsPort);
-            using var client = new DnsClient(addresses, [transport], true, TimeoutMs);
-            return await client.SendMessageAsync(query);
+            var addresses = await Dialer.ResolveAsync(server.DnsSafeHost, CancellationToken.None);
+            return await Dialer.RaceAsync(addresses, SendAsync, TimeProvider.System, CancellationToken.None);
         }
         catch (SocketException)
         {
             // The next server gets the query.
             return null;
+        }
+
+        async Task<DnsMessage> SendAsync(IPAddress address, CancellationToken cancellation)
+        {
+            // The server sizes its answer by the transport, so the agent uses the client's.
+            IClientTransport transport =
+                protocol == TransportProtocol.Udp
+                    ? new UdpClientTransport(options.ServerDnsPort)
+                    : new TcpClientTransport(options.ServerDnsPort);
+            using var client = new DnsClient([address], [transport], true, TimeoutMs);
+            return await client.SendMessageAsync(query, cancellation)
+                ?? throw new SocketException((int)SocketError.TimedOut);
         }
     }
 }

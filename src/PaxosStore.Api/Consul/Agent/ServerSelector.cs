@@ -58,6 +58,7 @@ internal sealed class ServerSelector : BackgroundService
             AutomaticDecompression = DecompressionMethods.None,
             ActivityHeadersPropagator = null,
             ConnectTimeout = 2 * PingTimeout,
+            ConnectCallback = Dialer.OpenStreamAsync,
             SslOptions = options.Tls,
         };
 

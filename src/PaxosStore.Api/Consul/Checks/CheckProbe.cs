@@ -96,7 +96,7 @@ internal sealed class CheckProbe(IProbeTargetResolver resolver, ConsulOptions op
     )
     {
         var target = ProbeConnector.ParseTarget(definition.UDP);
-        using var socket = await connector.ConnectAsync(target, SocketType.Dgram, timeout);
+        using var socket = await connector.ConnectUdpAsync(target, timeout);
         await socket.SendAsync(ReadOnlyMemory<byte>.Empty, timeout);
         try
         {

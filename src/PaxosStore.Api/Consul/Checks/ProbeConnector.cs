@@ -34,13 +34,11 @@ internal sealed class ProbeConnector(
         return new DnsEndPoint(target[..colon].Trim('[', ']').IfEmpty("localhost"), port);
     }
 
-    internal async Task<Socket> ConnectAsync(DnsEndPoint target, SocketType type, CancellationToken cancellation)
+    /// <summary>UDP has no handshake that could tell a dead address, so the first one with a route is used.</summary>
+    internal async Task<Socket> ConnectUdpAsync(DnsEndPoint target, CancellationToken cancellation)
     {
         var addresses = await resolver.ResolveAsync(target, nodeAddress, cancellation);
-        var socket =
-            type == SocketType.Stream
-                ? new Socket(type, ProtocolType.Tcp) { NoDelay = true }
-                : new Socket(type, ProtocolType.Udp);
+        var socket = new Socket(SocketType.Dgram, ProtocolType.Udp);
         try
         {
             await socket.ConnectAsync(addresses, target.Port, cancellation);
@@ -56,7 +54,8 @@ internal sealed class ProbeConnector(
     internal async ValueTask<Stream> OpenStreamAsync(DnsEndPoint target, bool useTls, CancellationToken cancellation)
     {
         memory?.Charge(StreamBytes + (useTls ? TlsBytes : 0));
-        var stream = new MeteredStream(await ConnectAsync(target, SocketType.Stream, cancellation), this);
+        var addresses = await resolver.ResolveAsync(target, nodeAddress, cancellation);
+        var stream = new MeteredStream(await Dialer.ConnectAsync(addresses, target.Port, cancellation), this);
         if (!useTls)
         {
             return stream;
